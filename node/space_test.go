@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -201,6 +202,7 @@ func TestSpace_DiskIsFullAtClose(t *testing.T) {
 	inSpaceCluster(t, func(t *testing.T, c *spaceCluster, leader, full, _ int) {
 		c.inc(leader, "hits")
 		c.converged()
+		synctest.Wait() // a measurement of the disk may be due at this moment, and must not find it full
 		stopped, meet := c.nodes[full], make(chan struct{})
 		// The report waits until Close has returned or looks for old data too. It cannot sleep: it holds
 		// a mutex of Pebble, and the clock stands still while a goroutine waits for that.
