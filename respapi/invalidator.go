@@ -110,9 +110,7 @@ func (inv *invalidator) follow(ctx context.Context) {
 			inv.wakeBlocked(ctx, changes)
 		}
 		inv.wakesBlocked.Store(false)
-		if ctx.Err() == nil {
-			inv.server.wakeBlocked(inv.server.blocked.keys()) // the poller may be waiting for the next change
-		}
+		inv.server.wakeBlocked(inv.server.blocked.keys()) // the poller may have left the last change to this goroutine
 	}
 }
 
