@@ -212,7 +212,11 @@ func (f *Feed) changes(ctx context.Context, step *engine.Step, keys acl.Ranges) 
 		return engine.Page{}, err
 	}
 	page := engine.Page{Revision: c.revision, Current: c.revision >= present, Changes: c.encode(), Unpaid: unpaid}
-	if cost := len(c.rows) + c.decoded; cost > 0 && !step.Eager {
+	cost := len(c.rows)
+	if c.isFull() || !page.Current && waiting.Err() != nil {
+		cost += c.decoded // a watcher that catches up has decoded only what it would have shared by waiting
+	}
+	if cost > 0 && !step.Eager {
 		page.Unpaid = int64(cost)
 		f.pacer.notePage(quiet && hold > 0)
 	}

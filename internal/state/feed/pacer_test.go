@@ -115,3 +115,36 @@ func TestWatch_Waiting_GetTheirChanges(t *testing.T) {
 		})
 	}
 }
+
+// While a watcher handles a page, nobody decodes the log for it. That must not make it a busy one.
+func TestWatch_QuietKey_MayPauseBetweenPages(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node) {
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for range 30 {
+			n.follow(ctx, &running, "busy", func(changes) {})
+		}
+		var seen atomic.Int64
+		n.follow(ctx, &running, "quiet", func(c changes) {
+			seen.Add(int64(len(c.Rows)))
+			time.Sleep(90 * time.Millisecond)
+		})
+		var batch []func(*quorate.Tx)
+		for i := range 40 {
+			batch = append(batch, put(fmt.Sprint("busy", i), "1"))
+		}
+		for round := range int64(6) {
+			for range 20 {
+				n.write(batch...)
+				time.Sleep(5 * time.Millisecond)
+			}
+			n.write(put("quiet", "1"))
+			synctest.Wait()
+			if seen.Load() != round+1 {
+				t.Fatalf("change %d of the quiet key is late", round)
+			}
+		}
+	})
+}
