@@ -85,6 +85,10 @@ var _ = register(feature{
 // rollOut installs the next release or skips one. Halfway, it pauses for the duration of the fault, and may roll back.
 func (a *actor) rollOut(f fault) {
 	d := a.releases()
+	if late := d.current(); d.refused.Load() && late.from != late.to { // without a leader, the refusal has followed the rollout
+		a.deploy(late.from, a.random.Perm(len(a.machines)))
+		d.target.Store(d.base.Load())
+	}
 	d.base.Store(d.target.Load())
 	d.target.Store(min(d.base.Load()+pick[int64](a.random, 1, 1, 2), releasesMax))
 	d.irreversible.Store(false)
