@@ -114,6 +114,25 @@ func TestSuccession_WrongAddressRefuses_LeaderStays(t *testing.T) {
 	})
 }
 
+// An idle leader replaces its broken connections, so the followers still notice when it exits.
+func TestSuccession_AfterBrokenConnections(t *testing.T) {
+	for idle := time.Second; idle < 1500*time.Millisecond; idle += 170 * time.Millisecond {
+		inCluster(t, 3, func(t *testing.T, c *cluster) {
+			lead := c.leader()
+			c.converge(-1)
+			time.Sleep(idle)
+			c.eachLink(lead, c.net.Break)
+			time.Sleep(electionTimeout / 4)
+			c.stop(lead)
+			stopped := time.Now()
+			c.leader()
+			if took := time.Since(stopped); took > electionTimeout/2 {
+				t.Errorf("after %v without calls, the failover took %v", idle, took)
+			}
+		})
+	}
+}
+
 func TestSuccession_LearnerNeverCampaigns(t *testing.T) {
 	const learner = 3
 	change := func(_ int, config *raftgroup.Config, _ *wal.Options) {

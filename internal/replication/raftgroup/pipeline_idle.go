@@ -12,8 +12,9 @@ import (
 // it also paces a catch-up and the retry after a broken connection (replication.go: pipelineReplicate, replicate). So a
 // pipeline holds such an append back, and with it raft's sending goroutine and its timer.
 //
-// Each check-in of the follower releases one append. That finds a broken connection, and tells a restarted follower the commit
-// index. It also reassures a follower whose election timeout is shorter than the leader's pause between heartbeats.
+// Each check-in of the follower releases one append. That tells the leader of a lost end of the log, and the follower
+// of the commit index. It also reassures a follower whose election timeout is shorter than the leader's pause
+// between heartbeats.
 
 // holdMax bounds the delay without a check-in, which v0.2.0 does not send. It is below the default election timeout.
 const holdMax = 750 * time.Millisecond
@@ -24,7 +25,13 @@ func (p *pipeline) holdIfIdle(req *raft.AppendEntriesRequest) bool {
 	if len(req.Entries) > 0 || p.sentCommit != log.LastIndex() || p.transport.hasSteppedDown(req.Term) {
 		return true
 	}
+	// A follower learns that the leader's process has exited when this connection ends, so it always needs one: see failover.
+	disconnected := p.transport.config.RPC.transport.Disconnected(p.to, transport.Log)
+	if disconnected == nil {
+		return true
+	}
 	select {
+	case <-disconnected:
 	case <-time.After(min(p.transport.config.ElectionTimeout, holdMax)):
 	case <-p.woken:
 	case <-p.ctx.Done():

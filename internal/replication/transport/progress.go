@@ -73,6 +73,14 @@ func (t *Transport) Disconnect(to Member, class Class) {
 	}
 }
 
+// Disconnected returns a channel that is closed when the connection of a class to a member ends; nil if none is up.
+func (t *Transport) Disconnected(to Member, class Class) <-chan struct{} {
+	if o := t.established(route{to, class}); o != nil {
+		return o.writer.closed
+	}
+	return nil
+}
+
 // established returns the connection of a route, or nil if there is none or it is still being dialed.
 func (t *Transport) established(route route) *outgoing {
 	t.mu.Lock()
