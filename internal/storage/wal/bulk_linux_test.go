@@ -62,7 +62,7 @@ func TestLog_LargeBatchesGetSegmentsWithoutZeros(t *testing.T) {
 			for i, size := range c.sizes {
 				count := (segmentBytes - 1) / size
 				if i == len(c.sizes)-1 {
-					count = 1 // so that no further segment is requested
+					count = max(count/8, 1) // enough to reach the third segment, and too few to request a fourth
 				}
 				for range count {
 					want.entries = append(want.entries, entry(want.last()+1, 1, size))
