@@ -27,6 +27,27 @@ func (n *node) follow(ctx context.Context, running *sync.WaitGroup, prefix strin
 	})
 }
 
+// writeQuietKey writes the quiet key every 100 ms, between entries with so many calls on busy keys. Each write must
+// raise seen before any time passes.
+func (n *node) writeQuietKey(rounds int64, calls int, seen *atomic.Int64) {
+	n.t.Helper()
+	var batch []func(*quorate.Tx)
+	for i := range calls {
+		batch = append(batch, put(fmt.Sprint("busy", i), "1"))
+	}
+	for round := range rounds {
+		for range 20 {
+			n.write(batch...)
+			time.Sleep(5 * time.Millisecond)
+		}
+		n.write(put("quiet", "1"))
+		synctest.Wait()
+		if seen.Load() != round+1 {
+			n.t.Fatalf("change %d of the quiet key is late", round)
+		}
+	}
+}
+
 func TestWatch_QuietKey_IsNotDelayed(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // the rates depend on it
 	for name, crowd := range map[string]struct {
@@ -49,21 +70,7 @@ func TestWatch_QuietKey_IsNotDelayed(t *testing.T) {
 					n.follow(ctx, &running, crowd.prefix(i), func(changes) { pages.Add(1) })
 				}
 				n.follow(ctx, &running, "quiet", func(c changes) { seen.Add(int64(len(c.Rows))) })
-				var batch []func(*quorate.Tx)
-				for i := range crowd.calls {
-					batch = append(batch, put(fmt.Sprint("busy", i), "1"))
-				}
-				for round := range int64(20) {
-					for range 20 {
-						n.write(batch...)
-						time.Sleep(5 * time.Millisecond)
-					}
-					n.write(put("quiet", "1"))
-					synctest.Wait()
-					if seen.Load() != round+1 {
-						t.Fatalf("change %d of the quiet key is late", round)
-					}
-				}
+				n.writeQuietKey(20, crowd.calls, &seen)
 				if pages.Load() > 10_000 { // of 40,000 without pacing
 					t.Errorf("the other watchers got %d pages", pages.Load())
 				}
@@ -131,20 +138,6 @@ func TestWatch_QuietKey_MayPauseBetweenPages(t *testing.T) {
 			seen.Add(int64(len(c.Rows)))
 			time.Sleep(90 * time.Millisecond)
 		})
-		var batch []func(*quorate.Tx)
-		for i := range 40 {
-			batch = append(batch, put(fmt.Sprint("busy", i), "1"))
-		}
-		for round := range int64(6) {
-			for range 20 {
-				n.write(batch...)
-				time.Sleep(5 * time.Millisecond)
-			}
-			n.write(put("quiet", "1"))
-			synctest.Wait()
-			if seen.Load() != round+1 {
-				t.Fatalf("change %d of the quiet key is late", round)
-			}
-		}
+		n.writeQuietKey(6, 40, &seen)
 	})
 }
