@@ -27,6 +27,8 @@ func init() {
 			Lookup:             (*Service).lookup,
 			Bind:               func(o *Operation, c *Call) { c.op = o },
 			Check:              (*Service).check,
+			CheckSize:          checkSize,
+			LeaveSizeToNode:    (*Service).leaveSizeToNode,
 			CheckShapes:        (*Service).checkShapes,
 			IsUpkeep:           (*Service).isUpkeep,
 			Apply:              (*Operation).runCommand,

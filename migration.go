@@ -144,7 +144,7 @@ func (v *View) attempt(fn func()) (err error) {
 // checkConverted fails if a row of the table is over a limit after its migration.
 func (t *tableInfo) checkConverted(view *View, oldKey, newKey, stored []byte) {
 	if len(stored) > RowBytesMax {
-		view.fail(Errorf(CodeTooLarge, "%s has %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(stored), RowBytesMax))
+		view.checkRowSize(fmt.Sprintf("%s has %d bytes after its migration,", t.rowName(oldKey), len(stored)), len(stored))
 	}
 	if len(newKey) > KeyBytesMax && engine.CountedKeyBytes(newKey) > KeyBytesMax {
 		view.fail(Errorf(CodeTooLarge, "%s has a key of %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(newKey), KeyBytesMax))

@@ -174,15 +174,8 @@ func (o Operation) Writes() bool { return o.writes }
 
 // checkArgs returns why a call with these arguments cannot be executed, or nil.
 func (o *Operation) checkArgs(list [][]byte) (err error) {
-	var size int
-	for _, arg := range list {
-		size += len(arg)
-	}
 	if len(list) > args.CountMax {
 		return Errorf(CodeTooLarge, "%d arguments are over the limit of %d", len(list), args.CountMax)
-	}
-	if size > ArgsBytesMax {
-		return Errorf(CodeTooLarge, "arguments of %d bytes are over the limit of %d", size, ArgsBytesMax)
 	}
 	defer func() {
 		if p := recover(); p != nil {

@@ -118,7 +118,7 @@ func Ask[R any](ctx context.Context, on Executor, q Query[R], options ...Option)
 func run[R any](ctx context.Context, on Executor, operation any, options []Option) (R, error) {
 	var result R
 	call, err := guardedCall(ctx, on, operation, options)
-	if err != nil {
+	if err := on.Service().leaveSizeToNode(&call, err); err != nil {
 		return result, err
 	}
 	if call.Caller == "" {
@@ -157,7 +157,7 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 type Option func(*Call)
 
 // Once lets a caller retry a command safely, even from another process. For at least an hour, calls
-// with the same id take effect once and get the same result. The result is limited to 1 MiB; a
+// with the same id take effect once and get the same result. The result has the size limit of a row; a
 // command with a larger result fails with CodeTooLarge.
 //
 // A retry gets the first reply even if Validate, in this release or a newer one, would now reject the
@@ -252,7 +252,7 @@ type Reply struct {
 // Value is the type of results in all APIs. See package values.
 type Value = values.Value
 
-// Limits of one call.
+// Limits of one call. SizeLimit raises ArgsBytesMax and RowBytesMax.
 const (
 	TxTimeMax      = time.Second          // running time, during which other commands wait
 	TxBytesMax     = 16 << 20             // all keys and rows written

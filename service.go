@@ -27,6 +27,7 @@ type Service struct {
 	triggers   map[string]*trigger
 	extensions []*extension
 	info       engine.ServiceInfo
+	sizeLimit  int // 0 for the default
 	// inDatabases returns the operations of the databases other than 0.
 	inDatabases func() map[operationKey]*Operation
 	// retired has the tables that are moved or dropped, by name. lineages has them too, with their targets and the
@@ -39,7 +40,7 @@ type Service struct {
 	referrers []*tableInfo
 }
 
-// Part is a Table, Counters, an Index, an Operation, a *Service, or the result of Trigger, Move, Rename or Drop.
+// Part is a Table, Counters, an Index, an Operation, a *Service, or the result of SizeLimit, Trigger, Move, Rename or Drop.
 type Part interface {
 	// addTo adds the part to a service that is being defined.
 	addTo(s *Service) error
@@ -123,6 +124,7 @@ func (s *Service) watches() []Operation { return s.operations[s.callable:] }
 // addTo adds all parts of a service except TXN, which each service has for itself. A part that both
 // services have, such as that of a third package that they use, is added once.
 func (s *Service) addTo(outer *Service) error {
+	outer.sizeLimit = max(outer.sizeLimit, s.sizeLimit)
 	for _, info := range s.indexes {
 		if err := info.addTo(outer); err != nil {
 			return err
@@ -305,6 +307,9 @@ func (s *Service) check(call Call) (*Operation, error) {
 	}
 	if err := s.checkShapes(&call); err != nil {
 		return nil, err
+	}
+	if err := checkSize(call.raw.ArgsBytes(), s.SizeLimit(), engine.SizeAdvice); err != nil {
+		return op, err
 	}
 	return op, op.checkArgs(call.raw.Args)
 }

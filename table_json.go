@@ -69,7 +69,7 @@ type jsonTable interface {
 	keyFromJSON(raw json.RawMessage, own bool) ([]byte, error)
 	rowFromJSON(raw json.RawMessage, own bool) ([]byte, error)
 	// check returns an error if the table cannot read what is stored.
-	check(key, stored []byte) error
+	check(key, stored []byte, sizeLimit int) error
 }
 
 // keyField and rowField make a key and a row a field, as package args needs them.
@@ -129,7 +129,7 @@ func (t *table[K, V]) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error)
 	return t.row.Append(nil, reflect.ValueOf(&field.Row).Elem(), nil)
 }
 
-func (t *table[K, V]) check(key, stored []byte) error {
+func (t *table[K, V]) check(key, stored []byte, sizeLimit int) error {
 	var k K
 	var v V
 	if rest, ok := t.key.Read(reflect.ValueOf(&k).Elem(), key); !ok || len(rest) > 0 {
@@ -139,7 +139,7 @@ func (t *table[K, V]) check(key, stored []byte) error {
 		return fmt.Errorf("the row is not a %s: %w", reflect.TypeFor[V](), err)
 	}
 	if row, ok := any(&v).(engine.TextRow); ok {
-		return row.CheckRow(key)
+		return row.CheckRow(key, sizeLimit)
 	}
 	return nil
 }
@@ -410,7 +410,7 @@ func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMe
 			return nil, nil, err
 		}
 	}
-	if err := typed.json.check(storedKey, stored); err != nil {
+	if err := typed.json.check(storedKey, stored, view.service.SizeLimit()); err != nil {
 		return nil, nil, err
 	}
 	stateKey = append([]byte(t.prefix), storedKey...)

@@ -130,4 +130,4 @@ func (storedTable) keyFromJSON(json.RawMessage, bool) ([]byte, error) { return n
 
 func (storedTable) rowFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
 
-func (storedTable) check(_, _ []byte) error { return nil }
+func (storedTable) check(_, _ []byte, _ int) error { return nil }

@@ -319,11 +319,12 @@ func (t *Tx) delete(key []byte) {
 // checkWrite ends the transaction if a write is over a limit.
 func (t *Tx) checkWrite(key, value []byte) {
 	t.writtenBytes += len(key) + len(value)
+	if len(value) > RowBytesMax {
+		t.checkRowSize(fmt.Sprintf("a row of %d bytes is", len(value)), len(value))
+	}
 	switch {
 	case len(key) > KeyBytesMax && engine.CountedKeyBytes(key) > KeyBytesMax:
 		t.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
-	case len(value) > RowBytesMax:
-		t.fail(Errorf(CodeTooLarge, "a row of %d bytes is over the limit of %d", len(value), RowBytesMax))
 	case t.writtenBytes > TxBytesMax:
 		t.fail(Errorf(CodeTooLarge, "one command writes more than %d bytes", TxBytesMax))
 	}

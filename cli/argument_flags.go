@@ -22,7 +22,7 @@ import (
 )
 
 // valueBytesMax bounds a value that is read from standard input. It is above the limit of a call, whose error has the size.
-const valueBytesMax = 2 * quorate.ArgsBytesMax
+const valueBytesMax = 2 * quorate.SizeLimitMax
 
 // argumentFlags is the arguments of one operation as they are typed: as words in the order of the
 // fields, or each by its flag.
@@ -286,7 +286,7 @@ func asText(content string, err error) (string, error) {
 func (g *argumentFlags) inputBytesMax() int {
 	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
 	if g.isTransaction() || slices.ContainsFunc(g.flags, isJSON) {
-		return callargs.JSONBytesMax
+		return callargs.JSONBytesMax * quorate.SizeLimitMax / quorate.ArgsBytesMax
 	}
 	return valueBytesMax
 }

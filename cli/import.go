@@ -71,14 +71,14 @@ or connections fail. After an error, all lines can be imported again.`,
 func (p *program) importFrom(s *session, from string, left *omissions, options dump.Options) (dump.Report, error) {
 	if dump.IsRedis(from) {
 		options.Progress = func(done, total int64) { left.meter.SetKeys("importing", done, total) }
-		return s.cluster(left).ImportRedis(s.ctx, from, os.Getenv("REDISCLI_AUTH"), options)
+		return s.importTarget(left).ImportRedis(s.ctx, from, os.Getenv("REDISCLI_AUTH"), options)
 	}
 	file, err := p.openFile(s.ctx, from)
 	if err != nil {
 		return dump.Report{}, err
 	}
 	defer file.Close()
-	return s.cluster(left).Import(s.ctx, left.meter.Reader("importing", file), options)
+	return s.importTarget(left).Import(s.ctx, left.meter.Reader("importing", file), options)
 }
 
 // reportImport prints the result of an import, or returns its failure.

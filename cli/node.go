@@ -52,6 +52,7 @@ func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp
 	flags.StringVar(&s.config.Name, "name", "", "name of this node, unique in its cluster (default: its address)")
 	flags.StringSliceVar(&s.httpHosts, "http-host", nil, "more host names at which clients reach this node, such as the name of a proxy")
 	flags.StringVar(&s.debug, "debug-addr", "", "address for go tool pprof, such as 127.0.0.1:7303; it has no login")
+	sizeLimitVar(flags, &s.config.ArgsBytesMax)
 	s.security.addTo(cmd)
 	s.resp.addTo(cmd, resp)
 	s.listeners = slices.Clone(s.program.listeners)

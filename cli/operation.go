@@ -113,7 +113,7 @@ func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFl
 // be a retry.
 func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
 	call := bridge.Wire{Name: op.Name(), Args: args}.Call()
-	if _, err := bridge.Check(l.flags.service, call); err != nil {
+	if _, err := bridge.Check(l.flags.service, call); bridge.LeaveSizeToNode(l.flags.service, &call, err) != nil {
 		e, ok := errors.AsType[*quorate.Error](err)
 		if !ok {
 			return quorate.Reply{}, usage("%v", err)

@@ -19,6 +19,7 @@ import (
 
 func (p *program) restoreCommand() *cobra.Command {
 	var dir string
+	var limit int
 	var until moment
 	cmd := &cobra.Command{
 		Use:   "restore FILE|PLACE",
@@ -49,7 +50,7 @@ their existing data. serve --restore performs the same restore on first start.`,
 			}
 			defer file.Close()
 			meter := p.showProgress(cmd)
-			info, err := node.Restore(p.service, node.Config{Dir: dir, Log: slog.New(slog.DiscardHandler)}, meter.Reader("restoring", file))
+			info, err := node.Restore(p.service, node.Config{Dir: dir, ArgsBytesMax: limit, Log: slog.New(slog.DiscardHandler)}, meter.Reader("restoring", file))
 			meter.Stop()
 			if err != nil {
 				return failed("%v", err)
@@ -62,6 +63,7 @@ their existing data. serve --restore performs the same restore on first start.`,
 			return printed(err)
 		},
 	}
+	sizeLimitVar(cmd.Flags(), &limit)
 	pathVar(cmd.Flags(), &dir, "data-dir", "data directory of the first node")
 	cmd.Flags().Var(&until, "until", untilHelp)
 	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)

@@ -11,14 +11,16 @@ import (
 
 // unpackFlags are the flags of the commands that unpack a backup into a temporary directory.
 type unpackFlags struct {
-	until   moment
-	tempDir string
+	until     moment
+	tempDir   string
+	sizeLimit int
 }
 
 // addTo adds the flags to a command. The verb says what the command does with the state.
 func (f *unpackFlags) addTo(cmd *cobra.Command, verb string) {
 	cmd.Flags().Var(&f.until, "until", verb+" the state before this log entry or time")
 	cmd.Flags().StringVar(&f.until.History, "history", "", historyHelp)
+	sizeLimitVar(cmd.Flags(), &f.sizeLimit)
 	pathVar(cmd.Flags(), &f.tempDir, "temp-dir", "directory with enough space for the unpacked state (default: the system's temporary directory)")
 }
 
@@ -34,5 +36,5 @@ func (p *program) withBackup(cmd *cobra.Command, source string, flags unpackFlag
 		return failed("create a directory for the unpacked state: %v; name a writable one with --temp-dir", err)
 	}
 	defer removeTemporary(dir)
-	return use(node.Config{Dir: dir}, file)
+	return use(node.Config{Dir: dir, ArgsBytesMax: flags.sizeLimit}, file)
 }

@@ -169,6 +169,9 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		h.node, h.rejected = nil, errors.Is(err, errRejected) || err == errRows
 		return refuse(len(calls), h.failure(unsent(err)))
 	}
+	if err := cn.checkSize(&calls[0]); err != nil { // so large a call is alone in its frame
+		return refuse(1, err)
+	}
 	h.node, h.cluster = cn.node, cn.cluster.id
 	deadline, _ := ctx.Deadline()
 	a := c.newAttempt(calls)

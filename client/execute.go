@@ -16,7 +16,7 @@ import (
 
 const (
 	// frameCallsBytesMax bounds the calls of one frame, unless a single call is larger. A node
-	// accepts 2 MiB.
+	// accepts 1 MiB more than its size limit.
 	frameCallsBytesMax = 1 << 20
 	// callTimeMax bounds the time for all attempts at a call. The nodes cache a reply for an hour,
 	// and no call may be sent again after that.
@@ -56,7 +56,9 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 			replies[i] = retry.AnswerLookup(refusal, replies[i])
 		}
 	}
-	return legacy.Replies(callreply.WithTypes(c.service, calls, invalid.Merge(replies)))
+	replies = invalid.Merge(replies)
+	c.recallUnsent(ctx, calls, replies)
+	return legacy.Replies(callreply.WithTypes(c.service, calls, replies))
 }
 
 // execute executes valid calls, which it changes.
@@ -99,7 +101,7 @@ func (c *Client) bounded(ctx context.Context, first *engine.Raw) (context.Contex
 
 // checkCall returns an error for a call that cannot be encoded, or that every node refuses for its size.
 func checkCall(call *quorate.Call) error {
-	switch size := argsBytes(call); {
+	switch {
 	case len(call.Name) > nameBytesMax:
 		return quorate.Errorf(quorate.CodeUnknownOperation, "the operation name %.64q... of %d bytes is over the limit of %d", call.Name, len(call.Name), nameBytesMax)
 	case len(call.ID) > quorate.CallIDBytesMax:
@@ -108,17 +110,8 @@ func checkCall(call *quorate.Call) error {
 		return quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(call.Caller), engine.CallerBytesMax)
 	case len(bridge.Raw(call).Args) > callargs.CountMax:
 		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(bridge.Raw(call).Args), callargs.CountMax)
-	case size > quorate.ArgsBytesMax:
-		return quorate.Errorf(quorate.CodeTooLarge, "arguments of %d bytes are over the limit of %d", size, quorate.ArgsBytesMax)
 	}
-	return nil
-}
-
-func argsBytes(call *quorate.Call) (size int) {
-	for _, arg := range bridge.Raw(call).Args {
-		size += len(arg)
-	}
-	return size
+	return bridge.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.SizeLimitMax, engine.SizeAdvice)
 }
 
 // refuse answers n calls with one error.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/resp"
 )
@@ -88,6 +89,8 @@ type cluster struct {
 	// ended is the ids of clusters that had lost their majority, and go on as this one.
 	ended []string
 	nodeinfo.Descent
+	// sizeLimit is the size limit of the node.
+	sizeLimit int
 }
 
 // goesOnFrom reports whether a cluster with an id goes on as this one.
@@ -101,10 +104,12 @@ func readCluster(answer resp.Value) (c cluster, err error) {
 		return c, errors.New("the answer to QUORATE CLUSTER is malformed")
 	}
 	c.id = list[0].Text()
+	c.sizeLimit = quorate.ArgsBytesMax
 	for _, text := range list[1:] {
 		switch {
 		case strings.HasPrefix(text.Text(), ":"):
 			c.ReadField(text.Text())
+			c.sizeLimit = max(c.sizeLimit, nodeinfo.SizeLimitIn(text.Text()))
 		case !strings.Contains(text.Text(), ":"):
 			c.ended = append(c.ended, text.Text())
 		case checkAddress(text.Text()) == nil:

@@ -8,24 +8,28 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
-// bodyBytesMax bounds a body.
+// bodyBytesMax bounds a body for each MiB of the size limit.
 const bodyBytesMax = callargs.JSONBytesMax
+
+func bodyLimit(service *quorate.Service) int64 { return int64(bridge.Scaled(service, bodyBytesMax)) }
 
 // readBody reads the body of a request, which is bounded by http.MaxBytesReader, into a buffer, and returns its
 // text in UTF-8. It takes the memory of the body from an account, which may be nil.
-func readBody(buffer *bytes.Buffer, r *http.Request, memory *share.Account) ([]byte, error) {
+func readBody(buffer *bytes.Buffer, r *http.Request, limit int64, memory *share.Account) ([]byte, error) {
 	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		return nil, quorate.Errorf(quorate.CodeInvalid, "the body has the encoding %.64q: send it without one", encoding)
 	}
 	var body io.Reader = r.Body
 	switch {
-	case r.ContentLength > bodyBytesMax:
-		return nil, bodyTooLarge()
+	case r.ContentLength > limit:
+		return nil, bodyTooLarge(limit)
 	case r.ContentLength < 0:
 		body = accountedReader{body, memory}
 	case !memory.Grow(int(r.ContentLength)):
@@ -43,8 +47,8 @@ func readBody(buffer *bytes.Buffer, r *http.Request, memory *share.Account) ([]b
 
 // bodyError returns the refusal for an error while a body is read.
 func bodyError(err error) error {
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return bodyTooLarge()
+	if e, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return bodyTooLarge(e.Limit)
 	}
 	if err == callreply.ErrNoMemory {
 		return err
@@ -52,8 +56,8 @@ func bodyError(err error) error {
 	return quorate.Errorf(quorate.CodeInvalid, "the body did not arrive in full: %v", err)
 }
 
-func bodyTooLarge() error {
-	return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes", bodyBytesMax)
+func bodyTooLarge(limit int64) error {
+	return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes%s", limit, engine.SizeAdvice)
 }
 
 // accountedReader takes memory for a body of unknown length as it arrives.

@@ -14,12 +14,15 @@ import (
 // Names, defaults and error messages are the same as for the built-in routes. A field that your code has
 // set already, such as from the path, may be missing in the body; a different value there is
 // refused. An empty body counts as {}.
-func ReadArgs(r *http.Request, operation any) (err error) {
+func ReadArgs(r *http.Request, operation any) (err error) { return ReadArgsFor(nil, r, operation) }
+
+// ReadArgsFor is ReadArgs with the size limit of a service. A nil service has the default limit.
+func ReadArgsFor(service *quorate.Service, r *http.Request, operation any) (err error) {
 	var body []byte
 	if r.Body != nil {
 		bounded := *r
-		bounded.Body = http.MaxBytesReader(nil, r.Body, bodyBytesMax)
-		if body, err = readBody(new(bytes.Buffer), &bounded, nil); err != nil {
+		bounded.Body = http.MaxBytesReader(nil, r.Body, bodyLimit(service))
+		if body, err = readBody(new(bytes.Buffer), &bounded, bodyLimit(service), nil); err != nil {
 			return err
 		}
 	}

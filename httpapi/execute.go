@@ -150,9 +150,9 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 	raw.Memory, raw.Port = memory, share.Port(r.RemoteAddr)
 	buffer := s.buffer()
 	defer s.release(buffer)
-	body, err := readBody(buffer, r, memory)
-	if err == callreply.ErrNoMemory && call.ID != "" {
-		callargs.RefuseGuessed(call, args.NoGuess(), callreply.ErrNoMemory)
+	body, err := readBody(buffer, r, bodyLimit(s.config.Service), memory)
+	if call.ID != "" && (err == callreply.ErrNoMemory || quorate.CodeOf(err) == quorate.CodeTooLarge) { // another node may have had more room
+		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	}
 	if err != nil {
 		return err

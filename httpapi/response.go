@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/values"
 )
@@ -252,20 +253,20 @@ func (s *Server) sendPanic(w http.ResponseWriter, r *http.Request) {
 	sendFailure(w, failure{status: http.StatusInternalServerError, err: internalError, effect: true})
 }
 
-// discardBytesMax bounds what is read of the body of a request that was refused.
+// discardBytesMax bounds what is read of the body of a request that was refused, for each MiB of the size limit.
 const discardBytesMax = 64 << 20
 
 // discardRest returns a function that sends the response and then reads the rest of the body. Many
 // clients read no response before they have sent all of the body: they would only see that the
 // connection is closed.
-func discardRest(w http.ResponseWriter, r *http.Request) func() {
+func (s *Server) discardRest(w http.ResponseWriter, r *http.Request) func() {
 	control := http.NewResponseController(w)
 	if r.Header.Get("Expect") != "" || control.EnableFullDuplex() != nil {
 		return func() {} // the client waits for the response, or this is not HTTP/1
 	}
 	return func() {
 		if control.Flush() == nil {
-			_, _ = io.CopyN(io.Discard, r.Body, discardBytesMax) // the client may be gone
+			_, _ = io.CopyN(io.Discard, r.Body, int64(bridge.Scaled(s.config.Service, discardBytesMax))) // the client may be gone
 		}
 	}
 }
@@ -284,10 +285,10 @@ func (s *Server) harden(next http.Handler) http.Handler {
 		limited := &struct {
 			request http.Request
 			body    trackedBody
-		}{*r, trackedBody{http.MaxBytesReader(w, r.Body, bodyBytesMax), &s.drain, r}}
+		}{*r, trackedBody{http.MaxBytesReader(w, r.Body, bodyLimit(s.config.Service)), &s.drain, r}}
 		limited.request.Body = &limited.body
 		if r.ContentLength < 0 || r.ContentLength > bodyBytesSmall {
-			defer discardRest(w, r)()
+			defer s.discardRest(w, r)()
 			if r.Context().Value(connKey{}) != nil { // a server of the user's own keeps its deadline
 				limited.request.Body = &extendingBody{ReadCloser: &limited.body, control: http.NewResponseController(w)}
 			}

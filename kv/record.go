@@ -28,7 +28,7 @@ func newRecord(tx *quorate.Tx, value quorate.Value) record {
 }
 
 // StringBytesMax is the maximum length of a string, even if several commands build it. It equals
-// the limit for arguments, so that each string can be stored again.
+// the limit for arguments, so that each string can be stored again, and quorate.SizeLimit raises both.
 const StringBytesMax = quorate.ArgsBytesMax
 
 // read returns the value of a key, and whether it exists.

@@ -88,12 +88,12 @@ func (r *record) ParseRow(text engine.RowText) error {
 }
 
 // CheckRow implements engine.TextRow.
-func (r *record) CheckRow(key []byte) error {
+func (r *record) CheckRow(key []byte, sizeLimit int) error {
 	switch {
 	case r.value().Kind() == values.KindNone:
 		return errors.New("the row has no value")
-	case len(r.value().Text()) > StringBytesMax:
-		return checkText(len(r.value().Text()))
+	case len(r.value().Text()) > sizeLimit:
+		return checkText(len(r.value().Text()), sizeLimit)
 	}
 	return Key(key).check()
 }

@@ -2,7 +2,8 @@ package kv
 
 import (
 	"github.com/quorate/quorate"
-
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/values"
 )
 
@@ -27,7 +28,7 @@ func (a Append) Apply(tx *quorate.Tx) (int64, error) {
 		return int64(len(a.Value.String())), nil
 	}
 	text := value.String() + a.Value.String()
-	if err := checkText(len(text)); err != nil {
+	if err := checkText(len(text), sizeLimit(tx)); err != nil {
 		return 0, err
 	}
 	storeKeepExpiry(tx, a.Key, values.Bytes(text))
@@ -61,11 +62,11 @@ func (s SetRange) Apply(tx *quorate.Tx) (int64, error) {
 	if len(s.Value) == 0 {
 		return int64(len(text)), nil
 	}
-	if s.Offset > StringBytesMax {
-		return 0, checkText(StringBytesMax + 1)
+	if limit := sizeLimit(tx); s.Offset > int64(limit) {
+		return 0, checkText(limit+1, limit)
 	}
 	end := int(s.Offset) + len(s.Value)
-	if err := checkText(end); err != nil {
+	if err := checkText(end, sizeLimit(tx)); err != nil {
 		return 0, err
 	}
 	written := make([]byte, max(end, len(text)))
@@ -76,9 +77,11 @@ func (s SetRange) Apply(tx *quorate.Tx) (int64, error) {
 }
 
 // checkText returns an error if a string is too long.
-func checkText(length int) error {
-	if length > StringBytesMax {
-		return quorate.Errorf(quorate.CodeTooLarge, "the string would be longer than the limit of %d bytes", StringBytesMax)
+func checkText(length, limit int) error {
+	if length > limit {
+		return quorate.Errorf(quorate.CodeTooLarge, "the string would be longer than the limit of %d bytes%s", limit, engine.SizeAdvice)
 	}
 	return nil
 }
+
+func sizeLimit(tx *quorate.Tx) int { return bridge.ServiceOf(&tx.View).SizeLimit() }

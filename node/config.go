@@ -125,6 +125,9 @@ type Config struct {
 	// It is at least 32 MiB. The garbage collector needs room beyond it. The default and the maximum are the memory limit of
 	// the process (GOMEMLIMIT) when the node starts. Without either, caches and memtables take up to about 220 MiB.
 	MemoryBytes int64
+	// ArgsBytesMax raises the size limit for arguments and rows, like a quorate.SizeLimit in the Define of the service. Set it
+	// on all members. A raised limit needs a memory budget of 32 times its size. Default: the limit of the service.
+	ArgsBytesMax int
 
 	// platform is the disk and the clocks of the node.
 	platform platform.Platform
@@ -251,7 +254,7 @@ func (c Config) check() error {
 	if c.ElectionTimeout < 10*time.Millisecond {
 		return fmt.Errorf("an election timeout of %v is below 10ms", c.ElectionTimeout)
 	}
-	return nil
+	return c.checkSizeLimit(c.ArgsBytesMax)
 }
 
 // errNoMembers is the error of a new node without a list of members.

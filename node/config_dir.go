@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/backupfile"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 )
@@ -18,12 +19,13 @@ func (c Config) oldData() datadir.OldData {
 }
 
 // openDirectory locks the data directory of a node, or prepares a new one.
-func (c Config) openDirectory(service string) (*datadir.Dir, error) {
+func (c Config) openDirectory(service *quorate.Service) (*datadir.Dir, error) {
 	dir := c.directory()
+	dir.LevelWanted = min(dir.LevelMax, level.Wanted(service.SizeLimit()))
 	if err := dir.Open(); err != nil {
 		return nil, err
 	}
-	return dir, dir.Identify(datadir.Owner{Service: service, Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
+	return dir, dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
 }
 
 // CheckDir returns an error with which Start would refuse the data directory, as far as can be determined
@@ -32,6 +34,9 @@ func (c Config) openDirectory(service string) (*datadir.Dir, error) {
 func (c Config) CheckDir(service *quorate.Service) error {
 	c, err := c.withDefaults()
 	if err != nil {
+		return err
+	}
+	if _, err := c.sized(service); err != nil {
 		return err
 	}
 	d := c.directory()

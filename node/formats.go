@@ -55,7 +55,7 @@ func Formats() map[string]int {
 
 		"backup":  level.Max,
 		"archive": entry.ArchiveVersion,
-		"rows":    level.Max,
+		"rows":    level.Usual,
 		"export":  implied,
 	}
 }

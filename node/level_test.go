@@ -160,7 +160,7 @@ func TestLevel_NewCluster_BeginsAtTheHighest(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()
 		// The backup has the level of the state, before any write.
-		if u, backup := c.nodes[0].Status(t.Context()).Upgrade(), c.mustBackup(1); u.Level != level.Max || u.FinishDue || backup[len("QBACKUP")] != level.Max {
+		if u, backup := c.nodes[0].Status(t.Context()).Upgrade(), c.mustBackup(1); u.Level != level.Usual || u.FinishDue || backup[len("QBACKUP")] != level.Usual {
 			t.Errorf("%+v, with a backup that begins with %q", u, backup[:8])
 		}
 	})

@@ -106,6 +106,9 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if service, err = config.sized(service); err != nil {
+		return nil, err
+	}
 	if config.choosesPort() {
 		return startOnAnyPort(service, config)
 	}
@@ -122,7 +125,7 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 // start is Start for a complete configuration. Its errors have no advice yet.
 func start(service *quorate.Service, config Config) (*Node, error) {
 	config.oldData().MakeRoom(0)
-	dir, err := config.openDirectory(service.Name())
+	dir, err := config.openDirectory(service)
 	if err != nil {
 		return nil, err
 	}

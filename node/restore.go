@@ -25,7 +25,7 @@ import (
 var ErrNothingToRestore = errors.New("there is nothing to restore")
 
 // Restore initializes an empty data directory for the first member of a new cluster, with the state in a
-// backup. Only Dir and Log of the configuration are used. Start the node with the directory, and the
+// backup. Only Dir, Log and ArgsBytesMax of the configuration are used. Start the node with the directory, and the
 // other nodes with Config.Join. The log from Node.ArchiveLog may follow the backup: without a gap, in
 // one or more parts, which may overlap. The result describes the state after that log has been applied.
 //
@@ -35,7 +35,7 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 // has the level of the state.
 //
 // Instead of a backup, Restore also accepts rows from ExportRows, which include no cached replies or
-// sessions. Such a cluster has the highest level.
+// sessions. Such a cluster has the level of a new one.
 //
 // Restore returns ErrShape if Open would refuse the restored data.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
@@ -76,7 +76,11 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(datadir.His
 	}
 	config.platform.Memory = share.BudgetOf(config.MemoryBytes)
 	config.platform = config.platform.WithDefaults()
-	dir, err := config.openDirectory(service.Name())
+	service, err := config.sized(service)
+	if err != nil {
+		return err
+	}
+	dir, err := config.openDirectory(service)
 	if err != nil {
 		return config.explain(err)
 	}
@@ -114,7 +118,7 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 // It compares the shapes as Open does, and rehearses the migrations as a leader does. The error wraps ErrShape, or
 // names the rows that cannot be migrated. CheckBackup also returns the number of rows that it has rehearsed.
 //
-// Only Dir, Log and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
+// Only Dir, Log, ArgsBytesMax and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
 	err = inNewDirectory(service, config, func(h datadir.History) error {

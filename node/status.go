@@ -154,7 +154,7 @@ type Member struct {
 	// StateHash is the hash of the state at AppliedIndex.
 	StateHash string `json:"state_hash,omitempty"`
 	// Level is the level of the cluster that the member has recorded, and LevelMax the highest level that its
-	// release supports.
+	// release supports. A member offers level 3 only if it has a raised size limit, or is at that level.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
 	// ClockOffsetMS is a lower bound, in milliseconds, on how far the member's wall clock is ahead of this node's,
@@ -366,7 +366,8 @@ func (n *Node) ownReply() (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
 		return statusReply{}, err
 	}
-	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli(), LevelMax: n.dir.LevelMax}
+	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli()}
+	reply.LevelMax = max(n.dir.LevelWanted, reply.Level)
 	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
 		reply.Backups = backups
 	} else {

@@ -61,6 +61,8 @@ func (s Status) Upgrade() Upgrade {
 		u.Summary = "level 1; the node that answers runs Quorate release v0.2.0, which knows no other level"
 	case u.FinishDue:
 		u.Summary = fmt.Sprintf("level %d; all members support level %d, so upgrade finish is due", u.Level, u.LevelMax)
+	case len(u.Older) > 0 && u.LevelMax == level.LargeRows:
+		u.Summary = fmt.Sprintf("level %d; level %d needs a release with a raised size limit on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
 	case len(u.Older) > 0:
 		u.Summary = fmt.Sprintf("level %d; level %d needs a newer release on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
 	case u.Level < u.LevelMax && len(u.Silent) == 0:
@@ -102,7 +104,7 @@ func (n *Node) FinishUpgrade(ctx context.Context) error {
 // tryFinish makes one attempt to finish the upgrade, and returns the level that is reached if it succeeds.
 func (n *Node) tryFinish(ctx context.Context, status Status) (int, error) {
 	switch u := status.Upgrade(); {
-	case u.Level >= max(u.LevelMax, n.dir.LevelMax):
+	case u.Level >= max(u.LevelMax, n.dir.LevelWanted):
 		return u.Level, nil
 	case len(u.Older) > 0:
 		return 0, quorate.Errorf(quorate.CodeFailed, "the cluster stays at %s", u.Summary)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -84,7 +85,7 @@ func quorateCluster(c *conn, _ [][]byte) {
 	}
 	answer := []resp.Value{resp.BulkValue(id)}
 	descent := member.Descent()
-	for _, field := range slices.Concat(member.RESPAddrs(), member.Ended(), descent.Fields()) {
+	for _, field := range slices.Concat(member.RESPAddrs(), member.Ended(), descent.Fields(), nodeinfo.SizeLimitFields(c.server.config.Service)) {
 		answer = append(answer, resp.BulkValue(field))
 	}
 	c.reply(resp.ArrayValue(answer...))

@@ -11,11 +11,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/deadline"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/stats"
@@ -113,9 +115,19 @@ func New(config Config) *Server {
 	s.drained, s.drain = context.WithCancel(s.base)
 	s.health, s.peers = newHealthMonitor(s), &peers{server: s}
 	s.limitsBeforeAuth = resp.LimitsBefore()
-	s.limitsAfterAuth = resp.LimitsAfter(s.allowsManyArgs)
-	s.limitsAfterAuth.BulkBytesLarge, s.limitsAfterAuth.Large = frameBytesMax, isFrame
+	s.limitsAfterAuth = s.callLimits()
 	return s
+}
+
+// callLimits returns the limits for a client that has logged in.
+func (s *Server) callLimits() resp.Limits {
+	raised := s.config.Service.SizeLimit() - quorate.ArgsBytesMax
+	limits := resp.LimitsAfter(s.allowsManyArgs)
+	limits.CallBytes += raised
+	limits.BulkBytes += raised
+	limits.BulkBytesLarge, limits.Large = frameBytesMax+raised, isFrame
+	limits.SizeAdvice = engine.SizeAdvice
+	return limits
 }
 
 // newRunID returns 40 random hex digits, as in Redis.

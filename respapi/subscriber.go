@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/text/glob"
 )
@@ -80,7 +81,7 @@ type subscriber struct {
 	ended chan struct{}
 }
 
-// messageBytesMax bounds the messages that wait for a client. One that reads more slowly is disconnected,
+// messageBytesMax bounds the messages that wait for a client, for each MiB of the size limit. One that reads more slowly is disconnected,
 // as Redis does it, and so is one whose address has its share of the memory.
 const messageBytesMax = 8 << 20
 
@@ -88,7 +89,7 @@ const messageBytesMax = 8 << 20
 func (s *subscriber) add(m delivery) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.bytes += m.message.Size(); s.bytes > messageBytesMax || !s.memory.Grow(m.cost()) {
+	if s.bytes += m.message.Size(); s.bytes > bridge.Scaled(s.conn.server.config.Service, messageBytesMax) || !s.memory.Grow(m.cost()) {
 		_ = s.conn.net.Close() // the goroutine of the connection notices
 		return
 	}

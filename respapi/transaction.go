@@ -9,10 +9,11 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// Limits of one transaction.
+// Limits of one transaction, at the default size limit.
 const (
 	// queueBytesMax bounds the arguments between MULTI and EXEC. More do not fit one call.
 	queueBytesMax = quorate.ArgsBytesMax
@@ -148,9 +149,9 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		c.reply(ErrorReply(callreply.ErrNoMemory))
 		return
 	}
-	if q.bytes > queueBytesMax || q.args > queueArgsMax || len(q.calls) == queueCallsMax {
+	if limit := bridge.Scaled(c.server.config.Service, queueBytesMax); q.bytes > limit || q.args > queueArgsMax || len(q.calls) == queueCallsMax {
 		q.broken, q.calls = true, nil
-		c.reply(ErrorReply(errorf("the transaction exceeds the limit of %d bytes, %d arguments or %d commands", queueBytesMax, queueArgsMax, queueCallsMax)))
+		c.reply(ErrorReply(errorf("the transaction exceeds the limit of %d bytes, %d arguments or %d commands%s", limit, queueArgsMax, queueCallsMax, engine.SizeAdvice)))
 		return
 	}
 	if cmd.name == "select" {

@@ -19,6 +19,8 @@ var (
 	Bind               = hooks.Calls.Bind
 	Check              = hooks.Calls.Check
 	CheckShapes        = hooks.Calls.CheckShapes
+	CheckSize          = hooks.Calls.CheckSize
+	LeaveSizeToNode    = hooks.Calls.LeaveSizeToNode
 	Apply              = hooks.Calls.Apply
 	Read               = hooks.Calls.Read
 	CallInTx           = hooks.Calls.Call

@@ -50,3 +50,16 @@ func Extensions[T any](s *quorate.Service) (all []T) {
 	}
 	return all
 }
+
+// WithSizeLimit returns a service whose size limit is at least so many bytes, which must not exceed quorate.SizeLimitMax.
+func WithSizeLimit(s *quorate.Service, bytes int) *quorate.Service {
+	if bytes <= s.SizeLimit() {
+		return s
+	}
+	return quorate.Define(s.Name(), s, quorate.SizeLimit(bytes))
+}
+
+// Scaled returns a limit that is right for the default size limit, in proportion to the size limit of a service.
+func Scaled(s *quorate.Service, bytes int) int {
+	return int(int64(bytes) * int64(s.SizeLimit()) / quorate.ArgsBytesMax)
+}

@@ -30,5 +30,5 @@ type TextRow interface {
 	// ParseRow sets the row from its form.
 	ParseRow(RowText) error
 	// CheckRow returns an error if the operations of the table cannot use the row under a stored key.
-	CheckRow(key []byte) error
+	CheckRow(key []byte, sizeLimit int) error
 }

@@ -44,6 +44,8 @@ type Limits struct {
 	Large          func(name []byte) bool
 	// Memory, if not nil, has the memory of calls over callBytesSmall. One that does not fit is skipped.
 	Memory *share.Account
+	// SizeAdvice ends the errors for CallBytes and BulkBytes.
+	SizeAdvice string
 	// Unauthenticated selects the errors that Redis has before authentication.
 	Unauthenticated bool
 }
@@ -120,9 +122,9 @@ func (l *Limits) checkLength(n int64, most, arrived int) error {
 	case n > int64(most) && l.Unauthenticated:
 		return protocolError("unauthenticated bulk length")
 	case n > int64(most):
-		return tooLarge("an argument has %d bytes, and the limit is %d", n, most)
+		return tooLarge("an argument has %d bytes, and the limit is %d%s", n, most, l.SizeAdvice)
 	case n > int64(l.CallBytes-arrived):
-		return tooLarge("the command is over the limit of %d bytes", l.CallBytes)
+		return tooLarge("the command is over the limit of %d bytes%s", l.CallBytes, l.SizeAdvice)
 	}
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 // A snapshot of the state is sent to another node as a stream. Its numbers are little-endian:
@@ -51,7 +51,7 @@ const (
 	blockBytes = 512 << 10
 	// blockBytesMax is the maximum size of a block before compression: one byte less than full,
 	// plus the largest record.
-	blockBytesMax = blockBytes + keyBytesMax + quorate.RowBytesMax + 1<<10
+	blockBytesMax = blockBytes + keyBytesMax + engine.StoredBytesMax + 1<<10
 
 	prefixBytes      = len(streamMagic) + 1 + 8
 	headerBytes      = prefixBytes + metaBytes + 4

@@ -74,7 +74,7 @@ func withinLimits(key []byte, valueBytes int) bool {
 		head += expiryBytes
 	}
 	fits := len(key) <= head+quorate.KeyBytesMax || engine.CountedKeyBytes(key[head:]) <= quorate.KeyBytesMax
-	return fits && valueBytes <= quorate.RowBytesMax && slices.Contains(spaces[:], Space(key[0]))
+	return fits && valueBytes <= engine.StoredBytesMax && slices.Contains(spaces[:], Space(key[0]))
 }
 
 // metaKey is the only key of its space.

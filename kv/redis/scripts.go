@@ -70,7 +70,8 @@ func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	readOnly = readOnly || !script.Writes
 	_, at := bridge.StateOf(tx)
 	defer multidb.SelectDatabase(&tx.View, at.Database) // the script may select another one
-	result, err := script.On(at.Log, at.TimeMax).Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
+	script = script.On(at.Log, at.TimeMax, bridge.ServiceOf(&tx.View).SizeLimit())
+	result, err := script.Run(e.Keys, e.Args, func(args [][]byte) respapi.Value { return callInScript(tx, args, readOnly) })
 	switch {
 	case errors.Is(err, lua.ErrTime):
 		err = quorate.Errorf(quorate.CodeTooSlow, "%v", err)

@@ -7,6 +7,9 @@
 //	level 1   release v0.2.0
 //	level 2   release v0.3.0; the level itself is recorded: in node.json, the state, log entries and backups;
 //	          streams and databases 1 to 15 can be stored
+//	level 3   rows and cached replies can be larger than 1,025 KiB
+//
+// A cluster goes to level 3 only if its service has raised the size limit, so other clusters keep working with release v0.3.0.
 //
 // The level is part of the replicated state (storage.Meta), and a log entry raises it. docs/FORMATS.md lists
 // the formats.
@@ -20,9 +23,24 @@ import (
 const (
 	// First is the level of data and of nodes that name none.
 	First = 1
-	// Max is the highest level that this release supports. New clusters begin at it.
-	Max = 2
+	// Usual is the level of a new cluster whose service has SizeLimitUsual.
+	Usual = 2
+	// LargeRows is the first level at which a higher size limit applies.
+	LargeRows = 3
+	// Max is the highest level that this release supports.
+	Max = 3
 )
+
+// SizeLimitUsual is the size limit that every release supports.
+const SizeLimitUsual = 1 << 20
+
+// Wanted returns the level for a service with a size limit.
+func Wanted(sizeLimit int) int {
+	if sizeLimit > SizeLimitUsual {
+		return LargeRows
+	}
+	return Usual
+}
 
 // ErrNewer is wrapped by the errors for data of a newer release. Such data is not damaged, and must be
 // kept as it is.
@@ -36,8 +54,11 @@ func NewerFormat(format string, version, highest int) error {
 // Needs says which release supports a level. example is the version of a program that does, or "".
 func Needs(level int, example string) string {
 	release := "a newer version"
-	if level == 2 {
-		release = "a newer version, built with Quorate v0.3.0 or later"
+	switch level {
+	case Usual:
+		release += ", built with Quorate v0.3.0 or later"
+	case LargeRows:
+		release += ", built with a release of Quorate after v0.3.0"
 	}
 	if example == "" || example == "(devel)" {
 		return release

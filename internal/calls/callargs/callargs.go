@@ -29,7 +29,7 @@ type (
 // CountMax bounds the arguments of one call, and the elements inside one argument.
 const CountMax = args.CountMax
 
-// JSONBytesMax bounds the JSON of one call. In the longest spelling, arguments are in base64 and each character of that
+// JSONBytesMax bounds the JSON of one call, for each MiB of the size limit. In the longest spelling, arguments are in base64 and each character of that
 // is an escape of six bytes, which makes 8 MiB. Another MiB is for names and white space.
 const JSONBytesMax = 9 << 20
 

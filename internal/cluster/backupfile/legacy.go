@@ -20,16 +20,23 @@ import (
 )
 
 // The backup command verifies what it receives, and may be older than the node. A state of level 2 that uses no
-// feature of that level is also a valid state of level 1, so an older caller gets it in the format of level 1.
+// feature of that level is also a valid state of level 1, so an older caller gets it in the format of level 1. A
+// cluster is at level 3 only in order to use its feature, so that state has no older format.
 
-// This fails to compile at level 3: findLevel2 knows only the difference between levels 1 and 2.
-const _ = uint(2 - level.Max)
+// This fails to compile at level 4, which backupLevel does not know.
+const _ = uint(3 - level.Max)
 
 // backupLevel returns the level in whose format the caller of Write gets a state.
 func backupLevel(ctx context.Context, state *storage.View, service *quorate.Service, log *slog.Logger) (int, error) {
 	own, reader := state.Meta().Level(), level.OfReader(ctx)
 	if own <= max(reader, level.First) {
 		return own, nil
+	}
+	if own == level.LargeRows && reader == level.Undeclared {
+		return own, nil // an older command names the format that it cannot read
+	}
+	if own == level.LargeRows {
+		return 0, errOlderCaller(reader, own, "a raised size limit")
 	}
 	found, err := findLevel2(ctx, service, state)
 	if err = errors.Join(err, state.Err()); err != nil {
@@ -40,13 +47,17 @@ func backupLevel(ctx context.Context, state *storage.View, service *quorate.Serv
 		return level.First, nil
 	}
 	if reader != level.Undeclared {
-		return 0, quorate.Errorf(quorate.CodeFailed, "the caller reads backups up to cluster level %d, but the state has %s: upgrade the caller to %s",
-			reader, found, level.Needs(own, ""))
+		return 0, errOlderCaller(reader, own, found)
 	}
 	// A refusal would also stop the backup command of v0.3.0.
 	log.Warn("sending a backup of format 2; if the caller is the backup command of Quorate v0.2.0, it will fail: upgrade it to v0.3.0 or later",
 		"reason", "the state has "+found)
 	return own, nil
+}
+
+func errOlderCaller(reader, own int, feature string) error {
+	return quorate.Errorf(quorate.CodeFailed, "the caller reads backups up to cluster level %d, but the state has %s: upgrade the caller to %s",
+		reader, feature, level.Needs(own, ""))
 }
 
 // findLevel2 describes the first data in a state that needs cluster level 2, or returns "" if there is none.

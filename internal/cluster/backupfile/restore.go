@@ -42,14 +42,14 @@ func RestoreState(dir *datadir.Dir, data *localdata.Data, backup io.Reader) (inf
 	var snapshot io.Reader = stream
 	var header Header
 	if hasRows(stream) {
+		if err := dir.RaiseLevel(dir.LevelWanted); err != nil { // rows have no level, so this is as any new cluster
+			return info, nil, err
+		}
 		rows, err := loadRows(data, stream)
 		if err != nil {
 			return info, nil, nameBackup(backup, err)
 		}
 		defer rows.state.Close()
-		if err := dir.RaiseLevel(dir.LevelMax); err != nil { // rows have no level, so this is as any new cluster
-			return info, nil, err
-		}
 		snapshot, lineage = rows.state, rows.lineage
 		header.Info = Info{Service: own.Service, MadeAt: time.Now().UTC(), Keys: rows.count, Expired: rows.expired, Users: rows.users}
 	} else if header, err = ReadHeader(stream); err != nil {

@@ -90,7 +90,7 @@ const (
 	loadRowsMax, loadBytesMax = 1024, 256 << 10
 	// LoadTimeMax bounds such a transaction. It waits for its rows, which may come through a pipe, and delays no other.
 	LoadTimeMax = 24 * time.Hour
-	// lineBytesMax bounds a line: a row of 1 MiB takes up to six times as much with escapes.
+	// lineBytesMax bounds a line for each MiB of the size limit: a row takes up to six times as much with escapes.
 	lineBytesMax = 8 << 20
 )
 
@@ -104,7 +104,7 @@ type loadedRows struct {
 
 // loadRows stores exported rows in the empty state of a node.
 func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err error) {
-	lines := &rowsReader{records: textfile.NewRecords(from, lineBytesMax)}
+	lines := &rowsReader{records: textfile.NewRecords(from, bridge.Scaled(data.Service(), lineBytesMax))}
 	header, err := lines.header()
 	if err != nil {
 		return loaded, err

@@ -59,9 +59,10 @@ type Dir struct {
 	fs       vfs.FS
 	path     string
 	lock     io.Closer
-	// LevelMax is the highest level that this release supports.
-	LevelMax int
-	saved    atomic.Pointer[Identity]
+	// LevelMax is the highest level that this release supports. LevelWanted is the level at which this node would begin
+	// a cluster, and to which it would upgrade one: see level.Wanted.
+	LevelMax, LevelWanted int
+	saved                 atomic.Pointer[Identity]
 	// updating is held while Update writes. It is a channel, because that takes time.
 	updating chan struct{}
 	// known has a *knownFile for each name.
@@ -72,7 +73,7 @@ type Dir struct {
 // At returns the data directory at a path, without touching it. The platform must have its defaults. log may be nil
 // unless Open or OpenJournal is called.
 func At(path string, p platform.Platform, log *slog.Logger) *Dir {
-	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: make(chan struct{}, 1)}
+	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, LevelWanted: min(p.LevelMax, level.Usual), updating: make(chan struct{}, 1)}
 }
 
 // Lock locks an existing directory until Close.

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,7 +31,7 @@ import (
 //   - One is silent: it may be the rest of a cluster whose other members have lost their disks. The
 //     node waits.
 //
-// A new cluster begins at the highest level that all of its first members support.
+// A new cluster begins at the highest level that all of its first members want.
 //
 // So the command line is the same on all nodes, and for each start.
 //
@@ -228,9 +229,9 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	var ids []transport.NodeID
 	var initial []datadir.InitialMember
 	var profiles []Profile
-	common := b.dir.LevelMax
+	common := b.dir.LevelWanted
 	for _, info := range found {
-		common = min(common, info.levelMax())
+		common = min(common, cmp.Or(info.LevelWanted, info.levelMax()))
 		ids = append(ids, info.Node)
 		initial = append(initial, datadir.InitialMember{Node: info.Node, Peer: info.Peer})
 		info.Moved, info.Renamed = true, true // as ProfileOf says of an initial member

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -39,8 +40,8 @@ func (im *importer) callsOf(p part) (calls []queued, err error) {
 
 func (im *importer) callsOfString(p part) ([]queued, error) {
 	text := p.value.Text()
-	if len(text) > kv.StringBytesMax {
-		return nil, stringTooLong(int64(len(text)))
+	if len(text) > im.sizeLimit() {
+		return nil, im.stringTooLong(int64(len(text)))
 	}
 	calls, err := im.parse(im.put(p))
 	if isTooLarge(err) { // a string may be as long as all arguments of a call together
@@ -57,8 +58,10 @@ func (im *importer) callsOfString(p part) ([]queued, error) {
 	return calls, nil
 }
 
-func stringTooLong(length int64) *keyError {
-	return keyErrorf("a string of %d bytes is over the limit of %d", length, kv.StringBytesMax)
+func (c Cluster) sizeLimit() int { return c.Executor.Service().SizeLimit() }
+
+func (c Cluster) stringTooLong(length int64) *keyError {
+	return keyErrorf("a string of %d bytes is over the limit of %d%s", length, c.sizeLimit(), engine.SizeAdvice)
 }
 
 // put returns the call that stores a string.

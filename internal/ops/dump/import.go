@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/jsonwire"
@@ -38,7 +39,7 @@ func (c Cluster) Import(ctx context.Context, r io.Reader, options Options) (Repo
 	if fromEtcd {
 		err = im.importEtcd(text)
 	} else {
-		err = im.importObjects(textfile.NewRecords(text, LineBytesMax))
+		err = im.importObjects(textfile.NewRecords(text, bridge.Scaled(c.Executor.Service(), LineBytesMax)))
 	}
 	if input.err != nil && errors.Is(err, input.err) {
 		err = input.err

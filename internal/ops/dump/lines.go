@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// LineBytesMax bounds a line: a value of 1 MiB takes up to six times as much with escapes.
+	// LineBytesMax bounds a line for each MiB of the size limit: a value takes up to six times as much with escapes.
 	LineBytesMax = 8 << 20
 	// partBytesMax is how many bytes of elements a line or a call has at most, unless it has only one element.
 	partBytesMax = 512 << 10

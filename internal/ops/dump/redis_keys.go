@@ -172,8 +172,8 @@ func (r *redisKeys) readString(key string) (part, error) {
 	if err != nil {
 		return part{}, err
 	}
-	if length := replies[0].Int(); length > kv.StringBytesMax { // it may have 512 MiB
-		return part{}, stringTooLong(length)
+	if length := replies[0].Int(); length > int64(r.sizeLimit()) { // it may have 512 MiB
+		return part{}, r.stringTooLong(length)
 	}
 	replies, err = r.conn.do([]string{"GET", key}, []string{"PTTL", key})
 	if err != nil {

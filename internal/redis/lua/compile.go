@@ -24,9 +24,10 @@ type Script struct {
 	//	#!lua flags=no-writes,allow-stale
 	Writes, Flagged bool
 	proto           *lua.FunctionProto
-	// log and timeMax are zero in the cache; see On.
-	log     *slog.Logger
-	timeMax time.Duration
+	// log, timeMax and sizeLimit are zero in the cache; see On.
+	log       *slog.Logger
+	timeMax   time.Duration
+	sizeLimit int
 }
 
 const (

@@ -51,7 +51,7 @@ func TestScript_On_TimeLimit(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		for callTimeout, want := range map[time.Duration]string{0: "than 500ms", 8 * time.Second: "than 4s", 11 * time.Second: "<nil>"} {
-			_, err := script.On(nil, callTimeout).Run(nil, nil, func([][]byte) resp.Value {
+			_, err := script.On(nil, callTimeout, 0).Run(nil, nil, func([][]byte) resp.Value {
 				time.Sleep(5 * time.Millisecond)
 				return resp.SimpleValue("PONG")
 			})

@@ -24,6 +24,7 @@ import (
 
 	"github.com/yuin/gopher-lua"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/values"
 )
@@ -43,11 +44,12 @@ type Error struct{ Text string }
 // Error implements error.
 func (e *Error) Error() string { return e.Text }
 
-// On returns the script with the settings of a node: a log for redis.log, and the time limit of a call. Their zero
-// values stand for the default logger and the default limit.
-func (s *Script) On(log *slog.Logger, callTimeout time.Duration) *Script {
+// On returns the script with the settings of a node: a log for redis.log, and the limits of a call. Their zero
+// values stand for the default logger and the default limits.
+func (s *Script) On(log *slog.Logger, callTimeout time.Duration, sizeLimit int) *Script {
 	own := *s
 	own.log, own.timeMax = log, callTimeout/callShare
+	own.sizeLimit = sizeLimit
 	return &own
 }
 
@@ -57,6 +59,7 @@ func (s *Script) On(log *slog.Logger, callTimeout time.Duration) *Script {
 // is an *Error, ErrTime or ErrMemory.
 func (s *Script) Run(keys, args []string, call Call) (values.Value, error) {
 	r := newRun(call, cmp.Or(s.log, slog.Default()), cmp.Or(s.timeMax, timeMax))
+	r.sizeLimit = cmp.Or(s.sizeLimit, quorate.ArgsBytesMax)
 	l := lua.NewState(lua.Options{
 		SkipOpenLibs: true, CallStackSize: callDepthMax, MinimizeStackMemory: true,
 		RegistrySize: registrySize, RegistryMaxSize: registryMax, RegistryGrowStep: registrySize,

@@ -58,6 +58,8 @@ type run struct {
 	place string
 	// commands counts the calls of redis.call since the script last caused a garbage collection.
 	commands int
+	// sizeLimit bounds the arguments of redis.call.
+	sizeLimit int
 	// logged counts the messages of redis.log.
 	logged int
 	// threads has a thread for each level of pcall, and protected is how many are in use.

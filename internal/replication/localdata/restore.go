@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
@@ -24,6 +25,9 @@ func (d *Data) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool,
 		return err
 	}
 	err := merge(1, statemachine.NoOpAfterGap(term, revision))
+	if err == nil && d.Machine.Level() >= level.LargeRows {
+		err = merge(2, d.Machine.NoOp(term)) // raises the state to that level
+	}
 	more := true
 	load := bridge.Function(d.config.Service, func(tx *quorate.Tx) (err error) {
 		more, err = next(tx)
@@ -33,7 +37,7 @@ func (d *Data) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool,
 		}
 		return err
 	})
-	for index := uint64(2); err == nil && more; index++ {
+	for index := d.Machine.Meta().Index + 1; err == nil && more; index++ {
 		var executed *statemachine.Execution
 		executed, err = d.Machine.Execute(logtime.Stamp{Time: logtime.Time(index), Term: term, Offset: began}, []quorate.Call{load})
 		if err == nil {
@@ -81,3 +85,6 @@ func (d *Data) BeginHistory(self transport.NodeID, unseen bool, now time.Time) (
 func (d *Data) HasBegun(since uint64) (bool, error) {
 	return d.Snapshots.HasBegun(d.WAL, d.Machine.Meta(), since)
 }
+
+// Service returns the service whose rows the state has.
+func (d *Data) Service() *quorate.Service { return d.config.Service }

@@ -4,8 +4,10 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/engine"
 )
 
 // check separates invalid calls from the valid ones, and returns these under the names of their
@@ -51,4 +53,15 @@ func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
 		bridge.Raw(&calls[i]).Refusal = err
 	}
 	return calls
+}
+
+// checkSizeAtLevel refuses arguments that a member of an older release could not take. While the cluster forms, its level is unknown.
+func (r *Replica) checkSizeAtLevel(call *quorate.Call) error {
+	if r.service.SizeLimit() == quorate.ArgsBytesMax || r.data.Machine.Level() >= level.LargeRows {
+		return nil
+	}
+	if _, err := r.running(); err != nil {
+		return nil
+	}
+	return bridge.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.ArgsBytesMax, engine.LevelAdvice)
 }

@@ -34,7 +34,7 @@ const (
 	LogBytesMax = 25 << 20
 	// controlBytesMax is 0.5 ms at 1 Gbit/s: no urgent frame waits longer for another one.
 	controlBytesMax = 64 << 10
-	// callsBytesMax fits 24 calls of the largest size (1 MiB), a scan of as much, or the largest
+	// callsBytesMax fits three calls of the largest size (8 MiB), a scan of as much, or the largest
 	// transaction of a function.
 	callsBytesMax = 25 << 20
 	// chunkBytesMax bounds the header and each chunk of a stream: 8 ms at 1 Gbit/s.

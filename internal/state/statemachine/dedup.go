@@ -113,11 +113,14 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 		return r.refuse(err), nil
 	}
 	inSession := bridge.Raw(call).AckedBelow > 0
+	before := r.batch.Bytes()
 	if reply = r.invoke(call); r.refused {
 		return reply, nil
 	}
 	record = r.encodeReply(fp, reply)
-	if len(record) <= quorate.RowBytesMax {
+	// A larger reply than usual takes its room in the entry from the writes of its call.
+	limit, _ := r.at.RowLimit(r.machine.service.SizeLimit())
+	if len(record) <= min(limit, quorate.RowBytesMax+callBytesMax-(r.batch.Bytes()-before)) {
 		return reply, record
 	}
 	op, _ := bridge.Lookup(r.machine.service, call)

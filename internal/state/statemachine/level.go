@@ -28,6 +28,14 @@ func (m *Machine) ProposeLevel(term uint64, to int) (withdraw func()) {
 	return func() { m.proposedLevel.Store(nil) }
 }
 
+// Level returns the highest level that the cluster is known to have. The state may not have reached it yet.
+func (m *Machine) Level() int {
+	if m.levelRecord == nil {
+		return m.Meta().Level()
+	}
+	return m.levelRecord.Level()
+}
+
 // raisedLevel returns Header.Level for the entry of a runner.
 func (r *runner) raisedLevel() int {
 	if p := r.machine.proposedLevel.Load(); p != nil && p.term == r.stamp.Term && p.level > r.base.Level() {

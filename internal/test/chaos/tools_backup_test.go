@@ -48,7 +48,7 @@ func TestTools_Backup_RestoresWhole(t *testing.T) {
 		if out, err := c.command(old, "backup", file).CombinedOutput(); err != nil {
 			t.Fatalf("backup: %v: %s", err, out)
 		}
-		for program, want := range map[string]int{binary: level.Max, old: r.Level} {
+		for program, want := range map[string]int{binary: level.Usual, old: r.Level} {
 			again := restoredAlone(t, program, file)
 			if program == old && r.Name == "v0.3.0" { // see docs/UPGRADING.md#older-command-lines
 				again.mustRun(old, "upgrade", "finish")

@@ -184,11 +184,11 @@ func (w *simulation) oldMembers() (old []*process) {
 func (w *simulation) checkLevel(l *process, s node.Status) {
 	switch u := w.upgradeNow(); {
 	case s.Cluster == "":
-	case !w.plan.Levels && s.Level != level.Max:
+	case !w.plan.Levels && s.Level != level.Wanted(w.plan.sizeLimit()):
 		w.fail("level", "n%d of a new cluster is at level %d", l.machine.index, s.Level)
 	case w.plan.Levels && u.open == 0 && s.Level != level.First:
 		w.fail("level", "n%d is at level %d, although the upgrade was not finished", l.machine.index, s.Level)
-	case u.revision > 0 && s.Revision >= u.revision && s.Level != level.Max:
+	case u.revision > 0 && s.Revision >= u.revision && s.Level != level.Wanted(w.plan.sizeLimit()):
 		w.fail("level", "n%d has revision %d at level %d, although the upgrade was finished before revision %d", l.machine.index, s.Revision, s.Level, u.revision)
 	}
 }

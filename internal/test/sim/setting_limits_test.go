@@ -49,7 +49,12 @@ var _ = register(feature{name: "lock-rights", class: classSetting})
 // The limit is lifted again because the process also holds the disks. The setting is in MiB.
 var _ = register(feature{
 	name: "memory-limit", class: classSetting,
-	draw: func(_ *plan, r *rand.Rand) any { return pick[int64](r, 8, 16, 64) },
+	draw: func(p *plan, r *rand.Rand) any {
+		if p.has("size-limit") {
+			return share.BudgetMin >> 20 * int64(p.sizeLimit()) >> 20 // the least with which a node starts
+		}
+		return pick[int64](r, 8, 16, 64)
+	},
 	configure: func(l *process, config *server.Config) {
 		config.Node.MemoryBytes = max(settingOf[int64](l.machine.sim.plan, "memory-limit")<<20, share.BudgetMin)
 		config.OnStart = func(*node.Node, map[string]string) {

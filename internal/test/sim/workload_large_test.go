@@ -87,7 +87,10 @@ var _ = register(feature{
 		}
 		total := int(min(pick[int64](r, 4<<20, 16<<20, 40<<20), 30*p.slowestRate()))
 		size := pick(r, 64<<10, 250<<10, 900<<10)
-		each := min(pick(r, 1, 1, 4, 12), total/size)
+		if p.has("size-limit") {
+			size = min(p.sizeLimit()-pick(r, 100, 300<<10), total)
+		}
+		each := min(pick(r, 1, 1, 4, 12), total/size, (quorate.TxBytesMax-64<<10)/size)
 		return largePlan{Calls: total / size / each, Values: each, ValueBytes: size}
 	},
 	run: func(a *actor) {
@@ -98,6 +101,7 @@ var _ = register(feature{
 		for i := 0; i < p.Calls && a.wait(10*time.Millisecond); i++ {
 			a.storeLarge(storeLarge{i * p.Values, p.Values, randomBytes(i*p.Values, p.ValueBytes)})
 		}
+		a.exceedSizeLimit()
 		a.think(4 * time.Second)
 		a.deleteLarge(p.Calls * p.Values)
 	},
@@ -111,6 +115,7 @@ func (a *actor) storeLarge(command storeLarge) {
 	ctx, cancel := context.WithTimeout(a.ctx, 20*time.Second+call.Needs+a.backlogTime())
 	defer cancel()
 	_, call.Err = quorate.Do(ctx, a.program().client, command)
+	a.checkSize(len(command.Sent), call.Err)
 	after := a.observed()
 	call.Took, call.Terms = a.now()-before.now, after.term-before.term
 	call.Faultless = a.isFaultless(after.condition) && after.full == 0 && after.changed <= before.now && !a.plan.has("connection-limit")
