@@ -75,11 +75,14 @@ func (v *View) failUse(err *Error) {
 	}
 }
 
-// failure returns the first failure of a table, or nil.
-func (v *View) failure() error {
+// failure returns the error of a call whose function has returned err, which may be nil. The first failure of a table comes first.
+func (v *View) failure(err error) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.err
+	if v.context.hasTimedOut(err) {
+		err = withCause(panicError(v.at.Operation, engine.ErrAbandoned), err)
+	}
+	return cmp.Or(v.err, err)
 }
 
 // end waits for the current use of the handle, refuses later uses, and returns why the call must fail, or nil. A handle
@@ -88,6 +91,9 @@ func (v *View) end() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.ended = v.at.Guard != nil
+	if v.ended && v.context != nil {
+		v.context.cancel()
+	}
 	if v.err == nil && v.savepoints+v.spans > 0 {
 		return Errorf(CodeFailed, "the call has ended while another goroutine was in its Savepoint, or in an operation of package kv or lease")
 	}

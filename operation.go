@@ -1,7 +1,6 @@
 package quorate
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"strings"
@@ -47,7 +46,7 @@ func Write[C Command[R], R any](name, doc string) Operation {
 		r, err := c.Operation.Apply(tx)
 		binder.Release(c)
 		if err != nil {
-			return Value{}, cmp.Or(tx.failure(), err)
+			return Value{}, tx.failure(err)
 		}
 		return valueFrom(r)
 	}
@@ -68,7 +67,7 @@ func Read[Q Query[R], R any](name, doc string) Operation {
 		r, err := q.Operation.Read(view)
 		binder.Release(q)
 		if err != nil {
-			return Value{}, cmp.Or(view.failure(), err)
+			return Value{}, view.failure(err)
 		}
 		return valueFrom(r)
 	}
@@ -234,7 +233,7 @@ const functionName = "Update"
 func runView(view *View, fn func() error) (err error) {
 	defer recoverFailure(&err)
 	err = fn()
-	return cmp.Or(view.failure(), err)
+	return view.failure(err)
 }
 
 // failure is the panic by which a method of a table ends the transaction.

@@ -124,6 +124,7 @@ func run[R any](ctx context.Context, on Executor, operation any, options []Optio
 	if call.Caller == "" {
 		call.Caller = CallerOf(ctx)
 	}
+	call.TraceParent = cmp.Or(call.TraceParent, TraceParentOf(ctx))
 	err = execute(ctx, on, call, &result)
 	return result, err
 }
@@ -207,6 +208,8 @@ type Call struct {
 	ID       CallID        // chosen by the Executor if empty; see Once
 	Caller   string        // see WithCaller; servers set it to the user of the client
 	StaleMax time.Duration // see Stale
+	// TraceParent is as for WithTraceParent. Servers set it to what the client has sent, and a wrapper may replace it.
+	TraceParent string
 
 	// Deprecated: Use StaleMax.
 	Read time.Duration

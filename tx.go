@@ -27,8 +27,9 @@ type View struct {
 	// err is the first failure of a table. It fails the operation even if that recovers from
 	// the panic.
 	err error
-	// memory is nil until it is needed.
-	memory *memory
+	// memory and context are nil until they are needed.
+	memory  *memory
+	context *callContext
 	// legacyReplay is nil unless the operation is replayed from a log of release v0.1.0.
 	legacyReplay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.

@@ -99,19 +99,19 @@ type attempt struct {
 const bodyBytesKept = 4 << 10
 
 // newAttempt returns an attempt at calls that begins now.
-func (c *Client) newAttempt(calls []quorate.Call) *attempt {
+func (c *Client) newAttempt(calls []quorate.Call, traced bool) *attempt {
 	a, reused := c.attempts.Get().(*attempt)
 	if !reused {
 		a = &attempt{result: make(chan result, 1), timer: time.NewTimer(0)}
 		a.timer.Stop()
 	}
-	*a = attempt{calls: len(calls), body: entry.AppendCalls(a.body[:0], calls), started: time.Now(), result: a.result, timer: a.timer}
+	*a = attempt{calls: len(calls), body: entry.AppendTraced(a.body[:0], calls, traced), started: time.Now(), result: a.result, timer: a.timer}
 	return a
 }
 
 // newQuestion returns an attempt that sends a command instead of calls.
 func (c *Client) newQuestion(command []byte) *attempt {
-	a := c.newAttempt(nil)
+	a := c.newAttempt(nil, false)
 	a.body = command
 	return a
 }
@@ -174,7 +174,8 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	}
 	h.node, h.cluster = cn.node, cn.cluster.id
 	deadline, _ := ctx.Deadline()
-	a := c.newAttempt(calls)
+	traced := entry.HasTrace(calls) && !cn.node.untraced.Load()
+	a := c.newAttempt(calls, traced)
 	left := deadline.Sub(a.started)
 	a.timeout = max(attemptTimeout(left, h.attempts), transferTimeout(left, len(a.body)))
 	a.spare = left - a.timeout
@@ -189,6 +190,10 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		a.userCode = c.runsUserCode(calls)
 		a.upkeep = bridge.AllUpkeep(c.service, calls)
 		replies, err = cn.run(ctx, a)
+	}
+	if traced && refusesTraces(err) && !h.node.untraced.Swap(true) {
+		h.node = nil
+		return c.try(ctx, calls, h)
 	}
 	addr := h.node.addr
 	if errors.Is(err, errDeadline) {

@@ -34,6 +34,8 @@ type node struct {
 	learned bool
 	// backingOff is set while backoffUntil is.
 	backingOff atomic.Bool
+	// untraced is set if the node has refused a trace since it was last without a connection.
+	untraced atomic.Bool
 
 	// The fields below are guarded by mu of the Client.
 
@@ -229,6 +231,7 @@ func (c *Client) connected(cn *conn) error {
 	n.lastErr, n.rejected, n.cluster = nil, false, cn.cluster
 	if len(n.conns) == 0 {
 		n.refusals, n.silent = nil, false
+		n.untraced.Store(false)
 	}
 	n.conns = append(n.conns, cn)
 	if c.cluster != nil {

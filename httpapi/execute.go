@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -111,6 +112,7 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
 	call.Name, bridge.Raw(&call).Database = engine.SplitName(name)
 	call.Caller = quorate.CallerOf(r.Context())
+	call.TraceParent = cmp.Or(quorate.TraceParentOf(r.Context()), engine.TraceParent(r.Header.Get("Traceparent")))
 	bridge.SetOrigin(&call, acl.OriginOf(r.Context()))
 	bridge.Bind(op, &call)
 	timeout, err := s.readSettings(r, op, &call)
@@ -121,7 +123,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 	if err != nil {
 		return call, reply, err
 	}
-	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP, Trace: readTrace(r.Header)}), wait+timeout)
+	ctx, cancel := context.WithTimeout(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP}), wait+timeout)
 	defer cancel()
 	// A call that is refused may be a retry, which the Executor answers.
 	if err := s.readArgs(r, op, &call, memory); err != nil && bridge.Raw(&call).Refusal == nil {
@@ -202,21 +204,6 @@ func readTimeoutOr(h http.Header, otherwise time.Duration) (time.Duration, error
 			"header %s is %.40q, not a duration from %v to %v such as 500ms", timeoutHeader, text, timeoutMin, timeoutMax)
 	}
 	return timeout, nil
-}
-
-// readTrace returns the trace id in the header traceparent, or "". An invalid header is ignored.
-// Source: W3C Trace Context, section 3.2.
-func readTrace(h http.Header) string {
-	const versionBytes, headerBytes = len("00-"), 55
-	parent := h.Get("Traceparent")
-	if len(parent) < headerBytes || parent[versionBytes-1] != '-' || parent[versionBytes+stats.TraceBytes] != '-' {
-		return ""
-	}
-	id := parent[versionBytes:][:stats.TraceBytes]
-	if strings.Trim(id, "0123456789abcdef") != "" || strings.Trim(id, "0") == "" {
-		return ""
-	}
-	return id
 }
 
 // readStale returns the age in the parameter stale, 0 without it.

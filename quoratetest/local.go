@@ -190,6 +190,7 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 		return err
 	})
 	call.Caller = quorate.CallerOf(ctx)
+	call.TraceParent = quorate.TraceParentOf(ctx)
 	reply := c.execute(0, call)[0]
 	select {
 	case err := <-failed:
@@ -206,6 +207,7 @@ func (c *Local) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *q
 		return once.Produced, err
 	})
 	call.ID, call.Caller = quorate.CallID(once.ID), quorate.CallerOf(ctx)
+	call.TraceParent = quorate.TraceParentOf(ctx)
 	reply := c.execute(0, call)[0]
 	once.Result = reply.Value
 	return reply.Err
@@ -221,7 +223,7 @@ func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, _ .
 	if ctx.Err() != nil {
 		return contextErr(ctx)
 	}
-	return c.machine.RunView(0, statemachine.Actor{Caller: quorate.CallerOf(ctx)}, time.Minute, fn)
+	return c.machine.RunView(0, statemachine.Actor{Caller: quorate.CallerOf(ctx), TraceParent: quorate.TraceParentOf(ctx)}, time.Minute, fn)
 }
 
 var _ quorate.DB = (*Local)(nil)

@@ -112,13 +112,16 @@ type ApplyContext struct {
 	Optimistic bool
 	// Replay means that the command is from a log of release v0.1.0, which has accepted it.
 	Replay bool
-	// TimeMax is the time limit of a command; 0 without a node.
+	// TimeMax is the time limit of the call, and Began its start if it runs code of the user. Both are zero without a node.
 	TimeMax time.Duration
-	// Log is the log of the node, for commands. It is nil without a node.
+	Began   time.Time
+	// Log is the log of the node. It is nil without a node.
 	Log *slog.Logger
 	// Guard is told of mistakes in the call, which has this Operation and ID. It is nil without a state machine.
 	Guard         Guard
 	Operation, ID string
+	// TraceParent is the field of quorate.Call.
+	TraceParent string
 }
 
 // Raw is the inner part of a call: its encoded arguments and its session data.

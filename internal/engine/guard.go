@@ -1,5 +1,7 @@
 package engine
 
+import "log/slog"
+
 // UserCode is the set of places in which an operation runs code of the user. It is empty for the operations of this
 // module, which neither block nor end the process.
 type UserCode uint8
@@ -15,11 +17,20 @@ const (
 )
 
 // CallInfo names a call in the log. Only Operation is always set.
-type CallInfo struct{ Operation, Caller, Address, ID string }
+type CallInfo struct{ Operation, Caller, Address, ID, TraceParent string }
+
+// Log returns a logger whose lines name the call.
+func (c CallInfo) Log(log *slog.Logger) *slog.Logger {
+	log = log.With("operation", c.Operation, "user", c.Caller, "client", c.Address, "call_id", c.ID)
+	if trace := TraceID(c.TraceParent); trace != "" {
+		log = log.With("trace", trace)
+	}
+	return log
+}
 
 // CallInfo returns the call that runs in the context.
 func (at *ApplyContext) CallInfo() CallInfo {
-	return CallInfo{Operation: at.Operation, Caller: at.Caller, ID: at.ID}
+	return CallInfo{Operation: at.Operation, Caller: at.Caller, Address: at.Origin.Address, ID: at.ID, TraceParent: at.TraceParent}
 }
 
 // Guard is what package quorate uses of a usercode.Guard, which documents the methods.

@@ -122,12 +122,7 @@ type Mistakes struct {
 // Source is where calls come from.
 type Source struct {
 	API API
-	// Trace is the trace id of W3C Trace Context, 32 hex digits, or empty.
-	Trace string
 }
-
-// TraceBytes is the length of Source.Trace.
-const TraceBytes = 32
 
 // sourceContext is context.WithValue in one allocation instead of two.
 type sourceContext struct {

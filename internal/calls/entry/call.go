@@ -17,15 +17,15 @@ import (
 
 // Calls are forwarded to other nodes in this format, with numbers as uvarints:
 //
-//	┌───────┬───────────────┬───────────┬───────────┬───────────┬───────────┬─────┬───────┬──────┬───────────┐
-//	│ flags │ name          │ id        │ caller    │ address   │ login     │ age │ acked │ port │ arguments │
-//	│ u8    │ u8 len, bytes │ u8 len, … │ u8 len, … │ u8 len, … │ u8 len, … │ ns  │       │      │ count, …  │
-//	└───────┴───────────────┴───────────┴───────────┴───────────┴───────────┴─────┴───────┴──────┴───────────┘
+//	┌───────┬───────────────┬───────────┬───────────┬───────────┬───────────┬─────┬───────┬──────┬───────┬───────────┐
+//	│ flags │ name          │ id        │ caller    │ address   │ login     │ age │ acked │ port │ trace │ arguments │
+//	│ u8    │ u8 len, bytes │ u8 len, … │ u8 len, … │ u8 len, … │ u8 len, … │ ns  │       │      │ 55 B  │ count, …  │
+//	└───────┴───────────────┴───────────┴───────────┴───────────┴───────────┴─────┴───────┴──────┴───────┴───────────┘
 //
-// The fields from id to port are there only if their flag is set. An address or login of length 0 is that of
+// The fields from id to trace are there only if their flag is set. An address or login of length 0 is that of
 // the call before. An argument is its length plus one, then its bytes; 0 is an argument that was left out.
 // Acked is a number of the session of the call: the client has the replies to all calls with lower ones.
-// Several calls follow their count.
+// Several calls follow their count. Releases up to v0.3.0 refuse a call with a trace, which is a traceparent.
 //
 // Example: the call "get" with the argument "hits" and no id:
 //
@@ -55,6 +55,7 @@ const (
 	flagAddress    = 1 << 4
 	flagLogin      = 1 << 5
 	flagPort       = 1 << 6
+	flagTrace      = 1 << 7 // the last bit
 )
 
 // errTruncated is returned if the bytes end too early.
@@ -69,6 +70,9 @@ func CallSize(c *quorate.Call) int {
 	}
 	if raw.Port > 0 {
 		n += binary.MaxVarintLen16
+	}
+	if c.TraceParent != "" {
+		n += engine.TraceParentBytes
 	}
 	for _, arg := range raw.Args {
 		n += binary.MaxVarintLen32 + len(arg)
@@ -87,20 +91,33 @@ func Fitting(calls []quorate.Call, bytesMax int) int {
 	return len(calls)
 }
 
-// AppendCalls appends the number of calls and the encoded calls to dst.
-func AppendCalls(dst []byte, calls []quorate.Call) []byte {
+// AppendCalls appends the number of calls and the encoded calls to dst, without their traces.
+func AppendCalls(dst []byte, calls []quorate.Call) []byte { return AppendTraced(dst, calls, false) }
+
+// HasTrace reports whether any call has a trace.
+func HasTrace(calls []quorate.Call) bool {
+	for i := range calls {
+		if calls[i].TraceParent != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// AppendTraced is AppendCalls with the valid traces, if traced is set.
+func AppendTraced(dst []byte, calls []quorate.Call, traced bool) []byte {
 	invariant.Must(len(calls) <= CallsMax, "a frame holds at most %d calls", CallsMax)
 	dst = binary.AppendUvarint(dst, uint64(len(calls)))
 	before := new(engine.Raw)
 	for i := range calls {
-		dst = appendCall(dst, &calls[i], before)
+		dst = appendCall(dst, &calls[i], before, traced)
 		before = bridge.Raw(&calls[i])
 	}
 	return dst
 }
 
 // appendCall appends a call that comes after another one.
-func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
+func appendCall(dst []byte, c *quorate.Call, before *engine.Raw, traced bool) []byte {
 	// A length that does not fit its byte would make everything after it unreadable.
 	raw := bridge.Raw(c)
 	name := engine.QualifiedName(c.Name, raw.Database)
@@ -127,6 +144,13 @@ func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	if raw.Port > 0 {
 		flags |= flagPort
 	}
+	var trace string
+	if traced {
+		trace = engine.TraceParent(c.TraceParent)
+	}
+	if trace != "" {
+		flags |= flagTrace
+	}
 	dst = append(dst, flags, byte(len(name)))
 	dst = append(dst, name...)
 	if c.ID != "" {
@@ -148,6 +172,7 @@ func appendCall(dst []byte, c *quorate.Call, before *engine.Raw) []byte {
 	if raw.Port > 0 {
 		dst = binary.AppendUvarint(dst, uint64(raw.Port))
 	}
+	dst = append(dst, trace...)
 	dst = binary.AppendUvarint(dst, uint64(len(raw.Args)))
 	for _, arg := range raw.Args {
 		if arg == nil {
@@ -223,10 +248,6 @@ func (r *reader) calls() []quorate.Call {
 // because most are the same.
 func (r *reader) call(c *quorate.Call, before string) string {
 	flags := r.byte()
-	if flags&^(flagID|flagAge|flagAckedBelow|flagCaller|flagAddress|flagLogin|flagPort) != 0 {
-		r.fail(fmt.Errorf("call with flags %#x: %w", flags, ErrNewer))
-		return before
-	}
 	name := r.bytes(int(r.byte()))
 	var id string
 	if flags&flagID != 0 {
@@ -254,6 +275,10 @@ func (r *reader) call(c *quorate.Call, before string) string {
 			r.fail(errors.New("the port is over the limit"))
 		}
 	}
+	var trace string
+	if flags&flagTrace != 0 {
+		trace = r.id(engine.TraceParentBytes)
+	}
 	args := r.arguments(r.count(1))
 	if r.dryRun {
 		return before
@@ -262,6 +287,7 @@ func (r *reader) call(c *quorate.Call, before string) string {
 		before = string(name)
 	}
 	c.ID, c.Caller, c.StaleMax = quorate.CallID(id), caller, time.Duration(age)
+	c.TraceParent = trace
 	raw := bridge.Raw(c)
 	c.Name, raw.Database = engine.SplitName(before)
 	raw.Address, raw.Port, raw.Login, raw.AckedBelow, raw.Args = r.address, uint16(port), acl.Login(r.login), settled, args

@@ -58,11 +58,7 @@ func (g *Guard) Counts() stats.Mistakes {
 
 // InfoOf returns what the log says about a call.
 func InfoOf(call *quorate.Call) engine.CallInfo {
-	return engine.CallInfo{Operation: call.Name, Caller: call.Caller, Address: bridge.Raw(call).Address, ID: string(call.ID)}
-}
-
-func (g *Guard) logOf(call engine.CallInfo) *slog.Logger {
-	return g.log.With("operation", call.Operation, "user", call.Caller, "client", call.Address, "call_id", call.ID)
+	return engine.CallInfo{Operation: call.Name, Caller: call.Caller, Address: bridge.Raw(call).Address, ID: string(call.ID), TraceParent: call.TraceParent}
 }
 
 // Failed logs and counts the error of a call if it comes from a panic.
@@ -74,7 +70,7 @@ func (g *Guard) Failed(call engine.CallInfo, err error) {
 		return
 	}
 	g.panics.Add(1)
-	g.logOf(call).Error("operation panicked", "panic", cause)
+	call.Log(g.log).Error("operation panicked", "panic", cause)
 }
 
 // Panicked returns the error of a function that is panicking with p, or exiting its goroutine if p is nil. Its cause has
@@ -92,14 +88,14 @@ func Panicked(operation string, p any) error {
 func (g *Guard) LateUse(call engine.CallInfo) {
 	g.lateUses.Add(1)
 	if g.lateLines.allow(call.Operation) {
-		g.logOf(call).Error("a Tx, View or iterator was used after its call has ended; the use has no effect", "stack", string(debug.Stack()))
+		call.Log(g.log).Error("a Tx, View or iterator was used after its call has ended; the use has no effect", "stack", string(debug.Stack()))
 	}
 }
 
 // TimedOut logs and counts that a call has exceeded a time limit.
 func (g *Guard) TimedOut(call engine.CallInfo, limit time.Duration, stack string) {
 	g.timeouts.Add(1)
-	g.logOf(call).Error("call abandoned after its timeout", "limit", limit, "stack", stack)
+	call.Log(g.log).Error("call abandoned after its timeout", "limit", limit, "stack", stack)
 }
 
 func tooSlow(operation string, limit time.Duration) error {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -23,7 +24,7 @@ import (
 
 // Forwarded calls are a uvarint of the milliseconds until their deadline, their term (uvarint) and
 // the tag of the first (u64), both 0 if any leader may execute them, then entry.AppendCalls, and the
-// trace id if there is one. The reply is entry.AppendReplies. That is MethodExecute, and forward_shapes.go has
+// trace id for a leader that accepts no traces. The reply is entry.AppendReplies. That is MethodExecute, and forward_shapes.go has
 // the form that names their shapes.
 
 const (
@@ -86,25 +87,33 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	const method = transport.MethodExecuteShaped
+	method, older := transport.MethodExecuteShaped, &r.shapes.legacy
+	traced := entry.HasTrace(calls) && !r.untraced.is(current)
+	if traced {
+		method, older = transport.MethodExecuteTraced, &r.untraced
+	}
 	body := appendShapesHeader(make([]byte, 0, requestBytesUsual), shapes)
-	body = sent.appendCalls(ctx, append(body, left...), calls)
+	body = sent.appendCalls(append(body, left...), calls, traced)
 	began := time.Now()
 	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.later)
 	if err == nil && len(answer) == 0 {
 		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.later)
 	}
 	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
-		r.shapes.legacy.Store(new(current))
+		older.Store(new(current))
 		return r.send(ctx, leader, calls, sent)
 	}
 	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
 }
 
 // appendCalls appends the part of a request that follows the time until the deadline.
-func (s sentCalls) appendCalls(ctx context.Context, dst []byte, calls []quorate.Call) []byte {
+func (s sentCalls) appendCalls(dst []byte, calls []quorate.Call, traced bool) []byte {
 	dst = binary.LittleEndian.AppendUint64(binary.AppendUvarint(dst, s.term), s.tag)
-	return append(entry.AppendCalls(dst, calls), stats.SourceOf(ctx).Trace...)
+	dst = entry.AppendTraced(dst, calls, traced)
+	if !traced {
+		dst = append(dst, engine.TraceID(calls[0].TraceParent)...)
+	}
+	return dst
 }
 
 // readReplies returns the replies to forwarded calls from the results of callLeader.
@@ -185,42 +194,40 @@ func callLeader(ctx context.Context, port *transport.Transport, leader transport
 // them again.
 func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
 	if !s.calls.Run(func(ctx context.Context) { reply(s.executeForwarded(ctx, from, shapes, body), nil) }) {
-		calls, _, _, _ := readForwarded(body)
+		calls, _, _ := readForwarded(body)
 		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), inflight.Closing())), nil)
 	}
 }
 
-func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, trace string, err error) {
+func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, err error) {
 	left, body, err = readTimeLeft(body)
 	if err != nil {
-		return nil, 0, "", err
+		return nil, 0, err
 	}
 	term, size := binary.Uvarint(body)
 	if size <= 0 || len(body) < size+8 {
-		return nil, 0, "", errors.New("truncated request")
+		return nil, 0, errors.New("truncated request")
 	}
 	tag := binary.LittleEndian.Uint64(body[size:])
 	calls, rest, err := entry.ReadCalls(body[size+8:])
-	if err == nil && len(rest) > 0 && len(rest) != stats.TraceBytes {
+	if err == nil && len(rest) > 0 && len(rest) != engine.TraceIDBytes {
 		err = fmt.Errorf("%d trailing bytes after the last call", len(rest))
 	}
 	for i := range calls {
 		raw := bridge.Raw(&calls[i])
 		raw.Term, raw.Tag = term, tag+uint64(i)
+		calls[i].TraceParent = cmp.Or(calls[i].TraceParent, string(rest))
 	}
-	return calls, left, string(rest), err
+	return calls, left, err
 }
 
 // executeForwarded executes calls as the leader and returns the encoded replies. The caller may
 // give up meanwhile, but its calls are in the log.
 func (s *server) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, body []byte) []byte {
 	began := time.Now()
-	calls, left, trace, err := readForwarded(body)
+	calls, left, err := readForwarded(body)
 	if err != nil {
 		return entry.AppendReplies(nil, refuse(1, quorate.Errorf(quorate.CodeInternal, "read calls: %v", err)))
-	}
-	if trace != "" {
-		ctx = stats.WithSource(ctx, stats.Source{API: stats.Peer, Trace: trace})
 	}
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()

@@ -38,7 +38,7 @@ func (r *router) sendLegacy(ctx context.Context, leader transport.Member, calls 
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	body := sent.appendCalls(ctx, append(make([]byte, 0, requestBytesUsual), left...), calls)
+	body := sent.appendCalls(append(make([]byte, 0, requestBytesUsual), left...), calls, false)
 	began := time.Now()
 	answer, err := callLeader(ctx, r.port, leader, transport.Calls, transport.MethodExecute, body, sent.later)
 	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))

@@ -59,7 +59,7 @@ func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.
 		p.served.Add(1)
 	}
 	p.transfers.noteExecuted(calls, replies)
-	p.slow.commands(ctx, calls, time.Since(began), timing)
+	p.slow.commands(calls, time.Since(began), timing)
 	return replies
 }
 

@@ -76,7 +76,7 @@ func (r *reader) read(ctx context.Context, calls []quorate.Call) ([]quorate.Repl
 func (r *reader) answer(ctx context.Context, calls []quorate.Call, began time.Time) []quorate.Reply {
 	ready := time.Now()
 	replies := r.machine.Read(calls, r.clock.Reading().Time)
-	r.slow.queries(ctx, calls, time.Since(began), time.Since(ready))
+	r.slow.queries(calls, time.Since(began), time.Since(ready))
 	return replies
 }
 

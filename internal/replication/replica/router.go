@@ -39,6 +39,8 @@ type router struct {
 	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
 	// numbers.
 	tags atomic.Uint64
+	// untraced is the last leader that did not accept traces.
+	untraced legacyLeader
 }
 
 // route executes queries on the state of this node, and all other calls on the leader.

@@ -35,6 +35,8 @@ func (s *server) register(port *transport.Transport) {
 	port.Handle(transport.Calls, transport.MethodUpdate, s.serveUpdate)
 	port.Handle(transport.Calls, transport.MethodUpdateOnce, s.serveUpdateOnce)
 	port.Handle(transport.Calls, transport.MethodWait, s.serveWait)
+	port.Handle(transport.Calls, transport.MethodExecuteTraced, s.serveExecuteShaped)
+	port.Handle(transport.Calls, transport.MethodWaitTraced, s.serveWait)
 	port.Handle(transport.Calls, transport.MethodWithdraw, s.serveWithdraw)
 	port.Handle(transport.Calls, transport.MethodSettle, s.serveSettle)
 	port.Handle(transport.Control, transport.MethodReadIndexInTerm, s.serveReadIndexInTerm)

@@ -1,14 +1,13 @@
 package replica
 
 import (
-	"context"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/batch"
-	"github.com/quorate/quorate/internal/stats"
 )
 
 const (
@@ -34,7 +33,7 @@ type phases struct {
 }
 
 // commands notes that commands took effect, or failed, after a time on the leader. The timing is that of their entry.
-func (s *slowLog) commands(ctx context.Context, calls []quorate.Call, total time.Duration, timing batch.Timing) {
+func (s *slowLog) commands(calls []quorate.Call, total time.Duration, timing batch.Timing) {
 	if total < slowMin || len(calls) == 0 {
 		return
 	}
@@ -45,17 +44,17 @@ func (s *slowLog) commands(ctx context.Context, calls []quorate.Call, total time
 	case !timing.Began.IsZero():
 		p.executing = time.Since(timing.Began)
 	}
-	s.write(ctx, calls, total, p)
+	s.write(calls, total, p)
 }
 
 // queries notes that queries were executed.
-func (s *slowLog) queries(ctx context.Context, calls []quorate.Call, total, executing time.Duration) {
+func (s *slowLog) queries(calls []quorate.Call, total, executing time.Duration) {
 	if total >= slowMin && len(calls) > 0 {
-		s.write(ctx, calls, total, phases{executing: executing})
+		s.write(calls, total, phases{executing: executing})
 	}
 }
 
-func (s *slowLog) write(ctx context.Context, calls []quorate.Call, total time.Duration, p phases) {
+func (s *slowLog) write(calls []quorate.Call, total time.Duration, p phases) {
 	s.mu.Lock()
 	now := time.Now()
 	if now.Before(s.next) {
@@ -68,7 +67,7 @@ func (s *slowLog) write(ctx context.Context, calls []quorate.Call, total time.Du
 	s.mu.Unlock()
 	ms := func(d time.Duration) int64 { return max(d, 0).Milliseconds() }
 	log := s.log
-	if trace := stats.SourceOf(ctx).Trace; trace != "" {
+	if trace := engine.TraceID(calls[0].TraceParent); trace != "" {
 		log = log.With("trace", trace)
 	}
 	log.Warn("a call was slow", "operation", calls[0].Name, "calls", len(calls), "ms", ms(total),

@@ -18,18 +18,18 @@ func TestSlowLog(t *testing.T) {
 		s := slowLog{log: slog.New(slog.NewTextHandler(&log, nil))}
 		calls := []quorate.Call{{Name: "PUT"}}
 		ago := func(ms time.Duration) time.Time { return time.Now().Add(-ms * time.Millisecond) }
-		s.commands(t.Context(), calls, 99*time.Millisecond, batch.Timing{})
-		s.commands(t.Context(), calls, 100*time.Millisecond, batch.Timing{Began: ago(70), Submitted: ago(50)})
+		s.commands(calls, 99*time.Millisecond, batch.Timing{})
+		s.commands(calls, 100*time.Millisecond, batch.Timing{Began: ago(70), Submitted: ago(50)})
 		for range 7 {
-			s.queries(t.Context(), calls, time.Second, time.Second) // too soon after the first line
+			s.queries(calls, time.Second, time.Second) // too soon after the first line
 		}
-		s.queries(t.Context(), nil, time.Second, time.Second) // another node may send none
+		s.queries(nil, time.Second, time.Second) // another node may send none
 		time.Sleep(slowInterval)
-		s.commands(t.Context(), calls, 400*time.Millisecond, batch.Timing{Began: ago(320), Submitted: ago(300)})
+		s.commands(calls, 400*time.Millisecond, batch.Timing{Began: ago(320), Submitted: ago(300)})
 		time.Sleep(slowInterval)
-		s.commands(t.Context(), calls, 400*time.Millisecond, batch.Timing{Began: ago(320)})
+		s.commands(calls, 400*time.Millisecond, batch.Timing{Began: ago(320)})
 		time.Sleep(slowInterval)
-		s.commands(t.Context(), calls, 400*time.Millisecond, batch.Timing{})
+		s.commands(calls, 400*time.Millisecond, batch.Timing{})
 		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 		for i, want := range []string{
 			"operation=PUT calls=1 ms=100 waiting_ms=30 executing_ms=20 replicating_ms=50 more_slow_calls=0",

@@ -148,6 +148,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 	})
 	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
 	bridge.Raw(&call).Login, bridge.Raw(&call).Fence = u.actor.Login, u.fence
+	call.TraceParent = u.actor.TraceParent
 	answered := make(chan quorate.Reply, 1)
 	u.replica.calls.Goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
 	ran := false
@@ -205,6 +206,7 @@ func (u *update) runOnFollower(ctx context.Context) {
 	}
 	view := machine.View()
 	defer view.Release()
+	u.actor.ID = u.id
 	transaction, err := machine.RunTransaction(view, u.replica.data.Clock.Reading().Time, u.actor, u.fn)
 	switch {
 	case u.router.group.CheckState() != nil:

@@ -33,7 +33,7 @@ func withOrigin(ctx context.Context, calls []quorate.Call) []quorate.Call {
 // admitFunction returns for whom a function runs, and counts it as a call of that user.
 func (r *Replica) admitFunction(ctx context.Context) (statemachine.Actor, error) {
 	login := acl.OriginOf(ctx).Login
-	actor := statemachine.Actor{Caller: cmp.Or(quorate.CallerOf(ctx), login.Caller()), Origin: acl.OriginOf(ctx)}
+	actor := statemachine.Actor{Caller: cmp.Or(quorate.CallerOf(ctx), login.Caller()), Origin: acl.OriginOf(ctx), TraceParent: quorate.TraceParentOf(ctx)}
 	if len(actor.Caller) > engine.CallerBytesMax {
 		return actor, quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(actor.Caller), engine.CallerBytesMax)
 	}

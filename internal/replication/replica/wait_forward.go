@@ -42,7 +42,12 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 	body := append(appendShapesHeader(nil, shapes), tag...)
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Max))
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Waited))
-	body = entry.AppendCalls(body, calls)
+	method, current := transport.MethodWait, leaderTerm{leader.ID, r.group.Term.Index()}
+	traced := entry.HasTrace(calls) && !r.untraced.is(current)
+	if traced {
+		method = transport.MethodWaitTraced
+	}
+	body = entry.AppendTraced(body, calls, traced)
 
 	// The request outlives ctx, since only its reply tells whether the withdrawal came in time.
 	calling, hangUp := context.WithCancel(context.WithoutCancel(ctx))
@@ -58,15 +63,19 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 		}
 	})
 	began := time.Now()
-	answer, err := callLeader(calling, r.port, leader, transport.Calls, transport.MethodWait, body, changed)
+	answer, err := callLeader(calling, r.port, leader, transport.Calls, method, body, changed)
 	if err == nil && len(answer) == 0 {
-		answer, err = callLeader(calling, r.port, leader, transport.Calls, transport.MethodWait, withShapes(body, shapes), changed)
+		answer, err = callLeader(calling, r.port, leader, transport.Calls, method, withShapes(body, shapes), changed)
 	}
 	hangUp()
 	if !stop() {
 		<-withdrawn
 	}
-	if err != nil && transport.IsNotServed(err, transport.Calls, transport.MethodWait) {
+	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
+		if traced {
+			r.untraced.Store(new(current))
+			return r.forwardWaiting(ctx, leader, call, wait, changed)
+		}
 		return r.askLegacyToHandOver(ctx, leader, call.Name, changed)
 	}
 	reply := r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))[0]

@@ -40,6 +40,8 @@ const (
 	MethodWait            Method = 36
 	MethodWithdraw        Method = 37
 	MethodUpdateOnce      Method = 40
+	MethodExecuteTraced   Method = 56 // MethodExecuteShaped whose calls may have traces
+	MethodWaitTraced      Method = 57 // the same for MethodWait
 )
 
 // The methods of the other parts of a replica.

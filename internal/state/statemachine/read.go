@@ -62,6 +62,7 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 		words += len(bridge.Raw(&calls[i]).Args)
 	}
 	q.at.Scans = &m.scans.queries
+	q.at.Log, q.at.TimeMax = m.log, m.timeout
 	q.state.work.Add(words)
 	q.answerAll()
 	if len(q.replies) < len(calls) {
@@ -159,8 +160,11 @@ func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
 // runQuery runs a query with a new handle. It does not return if the call is abandoned.
 func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.Value, error) {
 	view, args := q.handles.next(op, len(q.calls)-len(q.replies)), bridge.Raw(call).Args
-	q.at.Guard, q.at.Operation, q.at.ID = q.machine.guard, call.Name, string(call.ID)
+	q.at.Guard, q.at.Operation = q.machine.guard, call.Name
 	q.state.memory = bridge.Raw(call).Memory
+	if q.state.run != nil {
+		q.at.Began = time.Now()
+	}
 	bridge.OpenView(view, cmp.Or(q.handle, view), q.machine.service, &q.state, &q.at)
 	q.handle = view
 	run := q.state.run
@@ -190,6 +194,7 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 
 func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*quorate.View) error) error {
 	at.Guard, at.Operation = m.guard, "View"
+	at.Log, at.TimeMax, at.Began = m.log, state.timeout, time.Now()
 	view := bridge.NewView(m.service, state, at)
 	err := m.runFunction(state, at.CallInfo(), view, fn, func() error {
 		return bridge.RunView(view, func() error {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
@@ -205,7 +206,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	*at = engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
 	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
 	at.Scans = &r.machine.scans.commands
-	at.Guard, at.Operation, at.ID = r.machine.guard, call.Name, string(call.ID)
+	at.Guard, at.Operation = r.machine.guard, call.Name
 	at.Term = r.stamp.Term
 	user, err := actorOf(call).authorize(at, r.users)
 	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
@@ -258,11 +259,12 @@ func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value 
 		state = r.waiter.state
 	}
 	tx := r.handles.next(op, len(r.calls)-len(r.replies))
-	bridge.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
-	r.handle = &tx.View
 	if bridge.Info(op).UserCode != 0 {
+		r.at.Began = time.Now()
 		r.guard.BlockWrites()
 	}
+	bridge.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
+	r.handle = &tx.View
 	r.guard.Enter(call)
 	if op.Writes() {
 		value, err = bridge.Apply(op, tx, args)

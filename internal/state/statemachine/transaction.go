@@ -76,7 +76,7 @@ func (m *Machine) beginRecording(view *storage.View, clock logtime.Time, operati
 	at.Scans = &m.scans.queries
 	at.Revision++
 	at.Optimistic = true
-	at.Log, at.TimeMax = m.log, m.timeout
+	at.Log, at.TimeMax, at.Began = m.log, m.timeout, time.Now()
 	at.Guard, at.Operation = m.guard, operation
 	// The newest stamp is old if nothing was written for long, and the function may compare Now with another
 	// clock. Until a key expires, the current time hides no more keys than the stamp does.

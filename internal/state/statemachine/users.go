@@ -51,16 +51,20 @@ func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) 
 type Actor struct {
 	Caller string
 	acl.Origin
+	// ID and TraceParent are the fields of quorate.Call.
+	ID          quorate.CallID
+	TraceParent string
 }
 
 func actorOf(call *quorate.Call) Actor {
 	raw := bridge.Raw(call)
-	return Actor{call.Caller, acl.Origin{Login: raw.Login, Address: raw.Address}}
+	return Actor{call.Caller, acl.Origin{Login: raw.Login, Address: raw.Address}, call.ID, call.TraceParent}
 }
 
 // authorize sets the caller and the rights of a context. It returns the user, nil for the process itself.
 func (a Actor) authorize(at *engine.ApplyContext, users *acl.List) (*acl.User, error) {
 	at.Caller, at.Origin, at.User = a.Caller, a.Origin, nil
+	at.ID, at.TraceParent = string(a.ID), a.TraceParent
 	if a.Login == "" {
 		return nil, nil
 	}

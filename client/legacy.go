@@ -1,0 +1,12 @@
+package client
+
+import (
+	"errors"
+	"strings"
+)
+
+// refusesTraces reports whether an attempt has failed because its node, of release v0.3.0 or older, knows no traces.
+func refusesTraces(err error) bool {
+	refusal, ok := errors.AsType[frameRefusal](err)
+	return ok && strings.Contains(string(refusal), "call with flags")
+}
