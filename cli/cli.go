@@ -101,6 +101,7 @@ type program struct {
 	// tasks and listeners run beside the node of serve and dev.
 	tasks     []server.Task
 	listeners []server.Listener
+	wrap      func(quorate.Executor) quorate.Executor // server.Config.Wrap
 	// commandOf has the name of the command of each operation.
 	commandOf map[string]string
 	// yielded has pairs of names: that of a built-in command which an operation has taken, and its reserved name.

@@ -122,7 +122,7 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 	config = server.Config{
 		Node: s.config, HTTP: s.http, Hosts: s.httpHosts,
 		RESP: s.resp.addr, Redis: p.table, RESPMaxClients: int(s.resp.maxClients),
-		Tasks: p.tasks, Listeners: s.listeners,
+		Tasks: p.tasks, Listeners: s.listeners, Wrap: p.wrap,
 		CommandLine: func(resp string) *web.CommandLine {
 			return p.commandLine(p.typedAddrs(resp) + s.security.typed(p.shell))
 		},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/server"
 )
@@ -19,6 +20,19 @@ func Redis(table respapi.Table) Option { return func(p *program) { p.table = tab
 // Task runs a function alongside the node in the serve and dev commands. If the function fails, the node stops
 // with exit code 1.
 func Task(task server.Task) Option { return func(p *program) { p.tasks = append(p.tasks, task) } }
+
+// Wrap puts a wrapper around the calls of the APIs in the serve and dev commands: see server.Config.Wrap. Of several
+// wrappers, the first one sees a call first.
+func Wrap(wrap func(next quorate.Executor) quorate.Executor) Option {
+	return func(p *program) {
+		outer := p.wrap
+		if outer == nil {
+			p.wrap = wrap
+		} else if wrap != nil {
+			p.wrap = func(next quorate.Executor) quorate.Executor { return outer(wrap(next)) }
+		}
+	}
+}
 
 // Listener adds a port for your own protocol to the serve and dev commands. A listener with the name grpc has the
 // flag --grpc, its environment variable, and the key grpc in the configuration file. Addr is their default.

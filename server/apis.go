@@ -16,7 +16,7 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 	routes := in.dashboard.Routes()
 	routes["GET /metrics"] = metrics.Handler(s.metricsOf(in))
 	return httpapi.New(httpapi.Config{
-		Executor:      n,
+		Executor:      in.executor,
 		Status:        func(ctx context.Context) any { return n.Status(ctx) },
 		Members:       func(ctx context.Context) any { return n.Status(ctx).Members },
 		RemoveMember:  n.RemoveMember,
@@ -56,7 +56,7 @@ func verify(ctx context.Context, n *node.Node) (any, error) {
 func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 	n := in.node
 	return respapi.New(respapi.Config{
-		Executor:      n,
+		Executor:      in.executor,
 		Table:         s.config.Redis,
 		Address:       address,
 		TLS:           s.tls,

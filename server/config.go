@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
@@ -67,6 +68,12 @@ type Config struct {
 
 	// Backups schedules backups if it has a Store. The node then keeps its log for at least backup.LogRetention.
 	Backups backup.Schedule
+
+	// Wrap returns a wrapper around all calls of operations that arrive through HTTP and the Redis protocol, and so from the
+	// Go client, the command line and the dashboard. It is called each time the node has started. The wrapper sees a call
+	// on the node that receives it, and not again on the leader. It does not see administration, such as changes of users
+	// and members, backups and pages of tables, or the calls of Tasks and Listeners.
+	Wrap func(next quorate.Executor) quorate.Executor
 
 	// Tasks run beside the node.
 	Tasks []Task

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -28,6 +30,7 @@ const drainMax = 10 * time.Second
 // instance is one start of the node, with everything that is bound to that node.
 type instance struct {
 	node      *node.Node
+	executor  quorate.Executor // the node inside Config.Wrap
 	users     *auth.Users
 	dashboard *web.Dashboard
 	http      *httpapi.Server
@@ -101,10 +104,14 @@ func (s *Server) start(listeners ports.Listeners) (*instance, error) {
 	if err != nil {
 		return nil, err
 	}
+	executor, err := s.config.executorOf(n)
+	if err != nil {
+		return nil, errors.Join(err, n.Close(context.Background()))
+	}
 	if s.config.OnStart != nil {
 		s.config.OnStart(n, listeners.Addrs())
 	}
-	in := &instance{node: n, dashboard: web.New(web.Config{Status: n.Status, CommandLine: commands})}
+	in := &instance{node: n, executor: executor, dashboard: web.New(web.Config{Status: n.Status, CommandLine: commands})}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	in.users = auth.New(n, s.logins())
