@@ -14,6 +14,7 @@ func init() {
 			HiddenFields: hiddenFields,
 			Watches:      (*Service).watches,
 			Triggers:     triggerCalls,
+			RestoreCalls: restoreCalls,
 			HasTable:     (*Service).hasTable,
 			TableOf:      hooksOf,
 			ListedTable:  func(s *Service, name string) engineTable { return s.tables[name].hooks },

@@ -40,7 +40,7 @@ type Service struct {
 	referrers []*tableInfo
 }
 
-// Part is a Table, Counters, an Index, an Operation, a *Service, or the result of SizeLimit, Trigger, Move, Rename or Drop.
+// Part is a Table, Counters, an Index, an Operation, a *Service, or the result of SizeLimit, Trigger, OnRestore, Move, Rename or Drop.
 type Part interface {
 	// addTo adds the part to a service that is being defined.
 	addTo(s *Service) error

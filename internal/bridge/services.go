@@ -13,6 +13,7 @@ var (
 	HiddenFields = hooks.Services.HiddenFields
 	Watches      = hooks.Services.Watches
 	Triggers     = hooks.Services.Triggers
+	RestoreCalls = hooks.Services.RestoreCalls
 	HasTable     = hooks.Services.HasTable
 	TableOf      = hooks.Services.TableOf
 	ListedTable  = hooks.Services.ListedTable

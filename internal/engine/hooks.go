@@ -37,6 +37,8 @@ type ServiceHooks[Service, Operation, Part, Call, Table any] struct {
 	Watches func(*Service) []Operation
 	// Triggers returns a call for each trigger of a service. They can only be executed in this process.
 	Triggers func(*Service) []Call
+	// RestoreCalls does the same for each function of OnRestore.
+	RestoreCalls func(*Service) []Call
 	// HasTable reports whether a service lists a table. One that lists none has each table that the process has
 	// made and no service lists.
 	HasTable func(*Service, string) bool

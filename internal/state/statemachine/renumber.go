@@ -1,5 +1,14 @@
 package statemachine
 
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
+)
+
 // Renumber durably moves the state to a later index and revision, and leaves its content as it is. Merge must
 // not run meanwhile.
 func (m *Machine) Renumber(index, revision uint64) error {
@@ -11,4 +20,42 @@ func (m *Machine) Renumber(index, revision uint64) error {
 	m.recentWrites.reset(revision)
 	m.applied.Advance(index)
 	return m.Flush()
+}
+
+// RunRestoreFuncs runs the functions of quorate.OnRestore on a state that has no raft group yet. Their revisions and indexes
+// follow the first ones of the new history. It returns the last of these.
+func (m *Machine) RunRestoreFuncs(first uint64) (last uint64, err error) {
+	calls := bridge.RestoreCalls(m.service)
+	if len(calls) == 0 {
+		return first, nil
+	}
+	if err := m.Renumber(first, first); err != nil {
+		return 0, err
+	}
+	for _, call := range calls {
+		if err := m.applyAlone(call); err != nil {
+			return 0, fmt.Errorf("%s: %w", call.Name, err)
+		}
+	}
+	return m.Meta().Revision, nil
+}
+
+// applyAlone executes one call without triggers, at the log time and in the term of the state, and merges its entry.
+func (m *Machine) applyAlone(call quorate.Call) error {
+	view := m.View()
+	defer view.Release()
+	if err := m.shapesOf(view).refusal(); err != nil {
+		return err
+	}
+	meta := view.Meta()
+	stamp := logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}
+	r := m.newRunner(view, start{meta: meta}, stamp, []quorate.Call{call})
+	r.run(r.executeAll)
+	x := r.finish()
+	r.admission.End(x.Bytes)
+	if err := cmp.Or(view.Err(), r.replies[0].Err); err != nil {
+		return err
+	}
+	_, err := m.Merge([]Entry{{Index: meta.Index + 1, Term: meta.Term, Data: x.Entry}})
+	return err
 }

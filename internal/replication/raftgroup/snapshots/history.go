@@ -120,6 +120,9 @@ func (s *Store) BeginHistory(log *wal.Log, machine *statemachine.Machine, self t
 	if err := log.SaveVote(vote); err != nil {
 		return Numbers{}, err
 	}
+	if next.Revision, err = machine.RunRestoreFuncs(next.Revision); err != nil {
+		return Numbers{}, err
+	}
 	if err := s.renumber(machine, next.Revision, next.Term, next.Revision, []transport.NodeID{self}); err != nil {
 		return Numbers{}, err
 	}
