@@ -174,7 +174,7 @@ func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 // query waits for it or goes to the leader. A node that is cut off at that moment answers after two election timeouts.
 func Stale(age time.Duration) Option { return func(c *Call) { c.StaleMax = max(age, 0) } }
 
-// RevisionInto makes Do or Ask store the revision of the command, or of the state that the query has read. The
+// RevisionInto makes Do, Ask or View store the revision of the command, or of the state that the query has read. The
 // revision is stored even if the operation returns an error. It is 0 if the cluster has not replied.
 func RevisionInto(revision *uint64) Option {
 	return func(c *Call) {

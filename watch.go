@@ -62,6 +62,15 @@ func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bound
 	}
 }
 
+// WithoutPacing returns a context in which Table.Watch on a node is never delayed for the sake of writers. It then also yields
+// whenever the revision has moved, and yields errors immediately. It is for the few watches by which a server of your
+// own keeps its clients up to date. A watch through a client is still paced.
+func WithoutPacing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, eagerKey{}, true)
+}
+
+type eagerKey struct{}
+
 // Watch declares an operation by which clients can watch a table. Without such an operation, a table
 // can be watched only from within a node's process. See Write.
 func Watch[K, V any](table Table[K, V], name, doc string) Operation {
@@ -138,7 +147,7 @@ type watcher struct {
 
 func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bounds []Bound[K]) (*watcher, error) {
 	service := on.Service()
-	w := &watcher{on: on, step: engine.Step{After: after, Eager: engine.IsEager(ctx)}, follow: true, yielded: time.Now(), starting: true}
+	w := &watcher{on: on, step: engine.Step{After: after, Eager: ctx.Value(eagerKey{}) != nil}, follow: true, yielded: time.Now(), starting: true}
 	view := &View{service: service}
 	err := runView(view, func() error {
 		within := t.open(view).keyRange(view, bounds)

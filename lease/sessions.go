@@ -48,7 +48,8 @@ func addSession(tx *quorate.Tx, s session) ID {
 	return id
 }
 
-// Open opens a session and returns its id. See Keep.
+// Open opens a session and returns its id. See Keep. TTLMax binds only callers: a command that calls Apply itself may
+// choose a TTL of up to 290 years.
 type Open struct {
 	TTL time.Duration `doc:"how long the session lives without a renewal" default:"10s"`
 }

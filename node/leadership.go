@@ -37,3 +37,6 @@ func (n *Node) ConfirmTerm(ctx context.Context, term uint64) error {
 	}
 	return n.withStopCause(n.replica.ConfirmTerm(ctx, term))
 }
+
+// Term returns the newest raft term that this node knows; 0 while its cluster forms. It sends no request.
+func (n *Node) Term() uint64 { return n.replica.Term() }

@@ -70,6 +70,8 @@ type Status struct {
 	// StateHash is a hash over all entries that were ever merged into the state. Nodes
 	// with the same Revision have the same StateHash. It says nothing about the contents: see Integrity.
 	StateHash string `json:"state_hash"`
+	// StateBytes estimates the size of the state of this node, without the log.
+	StateBytes int64 `json:"state_bytes,omitempty"`
 	// Level is the level of the cluster, 0 while it forms. FinishDue is true if Node.FinishUpgrade would
 	// raise it now. Upgrade has the details.
 	Level     int  `json:"level,omitempty"`
@@ -259,7 +261,7 @@ func (n *Node) own() Status {
 		ID: string(id.Node), Name: n.peers.Own().Title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
 		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(), LeaderReason: r.LeaderReason,
-		Integrity: n.Integrity(),
+		Integrity: n.Integrity(), StateBytes: n.replica.Data().Machine.StateBytes(),
 	}
 	if id.Cluster != "" {
 		s.Level = id.Version

@@ -219,11 +219,16 @@ func contextErr(ctx context.Context) error {
 }
 
 // View implements quorate.DB.
-func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, _ ...quorate.Option) error {
+func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
+	var call quorate.Call
+	for _, option := range options {
+		option(&call)
+	}
 	if ctx.Err() != nil {
 		return contextErr(ctx)
 	}
-	return c.machine.RunView(0, statemachine.Actor{Caller: quorate.CallerOf(ctx), TraceParent: quorate.TraceParentOf(ctx)}, time.Minute, fn)
+	actor := statemachine.Actor{Caller: quorate.CallerOf(ctx), TraceParent: quorate.TraceParentOf(ctx), Revision: bridge.Raw(&call).Revision}
+	return c.machine.RunView(0, actor, time.Minute, fn)
 }
 
 var _ quorate.DB = (*Local)(nil)

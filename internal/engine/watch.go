@@ -90,19 +90,6 @@ func ReadChange(data []byte) (c Change, rest []byte, ok bool) {
 	return c, rest, true
 }
 
-// eagerKey is the context key of WithoutPacing.
-type eagerKey struct{}
-
-// WithoutPacing returns a context in which Table.Watch yields as soon as the revision has moved, even
-// without a change in its table, is never slowed down for the sake of writers, and yields errors at once.
-// It is for the few watches by which a server keeps its clients up to date.
-func WithoutPacing(ctx context.Context) context.Context {
-	return context.WithValue(ctx, eagerKey{}, true)
-}
-
-// IsEager reports whether a context is from WithoutPacing.
-func IsEager(ctx context.Context) bool { return ctx.Value(eagerKey{}) != nil }
-
 // Affinity keeps the steps for the pages of all rows on one node, since no other has their snapshot.
 type Affinity struct {
 	// Node is what a client has noted of the node that is to get the next step; nil for any.

@@ -137,6 +137,7 @@ func (s *Store) headroom() (Headroom, error) {
 	// After the memtables: one that is flushed meanwhile counts twice, and not never. Pebble has memtables of
 	// its own.
 	metrics := s.db.Metrics()
+	s.tableBytes.Store(int64(metrics.Total().TablesSize))
 	headroom.Free, headroom.State = int64(disk.AvailBytes)-unflushed, int64(metrics.Total().TablesSize)+unflushed
 	unflushed += int64(metrics.MemTable.Size)
 	tables := int64(metrics.Total().TablesSize) + unflushed
@@ -161,6 +162,17 @@ func (s *Store) DiskBytes() int64 {
 	}
 	defer s.users.Done()
 	return int64(s.db.Metrics().DiskSpaceUsage())
+}
+
+// Bytes estimates the size of the state: its memtables, and its tables as of the last Headroom. It never waits for the disk.
+func (s *Store) Bytes() int64 {
+	bytes := s.tableBytes.Load()
+	if current := s.current.Load(); current != nil {
+		for _, m := range current.memtables {
+			bytes += int64(m.Bytes())
+		}
+	}
+	return bytes
 }
 
 // Reclaim frees the space of deleted and overwritten data. Pebble does that only when enough later

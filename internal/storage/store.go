@@ -212,6 +212,8 @@ type Store struct {
 	reclaimed writeCounts
 	// newlyDeletedBytes estimates the deleted data that flushes have left in Pebble since the last Reclaim or ReclaimAll.
 	newlyDeletedBytes atomic.Int64
+	// tableBytes is the size of the tables at the last call of Headroom.
+	tableBytes atomic.Int64
 	// obsolete caches the result of measureTables.
 	obsolete atomic.Pointer[obsoleteByTable]
 	// reclaims is the number of calls of Reclaim that are running.

@@ -19,7 +19,7 @@ import (
 // changes is respapi.Table.Changes. Replies to clients with a cache wait for it, so it is not paced.
 func changes(ctx context.Context, on quorate.Executor, after uint64) iter.Seq2[respapi.Changes, error] {
 	return func(yield func(respapi.Changes, error) bool) {
-		for page, err := range multidb.WatchAll(engine.WithoutPacing(ctx), keyTables[0], on, after) {
+		for page, err := range multidb.WatchAll(quorate.WithoutPacing(ctx), keyTables[0], on, after) {
 			if !yield(respapi.Changes{Revision: page.Revision, Reset: page.Reset, Keys: eventsOf(page.Changes)}, err) {
 				return
 			}

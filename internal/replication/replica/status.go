@@ -32,6 +32,14 @@ func (r *Replica) Status() Status {
 	return s
 }
 
+// Term returns the term of Status, at less cost.
+func (r *Replica) Term() uint64 {
+	if run, err := r.running(); err == nil {
+		return run.group.Term.Index()
+	}
+	return 0
+}
+
 // Ready returns nil if this node can serve: a call through it would succeed. Otherwise the error says what is
 // missing. It is the one definition that probes, status and the servers follow, and it does not block.
 func (r *Replica) Ready() error {

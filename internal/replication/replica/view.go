@@ -37,7 +37,7 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 	if err := r.awaitFresh(waiting, call.StaleMax); err != nil {
 		return bridge.WithCause(err, retry.ContextError(waiting))
 	}
-	actor.Caller = call.Caller
+	actor.Caller, actor.Revision = call.Caller, bridge.Raw(&call).Revision
 	return r.data.Machine.RunView(r.data.Clock.Reading().Time, actor, viewMax, fn)
 }
 

@@ -16,7 +16,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -90,7 +89,7 @@ func TestWatch_AnyLog(t *testing.T) {
 			for _, i := range rapid.SliceOfN(rapid.IntRange(0, len(history)-1), 1, 4).Draw(rt, "starts") {
 				from := history[i]
 				rows := maps.Clone(from.rows)
-				for c, err := range table.Watch(engine.WithoutPacing(t.Context()), n, from.revision) {
+				for c, err := range table.Watch(quorate.WithoutPacing(t.Context()), n, from.revision) {
 					if err != nil {
 						rt.Fatalf("after %d: %v", from.revision, err)
 					}

@@ -222,6 +222,9 @@ func (m *Machine) Flush() error { return m.state().Flush() }
 // DiskHeadroom returns how much the state may grow on the disk of this node.
 func (m *Machine) DiskHeadroom() (storage.Headroom, error) { return m.state().Headroom() }
 
+// StateBytes is storage.Store.Bytes.
+func (m *Machine) StateBytes() int64 { return m.state().Bytes() }
+
 // DiskBytes returns the size of the state on the disk of this node.
 func (m *Machine) DiskBytes() int64 { return m.state().DiskBytes() }
 

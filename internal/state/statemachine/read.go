@@ -189,6 +189,9 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 	if _, err := actor.authorize(&at, m.usersOf(state)); err != nil {
 		return err
 	}
+	if actor.Revision != nil {
+		*actor.Revision = at.Revision
+	}
 	return m.runView(&limitedView{View: state, timeout: most}, at, fn)
 }
 

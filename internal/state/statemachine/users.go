@@ -54,11 +54,13 @@ type Actor struct {
 	// ID and TraceParent are the fields of quorate.Call.
 	ID          quorate.CallID
 	TraceParent string
+	// Revision, if not nil, gets the revision that RunView reads.
+	Revision *uint64
 }
 
 func actorOf(call *quorate.Call) Actor {
 	raw := bridge.Raw(call)
-	return Actor{call.Caller, acl.Origin{Login: raw.Login, Address: raw.Address}, call.ID, call.TraceParent}
+	return Actor{call.Caller, acl.Origin{Login: raw.Login, Address: raw.Address}, call.ID, call.TraceParent, nil}
 }
 
 // authorize sets the caller and the rights of a context. It returns the user, nil for the process itself.
