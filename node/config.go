@@ -84,7 +84,8 @@ type Config struct {
 	// RecoverCommand is the command line that recovers the cluster; see Node.Recover. The node suggests
 	// it when a majority of the voters does not respond. The command line of a service sets it.
 	RecoverCommand string
-	// Log receives one line for each change of state. The default discards them.
+	// Log receives one line for each change of state. The default discards them, but a node that is
+	// not ready a few seconds after its start says why on slog.Default.
 	Log *slog.Logger
 	// ElectionTimeout is how long a follower waits for its leader before it asks for votes.
 	// Default 1 s.
@@ -133,6 +134,8 @@ type Config struct {
 	platform platform.Platform
 	// addrs is Addrs, once the configuration has its defaults.
 	addrs peers.Addrs
+	// withoutLog is true if Log has its default.
+	withoutLog bool
 }
 
 func init() {
@@ -147,7 +150,7 @@ func init() {
 // withDefaults returns the configuration with its defaults, or an error if it is invalid.
 func (c Config) withDefaults() (Config, error) {
 	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
+		c.Log, c.withoutLog = slog.New(slog.DiscardHandler), true
 	}
 	if c.ElectionTimeout == 0 {
 		c.ElectionTimeout = time.Second

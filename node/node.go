@@ -12,7 +12,7 @@
 // disk failure, stops the node: calls then fail with that error, and the program must watch Done and
 // stop serving. Package server does that for you.
 //
-// The package reads no flags, handles no signals, prints nothing and has no global state: any number of
+// The package reads no flags, handles no signals and has no global state: any number of
 // nodes can run in one process. Two of its dependencies do have global state: see docs/EMBEDDING.md.
 package node
 
@@ -76,8 +76,8 @@ type Node struct {
 
 var _ quorate.DB = (*Node)(nil)
 
-// Open opens a node and waits until it is ready, or until ctx ends. Set Config.Log to see what it
-// waits for, such as the other nodes. See Start.
+// Open opens a node and waits until it is ready, or until ctx ends. It logs what it
+// waits for, such as the other nodes: see Config.Log. See Start.
 func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, error) {
 	for {
 		n, err := Start(service, config)
@@ -159,6 +159,9 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 		return nil, errors.Join(err, n.replica.Close(), dir.Close())
 	}
 	n.background.Go(func() { n.peers.Run(n.ctx) })
+	if config.withoutLog {
+		n.background.Go(n.reportWaiting)
+	}
 	return n, nil
 }
 

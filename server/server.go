@@ -67,8 +67,8 @@ func New(service *quorate.Service, config Config) (*Server, error) {
 	if err := config.check(); err != nil {
 		return nil, err
 	}
-	config.Log = cmp.Or(config.Log, config.Node.Log, slog.New(slog.DiscardHandler))
 	config.Node.Log = cmp.Or(config.Node.Log, config.Log)
+	config.Log = cmp.Or(config.Log, config.Node.Log, slog.New(slog.DiscardHandler))
 	s := &Server{service: service, config: config, password: config.Password, changed: make(chan struct{})}
 	if err := s.schedule(); err != nil {
 		return nil, err
