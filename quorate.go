@@ -21,6 +21,31 @@
 // may read the clock, draw random numbers and change from release to release. However, it runs
 // again if its writes were not committed, so it must have no other side effects.
 //
+// # Where to start
+//
+//   - Operations: [Command], [Query], [Write], [Read] and [Define]; [Errorf] for their errors.
+//   - Data: [NewTable], [NewCounters] and [NewIndex], used with a [Tx] or a [View].
+//   - Calls: [Do] and [Ask], with [Once], [Stale] and [Wait]; [DB] for functions as transactions.
+//   - Changes: [Table.Watch] follows a table, and [Watch] allows that to clients. A [Trigger] reacts on the leader.
+//   - Later releases: [Migrate], [Rename], [Move] and [Drop].
+//   - Running it: package cli makes a whole program, package server runs a node with its APIs in your own program, and package
+//     quoratetest tests a service.
+//
+// Everything that is marked as deprecated serves older programs. That includes Tx.Get, Tx.Set and Tx.Delete: use
+// the methods of a Table.
+//
+// # Storing a row
+//
+// Use [Table.Put] unless the row expires, or is unrelated to the row that it replaces. Each method stores the row whether or
+// not its key exists:
+//
+//	                     expiry     fields that only a newer release knows
+//	Put                  removed    kept
+//	PutWithExpiry        set        kept
+//	Replace              kept       kept
+//	Overwrite            removed    discarded
+//	OverwriteWithExpiry  set        discarded
+//
 // # Types
 //
 // Arguments, results and rows are bools, numbers, strings, []byte, time.Time, time.Duration, Value,
