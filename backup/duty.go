@@ -40,6 +40,8 @@ type duty struct {
 	standsInFor string
 	// archives is true if the last attempt to archive the log succeeded.
 	archives bool
+	// clusterOffset is how far the clock of the cluster was ahead of this node's in the last confirmed round; nil before that.
+	clusterOffset *time.Duration
 }
 
 func (s *Scheduler) newDuty(n *node.Node, status node.Status, reader *catalogReader) *duty {
@@ -102,7 +104,11 @@ func (d *duty) beginRound(ctx context.Context) (r round) {
 	r.began = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()
-	r.confirmed = d.node.View(ctx, func(*quorate.View) error { return nil }) == nil
+	err := d.node.View(ctx, func(view *quorate.View) error {
+		d.clusterOffset = new(view.Now().Sub(platform.Of(d.node).Now()))
+		return nil
+	})
+	r.confirmed = err == nil
 	return r
 }
 
@@ -113,13 +119,27 @@ func (d *duty) survey(ctx context.Context, r *round) (ok bool) {
 		return false
 	}
 	// One wrong clock among three must neither delete the window nor vouch for a time that has not come.
-	r.now = r.now.Add(r.status.ClockOffset())
+	r.now = r.now.Add(d.clockOffset(r.status))
 	err := d.refresh(ctx, r.now)
 	d.report(readingLocation, err)
 	r.catalog = d.catalog
 	r.own = d.own
 	r.revision = r.status.Revision
 	return err == nil
+}
+
+// clockLeadMax is how far the clocks of some members may be ahead of the clock of the cluster before they count as wrong.
+const clockLeadMax = time.Minute
+
+// clockOffset returns by how much the clock of this node must be corrected. A status lacks the members that are down or far
+// away, so its median may be that of the wrong clocks alone. The clock of the cluster comes from a majority.
+func (d *duty) clockOffset(status node.Status) time.Duration {
+	offset := status.ClockOffset()
+	partial := slices.ContainsFunc(status.Members, func(m node.Member) bool { return !m.Reached })
+	if partial && d.clusterOffset != nil && offset > *d.clusterOffset+clockLeadMax {
+		return *d.clusterOffset
+	}
+	return offset
 }
 
 // judge decides on the standing of the cluster. Without a majority it keeps the last decision.

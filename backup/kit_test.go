@@ -115,6 +115,8 @@ type member struct {
 	disk *vfs.MemFS
 	// unscheduled makes the next node start without a scheduler.
 	unscheduled bool
+	// ahead is the time.Duration by which its wall clock is wrong.
+	ahead atomic.Int64
 	// process is nil while no node runs.
 	*process
 }
@@ -204,7 +206,8 @@ func (c *cluster) launch(m *member) {
 		config.Backups = p.scheduler.Status
 	}
 	config.Listen, config.Dial = p.host.Listen, p.host.Dial
-	p.node, err = node.Start(cmp.Or(c.service, kv.Service), platform.With(config, platform.Platform{FS: m.disk, Now: c.now, SegmentBytes: segmentBytes}))
+	now := func() time.Time { return c.now().Add(time.Duration(m.ahead.Load())) }
+	p.node, err = node.Start(cmp.Or(c.service, kv.Service), platform.With(config, platform.Platform{FS: m.disk, Now: now, SegmentBytes: segmentBytes}))
 	c.must("start "+m.name, err)
 	if p.scheduler != nil {
 		ctx, cancel := context.WithCancel(context.Background())

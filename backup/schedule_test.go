@@ -42,6 +42,26 @@ func TestScheduler_Retention(t *testing.T) {
 	})
 }
 
+// The links are too slow for a status, but the leader still has its majority.
+func TestScheduler_Retention_OneWrongClockOnSlowLinks(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.newCluster(3, backup.Schedule{Every: 10 * time.Second, Keep: time.Hour})
+		c.start(c.members...)
+		time.Sleep(5 * time.Second)
+		c.version(1)
+		_, beforeMistake := c.version(2)
+		time.Sleep(20 * time.Second)
+		for _, from := range c.members {
+			for _, to := range without(c.members, from) {
+				c.net.Delay(from.name, to.name, func() time.Duration { return 160 * time.Millisecond })
+			}
+		}
+		c.leader().ahead.Store(int64(48 * time.Hour))
+		time.Sleep(30 * time.Second)
+		s.expectVersion(beforeMistake, 1)
+	})
+}
+
 // A fault shows in the status, piles nothing up, and costs no state that was restorable. Then backups continue.
 func TestScheduler_FailingStore(t *testing.T) {
 	testkit.Long(t)
