@@ -173,7 +173,9 @@ func eval(readOnly bool) func(args [][]byte) (quorate.Call, error) {
 		if readOnly {
 			e.ReadOnly = &readOnly
 		}
-		return Service.Call(e)
+		call, err := Service.Call(e)
+		err = bridge.LeaveSizeToNode(Service, &call, err)
+		return call, err
 	}
 }
 

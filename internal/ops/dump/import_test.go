@@ -89,7 +89,7 @@ func TestImport_BeyondLimits(t *testing.T) {
 		t.Errorf("%+v", report)
 	}
 	_, err := s.importText("\n" + `{"key":"k","value":"` + strings.Repeat(long, 8) + `"}`)
-	if want := fmt.Sprintf("line 2: the JSON object is over the limit of %d bytes", dump.LineBytesMax); err == nil || err.Error() != want {
+	if want := fmt.Sprintf("line 2: the JSON object is over the limit of %d bytes, which grows with the size limit (--size-limit)", dump.LineBytesMax); err == nil || err.Error() != want {
 		t.Errorf("a long line: %v", err)
 	}
 }

@@ -121,7 +121,7 @@ func (r *Records) readObject() error {
 			r.count(rune(arrived[n]))
 		}
 		if len(r.record)+n > r.bytesMax {
-			return fmt.Errorf("the JSON object is over the limit of %d bytes", r.bytesMax)
+			return fmt.Errorf("the JSON object is over the limit of %d bytes, which grows with the size limit (--size-limit)", r.bytesMax)
 		}
 		r.record = append(r.record, arrived[:n]...)
 		_, _ = r.text.Discard(n)

@@ -100,7 +100,7 @@ func TestRecords_Errors(t *testing.T) {
 		"{}\n{\"a\":\"caf\xe9\"}": "line 2: the text is not valid UTF-8: it has the byte 0xE9",
 		"{}\n\xff\xfe{\x00":       "line 2: the text is neither UTF-8 nor UTF-16",
 		"{\x00}\x00\n\x00{":       "line 2: the text is UTF-16LE, but ends inside a character",
-		`{"a":"123456789012"}{"a":1234567890123456}`: "line 1: the JSON object is over the limit of 20 bytes",
+		`{"a":"123456789012"}{"a":1234567890123456}`: "line 1: the JSON object is over the limit of 20 bytes, which grows with the size limit (--size-limit)",
 	} {
 		objects, _, err := readRecords(strings.NewReader(text), bytesMax)
 		_, ok := errors.AsType[*textfile.LineError](err)
