@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
@@ -76,5 +77,33 @@ func TestOwnCode_Fails(t *testing.T) {
 		if got.exit != 1 || !strings.Contains(lastLine, c.want) {
 			t.Errorf("%+v, want %q in the last line", got, c.want)
 		}
+	}
+}
+
+// renaming fails a call with its name and the inner error.
+type renaming struct {
+	quorate.Executor
+	name string
+}
+
+func (r renaming) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	return []quorate.Reply{{Err: quorate.Errorf(quorate.CodeConflict, "%s(%v)", r.name, r.Executor.Execute(ctx, calls)[0].Err)}}
+}
+
+func TestWrap_FirstOptionIsOutermost(t *testing.T) {
+	testkit.Long(t)
+	t.Parallel()
+	wrap := func(name string) cli.Option {
+		return cli.Wrap(func(next quorate.Executor) quorate.Executor { return renaming{next, name} })
+	}
+	call := cli.Task(func(ctx context.Context, n *node.Node) error {
+		if err := n.Ready(ctx); err != nil {
+			return err
+		}
+		return errors.New(runWith(t, nil, "txn", "{}", "--addr", n.Self().RESP).log)
+	})
+	got := runWith(t, []cli.Option{wrap("outer"), wrap("inner"), call}, "dev", "--data-dir", t.TempDir(), "--http=127.0.0.1:0", "--resp=127.0.0.1:0", "--peer", nobody(t))
+	if !strings.Contains(got.log, "outer(inner(") {
+		t.Errorf("%+v", got)
 	}
 }

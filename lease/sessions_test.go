@@ -256,3 +256,12 @@ func TestRemaining(t *testing.T) {
 		}
 	})
 }
+
+func TestOpen_InACommand_ExceedsTTLMax(t *testing.T) {
+	const ttl = 290 * 365 * 24 * time.Hour
+	tx := quoratetest.NewTx(t, lease.Service)
+	id, _ := lease.Open{TTL: ttl}.Apply(tx)
+	if got, err := (lease.Remaining{Session: id}).Read(&tx.View); err != nil || got.TTL != ttl || got.Remaining < ttl {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -51,9 +52,11 @@ type running struct {
 	stop func() error
 }
 
-func start(t *testing.T, config server.Config) running {
+func start(t *testing.T, config server.Config) running { return startService(t, kv.Service, config) }
+
+func startService(t *testing.T, service *quorate.Service, config server.Config) running {
 	t.Helper()
-	s, err := server.New(kv.Service, config)
+	s, err := server.New(service, config)
 	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)

@@ -44,7 +44,7 @@ func (w wrapped) Execute(ctx context.Context, calls []quorate.Call) (replies []q
 	defer func() {
 		if p := recover(); p != nil {
 			w.log.Error("the wrapper of the APIs panicked", "panic", p, "stack", string(debug.Stack()))
-			replies = failAll(calls, quorate.CodePanicked, "the wrapper of the APIs panicked")
+			replies = failAll(calls, "the wrapper of the APIs panicked")
 		}
 	}()
 	for i := range calls {
@@ -54,12 +54,12 @@ func (w wrapped) Execute(ctx context.Context, calls []quorate.Call) (replies []q
 	}
 	if replies = w.wrapper.Execute(ctx, calls); len(replies) != len(calls) {
 		message := fmt.Sprintf("the wrapper of the APIs returned %d replies to %d calls", len(replies), len(calls))
-		return failAll(calls, quorate.CodeFailed, message)
+		return failAll(calls, message)
 	}
 	return replies
 }
 
 // failAll answers calls that the wrapper may have passed on.
-func failAll(calls []quorate.Call, code quorate.Code, message string) []quorate.Reply {
-	return slices.Repeat([]quorate.Reply{{Err: &quorate.Error{Code: code, Message: message, OutcomeUnknown: true}}}, len(calls))
+func failAll(calls []quorate.Call, message string) []quorate.Reply {
+	return slices.Repeat([]quorate.Reply{{Err: &quorate.Error{Code: quorate.CodePanicked, Message: message, OutcomeUnknown: true}}}, len(calls))
 }

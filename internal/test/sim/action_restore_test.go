@@ -7,12 +7,23 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/node"
 )
 
 // The operator stops the cluster, and restores an earlier moment on new disks at the same addresses. All programs keep
 // running. It is the last action of a run, because the checks of the log know only one cluster.
-var restoreAction = register(feature{name: "restore", class: classAction, needs: "scheduled-backups"})
+var restoreAction = register(feature{
+	name: "restore", class: classAction, needs: "scheduled-backups",
+	parts: []quorate.Part{restoredAt},
+	partsIfDrawn: []quorate.Part{quorate.OnRestore("note", func(tx *quorate.Tx) error {
+		restoredAt.Put(tx, "", tx.Revision())
+		return nil
+	})},
+})
+
+// restoredAt has the revision at which the function of OnRestore has run.
+var restoredAt = quorate.NewTable[string, uint64]("restored")
 
 // restoredTime is how long the workloads use the restored cluster.
 const restoredTime = 45 * time.Second
@@ -37,11 +48,17 @@ func (w *simulation) restoreBackups() {
 	if !w.plan.has("restore") || len(points) == 0 {
 		return
 	}
+	seen := w.replySeen(0)
 	if err := w.restore(points[0]); err != nil {
 		restoreCheck.on(w, restoredState{Source: fmt.Sprintf("%+v", points[0]), Err: err})
 		return
 	}
 	a.activate()
+	w.mustView("read the restored state", func(view *quorate.View) error {
+		at, _ := restoredAt.Get(view, "")
+		restoreCheck.on(w, restoredState{Source: "the function of OnRestore", Revision: at, Least: seen + 1, Most: view.Revision()})
+		return nil
+	})
 	w.createUser() // the backup may have an older password
 	w.insist("finish the upgrade", func() error { return w.onNode(func(n *node.Node) error { return n.FinishUpgrade(w.ctx) }) })
 	again := w.startWorkloads(w.ctx, false, 2)

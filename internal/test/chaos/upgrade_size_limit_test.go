@@ -1,0 +1,89 @@
+//go:build long
+
+package chaos
+
+import (
+	"context"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate"
+	goclient "github.com/quorate/quorate/client"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv"
+)
+
+func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
+	old := testkit.ReleaseNamed(t, "v0.3.0").Program(t)
+	c := newCluster(t, settings{program: old, resp: true})
+	value := strings.Repeat("\x01", 3<<20) // its JSON is over the default limit of a line
+	withInput := func(input string, args ...string) *exec.Cmd {
+		cmd := c.command(binary, args...)
+		cmd.Stdin = strings.NewReader(input)
+		return cmd
+	}
+	refusal := "--size-limit"
+	for i, p := range c.nodes {
+		c.mustRefuse(withInput(value, "put", "large", "-"), 2, refusal)
+		c.stop(i)
+		p.program, p.env = binary, []string{"QUORATE_SIZE_LIMIT=4MiB"}
+		c.start(i)
+		c.waitReady(i)
+		refusal = "upgrade finish"
+	}
+	c.mustRun(binary, "upgrade", "finish")
+	c.must(withInput(value, "put", "large", "-").Run())
+	exported := c.mustRun(binary, "export")
+	c.mustRun(binary, "delete", "large")
+	if out, err := withInput(exported, "import", "-").CombinedOutput(); err != nil {
+		t.Fatalf("import: %v: %s", err, out)
+	}
+	c.restartAll(binary)
+	for _, program := range []string{binary, old} {
+		if got := c.mustRun(program, "export"); got != exported || len(got) < len(value) {
+			t.Errorf("%s exports %d bytes, want %d", program, len(got), len(exported))
+		}
+	}
+	c.mustRefuse(c.command(old, "backup", filepath.Join(c.dir, "old.qbk")), 1, "cluster level 3")
+	c.killAll()
+	c.mustRefuse(exec.Command(old, c.nodes[0].config.args()...), 9, "cluster level 3")
+}
+
+// An older node refuses a trace, from a client and from a follower. The call must succeed without it.
+func TestUpgrade_TracedCallsBesideAnOlderRelease(t *testing.T) {
+	testkit.ForReleases(t, 1, func(t *testing.T, r testkit.Release) {
+		c := newCluster(t, settings{program: r.Program(t), resp: true})
+		ctx := quorate.WithTraceParent(testkit.Context(t), "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
+		var want int64
+		mustCount := func(through int, wait time.Duration) {
+			t.Helper()
+			db, err := goclient.Open(kv.Service, goclient.Config{Addrs: []string{c.nodes[through].config.RESP}, Dial: only(c.nodes[through].config.RESP)})
+			c.must(err)
+			defer db.Close()
+			want++
+			if got, err := quorate.Do(ctx, db, kv.Inc{Key: "hits"}, quorate.Wait(wait)); got != want || err != nil {
+				t.Fatalf("got %d, %v; want %d", got, err, want)
+			}
+		}
+		mustCount(c.leader(), 0)
+		upgraded := c.follower()
+		for _, wait := range []time.Duration{0, time.Second} {
+			c.stop(upgraded) // it forgets what it knows about the leader
+			c.nodes[upgraded].program = binary
+			c.start(upgraded)
+			c.waitReady(upgraded)
+			mustCount(upgraded, wait)
+		}
+	})
+}
+
+// only returns a dialer with which a client cannot move to another node.
+func only(addr string) func(context.Context, string) (net.Conn, error) {
+	return func(ctx context.Context, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+}
