@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/node"
 )
 
@@ -183,8 +184,7 @@ func callNewCommands(a *actor) {
 		if l == nil {
 			continue
 		}
-		r, _ := releaseOfService.Load(l.service)
-		if added := r.(*release).added; len(added) > 0 {
+		if added := bridge.Extensions[*release](l.service)[0].added; len(added) > 0 {
 			_, _ = quorate.Do(a.quit, l.node, added[len(added)-1].command) // the check of elections judges the effect
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/kv/redis"
 )
 
@@ -66,13 +66,9 @@ type release struct {
 // table and its offset.
 type relocation func(to ledgerTable, offset int64) (quorate.Part, ledgerTable, int64)
 
-// releaseOfService maps each *quorate.Service to its *release.
-var releaseOfService sync.Map
-
 // releaseOf returns the release that runs an operation.
 func releaseOf(view *quorate.View) *release {
-	r, _ := releaseOfService.Load(bridge.ServiceOf(view))
-	return r.(*release)
+	return bridge.Extensions[*release](bridge.ServiceOf(view))[0]
 }
 
 // releasesMax is the number of releases after the first.
@@ -204,8 +200,8 @@ func (r *release) define(run plan) {
 			parts = append(parts, f.partsIfDrawn...)
 		}
 	}
+	parts = append(parts, bridge.Extend(engine.Extension{Name: "release", Value: r}))
 	r.service = quorate.Define(service.Name(), parts...)
-	releaseOfService.Store(r.service, r)
 }
 
 // addedCommand is a command that a release adds.
