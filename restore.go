@@ -7,7 +7,9 @@ import "github.com/quorate/quorate/internal/engine"
 // numbers of its own can skip those that a lost write may have given out.
 //
 // The function has full rights and the limits of a command. Several functions run in the order of Define. They may run more
-// than once for one restore. An error fails the restore, or the start of the node.
+// than once for one restore. Tx.Now is the time of the last write before it. An error fails the restore, or the start of the node.
+// No migration has run yet, so a function cannot use a table that this release would have to migrate first: restore with the
+// earlier release then.
 func OnRestore(name string, fn func(tx *Tx) error) Part {
 	if name == "" || fn == nil {
 		panic("quorate.OnRestore needs a name and a function")

@@ -1,7 +1,10 @@
 package node_test
 
 import (
+	"bytes"
 	"errors"
+	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,6 +94,48 @@ func TestNode_TermSizeAndRevisionOfView(t *testing.T) {
 		}
 		if s := n.Status(t.Context()); n.Term() != s.Term || s.StateBytes < 200_000 || s.StateBytes > 2_000_000 {
 			t.Errorf("Term is %d; the status has the term %d and %d bytes", n.Term(), s.Term, s.StateBytes)
+		}
+	})
+}
+
+func TestOnRestore_TableAwaitsItsMigration(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, old := newCluster(t, 1), quorate.NewTable[string, int]("serials")
+		defer c.close()
+		c.service = quorate.Define("serials", old)
+		c.start(0)
+		c.ready()
+		if err := c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error { old.Put(tx, "", 1); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		renamed := quorate.NewTable[string, int]("numbers")
+		next := quorate.Define("serials", renamed, quorate.Rename(old, renamed), quorate.OnRestore("skip", func(tx *quorate.Tx) error {
+			renamed.Put(tx, "", 2)
+			return nil
+		}))
+		_, err := node.Restore(next, node.Config{Dir: t.TempDir()}, bytes.NewReader(c.mustBackup(0)))
+		wantErrorWith(t, "Restore", err, "use the release that wrote the data")
+	})
+}
+
+func TestConfigRestore_FromRows_RunsTriggers(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.close()
+		c.service = quorate.Define(kv.Service.Name(), kv.Service, quorate.Trigger("mark", func(tx *quorate.Tx) (err error) {
+			if _, err = (kv.Get{Key: "marked"}).Read(&tx.View); err != nil {
+				_, err = kv.Put{Key: "marked", Value: values.Int(7)}.Apply(tx)
+			}
+			return err
+		}))
+		c.change = func(_ int, config *node.Config) {
+			config.Restore = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(`{"revision":5}`)), nil }
+		}
+		c.start(0)
+		c.ready()
+		time.Sleep(time.Second)
+		if got := c.read(0, "marked"); got != 7 {
+			t.Errorf("the trigger has stored %d", got)
 		}
 	})
 }

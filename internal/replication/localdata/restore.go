@@ -18,7 +18,6 @@ import (
 // Load fills the state of this node, which must be empty, and returns it as a snapshot for Restore. next is
 // called with one transaction after the other, all after a revision and in a term, until it returns false or an error.
 func (d *Data) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
-	d.Machine.DropTriggers()
 	began := logtime.Offset(time.Now().UnixNano()) // log time begins now
 	merge := func(index uint64, data []byte) error {
 		_, err := d.Machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})
@@ -37,15 +36,8 @@ func (d *Data) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool,
 		}
 		return err
 	})
-	for index := d.Machine.Meta().Index + 1; err == nil && more; index++ {
-		var executed *statemachine.Execution
-		executed, err = d.Machine.Execute(logtime.Stamp{Time: logtime.Time(index), Term: term, Offset: began}, []quorate.Call{load})
-		if err == nil {
-			err = executed.Replies[0].Err
-		}
-		if err == nil {
-			err = merge(index, executed.Entry)
-		}
+	for at := logtime.Time(2); err == nil && more; at++ {
+		err = d.Machine.ApplyAlone(logtime.Stamp{Time: at, Term: term, Offset: began}, load)
 	}
 	if err != nil {
 		return nil, err

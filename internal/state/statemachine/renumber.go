@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // Renumber durably moves the state to a later index and revision, and leaves its content as it is. Merge must
@@ -32,23 +33,27 @@ func (m *Machine) RunRestoreFuncs(first uint64) (last uint64, err error) {
 	if err := m.Renumber(first, first); err != nil {
 		return 0, err
 	}
+	m.RecordShapes() // or a table would not know that it awaits a migration
+	meta := m.Meta()
+	stamp := logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}
 	for _, call := range calls {
-		if err := m.applyAlone(call); err != nil {
+		if err := m.ApplyAlone(stamp, call); err != nil && index.Awaited(err) {
+			return 0, fmt.Errorf("%s: %w; only a running cluster can finish that: use the release that wrote the data, and upgrade afterwards", call.Name, err)
+		} else if err != nil {
 			return 0, fmt.Errorf("%s: %w", call.Name, err)
 		}
 	}
 	return m.Meta().Revision, nil
 }
 
-// applyAlone executes one call without triggers, at the log time and in the term of the state, and merges its entry.
-func (m *Machine) applyAlone(call quorate.Call) error {
+// ApplyAlone executes one call on a state without a raft group, and merges its entry. No trigger runs: the state may be incomplete.
+func (m *Machine) ApplyAlone(stamp logtime.Stamp, call quorate.Call) error {
 	view := m.View()
 	defer view.Release()
 	if err := m.shapesOf(view).refusal(); err != nil {
 		return err
 	}
 	meta := view.Meta()
-	stamp := logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}
 	r := m.newRunner(view, start{meta: meta}, stamp, []quorate.Call{call})
 	r.run(r.executeAll)
 	x := r.finish()
@@ -56,6 +61,6 @@ func (m *Machine) applyAlone(call quorate.Call) error {
 	if err := cmp.Or(view.Err(), r.replies[0].Err); err != nil {
 		return err
 	}
-	_, err := m.Merge([]Entry{{Index: meta.Index + 1, Term: meta.Term, Data: x.Entry}})
+	_, err := m.Merge([]Entry{{Index: meta.Index + 1, Term: stamp.Term, Data: x.Entry}})
 	return err
 }

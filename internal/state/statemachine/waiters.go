@@ -34,9 +34,6 @@ const (
 // Room returns the waiters of the machine. They run only in executions, which the caller must bring about: see Room.Due.
 func (m *Machine) Room() *waiting.Room { return m.room }
 
-// DropTriggers is for a machine that only builds a state, before its first execution: a trigger must not act on a part of the rows.
-func (m *Machine) DropTriggers() { m.room, m.collectors = waiting.NewRoom(nil), nil }
-
 // position is the state that an execution leaves.
 type position struct{ term, revision uint64 }
 
