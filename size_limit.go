@@ -17,7 +17,7 @@ var _ = [...][0]int{[SizeLimitMax - engine.SizeLimitMax]int{}, [ArgsBytesMax - l
 // A row, and a result that Once keeps, may be 1 KiB larger. If the parts of a service have several limits, the highest applies.
 //
 // A raised limit needs cluster level 3. A new cluster begins there. In an existing cluster, deploy the limit on all members and
-// then finish the upgrade. If a later release lowers the limit, it can still read and delete the larger rows.
+// then finish the upgrade. If a later release lowers the limit, it can still read and delete the larger rows, but not migrate them.
 func SizeLimit(bytes int) Part { return sizeLimit(bytes) }
 
 type sizeLimit int

@@ -1,7 +1,8 @@
 package server_test
 
 import (
-	"encoding/hex"
+	"bytes"
+	"encoding/base64"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -10,9 +11,12 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/ops/dump"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/server"
+	"github.com/quorate/quorate/values"
 )
 
 var files = quorate.NewTable[string, string]("files")
@@ -43,9 +47,9 @@ func withSizeLimit(t *testing.T, test func(t *testing.T, leader, follower member
 				leader, follower := startThree(t, fileService, func(config *server.Config) {
 					config.Node.ArgsBytesMax, config.Node.MemoryBytes = limit, 32*int64(limit)
 				})
-				random := make([]byte, limit/2-50)
+				random := make([]byte, limit)
 				_, _ = rand.NewChaCha8([32]byte{}).Read(random)
-				test(t, leader, follower, hex.EncodeToString(random))
+				test(t, leader, follower, base64.URLEncoding.EncodeToString(random)[:limit-100])
 			})
 		})
 	}
@@ -148,5 +152,26 @@ func TestSizeLimit_RetryThroughANodeWithALowerLimit(t *testing.T) {
 		retry := request("POST", "/v1/file.save", `{"text":"`+strings.Repeat(`\u0001`, 2<<20)+`"}`)
 		retry.Header.Set("Idempotency-Key", "applied")
 		expect(t, follower, retry, 413, `"outcome":"unknown"`)
+	})
+}
+
+// Together, the values exceed the memory of a caller.
+func TestSizeLimit_ManyLargeValues(t *testing.T) {
+	withSizeLimit(t, func(t *testing.T, _, follower member, text string) {
+		const count = 7
+		for i := range count {
+			_, err := quorate.Do(t.Context(), follower.client, kv.Put{Key: kv.Key(strconv.Itoa(i)), Value: values.Bytes(text)})
+			must(t, err)
+		}
+		var exported, backup bytes.Buffer
+		must(t, dump.Cluster{Executor: follower.client, Timeout: time.Minute}.Export(t.Context(), &exported, 0))
+		if got := bytes.Count(exported.Bytes(), []byte(text)); got != count {
+			t.Errorf("the export has %d of %d values", got, count)
+		}
+		must(t, follower.node.Backup(t.Context(), &backup))
+		// Each reply repeats its value, and only the last one is not acknowledged.
+		if backup.Len() > (count+2)*len(text) {
+			t.Errorf("the backup has the size of %d values", backup.Len()/len(text))
+		}
 	})
 }

@@ -53,8 +53,9 @@ func (r Read) Read(view *quorate.View) (quorate.Value, error) {
 	return checkResult(cmd.read(view, r.Args[1:]))
 }
 
-// resultBytesMax bounds the memory of a result, in which each element takes about 50 bytes more than it has.
-const resultBytesMax = quorate.TxBytesMax
+// resultBytesMax bounds the memory of a result, in which each element takes about 50 bytes more than it has. Two of the
+// largest elements fit, as an export of a list needs.
+const resultBytesMax = 2*quorate.SizeLimitMax + 1<<10
 
 // checkResult returns a result, or an error if it is too large.
 func checkResult(result quorate.Value, err error) (quorate.Value, error) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strconv"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/redis/collection"
 )
 
@@ -39,7 +40,9 @@ func (s *pageSize) adapt(bytes int) {
 
 // shrink reports whether an error is that of a page that was too large, and a smaller page is possible.
 func (s *pageSize) shrink(err error) bool {
-	if e, ok := errors.AsType[*keyError](err); !ok || !e.tooLarge || s.count == 1 {
+	e, ok := errors.AsType[*keyError](err)
+	lacksMemory := err != nil && quorate.CodeOf(err) == quorate.CodeOverloaded
+	if !(ok && e.tooLarge || lacksMemory) || s.count == 1 {
 		return false
 	}
 	s.count = max(s.count/8, 1)

@@ -6,6 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/values"
 )
@@ -81,7 +82,7 @@ func toLua3(l *lua.LState, v resp.Value) (converted lua.LValue, ok bool) {
 
 const (
 	// resultBytesMax bounds the result of a script, with resultElementBytes for each element.
-	resultBytesMax     = 8 << 20
+	resultBytesMax     = quorate.SizeLimitMax + 1<<10
 	resultElementBytes = 16
 	// resultDepthMax bounds its nesting.
 	resultDepthMax = 100

@@ -70,6 +70,10 @@ func (r *runner) executeInSession(call *quorate.Call, name string, number uint64
 		return r.cachedReply(call, known, fp)
 	}
 	reply, record := r.executeFirst(call, fp)
+	if len(record) > quorate.RowBytesMax { // ackStep such replies could fill the space for all
+		s, _ = r.loadSession(name) // it was readable above
+		r.acknowledge(s, bridge.Raw(call).AckedBelow)
+	}
 	if record != nil {
 		r.pagesOf(name).keep(number, record)
 	}
@@ -99,6 +103,11 @@ func (r *runner) ackBelow(s sessionRecord, below uint64) {
 	if below < s.ackedBelow+ackStep && young {
 		return
 	}
+	r.acknowledge(s, below)
+}
+
+// acknowledge is ackBelow without the delay.
+func (r *runner) acknowledge(s sessionRecord, below uint64) {
 	if below > s.ackedBelow {
 		s.ackedBelow = r.dropAcked(s, below)
 		r.pagesOf(s.name).dropLong(pageOf(s.ackedBelow))
