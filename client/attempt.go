@@ -191,7 +191,8 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		a.upkeep = bridge.AllUpkeep(c.service, calls)
 		replies, err = cn.run(ctx, a)
 	}
-	if traced && refusesTraces(err) && !h.node.untraced.Swap(true) {
+	if traced && refusesTraces(err) {
+		h.node.untraced.Store(true)
 		h.node = nil
 		return c.try(ctx, calls, h)
 	}

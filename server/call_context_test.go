@@ -79,7 +79,8 @@ func TestCallContext_OnEveryPath(t *testing.T) {
 		if line := `operation=DESCRIBE user=ann client="" call_id=call1 trace=` + traceID; !strings.Contains(log.String(), line) {
 			t.Errorf("the log lacks %s:\n%s", line, log.String())
 		}
-		if _, err := quorate.Do(ctx, follower.node, awaitLimit{}); quorate.CodeOf(err) != quorate.CodeTooSlow {
+		var revision uint64 // a cached reply has one
+		if _, err := quorate.Do(ctx, follower.node, awaitLimit{}, quorate.RevisionInto(&revision)); quorate.CodeOf(err) != quorate.CodeTooSlow || revision != 0 {
 			t.Errorf("a command that ends with its context gets %v", err)
 		}
 	})

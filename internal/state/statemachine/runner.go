@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"sync/atomic"
@@ -226,6 +227,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	}
 	if err != nil && quorate.CodeOf(err) == quorate.CodeTooSlow {
 		r.admission.ChargeRunaway(call)
+		r.refused = errors.Is(err, context.DeadlineExceeded) // as if the guard had been quicker
 	}
 	if wrote := r.batch.Bytes() - before; err == nil && wrote > callBytesMax {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
