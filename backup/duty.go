@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
 )
@@ -105,7 +106,9 @@ func (d *duty) beginRound(ctx context.Context) (r round) {
 	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()
 	err := d.node.View(ctx, func(view *quorate.View) error {
-		d.clusterOffset = new(view.Now().Sub(platform.Of(d.node).Now()))
+		if bridge.Context(view).Time != 0 { // the clock begins with the first write
+			d.clusterOffset = new(view.Now().Sub(platform.Of(d.node).Now()))
+		}
 		return nil
 	})
 	r.confirmed = err == nil
@@ -134,9 +137,13 @@ const clockLeadMax = time.Minute
 // clockOffset returns by how much the clock of this node must be corrected. A status lacks the members that are down or far
 // away, so its median may be that of the wrong clocks alone. The clock of the cluster comes from a majority.
 func (d *duty) clockOffset(status node.Status) time.Duration {
-	offset := status.ClockOffset()
-	partial := slices.ContainsFunc(status.Members, func(m node.Member) bool { return !m.Reached })
-	if partial && d.clusterOffset != nil && offset > *d.clusterOffset+clockLeadMax {
+	offset, agreeing := status.ClockOffset(), 0
+	for _, m := range status.Members {
+		if m.Voter && m.Reached && m.ClockOffsetMS >= (offset-clockLeadMax).Milliseconds() {
+			agreeing++
+		}
+	}
+	if agreeing <= d.node.Voters()/2 && d.clusterOffset != nil && offset > *d.clusterOffset+clockLeadMax {
 		return *d.clusterOffset
 	}
 	return offset
