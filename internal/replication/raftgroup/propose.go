@@ -50,10 +50,11 @@ func (g *Group) LastLogged() uint64 { return g.config.WAL.LastIndex() }
 // InLog reports whether the log of this node has an entry after an index, and has synced it. raft itself tells only of
 // a commit or a failure. Before the sync, the next entry would block the main goroutine of raft.
 func (g *Group) InLog(after uint64, data []byte) bool {
-	for index := g.LastLogged(); index > after; index-- {
+	// The caller polls, and an entry that exceeds the cache is read from the disk. So none is read before its sync.
+	for index := g.config.WAL.Durable(g.LastLogged()); index > after; index-- {
 		e, err := g.config.WAL.Entry(index)
 		if err != nil || bytes.Equal(e.Data, data) {
-			return err == nil && g.config.WAL.Durable(index) == index
+			return err == nil
 		}
 	}
 	return false
