@@ -8,8 +8,11 @@ updates:
       - /bench/counter/*
       - /deploy/release
       - /e2e
+      - /examples/etcd
+      - /examples/etcd/check
       - /examples/grpc
       - /examples/reference
+      - /examples/tracing
       - /tools
     schedule:
       interval: monthly
