@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/node"
@@ -26,6 +27,8 @@ type api struct {
 	node   *node.Node
 	member uint64
 	recent *recent
+	// listener names the addresses that MemberList gives to clients.
+	listener string
 	// progressInterval is how often a quiet watcher that has asked for it is told the revision.
 	progressInterval time.Duration
 }
@@ -83,10 +86,25 @@ func (a *api) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberList
 	reply := &pb.MemberListResponse{Header: a.header(0)}
 	for _, m := range a.node.Members() {
 		member := &pb.Member{ID: numberOf(m.ID), Name: m.Name, IsLearner: !m.Voter, PeerURLs: []string{"http://" + m.Peer}}
-		if addr := m.Addrs["etcd"]; addr != "" {
+		if addr := m.Addrs[a.listener]; addr != "" {
 			member.ClientURLs = []string{"http://" + addr}
 		}
 		reply.Members = append(reply.Members, member)
 	}
 	return reply, nil
+}
+
+// receive returns the requests of a stream, of which so many may queue. Its goroutine ends with them.
+func receive[R, S any](stream grpc.BidiStreamingServer[R, S], queued int) <-chan *R {
+	requests := make(chan *R, queued)
+	go func() {
+		defer close(requests)
+		for r, err := stream.Recv(); err == nil; r, err = stream.Recv() {
+			select {
+			case requests <- r:
+			case <-stream.Context().Done():
+			}
+		}
+	}()
+	return requests
 }

@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/metadata"
 )
 
 const (
@@ -29,24 +28,29 @@ type watchStream struct {
 }
 
 func (a *api) Watch(stream pb.Watch_WatchServer) (err error) {
-	ctx, requests := stream.Context(), receive(stream)
+	ctx, requests := stream.Context(), receive(stream, 0)
 	s := &watchStream{api: a, stream: stream, watchers: make(map[int64]*watcher)}
 	notify := time.Tick(a.progressInterval)
 	var checkLeader <-chan time.Time
-	if len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)) > 0 {
+	if requiresLeader(ctx) {
 		checkLeader = time.Tick(time.Second)
 	}
 	for healthy := time.Now(); err == nil; {
 		p := a.recent.current()
-		if err := s.deliver(ctx, p); err != nil {
+		var more <-chan struct{}
+		if more, err = s.deliver(ctx, p); err != nil {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			err = ctx.Err()
-		case <-p.replaced:
-		case r := <-requests:
-			err = s.handle(ctx, r)
+		case <-more:
+		case r, open := <-requests:
+			if open {
+				err = s.handle(ctx, r)
+			} else {
+				requests = nil // the client still listens
+			}
 		case <-notify:
 			err = s.notifyQuiet(p.last)
 		case <-checkLeader:
@@ -58,20 +62,6 @@ func (a *api) Watch(stream pb.Watch_WatchServer) (err error) {
 		}
 	}
 	return err
-}
-
-// receive returns the requests of a stream. Its goroutine ends with the stream.
-func receive(stream pb.Watch_WatchServer) <-chan *pb.WatchRequest {
-	requests := make(chan *pb.WatchRequest)
-	go func() {
-		for r, err := stream.Recv(); err == nil; r, err = stream.Recv() {
-			select {
-			case requests <- r:
-			case <-stream.Context().Done():
-			}
-		}
-	}()
-	return requests
 }
 
 func (s *watchStream) send(revision int64, r *pb.WatchResponse) error {
@@ -127,22 +117,29 @@ func (s *watchStream) newID() int64 {
 	return s.nextID - 1
 }
 
-// deliver brings all watchers to the end of a page, and then answers a request for progress.
-func (s *watchStream) deliver(ctx context.Context, p *page) error {
-	synced := len(s.watchers) > 0
-	for id, w := range s.watchers {
-		for s.watchers[id] != nil && w.next <= p.last {
+// deliver advances each watcher by one step, so that one which is far behind delays no other. Once all are at the end
+// of the page, it answers a request for progress. more is closed when there is another step.
+func (s *watchStream) deliver(ctx context.Context, p *page) (more <-chan struct{}, err error) {
+	synced, behind := len(s.watchers) > 0, false
+	for _, w := range s.watchers {
+		if w.next <= p.last {
 			if err := s.advance(ctx, w, p); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		synced = synced && w.next == p.last+1
+		behind = behind || w.next <= p.last
 	}
-	if s.progress == 0 || s.progress > p.last || !synced {
-		return nil
+	if behind {
+		now := make(chan struct{})
+		close(now)
+		return now, nil
 	}
-	s.progress = 0
-	return s.send(p.last, &pb.WatchResponse{WatchId: noWatcher})
+	if synced && s.progress != 0 && s.progress <= p.last {
+		s.progress = 0
+		err = s.send(p.last, &pb.WatchResponse{WatchId: noWatcher})
+	}
+	return p.replaced, err
 }
 
 // advance sends a watcher its next events, or cancels it if they are compacted.

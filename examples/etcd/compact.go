@@ -18,36 +18,48 @@ func (c Compact) Apply(tx *quorate.Tx) (int64, error) {
 	if c.Revision > s.base {
 		return 0, refuse(rpctypes.ErrGRPCFutureRev)
 	}
-	marks.Put(tx, markCompacted, position{Revision: c.Revision})
+	marks.Put(tx, markCompacted, c.Revision)
 	return s.base, nil
 }
 
-// A run of sweep ends after so many changes or bytes, which take a few milliseconds.
-const sweepRows, sweepBytes = 200, 4 << 20
+// garbage lists the rows of history in the order in which compactions make them unreadable. For a deletion, it has the key.
+var garbage = quorate.NewTable[garbageKey, []byte]("garbage")
 
-// sweep is the trigger that deletes compacted history. It has read the mark that it moves, so it runs again until nothing
-// is left. The leader paces those runs while clients write.
+type garbageKey struct {
+	Compacted int64 // the first revision that does not need the change
+	Change    position
+}
+
+// noteGarbage is called when a key gets its next version.
+func noteGarbage(tx *quorate.Tx, key []byte, old, next version) {
+	if old.Count > 0 {
+		garbage.Overwrite(tx, garbageKey{next.At.Revision, old.At}, nil)
+	}
+	if next.Count == 0 { // a watch may start at the compacted revision, and needs its deletions
+		garbage.Overwrite(tx, garbageKey{next.At.Revision + 1, next.At}, key)
+	}
+}
+
+// sweepRows is how many changes a run of sweep deletes. It reads no values, and takes a few milliseconds.
+const sweepRows = 200
+
+// sweep is the trigger that deletes compacted history. It deletes rows that it has read, so it runs again until none is left.
+// The leader paces those runs while clients write. It only frees space, so it also runs on a full disk.
 func sweep(tx *quorate.Tx) error {
-	swept, _ := marks.Get(tx, markSwept)
 	compacted, _ := marks.Get(tx, markCompacted)
-	rows, size := 0, 0
-	for at, c := range history.Range(tx, quorate.After(swept), quorate.Before(compacted)) {
-		history.Delete(tx, c.Version.Previous)
-		if c.Version.Count == 0 {
-			history.Delete(tx, at)
-			if head, _ := heads.Get(tx, c.Key); head.At == at {
-				heads.Delete(tx, c.Key)
+	rows := 0
+	for at, deletedKey := range garbage.Range(tx, quorate.Before(garbageKey{Compacted: compacted + 1})) {
+		garbage.Delete(tx, at)
+		history.Delete(tx, at.Change)
+		if len(deletedKey) > 0 {
+			if head, _ := heads.Get(tx, deletedKey); head.At == at.Change {
+				heads.Delete(tx, deletedKey)
 			}
 		}
-		swept = at
 		rows++
-		size += len(c.Value)
-		if rows == sweepRows || size >= sweepBytes {
+		if rows == sweepRows {
 			break
 		}
-	}
-	if rows > 0 {
-		marks.Put(tx, markSwept, swept)
 	}
 	return nil
 }

@@ -2,11 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate"
@@ -25,7 +26,7 @@ func refuse(err error) error {
 }
 
 // statusOf returns the gRPC status for the error of a call. Unless the call is idempotent, an unknown outcome gets a code
-// that no client retries.
+// that no client retries. DeadlineExceeded would not do: clientv3 retries that.
 func statusOf(err error, idempotent bool) error {
 	if err == nil {
 		return nil
@@ -34,19 +35,24 @@ func statusOf(err error, idempotent bool) error {
 		code, _ := strconv.Atoi(number) // refuse wrote it
 		return status.Error(codes.Code(code), err.Error())
 	}
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) && quorate.OutcomeUnknown(err) {
-		return status.FromContextError(err).Err()
-	}
 	return status.Error(codes.Code(quorate.GRPCCode(err, idempotent)), err.Error())
 }
 
 var errUnimplemented = status.Error(codes.Unimplemented, "not implemented")
 
-// explain replaces the message of an Unimplemented status.
-func explain(method string, err error) error {
-	if status.Code(err) != codes.Unimplemented {
-		return err
+// explain returns the status that a client gets for the error of a method, which may be nil.
+func (a *api) explain(ctx context.Context, method string, err error) error {
+	switch code := status.Code(err); {
+	case code == codes.Unimplemented:
+		return status.Errorf(code, "%s is not implemented: this server is an example of Quorate, and not etcd; "+
+			"its own command line changes members and makes backups", method)
+	case code == codes.Unavailable && requiresLeader(ctx) && a.node.Health() != nil:
+		return rpctypes.ErrGRPCNoLeader
 	}
-	return status.Errorf(codes.Unimplemented, "%s is not implemented: this server is an example of Quorate, and not etcd; "+
-		"its own command line changes members and makes backups", method)
+	return err
+}
+
+// requiresLeader reports whether a client wants to be told of an outage, instead of waiting for its end.
+func requiresLeader(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)) > 0
 }

@@ -42,7 +42,7 @@ func serveJSON(ctx context.Context, port net.Listener, n *node.Node) error {
 		served <- s.Serve(port)
 		pipe.Close()
 	}()
-	err = serveGRPC(ctx, pipe, n)
+	err = serveAs(ctx, "gateway", pipe, n)
 	s.Close()
 	if cause := <-served; err != nil {
 		return errors.Join(err, cause)

@@ -27,7 +27,7 @@ const (
 	leaseKeysPerStep = 1000
 )
 
-// Granted is the result of Grant and Renew. TTL is 0 if the lease has ended.
+// Granted is the result of Grant.
 type Granted struct{ ID, TTL, Revision int64 }
 
 // Grant creates a lease. It chooses the id if that is 0.
@@ -50,20 +50,6 @@ func (g Grant) Apply(tx *quorate.Tx) (Granted, error) {
 	leases.Put(tx, g.Lease, session)
 	return Granted{g.Lease, ttl, writing(tx).base}, err
 }
-
-// Renew restarts the TTL of a lease.
-type Renew struct{ Lease int64 }
-
-// Apply implements quorate.Command.
-func (r Renew) Apply(tx *quorate.Tx) (_ Granted, err error) {
-	var ttl time.Duration
-	if session, ok := leases.Get(tx, r.Lease); ok {
-		ttl, err = lease.Renew{Session: session}.Apply(tx)
-	}
-	return Granted{r.Lease, seconds(ttl), writing(tx).base}, err
-}
-
-func seconds(d time.Duration) int64 { return int64(d / time.Second) }
 
 // Revoke ends a lease.
 type Revoke struct{ Lease int64 }

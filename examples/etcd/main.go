@@ -33,12 +33,12 @@ var service = quorate.Define("qetcd",
 	quorate.Write[Txn]("ETCD.TXN", "Run an etcd transaction."),
 	quorate.OnRestore("revision", skipRevisions),
 
+	garbage,
 	quorate.Write[Compact]("ETCD.COMPACT", "Give up the history before a revision."),
 	quorate.Trigger("sweep", sweep),
 
 	lease.Service, leases, leaseOfSession, keysOfLease, endedLeases,
 	quorate.Write[Grant]("ETCD.GRANT", "Create a lease."),
-	quorate.Write[Renew]("ETCD.RENEW", "Renew a lease."),
 	quorate.Write[Revoke]("ETCD.REVOKE", "End a lease."),
 	quorate.Read[Revoked]("ETCD.REVOKED", "Return the revision. The call is blocked while an ended lease has keys."),
 	lease.OnEnd("keys", endLease),

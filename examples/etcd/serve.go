@@ -24,18 +24,23 @@ const stopGrace = time.Second
 
 // serveGRPC serves etcd's gRPC services until ctx ends and the port is closed.
 func serveGRPC(ctx context.Context, port net.Listener, n *node.Node) error {
+	return serveAs(ctx, "etcd", port, n)
+}
+
+// serveAs is serveGRPC for the clients of a listener.
+func serveAs(ctx context.Context, listener string, port net.Listener, n *node.Node) error {
 	interval, err := time.ParseDuration(cmp.Or(os.Getenv("QETCD_PROGRESS"), "5s"))
 	if err != nil || interval <= 0 {
 		return errors.New("QETCD_PROGRESS must be a positive duration, such as 5s")
 	}
-	a := &api{node: n, member: numberOf(n.Self().ID), recent: newRecent(), progressInterval: interval}
+	a := &api{node: n, listener: listener, member: numberOf(n.Self().ID), recent: newRecent(), progressInterval: interval}
 	var following sync.WaitGroup
 	defer following.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	following.Go(func() { a.recent.follow(ctx, n) })
 
-	s := grpc.NewServer(serverOptions()...)
+	s := grpc.NewServer(a.serverOptions()...)
 	pb.RegisterKVServer(s, a)
 	pb.RegisterWatchServer(s, a)
 	pb.RegisterLeaseServer(s, a)
@@ -50,17 +55,18 @@ func serveGRPC(ctx context.Context, port net.Listener, n *node.Node) error {
 	return nil
 }
 
-func serverOptions() []grpc.ServerOption {
+func (a *api) serverOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.MaxRecvMsgSize(quorate.SizeLimitMax), // the node applies its own limit, and names the setting
+		grpc.MaxRecvMsgSize(quorate.SizeLimitMax), // the node applies its own limit
+		grpc.ConnectionTimeout(3 * time.Second),   // a stop waits for each handshake
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second}),
 		grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return errUnimplemented }),
 		grpc.UnaryInterceptor(func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 			reply, err := handle(ctx, request)
-			return reply, explain(info.FullMethod, err)
+			return reply, a.explain(ctx, info.FullMethod, err)
 		}),
-		grpc.StreamInterceptor(func(a any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-			return explain(info.FullMethod, handle(a, stream))
+		grpc.StreamInterceptor(func(handler any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+			return a.explain(stream.Context(), info.FullMethod, handle(handler, stream))
 		}),
 	}
 }

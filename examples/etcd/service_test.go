@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,6 +10,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorate/quorate"
@@ -100,24 +103,30 @@ func TestExpiry_InBoundedSteps(t *testing.T) {
 }
 
 func TestSweep_InBoundedSteps(t *testing.T) {
-	for size, most := range map[int]int{1: sweepRows, sweepBytes / 4: 4} {
-		tx := quoratetest.NewTx(t, service)
-		for range 3 * most {
-			apply(t, tx, txnOf(put("gone", make([]byte, size), 0)))
+	tx := quoratetest.NewTx(t, service)
+	mustLeave := func(rows int, keys string) {
+		t.Helper()
+		err := sweep(tx)
+		left, names := len(slices.Collect(history.Keys(tx))), fmt.Sprintf("%s", slices.Collect(heads.Keys(tx)))
+		if err != nil || left != rows || names != keys {
+			t.Fatalf("a run leaves %d changes of %s, want %d of %s: %v", left, names, rows, keys, err)
 		}
-		apply(t, tx, txnOf(deleteFrom("gone")))
-		apply(t, tx, Compact{apply(t, tx, txnOf(put("kept", nil, 0))).Header.Revision})
-		for rows := 3*most + 2; rows > 1; {
-			err := sweep(tx)
-			left := len(slices.Collect(history.Keys(tx)))
-			if err != nil || left == rows || left < rows-most {
-				t.Fatalf("a run leaves %d of %d rows of %d bytes: %v", left, rows, size, err)
-			}
-			rows = left
-		}
-		if keys := fmt.Sprintf("%s", slices.Collect(heads.Keys(tx))); keys != "[kept]" {
-			t.Errorf("the keys are %s", keys)
-		}
+	}
+	for range sweepRows + 5 {
+		apply(t, tx, txnOf(put("gone", nil, 0)))
+	}
+	apply(t, tx, Compact{apply(t, tx, txnOf(deleteFrom("gone"))).Header.Revision})
+	mustLeave(6, "[gone]")
+	mustLeave(1, "[gone]") // the deletion, which a watch can still get
+	apply(t, tx, Compact{apply(t, tx, txnOf(put("kept", nil, 0))).Header.Revision})
+	mustLeave(1, "[kept]")
+}
+
+func TestStatusOf_UnknownOutcomeIsNotRetried(t *testing.T) {
+	err := quorate.Errorf(quorate.CodeUnavailable, "no answer: %w", context.DeadlineExceeded)
+	err.OutcomeUnknown = true
+	if code := status.Code(statusOf(err, false)); code != codes.Unknown {
+		t.Errorf("a write that may have been applied gets %v", code)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 var (
 	heads   = quorate.NewTable[[]byte, version]("heads") // the newest version of each key
 	history = quorate.NewTable[position, change]("history")
-	marks   = quorate.NewTable[string, position]("marks")
+	marks   = quorate.NewTable[string, int64]("marks")
 )
 
 // The keys of marks.
@@ -24,7 +24,6 @@ const (
 	// and elections, and clients expect consecutive numbers.
 	markRevision  = "revision"
 	markCompacted = "compacted" // the oldest revision that clients may read
-	markSwept     = "swept"     // the last change that sweep has handled
 )
 
 // position identifies a change: its etcd revision, and its number within that revision.
@@ -56,7 +55,7 @@ type store struct {
 
 func reading(view *quorate.View) *store {
 	at, _ := marks.Get(view, markRevision)
-	return &store{view: view, base: max(at.Revision, 1)}
+	return &store{view: view, base: max(at, 1)}
 }
 
 func writing(tx *quorate.Tx) *store {
@@ -72,7 +71,7 @@ func (s *store) header() *pb.ResponseHeader { return &pb.ResponseHeader{Revision
 // compacted is -1 before the first compaction, as in etcd.
 func (s *store) compacted() int64 {
 	if at, ok := marks.Get(s.view, markCompacted); ok {
-		return at.Revision
+		return at
 	}
 	return -1
 }
@@ -124,17 +123,18 @@ func (s *store) record(key, value []byte, old, next version) {
 	next.At = position{s.base + 1, s.changes}
 	next.Previous = old.At
 	if s.changes == 0 {
-		marks.Overwrite(s.tx, markRevision, next.At)
+		marks.Overwrite(s.tx, markRevision, next.At.Revision)
 	}
 	s.changes++
 	heads.Overwrite(s.tx, key, next)
 	history.Overwrite(s.tx, next.At, change{next, key, value})
+	noteGarbage(s.tx, key, old, next)
 }
 
 // skipRevisions runs after a restore. Clients may have seen later revisions, and cached what they saw. So the revision jumps
 // above those, and a compaction makes each watcher read the keys again.
 func skipRevisions(tx *quorate.Tx) error {
-	next := position{Revision: max(int64(tx.Revision()), writing(tx).base+1)}
+	next := max(int64(tx.Revision()), writing(tx).base+1)
 	marks.Put(tx, markRevision, next)
 	marks.Put(tx, markCompacted, next)
 	return nil

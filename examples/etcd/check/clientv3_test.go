@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -173,6 +173,42 @@ func TestRestore_RevisionNeverGoesBack(t *testing.T) {
 	}
 }
 
+func TestWithoutAMajority(t *testing.T) {
+	c, ctx := startExample(t, 3), testkit.Context(t)
+	client := dial(t, c.endpoints[0])
+	open := client.Watch(clientv3.WithRequireLeader(ctx), "key")
+	c.nodes[1].MustKill()
+	c.nodes[2].MustKill()
+	for _, watch := range []clientv3.WatchChan{open, dial(t, c.endpoints[0]).Watch(clientv3.WithRequireLeader(ctx), "key")} {
+		if response := <-watch; response.Err() != rpctypes.ErrNoLeader {
+			t.Errorf("a watch that requires a leader gets %v", response.Err())
+		}
+	}
+	_, err := client.Txn(ctx).Then(clientv3.OpGet("key", clientv3.WithSerializable())).Commit()
+	must(t, err)
+}
+
+// Lease 0 does not exist, and the others have their id as their TTL.
+func TestKeepAlive_ManyLeasesOnOneStream(t *testing.T) {
+	ctx, leases := testkit.Context(t), pb.NewLeaseClient(dial(t, startExample(t, 3).endpoints...).ActiveConnection())
+	ids := []int64{1000, 0, 2000}
+	for _, id := range []int64{1000, 2000} {
+		_, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: id})
+		must(t, err)
+	}
+	stream, err := leases.LeaseKeepAlive(ctx)
+	must(t, err)
+	ids = slices.Repeat(ids, 500)
+	for _, id := range ids {
+		must(t, stream.Send(&pb.LeaseKeepAliveRequest{ID: id}))
+	}
+	for _, id := range ids {
+		if reply, err := stream.Recv(); err != nil || reply.ID != id || reply.TTL != id {
+			t.Fatalf("lease %d gets %v, %v", id, reply, err)
+		}
+	}
+}
+
 // The deletion is larger than the recent events of a node.
 func TestLargeValues(t *testing.T) {
 	c, ctx := startExample(t, 3), testkit.Context(t)
@@ -195,7 +231,7 @@ func TestLargeValues(t *testing.T) {
 			t.Errorf("event %d lacks the value", i)
 		}
 	}
-	if _, err := client.Put(ctx, "over", text+text); err == nil || !strings.Contains(err.Error(), "--size-limit") {
+	if _, err := client.Put(ctx, "over", text+text); err != rpctypes.ErrRequestTooLarge {
 		t.Errorf("a value over the limit gets %v", err)
 	}
 }

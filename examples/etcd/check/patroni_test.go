@@ -28,7 +28,7 @@ func startPatroni(t *testing.T, c *cluster, name string) (*procs.Child, func(pat
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	api := testkit.FreeAddr(t)
-	config := fmt.Sprintf(`{scope: t, name: %s, restapi: {listen: %q, connect_address: %[2]q}, etcd3: {hosts: %q, use_proxies: true},
+	config := fmt.Sprintf(`{scope: t, name: %s, restapi: {listen: %q, connect_address: %[2]q}, etcd3: {hosts: %q},
  bootstrap: {dcs: {ttl: %d, loop_wait: 2, retry_timeout: 8}, initdb: [no-sync]},
  postgresql: {listen: %q, connect_address: %[5]q, data_dir: %s/data, pgpass: %[6]s/pass, parameters: {unix_socket_directories: %[6]s},
   bin_dir: %s, basebackup: {checkpoint: fast}, authentication: {superuser: {username: postgres}, replication: {username: copy, password: test}}}}`,
