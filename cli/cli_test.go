@@ -219,7 +219,7 @@ func TestOutput_ErrorsAsJSON(t *testing.T) {
 
 func TestRun_InvalidCommandLine(t *testing.T) {
 	testkit.Sequential(t)
-	large := strings.Repeat("x", 1<<20+1)
+	large := strings.Repeat("x", quorate.SizeLimitMax+1) // no node accepts it
 	empty := mustWrite(t, "empty", "\n")
 	for _, c := range []struct {
 		in   string
@@ -259,8 +259,8 @@ func TestRun_InvalidCommandLine(t *testing.T) {
 		{"", []string{"put", "k", "v", "--id", "a b"}, "printable ASCII"},
 		{"", []string{"put", "k", "v", "--id", strings.Repeat("x", quorate.CallIDBytesMax+1)}, "over the limit"},
 		{"", []string{"get", "k", "--id", "x"}, "unknown flag: --id"},
-		{large + large, []string{"put", "k", "-"}, "standard input has more than 2097152 bytes, the limit of one call"},
-		{large[1:], []string{"put", "k", "-"}, "arguments of 1048577 bytes are over the limit of 1048576"},
+		{large + large, []string{"put", "k", "-"}, "standard input has more than 16777216 bytes, the limit of one call"},
+		{large[1:], []string{"put", "k", "-"}, "arguments of 8388609 bytes are over the limit of 1048576"},
 		{"v", []string{"cas", "k", "-", "-"}, "only one argument can be read from standard input"},
 		{"", []string{"inc", "k", "1.5"}, `argument value is "1.5", not an integer`},
 		{"", []string{"-5"}, "-5"},

@@ -41,6 +41,8 @@ func samplesOf(t *testing.T, f *pflag.Flag) samples {
 		return samples{"77ms", "88s", "soon"}
 	case "uint64", "uint":
 		return samples{"77", "88", "-1"}
+	case "size":
+		return samples{"2000000", "3000000", "9MiB"}
 	case "int":
 		return samples{"77", "-88", "high"}
 	case "entry|time":

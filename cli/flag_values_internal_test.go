@@ -23,7 +23,7 @@ func TestFlags_AllUseNotation(t *testing.T) {
 	spellings := map[string][2]string{
 		"duration": {"1.5 days", "36h0m0s"}, "uint64": {" 010", "10"}, "int": {"-010", "-10"}, "bool": {"Yes", "true"},
 		"stringSlice": {"a, b,\nc\r\n", "[a,b,c]"}, "stringToString": {" a=b ", "[a=b]"}, "entry|time": {"2026-12-21 14:03 UTC", "2026-12-21T14:03:00Z"},
-		"path": {"~/a", filepath.Join(home, "a")},
+		"size": {"1.5 MiB", "1572864"}, "path": {"~/a", filepath.Join(home, "a")},
 	}
 	unused := maps.Clone(spellings)
 	for commands := []*cobra.Command{newProgram(kv.Service, "quorate", nil, nil, nil).rootCommand()}; len(commands) > 0; commands = commands[1:] {

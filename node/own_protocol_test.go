@@ -79,8 +79,8 @@ func TestNode_TermSizeAndRevisionOfView(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()
-		c.putRandom(0, 4, 50_000)
 		c.forceLeader(c.follower())
+		c.putRandom(0, 4, 50_000)
 		n := c.nodes[c.follower()]
 		for _, db := range []quorate.DB{n, quoratetest.NewLocal(t, kv.Service)} {
 			var stored, read uint64

@@ -86,7 +86,7 @@ func TestOneTrace_FromAFollowerToTheLeader(t *testing.T) {
 		}
 		parent = hex.EncodeToString(span.SpanId)
 	}
-	if !regexp.MustCompile(`took a ticket.*"trace":"` + traceID).MatchString(nodes[leader].Output()) {
+	if !regexp.MustCompile(`took a ticket.* trace=` + traceID).MatchString(nodes[leader].Output()) {
 		t.Error("the log of the leader lacks the trace id")
 	}
 }

@@ -245,7 +245,7 @@ func TestCollections_Large(t *testing.T) {
 	}
 	for _, c := range []struct{ line, want string }{
 		{"HLEN h", ":40"},
-		{"HVALS h", "-ERR the reply would take more than 16777216 bytes: read it in parts"},
+		{"HVALS h", "-ERR the reply would take more than 16778240 bytes: read it in parts"},
 		{"HSTRLEN h 7", ":524288"},
 		{"GET h", "-WRONGTYPE Operation against a key holding the wrong kind of value"},
 		{"MGET h s", "array [null null]"},

@@ -2,7 +2,6 @@ package entry_test
 
 import (
 	"bytes"
-	"errors"
 	"math"
 	"reflect"
 	"strings"
@@ -100,13 +99,16 @@ func TestCalls_Largest(t *testing.T) {
 	mustBeSameCall(t, got[0], want)
 }
 
-func TestCalls_NewerVersion(t *testing.T) {
-	data := entry.AppendCalls(nil, []quorate.Call{{Name: "GET"}})
-	for _, flags := range []byte{0x80, 0x81} {
-		data[1] = flags
-		if _, _, err := entry.ReadCalls(data); !errors.Is(err, entry.ErrNewer) {
-			t.Errorf("flags %#x: %v", flags, err)
-		}
+func TestCalls_Trace(t *testing.T) {
+	const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
+	calls := []quorate.Call{{Name: "A", TraceParent: trace}, {Name: "B", TraceParent: "invalid"}}
+	if data := entry.AppendCalls(nil, calls); string(data) != "\x02\x00\x01A\x00\x00\x01B\x00" {
+		t.Errorf("the form for older nodes is %q", data)
+	}
+	data := entry.AppendTraced(nil, calls, true)
+	got, _, err := entry.ReadCalls(data)
+	if string(data) != "\x02\x80\x01A"+trace+"\x00\x00\x01B\x00" || err != nil || got[0].TraceParent != trace || got[1].TraceParent != "" {
+		t.Errorf("%q is read as %+v, %v", data, got, err)
 	}
 }
 

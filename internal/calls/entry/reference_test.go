@@ -171,7 +171,10 @@ func (p *reference) calls() (calls []quorate.Call) {
 			port := p.uvarint()
 			bridge.Raw(&c).Port, p.ok = uint16(port), p.ok && port < 1<<16
 		}
-		p.ok = p.ok && flags&128 == 0 && c.StaleMax >= 0
+		if flags&128 != 0 {
+			c.TraceParent = string(p.take(55))
+		}
+		p.ok = p.ok && c.StaleMax >= 0
 		for left := p.uvarint(); left > 0 && p.ok; left-- {
 			var arg []byte
 			if size := p.uvarint(); size > 0 {

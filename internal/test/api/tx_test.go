@@ -143,7 +143,7 @@ func TestTx_CommandErrors(t *testing.T) {
 		{"divides", quorate.CodePanicked, "operation SCRIPT panicked"},
 		{"deletes a key too large", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
 		{"key too large", quorate.CodeTooLarge, "a key of 4097 bytes is over the limit of 4096"},
-		{"value too large", quorate.CodeTooLarge, "a row of 1049601 bytes is over the limit of 1049600"},
+		{"value too large", quorate.CodeTooLarge, "a row of 1049601 bytes is over the limit of 1049600" + engine.SizeAdvice},
 		{"more than a command may", quorate.CodeTooLarge, "one command writes more than 16777216 bytes"},
 		{"too large and then failing", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
 		{"goes on after a limit", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},

@@ -37,14 +37,14 @@ func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 	}
 	c.mustRun(binary, "upgrade", "finish")
 	c.must(withInput(value, "put", "large", "-").Run())
-	exported := c.mustRun(binary, "export")
+	exported := c.mustRun(binary, "export", "-")
 	c.mustRun(binary, "delete", "large")
 	if out, err := withInput(exported, "import", "-").CombinedOutput(); err != nil {
 		t.Fatalf("import: %v: %s", err, out)
 	}
 	c.restartAll(binary)
 	for _, program := range []string{binary, old} {
-		if got := c.mustRun(program, "export"); got != exported || len(got) < len(value) {
+		if got := c.mustRun(program, "export", "-"); got != exported || len(got) < len(value) {
 			t.Errorf("%s exports %d bytes, want %d", program, len(got), len(exported))
 		}
 	}
