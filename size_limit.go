@@ -48,7 +48,7 @@ func checkSize(size, limit int, advice string) error {
 
 // leaveSizeToNode implements the hook LeaveSizeToNode.
 func (s *Service) leaveSizeToNode(call *Call, refusal error) error {
-	if size := call.raw.ArgsBytes(); size > s.SizeLimit() && size <= SizeLimitMax && !call.raw.Guessed {
+	if call.raw.ArgsBytes() > s.SizeLimit() && !call.raw.Guessed {
 		call.raw.Refusal = nil
 		return nil
 	}

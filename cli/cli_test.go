@@ -260,7 +260,7 @@ func TestRun_InvalidCommandLine(t *testing.T) {
 		{"", []string{"put", "k", "v", "--id", strings.Repeat("x", quorate.CallIDBytesMax+1)}, "over the limit"},
 		{"", []string{"get", "k", "--id", "x"}, "unknown flag: --id"},
 		{large + large, []string{"put", "k", "-"}, "standard input has more than 16777216 bytes, the limit of one call"},
-		{large[1:], []string{"put", "k", "-"}, "arguments of 8388609 bytes are over the limit of 1048576"},
+		{large[1:], []string{"put", "k", "-"}, "arguments of 8388609 bytes are over the limit of 8388608"},
 		{"v", []string{"cas", "k", "-", "-"}, "only one argument can be read from standard input"},
 		{"", []string{"inc", "k", "1.5"}, `argument value is "1.5", not an integer`},
 		{"", []string{"-5"}, "-5"},

@@ -70,8 +70,8 @@ type CallHooks[Service, Operation, Call, Tx, View any] struct {
 	CheckShapes func(*Service, *Call) error
 	// CheckSize refuses arguments over a limit.
 	CheckSize func(size, limit int, advice string) error
-	// LeaveSizeToNode returns the refusal of a call, which may be nil. But if the call is over the size limit of the service, and
-	// a node with a higher limit could accept it, the call loses its refusal. That node checks it again.
+	// LeaveSizeToNode returns the refusal of a call, which may be nil. But a call over the size limit of the service loses
+	// its refusal, because its node may have a higher limit. The Executor checks it again.
 	LeaveSizeToNode func(s *Service, call *Call, refusal error) error
 	// IsUpkeep reports whether the operation with a name is marked as upkeep: that of a call, or else that of a service.
 	// Both may be nil.
