@@ -22,8 +22,8 @@ func (c Compact) Apply(tx *quorate.Tx) (int64, error) {
 	return s.base, nil
 }
 
-// garbage lists the rows of history in the order in which compactions make them unreadable. For a deletion, it has the key.
-var garbage = quorate.NewTable[garbageKey, []byte]("garbage")
+// garbage lists the rows of history in the order in which compactions make them unreadable. Its row is true for a deletion.
+var garbage = quorate.NewTable[garbageKey, bool]("garbage")
 
 type garbageKey struct {
 	Compacted int64 // the first revision that does not need the change
@@ -31,12 +31,12 @@ type garbageKey struct {
 }
 
 // noteGarbage is called when a key gets its next version.
-func noteGarbage(tx *quorate.Tx, key []byte, old, next version) {
+func noteGarbage(tx *quorate.Tx, old, next version) {
 	if old.Count > 0 {
-		garbage.Overwrite(tx, garbageKey{next.At.Revision, old.At}, nil)
+		garbage.Overwrite(tx, garbageKey{next.At.Revision, old.At}, false)
 	}
 	if next.Count == 0 { // a watch may start at the compacted revision, and needs its deletions
-		garbage.Overwrite(tx, garbageKey{next.At.Revision + 1, next.At}, key)
+		garbage.Overwrite(tx, garbageKey{next.At.Revision + 1, next.At}, true)
 	}
 }
 
@@ -48,14 +48,15 @@ const sweepRows = 200
 func sweep(tx *quorate.Tx) error {
 	compacted, _ := marks.Get(tx, markCompacted)
 	rows := 0
-	for at, deletedKey := range garbage.Range(tx, quorate.Before(garbageKey{Compacted: compacted + 1})) {
-		garbage.Delete(tx, at)
-		history.Delete(tx, at.Change)
-		if len(deletedKey) > 0 {
-			if head, _ := heads.Get(tx, deletedKey); head.At == at.Change {
-				heads.Delete(tx, deletedKey)
+	for at, isDeletion := range garbage.Range(tx, quorate.Before(garbageKey{Compacted: compacted + 1})) {
+		if isDeletion {
+			c, _ := history.Get(tx, at.Change)
+			if head, _ := heads.Get(tx, c.Key); head.At == at.Change {
+				heads.Delete(tx, c.Key)
 			}
 		}
+		history.Delete(tx, at.Change)
+		garbage.Delete(tx, at)
 		rows++
 		if rows == sweepRows {
 			break

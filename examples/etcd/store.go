@@ -128,7 +128,7 @@ func (s *store) record(key, value []byte, old, next version) {
 	s.changes++
 	heads.Overwrite(s.tx, key, next)
 	history.Overwrite(s.tx, next.At, change{next, key, value})
-	noteGarbage(s.tx, key, old, next)
+	noteGarbage(s.tx, old, next)
 }
 
 // skipRevisions runs after a restore. Clients may have seen later revisions, and cached what they saw. So the revision jumps
