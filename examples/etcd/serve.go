@@ -59,6 +59,7 @@ func (a *api) serverOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(quorate.SizeLimitMax), // the node applies its own limit
 		grpc.ConnectionTimeout(3 * time.Second),   // a stop waits for each handshake
+		grpc.NumStreamWorkers(64),                 // a new goroutine for each call would have to grow its stack
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second}),
 		grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return errUnimplemented }),
 		grpc.UnaryInterceptor(func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
