@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/ops/dump"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -174,4 +175,12 @@ func TestSizeLimit_ManyLargeValues(t *testing.T) {
 			t.Errorf("the backup has the size of %d values", backup.Len()/len(text))
 		}
 	})
+}
+
+func TestReadArgsFor_FollowsTheSizeLimit(t *testing.T) {
+	body := `{"text":"` + strings.Repeat(`\u0041`, 2<<20) + `"}`
+	var got saveFile
+	wantTooLarge(t, httpapi.ReadArgs(request("POST", "/", body), &got))
+	must(t, httpapi.ReadArgsFor(quorate.Define("files", quorate.SizeLimit(3<<20)), request("POST", "/", body), &got))
+	wantText(t, "the argument", got.Text, strings.Repeat("A", 2<<20))
 }
