@@ -26,15 +26,14 @@ func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 		cmd.Stdin = strings.NewReader(input)
 		return cmd
 	}
-	refusal := "--size-limit"
 	for i, p := range c.nodes {
-		c.mustRefuse(withInput(value, "put", "large", "-"), 2, refusal)
+		c.mustRefuse(withInput(value, "put", "large", "-"), 2, "over the limit of 1048576") // by an old node or a new one
 		c.stop(i)
 		p.program, p.env = binary, []string{"QUORATE_SIZE_LIMIT=4MiB"}
 		c.start(i)
 		c.waitReady(i)
-		refusal = "upgrade finish"
 	}
+	c.mustRefuse(withInput(value, "put", "large", "-"), 2, "upgrade finish")
 	c.mustRun(binary, "upgrade", "finish")
 	c.must(withInput(value, "put", "large", "-").Run())
 	exported := c.mustRun(binary, "export", "-")
