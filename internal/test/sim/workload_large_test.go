@@ -15,6 +15,9 @@ var largeRows = quorate.NewTable[int, []byte]("large")
 
 const largeStride = 16
 
+// largeEnded is the key of a row that deleteLarge leaves. A call of unknown outcome may arrive after the deletion.
+const largeEnded = -1
+
 // storeLarge stores Count values from the number First on. The first value is Sent, and the leader generates the others.
 type storeLarge struct {
 	First, Count int
@@ -22,6 +25,10 @@ type storeLarge struct {
 }
 
 func (c storeLarge) Apply(tx *quorate.Tx) (bool, error) {
+	if _, ended := largeRows.Get(tx, largeEnded); ended {
+		tx.Log().Info("a large call has arrived after the deletion")
+		return false, nil
+	}
 	for number := c.First; number < c.First+c.Count; number++ {
 		value := c.Sent
 		if number > c.First {
@@ -42,6 +49,7 @@ func (c deleteLarge) Apply(tx *quorate.Tx) (bool, error) {
 	for number := range c.Count {
 		largeRows.Delete(tx, largeStride*number)
 	}
+	largeRows.Put(tx, largeEnded, nil)
 	return true, nil
 }
 
