@@ -91,6 +91,8 @@ type Status struct {
 	Jobs []JobStatus `json:"jobs,omitempty"`
 	// Integrity is the result of Node.Integrity.
 	Integrity Integrity `json:"integrity,omitzero"`
+	// Attention lists what needs an operator's attention, the most urgent first.
+	Attention []Concern `json:"attention,omitempty"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
 }
@@ -166,6 +168,8 @@ type Member struct {
 	Calls Calls `json:"calls,omitzero"`
 	// Integrity is what the member knows about the soundness of its data. It is empty for release v0.3.0 and older ones.
 	Integrity Integrity `json:"integrity,omitzero"`
+	// Usage is empty for release v0.3.0 and older ones.
+	Usage Usage `json:"usage,omitzero"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
 }
@@ -317,6 +321,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
+	m.Usage = status.Usage
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
@@ -355,6 +360,7 @@ func (n *Node) ContentHash(ctx context.Context) (hash string, index uint64, err 
 type statusReply struct {
 	Status
 	Calls Calls `json:"calls"`
+	Usage Usage `json:"usage,omitzero"`
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
@@ -369,6 +375,7 @@ func (n *Node) ownReply() (statusReply, error) {
 		return statusReply{}, err
 	}
 	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli()}
+	reply.Usage = usageOf(n.replica.Measure())
 	reply.LevelMax = max(n.dir.LevelWanted, reply.Level)
 	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
 		reply.Backups = backups
