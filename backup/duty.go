@@ -66,6 +66,7 @@ func (d *duty) step(ctx context.Context) {
 		return
 	}
 	refused := d.judge(r)
+	d.update(func(b *node.BackupStatus) { b.Oldest = d.catalog.oldest(d.own) })
 	admitted := d.own.record.State == Current
 	if admitted {
 		d.archiveIfDue(ctx, r)

@@ -99,10 +99,7 @@ func (c *catalog) windows(ctx context.Context, h *history) (windows []Window, er
 	windows = []Window{}
 	for rest := h.backups; len(rest) > 0; {
 		first, log := rest[0], h.spanAfter(rest[0])
-		w := Window{From: latest(first.written(), h.parent().Forked), FromIndex: first.Index + 1, ToIndex: log.last + 1}
-		if len(h.lineage) > 0 && h.parent().Forked.IsZero() {
-			w.From = latest(w.From, h.start())
-		}
+		w := Window{From: h.windowStart(first), FromIndex: first.Index + 1, ToIndex: log.last + 1}
 		for ; len(rest) > 0 && rest[0].Index <= log.last; rest = rest[1:] {
 			w.To = latest(w.To, h.completeUntil(rest[0], log))
 		}
@@ -116,9 +113,30 @@ func (c *catalog) windows(ctx context.Context, h *history) (windows []Window, er
 				break
 			}
 		}
-		w.From = w.From.UTC()
 		w.To = latest(w.From, w.To).UTC()
 		windows = append(windows, w)
 	}
 	return windows, nil
+}
+
+// windowStart returns the start of the window that begins with a backup.
+func (h *history) windowStart(first storedBackup) time.Time {
+	from := latest(first.written(), h.parent().Forked)
+	if len(h.lineage) > 0 && h.parent().Forked.IsZero() {
+		from = latest(from, h.start())
+	}
+	return from.UTC()
+}
+
+// oldest returns the start of the first window of a history and of the histories that it has replaced, or the zero time.
+func (c *catalog) oldest(own *history) (oldest time.Time) {
+	for _, h := range c.histories {
+		if len(h.backups) == 0 || h != own && !own.replaces(h) {
+			continue
+		}
+		if from := h.windowStart(h.backups[0]); oldest.IsZero() || from.Before(oldest) {
+			oldest = from
+		}
+	}
+	return oldest
 }

@@ -31,6 +31,8 @@ const (
 	retryAfter = time.Minute
 	// stopWithin bounds the work after the context of Run has ended.
 	stopWithin = 8 * time.Second
+	// locationCharsMax bounds node.BackupStatus.Location to 3 KiB of JSON. The status of a member must fit 64 KiB.
+	locationCharsMax = 512
 )
 
 // LogRetention is the minimum node.Config.LogRetention of a cluster with a schedule. A leader may write no
@@ -87,6 +89,8 @@ func NewScheduler(schedule Schedule) (*Scheduler, error) {
 		Keep:     cmp.Or(schedule.Keep, 7*24*time.Hour),
 		Replaces: slices.Clone(schedule.Replaces),
 	}
+	s.status.Location = fmt.Sprintf("%.*s", locationCharsMax, schedule.Store)
+	s.status.EveryMS = s.schedule.Every.Milliseconds()
 	return s, nil
 }
 

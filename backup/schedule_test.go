@@ -42,6 +42,24 @@ func TestScheduler_Retention(t *testing.T) {
 	})
 }
 
+func TestScheduler_Status_Window(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(backup.Schedule{Every: 10 * time.Second, Keep: 20 * time.Second}, nil)
+		var previous time.Time
+		for version := range 2 {
+			c.version(version)
+			time.Sleep(time.Minute)
+			histories, err := backup.Histories(s.context(), s.bucket.client(), "kv")
+			s.must("list the histories", err)
+			status, from := c.backups(), histories[0].Windows[0].From
+			if !status.Oldest.Equal(from) || !from.After(previous) || status.Location != "memory" || status.EveryMS != 10_000 {
+				t.Errorf("the status is %+v; the window begins at %v, and began at %v before", status, from, previous)
+			}
+			previous = from
+		}
+	})
+}
+
 // The links are too slow for a status, but the leader still has its majority.
 func TestScheduler_Retention_OneWrongClockOnSlowLinks(t *testing.T) {
 	inSite(t, func(s *site) {

@@ -50,6 +50,13 @@ type BackupStatus struct {
 	// Refused is true if the location belongs to another cluster, or is claimed by two clusters. Error
 	// then says what to do.
 	Refused bool `json:"refused,omitempty"`
+	// Location names the directory or bucket of the backups. It has no credentials, and at most 512 characters.
+	Location string `json:"location,omitempty"`
+	// Oldest is the start of the backup window: the earliest moment that can be restored, which may belong to a
+	// cluster that this cluster has replaced. It is zero if none is known.
+	Oldest time.Time `json:"oldest,omitzero"`
+	// EveryMS is the interval of the schedule, in milliseconds.
+	EveryMS int64 `json:"every_ms,omitempty"`
 }
 
 // errOtherBackup refuses a second backup at the same time.
