@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 const (
@@ -229,7 +231,7 @@ func (s step) hasTotal() bool { return s.total > 0 && s.done <= s.total }
 // String returns a line such as "restoring  1.2 GB of 3.4 GB (35%)  120.0 MB/s  10s". The rate is measured since
 // the previous report, and the time since the step began.
 func (s step) String() string {
-	text, size := s.name, size
+	text, size := s.name, notation.FormatBytes
 	if s.keys {
 		size = func(keys int64) string { return fmt.Sprintf("%d keys", keys) }
 	}
@@ -242,16 +244,4 @@ func (s step) String() string {
 		text += fmt.Sprintf("  %s/s", size(int64(float64(s.done-s.reported)/interval.Seconds())))
 	}
 	return text + "  " + time.Since(s.began).Truncate(time.Second).String()
-}
-
-// size returns bytes in decimal units.
-func size(bytes int64) string {
-	if bytes < 1000 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	value, prefixes := float64(bytes)/1000, "kMGTPE"
-	for value >= 999.95 {
-		value, prefixes = value/1000, prefixes[1:]
-	}
-	return fmt.Sprintf("%.1f %cB", value, prefixes[0])
 }
