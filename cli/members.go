@@ -333,7 +333,7 @@ func (p *program) printMembers(w io.Writer, status node.Status) error {
 	if status.Backups != nil {
 		fmt.Fprintf(w, "\nbackups  %s\n", escape(monitor.DescribeBackups(status.Backups)))
 	}
-	return printReasons(w, status)
+	return p.printAttention(w, status)
 }
 
 // hasSchedule says whether a member has a backup schedule. A follower of release v0.2.0 does not tell.

@@ -119,16 +119,12 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	if checks := monitor.DescribeChecks(s); checks != "" {
 		fmt.Fprintf(w, "data     %s\n", checks)
 	}
-	printLabeled(w, "damage", monitor.DescribeDamage(s))
 	printLabeled(w, "repair", monitor.DescribeRepairs(s, time.Now().Add(-repairsShown)))
 	for _, x := range s.Indexes {
 		fmt.Fprintf(w, "index    %s of table %s is not ready: %s, %d done\n", x.Name, x.Table, x.Phase, x.Done)
 	}
 	for _, m := range s.Migrations {
 		fmt.Fprintf(w, "table    %s has an unfinished migration: %s, %d done\n", m.Table, m.Phase, m.Done)
-		if m.Error != "" {
-			fmt.Fprintf(w, "         %s\n", escape(m.Error))
-		}
 	}
 	printLabeled(w, "job", monitor.DescribeJobs(s.Jobs))
 	fmt.Fprintln(w)
@@ -144,7 +140,7 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	return printReasons(w, s)
+	return p.printAttention(w, s)
 }
 
 // printLabeled prints each line after a label.
@@ -163,24 +159,6 @@ func leaderPriorities(s node.Status) string {
 		}
 	}
 	return strings.Join(list, ", ")
-}
-
-// printReasons prints why members were not reached or cannot serve, and what can be done if too many are lost.
-func printReasons(w io.Writer, s node.Status) error {
-	var reasons strings.Builder
-	for _, m := range s.Members {
-		if m.Error != "" {
-			reasons.WriteString("\n" + escape(m.Error) + "\n")
-		}
-		if m.NotReady != "" {
-			reasons.WriteString("\n" + cannotServe(m) + "\n")
-		}
-	}
-	if s.IfLostForGood != "" {
-		reasons.WriteString("\nStart them again. If they are permanently lost: " + s.IfLostForGood + "\n")
-	}
-	_, err := io.WriteString(w, reasons.String())
-	return err
 }
 
 // cannotServe says why a member with NotReady cannot serve.

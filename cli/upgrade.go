@@ -111,5 +111,5 @@ func (p *program) printUpgrade(status node.Status) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	return printReasons(p.out, status)
+	return p.printAttention(p.out, status)
 }

@@ -83,13 +83,11 @@ func TestStatus_Integrity(t *testing.T) {
 {"id":"2","name":"n2","voter":true,"reached":true,"integrity":{"damage":{"kind":"contents","found":%[1]q,"cause":"\u001b[2J","next":"wait"}}}]}`,
 			ago(time.Hour), ago(8*24*time.Hour))
 		addr := mustServe(t, &fake{reply: done}, withStatus(status))
-		damage := fmt.Sprintf(`damage   n2 since %s (contents): \u001b[2J; next: wait
-damage   table k\u000av differs from the majority on n2
-`, ago(time.Hour))
-		want := fmt.Sprintf("data     files verified at %[1]s, members differed at %[1]s\n%[2]srepair   n1 at %[1]s (refilled): rot; the damaged copy is in damaged-1\n\n",
-			ago(time.Hour), damage)
-		if got := run(t, "", "status", "--addr", addr); !strings.Contains(got.out, want) {
-			t.Errorf("status prints\n%s\nwant\n%s", got.out, want)
+		want := fmt.Sprintf("data     files verified at %[1]s, members differed at %[1]s\nrepair   n1 at %[1]s (refilled): rot; the damaged copy is in damaged-1\n\n", ago(time.Hour))
+		const damage = `table k\u000av differs from the majority on n2`
+		listed := fmt.Sprintf("critical n2 has had damage (contents) since %s\n  error  \\u001b[2J\n  next   wait\n\ncritical %s\n", ago(time.Hour), damage)
+		if got := run(t, "", "status", "--addr", addr); !strings.Contains(got.out, want) || !strings.Contains(got.out, listed) {
+			t.Errorf("status prints\n%s\nwant\n%s\n%s", got.out, want, listed)
 		}
 		if got := run(t, "", "top", "--count", "1", "--addr", addr); !strings.Contains(got.out, damage) || strings.Contains(got.out, "\x1b") {
 			t.Errorf("top prints\n%s", got.out)

@@ -1,5 +1,14 @@
 package node
 
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/acl"
+)
+
 // Severity says how urgent a Concern is.
 type Severity string
 
@@ -10,16 +19,139 @@ const (
 	Notice   Severity = "notice"   // something waits for an operator's decision
 )
 
-// Concern is one thing that needs an operator's attention.
+// Concern is one thing that needs an operator's attention. Its texts are for people. They may quote any text of a user,
+// so whoever shows them escapes them.
 type Concern struct {
-	// Kind is a short, stable name of the condition, such as "disk_low".
+	// Kind is a stable name of the condition, such as "disk_low". ConcernKinds returns all kinds.
 	Kind     string   `json:"kind"`
 	Severity Severity `json:"severity"`
 	// Member is the name of the member that has the condition; empty if it concerns the cluster.
 	Member string `json:"member,omitempty"`
-	// Cause says what is wrong, and names the member. Next says what to do. Both are for people.
+	// Cause says what is wrong, and names the member. Next says what to do, with commands in the form `quorate status`.
 	Cause string `json:"cause"`
 	Next  string `json:"next"`
-	// Detail is the underlying error, if there is one. It may quote keys and rows, so only administrators get it.
+	// Detail is the underlying error, if there is one.
 	Detail string `json:"detail,omitempty"`
+}
+
+// concernRule finds the concerns of one kind. The function leaves their Kind and Severity empty.
+type concernRule struct {
+	kind     string
+	severity Severity
+	find     func(*Status) []Concern
+}
+
+// concernRules returns the one definition of what needs attention, the most urgent kind first. Each kind has an alert in
+// deploy/prometheus, and a row in docs/MONITORING.md.
+func concernRules() []concernRule {
+	return []concernRule{
+		{"no_majority", Critical, noMajority},
+		{"no_leader", Critical, noLeader},
+		{"none_serves", Critical, noneServes},
+		{"damage", Critical, eachMember(damaged)},
+		{"members_differ", Critical, membersDiffer},
+		{"disk_full", Critical, eachMember(diskFull)},
+		{"migration_blocked", Critical, migrationsBlocked},
+		{"backup_refused", Critical, ofBackups(backupRefused)},
+		{"backup_log_late", Critical, ofBackups(backupLogLate)},
+		{"member_unreached", Warning, eachMember(unreached)},
+		{"member_not_ready", Warning, eachMember(notReady)},
+		{"member_behind", Warning, eachMember(behind)},
+		{"job_failing", Warning, jobsFailing},
+		{"runaway_calls", Warning, eachMember(runawayCalls)},
+		{"disk_low", Warning, eachMember(diskLow)},
+		{"backup_unattended", Warning, ofBackups(backupUnattended)},
+		{"backup_failing", Warning, ofBackups(backupFailing)},
+		{"backup_late", Warning, ofBackups(backupLate)},
+		{"certificate_expiring", Warning, eachMember(certificatesExpiring)},
+		{"clocks_apart", Warning, eachMember(clockApart)},
+		{"repaired", Warning, eachMember(repaired)},
+		{"migration_waiting", Notice, migrationsWaiting},
+		{"upgrade_due", Notice, upgradeDue},
+	}
+}
+
+// ConcernKinds returns the severity of each kind of Concern. Later releases may add kinds.
+func ConcernKinds() map[string]Severity {
+	kinds := make(map[string]Severity)
+	for _, rule := range concernRules() {
+		kinds[rule.kind] = rule.severity
+	}
+	return kinds
+}
+
+// Concerns computes Attention from the other fields. Use it for a status of release v0.3.0 or older, which has no such list.
+func (s Status) Concerns() (all []Concern) {
+	if s.Time.IsZero() {
+		s.Time = time.Now()
+	}
+	s.Members = slices.Clone(s.Members)
+	if s.ID != "" && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.ID == s.ID }) { // it is joining
+		s.Members = append(s.Members, Member{ID: s.ID, Name: s.Name, Reached: true, NotReady: s.NotReady, Integrity: s.Integrity})
+	}
+	slices.SortStableFunc(s.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	for _, rule := range concernRules() {
+		for _, c := range rule.find(&s) {
+			c.Kind, c.Severity = rule.kind, rule.severity
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// since returns the age of a time by the clocks of the majority, so that one wrong clock makes nothing late.
+func (s *Status) since(t time.Time) time.Duration { return s.Time.Add(s.ClockOffset()).Sub(t) }
+
+// withheld replaces an error in a redacted status.
+const withheld = "only a user with +@admin sees this error"
+
+// Redacted returns the status for a user who is no administrator. It lacks the location of the backups, and the errors of
+// jobs and migrations and the causes of damage, which may quote keys and rows.
+func (s Status) Redacted() Status {
+	s.Jobs, s.Migrations, s.Members = slices.Clone(s.Jobs), slices.Clone(s.Migrations), slices.Clone(s.Members)
+	for i := range s.Jobs {
+		withhold(&s.Jobs[i].Error)
+	}
+	for i := range s.Migrations {
+		withhold(&s.Migrations[i].Error)
+	}
+	s.Integrity.redact(&s.NotReady)
+	for i := range s.Members {
+		s.Members[i].Integrity.redact(&s.Members[i].NotReady)
+	}
+	if s.Backups != nil {
+		s.Backups = new(*s.Backups)
+		s.Backups.Location = ""
+	}
+	s.Attention = s.Concerns()
+	return s
+}
+
+// redact withholds the causes of damage, also from the reason why the node is not ready.
+func (i *Integrity) redact(notReady *string) {
+	if i.Damage != nil {
+		i.Damage = new(*i.Damage)
+		withhold(&i.Damage.Cause)
+		withhold(notReady)
+	}
+	i.Repairs = slices.Clone(i.Repairs)
+	for r := range i.Repairs {
+		withhold(&i.Repairs[r].Damage.Cause)
+	}
+}
+
+func withhold(text *string) {
+	if *text != "" {
+		*text = withheld
+	}
+}
+
+// maySeeErrors reports whether ctx belongs to an administrator, or to the program itself.
+func (n *Node) maySeeErrors(ctx context.Context) bool {
+	login := acl.OriginOf(ctx).Login
+	if login == "" || login.User() == acl.Root { // root needs no state, which may be damaged
+		return true
+	}
+	user := n.replica.Data().Machine.Users().LoggedIn(login)
+	return user != nil && user.IsAdmin()
 }

@@ -110,6 +110,9 @@ type Config struct {
 	// Backups describes the scheduled backups of this node; see Status.Backups. It is called for each status
 	// request, possibly concurrently, and must not block. Default: this node makes none.
 	Backups func() BackupStatus
+	// Certificates returns when each certificate of this node expires, by its use: "api" or "peer". The status warns a
+	// week before. The functions are called like Backups. Package server adds the certificates that it has from files.
+	Certificates map[string]func() time.Time
 	// CallTimeout is the time limit for a command or query. A call that exceeds it is abandoned: it has no effect,
 	// and its error has quorate.CodeTooSlow. All other commands wait while it runs. Default 1 s.
 	CallTimeout time.Duration

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
@@ -57,6 +58,8 @@ type Node struct {
 	// backingUp is true while Backup runs.
 	backingUp   atomic.Bool
 	backupTimes backupTimes
+	roundTrips  roundTrips
+	started     time.Time
 
 	// ctx ends when the node begins to close.
 	ctx        context.Context
@@ -139,7 +142,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	for _, warning := range bridge.HiddenFields(service) {
 		config.Log.Warn("a field is not stored", "error", warning)
 	}
-	n := &Node{service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
+	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
 	n.descentFunc = n.currentDescent
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	data := dir.DataConfig(service, config.CallTimeout)

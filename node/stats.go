@@ -42,18 +42,18 @@ func callsOf(counters *stats.Counters) (c Calls) {
 
 // Usage says how much a member stores, and how many clients wait on it.
 type Usage struct {
-	// StateBytes and LogBytes are sizes on disk. FreeBytes is the free space there; negative if it is unknown.
+	// StateBytes and LogBytes estimate the sizes of the data. FreeBytes is the free space on its disk; negative if it is unknown.
 	StateBytes int64 `json:"state_bytes"`
 	LogBytes   int64 `json:"log_bytes"`
 	FreeBytes  int64 `json:"free_bytes"`
+	// DiskFull is true if only the reserve is free, so that the state of the member cannot grow.
+	DiskFull bool `json:"disk_full,omitempty"`
 	// Blocked counts the calls that wait for a change, such as BLPOP or a queued lock. They all wait on the leader.
 	Blocked int `json:"blocked,omitempty"`
 	// Watchers counts the watches that wait for the next change.
 	Watchers int `json:"watchers,omitempty"`
-}
-
-func usageOf(s stats.Snapshot) Usage {
-	return Usage{StateBytes: s.StateBytes, LogBytes: s.LogBytes, FreeBytes: s.FreeBytes, Blocked: s.Blocked, Watchers: s.Watchers}
+	// Runaways counts the calls that were abandoned at their time limit, and are still running.
+	Runaways int64 `json:"runaways,omitempty"`
 }
 
 // guardFunc has an unexported name, so that a Node can embed it.

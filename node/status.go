@@ -91,6 +91,9 @@ type Status struct {
 	Jobs []JobStatus `json:"jobs,omitempty"`
 	// Integrity is the result of Node.Integrity.
 	Integrity Integrity `json:"integrity,omitzero"`
+	// Time is the wall clock of this node, and UptimeMS the milliseconds since its start.
+	Time     time.Time `json:"time,omitzero"`
+	UptimeMS int64     `json:"uptime_ms,omitempty"`
 	// Attention lists what needs an operator's attention, the most urgent first.
 	Attention []Concern `json:"attention,omitempty"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
@@ -170,21 +173,19 @@ type Member struct {
 	Integrity Integrity `json:"integrity,omitzero"`
 	// Usage is empty for release v0.3.0 and older ones.
 	Usage Usage `json:"usage,omitzero"`
+	// Certificates has the results of Config.Certificates.
+	Certificates map[string]time.Time `json:"certificates,omitempty"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
 }
 
-// statusTimeout bounds how long Status waits for the other members.
-const statusTimeout = 300 * time.Millisecond
-
 // Status returns the status of the node and its cluster. It asks the other members, and waits for them
-// for at most 300 ms.
+// for 300 ms plus their last round trip, which counts up to half an election timeout. If ctx has a user without +@admin,
+// the status is redacted.
 func (n *Node) Status(ctx context.Context) Status {
 	s := n.own()
 	s.Members, s.IfLostForGood = n.Members(), n.peers.RecoveryAdvice()
 	s.Indexes, s.Migrations = unreadyIndexes(n.replica), unfinishedMigrations(n.replica)
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
 	replies := make([]statusReply, len(s.Members))
 	var asking sync.WaitGroup
 	for i := range s.Members {
@@ -212,6 +213,11 @@ func (n *Node) Status(ctx context.Context) Status {
 		}
 	}
 	s.Summary, s.FinishDue = s.Describe(), s.Upgrade().FinishDue
+	s.Time, s.UptimeMS = n.config.platform.Now().UTC().Truncate(time.Millisecond), time.Since(n.started).Milliseconds()
+	if !n.maySeeErrors(ctx) {
+		return s.Redacted()
+	}
+	s.Attention = s.Concerns()
 	return s
 }
 
@@ -307,7 +313,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 		status, err = n.ownReply()
 	} else {
 		var answer []byte
-		if answer, err = n.peers.Port.Call(ctx, to, transport.Control, transport.MethodStatus, nil); err == nil {
+		if answer, err = n.requestStatus(ctx, to); err == nil {
 			err = json.Unmarshal(answer, &status)
 		}
 	}
@@ -321,7 +327,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
-	m.Usage = status.Usage
+	m.Usage, m.Certificates = status.Usage, status.Certificates
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
@@ -359,8 +365,9 @@ func (n *Node) ContentHash(ctx context.Context) (hash string, index uint64, err 
 // statusReply is what a node tells another one about itself.
 type statusReply struct {
 	Status
-	Calls Calls `json:"calls"`
-	Usage Usage `json:"usage,omitzero"`
+	Calls        Calls                `json:"calls"`
+	Usage        Usage                `json:"usage,omitzero"`
+	Certificates map[string]time.Time `json:"certificates,omitempty"`
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
@@ -375,7 +382,11 @@ func (n *Node) ownReply() (statusReply, error) {
 		return statusReply{}, err
 	}
 	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli()}
-	reply.Usage = usageOf(n.replica.Measure())
+	reply.Usage = Usage(n.replica.Usage())
+	reply.Certificates = make(map[string]time.Time)
+	for use, expiry := range n.config.Certificates {
+		reply.Certificates[use] = expiry().UTC()
+	}
 	reply.LevelMax = max(n.dir.LevelWanted, reply.Level)
 	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
 		reply.Backups = backups

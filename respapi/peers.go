@@ -15,7 +15,7 @@ import (
 const (
 	// surveyInterval is how long the answers of the other members are used.
 	surveyInterval = 500 * time.Millisecond
-	// surveyTimeout bounds the wait for Config.Status, which a node answers within 300 ms unless its disk hangs.
+	// surveyTimeout bounds the wait for Config.Status, which a node answers in time unless its disk hangs.
 	surveyTimeout = 500 * time.Millisecond
 	// probeTimeout bounds a question to the Redis port of another member.
 	probeTimeout = 300 * time.Millisecond
@@ -86,7 +86,9 @@ func (p *peers) recentSurvey() *survey {
 	p.server.serving.Go(func() {
 		defer close(next.done)
 		var status struct{ Members []peerStatus }
-		if raw, err := p.server.status(); err == nil && json.Unmarshal(raw, &status) == nil {
+		ctx, cancel := context.WithTimeout(p.server.base, surveyTimeout*4/5) // a silent member must not hide the others
+		defer cancel()
+		if raw, err := p.server.statusFor(ctx); err == nil && json.Unmarshal(raw, &status) == nil {
 			next.members = status.Members
 		}
 		next.ended = time.Now()

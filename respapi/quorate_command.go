@@ -186,7 +186,9 @@ func recoverCluster(c *conn, args [][]byte) {
 
 // quorateStatus answers QUORATE STATUS.
 func quorateStatus(c *conn, _ [][]byte) {
-	text, err := c.server.status()
+	ctx, cancel := c.callContext(c.server.config.Timeout)
+	defer cancel()
+	text, err := c.server.statusFor(ctx)
 	if err != nil {
 		c.reply(ErrorReply(err))
 		return
@@ -194,12 +196,15 @@ func quorateStatus(c *conn, _ [][]byte) {
 	c.reply(resp.BulkValue(string(text)))
 }
 
-// status returns the status of the node as JSON.
-func (s *Server) status() ([]byte, error) {
+// status returns the status of the node as JSON, for the server's own use.
+func (s *Server) status() ([]byte, error) { return s.statusFor(s.base) }
+
+// statusFor returns the status of the node as JSON, as the user of ctx may see it.
+func (s *Server) statusFor(ctx context.Context) ([]byte, error) {
 	if s.config.Status == nil {
 		return nil, errorf("this server does not report a status")
 	}
-	ctx, cancel := context.WithTimeout(s.base, s.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
 	text, err := json.Marshal(s.config.Status(ctx))
 	if err != nil {

@@ -4,31 +4,22 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/metrics"
-	"github.com/quorate/quorate/pki"
 )
 
 // metricsOf returns what the metrics of an instance are read from.
 func (s *Server) metricsOf(in *instance) metrics.Config {
-	config := metrics.Config{
-		Node: in.node, Version: version(), Certificates: make(map[string]func() time.Time),
+	return metrics.Config{
+		Node: in.node, Version: version(), Certificates: s.config.Node.Certificates,
 		Connections: map[string]func() int{
 			ports.HTTP: func() int { return in.http.Connections() }, // in.http is set before the first scrape
 			ports.RESP: in.resp.Connections,
 		},
 	}
-	if files := s.config.Certificate; files != nil {
-		config.Certificates["api"] = files.Expiry
-	}
-	if files, ok := s.config.Node.PeerTLS.(*pki.Files); ok {
-		config.Certificates["peer"] = files.Expiry
-	}
-	return config
 }
 
 // register adds the metrics to Config.Metrics until unregister is called.

@@ -1,13 +1,16 @@
 package server
 
 import (
+	"maps"
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/sys/ports"
+	"github.com/quorate/quorate/pki"
 )
 
 // secure chooses the TLS of all ports, and refuses ports that other machines could use without a login.
@@ -26,6 +29,7 @@ func (s *Server) secure() error {
 	if c.Node.PeerTLS == nil && c.Secret != nil {
 		c.Node.PeerTLS = c.Secret
 	}
+	c.Node.Certificates = c.expiries()
 	if c.Node.AlsoPlain {
 		c.Log.Warn("the cluster is not private until all nodes run without --tls-also-plain")
 	}
@@ -33,6 +37,19 @@ func (s *Server) secure() error {
 		return nil
 	}
 	return c.keepPrivate()
+}
+
+// expiries returns Node.Certificates with the certificates that come from files.
+func (c *Config) expiries() map[string]func() time.Time {
+	all := make(map[string]func() time.Time)
+	if files := c.Certificate; files != nil {
+		all["api"] = files.Expiry
+	}
+	if files, ok := c.Node.PeerTLS.(*pki.Files); ok {
+		all["peer"] = files.Expiry
+	}
+	maps.Copy(all, c.Node.Certificates)
+	return all
 }
 
 // certificateNames returns the host names and IP addresses at which clients may reach this node.

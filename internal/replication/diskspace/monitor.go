@@ -164,6 +164,15 @@ func (s *Monitor) HasSpace(id transport.NodeID) bool {
 	return false
 }
 
+// Free returns the free space of this node at the last measurement, or -1, and whether the state has no room to grow there.
+func (s *Monitor) Free() (bytes int64, full bool) {
+	own := s.own.Load()
+	if own == nil {
+		return -1, false
+	}
+	return max(own.Free, 0), own.Total < spaceStep
+}
+
 // Run measures the free space until ctx ends.
 func (s *Monitor) Run(ctx context.Context) {
 	defer s.tasks.Wait()

@@ -104,3 +104,25 @@ func (r *Replica) Measure() stats.Snapshot {
 	s.LogBytes, s.StateBytes = r.data.WAL.Bytes(), r.data.Machine.DiskBytes()
 	return s
 }
+
+// Usage is as in package node.
+type Usage struct {
+	StateBytes, LogBytes, FreeBytes int64
+	DiskFull                        bool
+	Blocked, Watchers               int
+	Runaways                        int64
+}
+
+// Usage returns the figures for a status. Unlike Measure, it never waits for the disk.
+func (r *Replica) Usage() Usage {
+	machine := r.data.Machine
+	u := Usage{
+		StateBytes: machine.StateBytes(), LogBytes: r.data.WAL.Bytes(), FreeBytes: -1,
+		Blocked: machine.Room().Count(), Runaways: machine.Guard().Counts().Runaways,
+	}
+	if run, err := r.running(); err == nil {
+		u.Watchers = run.feed.Waiting()
+		u.FreeBytes, u.DiskFull = run.proposer.space.Free()
+	}
+	return u
+}

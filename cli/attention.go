@@ -1,0 +1,37 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/quorate/quorate/node"
+)
+
+// printAttention prints what needs attention, after an empty line. It prints nothing if all is well.
+func (p *program) printAttention(w io.Writer, s node.Status) error {
+	if s.Time.IsZero() { // release v0.3.0 or older
+		s.Attention = s.Concerns()
+	}
+	var text strings.Builder
+	for _, c := range s.Attention {
+		fmt.Fprintf(&text, "\n%-8s %s\n", escape(string(c.Severity)), escape(c.Cause))
+		if c.Detail != "" {
+			fmt.Fprintf(&text, "  error  %s\n", escape(c.Detail))
+		}
+		fmt.Fprintf(&text, "  next   %s\n", escape(p.ownCommands(c.Next)))
+	}
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
+// ownCommands rewrites the commands in Concern.Next for this program.
+func (p *program) ownCommands(next string) string {
+	parts := strings.Split(next, "`")
+	for i, part := range parts {
+		if words, ok := strings.CutPrefix(part, "quorate "); ok && i%2 == 1 {
+			parts[i] = p.typed() + strings.TrimSuffix(p.withOwnNames(" "+words+" "), " ")
+		}
+	}
+	return strings.Join(parts, "`")
+}

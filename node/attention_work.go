@@ -1,0 +1,139 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The rules of concernRules for the work of the cluster: jobs, migrations, upgrades and backups.
+
+const repairRow = "Read the row with `quorate rows get TABLE KEY`, and correct it with `quorate rows put TABLE KEY ROW` or `quorate rows delete TABLE KEY`"
+
+func (m MigrationStatus) isBlocked() bool { return m.Error != "" }
+
+func jobsFailing(s *Status) (all []Concern) {
+	for _, job := range s.Jobs {
+		isRehearsal := job.Kind == "migration" && job.Name == ""
+		if job.Error == "" || isRehearsal && slices.ContainsFunc(s.Migrations, MigrationStatus.isBlocked) {
+			continue
+		}
+		all = append(all, Concern{
+			Cause:  fmt.Sprintf("job %s has been failing since %s", strings.TrimSpace(job.Kind+" "+job.Name), toSeconds(job.FailingSince)),
+			Detail: job.Error,
+			Next:   "The leader keeps retrying. If the error names a row, repair it with `quorate rows`; if the code is wrong, deploy a corrected release.",
+		})
+	}
+	return all
+}
+
+func migrationsBlocked(s *Status) (all []Concern) {
+	for _, m := range s.Migrations {
+		if m.isBlocked() {
+			all = append(all, Concern{
+				Cause: fmt.Sprintf("a row blocks the migration of table %s, so writes to the table wait", m.Table), Detail: m.Error,
+				Next: repairRow + ". Or deploy a corrected release, or roll back.",
+			})
+		}
+	}
+	return all
+}
+
+func migrationsWaiting(s *Status) (all []Concern) {
+	next := "Deploy the new release on every voter. The migration begins after its rehearsal."
+	if slices.ContainsFunc(s.Migrations, MigrationStatus.isBlocked) {
+		next = "Repair the blocked migration: all migrations begin together."
+	} else if s.Level == 1 {
+		next = "Deploy the new release on every member, and run `quorate upgrade finish`."
+	}
+	for _, m := range s.Migrations {
+		if m.Phase == "waiting" && !m.isBlocked() {
+			all = append(all, Concern{Cause: fmt.Sprintf("the migration of table %s is waiting", m.Table), Next: next})
+		}
+	}
+	for _, x := range s.Indexes {
+		if x.Phase == "waiting" {
+			all = append(all, Concern{
+				Cause: fmt.Sprintf("index %s of table %s is waiting to be filled", x.Name, x.Table),
+				Next:  "Deploy the release that has the index on every voter.",
+			})
+		}
+	}
+	return all
+}
+
+func upgradeDue(s *Status) []Concern {
+	u := s.Upgrade()
+	if u.Level >= u.LevelMax {
+		return nil
+	}
+	next := "Run `quorate upgrade finish` when you no longer need to roll back."
+	if !u.FinishDue {
+		next = "Run the new release on every member, and then `quorate upgrade finish`."
+	}
+	return []Concern{{Cause: "the upgrade is unfinished: " + u.Summary, Next: next}}
+}
+
+const (
+	// backupSlack is the time that a backup may take, if that is longer than the interval of the schedule.
+	backupSlack = 5 * time.Minute
+	// archiveLate is twice archiveLagMax, at which the backups count as failing.
+	archiveLate = 10 * time.Minute
+
+	checkLocation = "Check that the backup location answers, has space and grants access. The member keeps retrying."
+)
+
+// ofBackups applies a rule to the backups of a cluster that has a leader. A node that is cut off knows nothing about them.
+func ofBackups(find func(*Status, *BackupStatus) []Concern) func(*Status) []Concern {
+	return func(s *Status) []Concern {
+		if s.Backups == nil || s.leading() == nil {
+			return nil
+		}
+		return find(s, s.Backups)
+	}
+}
+
+func backupRefused(_ *Status, b *BackupStatus) []Concern {
+	if !b.Refused {
+		return nil
+	}
+	return []Concern{{
+		Cause: "backups are refused, because another cluster owns or shares their location", Detail: b.Error,
+		Next: "Delete nothing there. Follow the advice in the error, or give this cluster another location with --backup-to.",
+	}}
+}
+
+func backupUnattended(_ *Status, b *BackupStatus) []Concern {
+	if b.Member != "" || b.Error == "" {
+		return nil
+	}
+	return []Concern{{Cause: b.Error, Next: "Start the members that have a schedule, and give every member the flag --backup-to."}}
+}
+
+func backupFailing(_ *Status, b *BackupStatus) []Concern {
+	if b.Error == "" || b.Refused || b.Member == "" {
+		return nil
+	}
+	return []Concern{{Member: b.Member, Cause: "backups are failing on " + b.Member, Detail: b.Error, Next: checkLocation}}
+}
+
+func backupLate(s *Status, b *BackupStatus) []Concern {
+	every := cmp.Or(time.Duration(b.EveryMS)*time.Millisecond, time.Hour) // release v0.3.0 does not report it
+	limit := every + max(every, backupSlack)
+	switch {
+	case b.Last.IsZero() && time.Duration(s.UptimeMS)*time.Millisecond > limit:
+		return []Concern{{Cause: "backups are late: none is known", Next: checkLocation}}
+	case !b.Last.IsZero() && s.since(b.Last) > limit:
+		return []Concern{{Cause: "backups are late: the newest is from " + toSeconds(b.Last), Next: checkLocation}}
+	}
+	return nil
+}
+
+func backupLogLate(s *Status, b *BackupStatus) []Concern {
+	if b.Archived.IsZero() || s.since(b.Archived) <= archiveLate {
+		return nil
+	}
+	return []Concern{{Cause: "the archived log lacks the writes since " + toSeconds(b.Archived), Next: checkLocation}}
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// statusTimeout bounds how long Status waits for a nearby member.
+const statusTimeout = 300 * time.Millisecond
+
+// roundTrips has the time that the last answered request for a status took, so that a distant member counts as reached.
+type roundTrips struct {
+	// last has a time.Duration for each transport.NodeID that has ever answered.
+	last sync.Map
+	// probing has the members to which a request without a deadline is under way.
+	probing sync.Map
+}
+
+// requestStatus returns the encoded status of another member.
+func (n *Node) requestStatus(ctx context.Context, to transport.Member) ([]byte, error) {
+	known, _ := n.roundTrips.last.Load(to.ID)
+	roundTrip, _ := known.(time.Duration)
+	limited, cancel := context.WithTimeout(ctx, statusTimeout+min(roundTrip, n.config.ElectionTimeout/2))
+	defer cancel()
+	began := time.Now()
+	answer, err := n.peers.Port.Call(limited, to, transport.Control, transport.MethodStatus, nil)
+	if err == nil {
+		n.roundTrips.last.Store(to.ID, time.Since(began))
+	} else if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		n.probeRoundTrip(to)
+	}
+	return answer, err
+}
+
+// probeRoundTrip finds out in the background whether a member is slow or silent.
+func (n *Node) probeRoundTrip(to transport.Member) {
+	if _, busy := n.roundTrips.probing.LoadOrStore(to.ID, true); busy {
+		return
+	}
+	began := time.Now()
+	done := func(_ []byte, err error) {
+		if err == nil {
+			n.roundTrips.last.Store(to.ID, time.Since(began))
+		}
+		n.roundTrips.probing.Delete(to.ID)
+	}
+	if err := n.peers.Port.Send(to, transport.Control, transport.MethodStatus, nil, done); err != nil {
+		done(nil, err)
+	}
+}
