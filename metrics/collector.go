@@ -31,6 +31,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	// Prometheus renames the label cluster if the target has one too, which is common.
 	s.gauge("build_info", "Version of the program, and id of the cluster.", 1,
 		"version", c.Version, "go", runtime.Version(), "cluster", status.Cluster, "cluster_id", status.Cluster)
+	certificates := c.addCertificates(&status)
+	s.attention(status.Concerns(), status.Name)
 	s.server(status, counts)
 	s.members(status)
 	s.calls(counts)
@@ -49,8 +51,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for reason, count := range counts.PeerRefusals {
 		s.counter("peer_refusals_total", "Connections that the peer port has refused.", count, "reason", reason)
 	}
-	for use, expiry := range c.Certificates {
-		s.gauge("certificate_expiry_timestamp_seconds", "Expiry time of a certificate. Certificates derived from a secret do not expire.", float64(expiry().Unix()), "of", use)
+	for use, expiry := range certificates {
+		s.gauge("certificate_expiry_timestamp_seconds", "Expiry time of a certificate. Certificates derived from a secret do not expire.", float64(expiry.Unix()), "of", use)
 	}
 	if status.Backups != nil {
 		s.backups(*status.Backups, status.Name)

@@ -29,12 +29,13 @@ type Config struct {
 	Version string
 	// Connections returns the open connections of each API server, by its name: "http" or "resp".
 	Connections map[string]func() int
-	// Certificates returns when each certificate expires, by its use: "api" or "peer".
+	// Certificates returns when each certificate expires, by its use: "api" or "peer". It adds to
+	// node.Config.Certificates, which the status shows too.
 	Certificates map[string]func() time.Time
 }
 
 // Handler serves the metrics of a node, of the Go runtime and of the process. A scrape asks the other members, and
-// waits up to 300 ms for a member that does not respond.
+// waits as long as Node.Status for a member that does not respond.
 func Handler(config Config) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(NewCollector(config), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -201,7 +201,9 @@ var (
 // Each name, label and value in deploy is one that a leader exports, and docs/MONITORING.md has each name.
 func TestDeploy_UsesWhatIsExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		series := startCluster(t)[0].scrape(t)
+		leader := startCluster(t)[0]
+		leader.certificateAge.Store(int64(88 * 24 * time.Hour)) // for an item about the node itself
+		series := leader.scrape(t)
 		exported := func(name, label string) bool {
 			for s := range series {
 				if (s == name || strings.HasPrefix(s, name+"{")) && strings.Contains(s, label) {

@@ -137,8 +137,8 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 		p.await(strings.NewReplacer("$job", "quorate", "$__rate_interval", "1m").Replace(query.Expr), func() {})
 	}
 
-	// By alerts_test.yaml: a leader that cannot serve soon gives up its office, and a member that differs is soon repaired.
-	provoked := []string{"NoNodeServes", "MembersDiffer"}
+	// The tests of package node cause these conditions, and TestPrometheus_EachKindOfConcern continues from their metric.
+	provoked := []string{"NoNodeServes", "MembersDiffer", "DiskExhausted", "MigrationBlocked", "MigrationWaiting", "RunawayCalls", "UpgradeDue"}
 	provoke := func(alert string, fault func()) {
 		t.Helper()
 		p.await(`ALERTS{alertname="`+alert+`", alertstate="firing"}`, fault)

@@ -123,7 +123,7 @@ func (s Status) Redacted() Status {
 		s.Backups = new(*s.Backups)
 		s.Backups.Location = ""
 	}
-	s.Attention = s.Concerns()
+	s.Summary, s.Attention = s.Describe(), s.Concerns()
 	return s
 }
 

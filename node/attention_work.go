@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -48,9 +49,18 @@ func migrationsWaiting(s *Status) (all []Concern) {
 	} else if s.Level == 1 {
 		next = "Deploy the new release on every member, and run `quorate upgrade finish`."
 	}
+	waits := make(map[string]bool)
+	for _, m := range s.Members {
+		for _, table := range m.WaitingTables {
+			waits[table] = true
+		}
+	}
 	for _, m := range s.Migrations {
-		if m.Phase == "waiting" && !m.isBlocked() {
-			all = append(all, Concern{Cause: fmt.Sprintf("the migration of table %s is waiting", m.Table), Next: next})
+		waits[m.Table] = m.Phase == "waiting" && !m.isBlocked()
+	}
+	for _, table := range slices.Sorted(maps.Keys(waits)) {
+		if waits[table] {
+			all = append(all, Concern{Cause: fmt.Sprintf("the migration of table %s is waiting", table), Next: next})
 		}
 	}
 	for _, x := range s.Indexes {

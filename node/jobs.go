@@ -24,14 +24,21 @@ type JobStatus struct {
 	FailingSince time.Time `json:"failing_since,omitzero"`
 }
 
-// jobErrorRunesMax bounds JobStatus.Error, which the service chooses and the members exchange every second.
+// jobErrorRunesMax bounds JobStatus.Error, which the service chooses and the members exchange every second. All errors
+// together get twice as much, because a status must fit a frame of 64 KiB even if JSON escapes each rune with six bytes.
 const jobErrorRunesMax = 2000
 
 func ownJobs(r *replica.Replica) (all []JobStatus) {
-	for _, job := range r.Jobs() {
+	jobs, failing := r.Jobs(), 0
+	for _, job := range jobs {
+		if job.Err != nil {
+			failing++
+		}
+	}
+	for _, job := range jobs {
 		s := JobStatus{Kind: string(job.Kind), Name: job.Name, Phase: job.Phase, Done: job.Done}
 		if job.Err != nil {
-			s.Error = fmt.Sprintf("%.*s", jobErrorRunesMax, cmp.Or(job.Err.Error(), "an error without a message"))
+			s.Error = fmt.Sprintf("%.*s", min(jobErrorRunesMax, 2*jobErrorRunesMax/failing+1), cmp.Or(job.Err.Error(), "an error without a message"))
 			s.Failures, s.FailingSince = job.Failures, job.FailingSince.UTC()
 		}
 		all = append(all, s)

@@ -59,6 +59,7 @@ type Node struct {
 	backingUp   atomic.Bool
 	backupTimes backupTimes
 	roundTrips  roundTrips
+	waiting     waitingTables
 	started     time.Time
 
 	// ctx ends when the node begins to close.

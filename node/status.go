@@ -173,6 +173,9 @@ type Member struct {
 	Integrity Integrity `json:"integrity,omitzero"`
 	// Usage is empty for release v0.3.0 and older ones.
 	Usage Usage `json:"usage,omitzero"`
+	// WaitingTables names tables whose migration waits on the member. A node with an older release of the service does not
+	// know them.
+	WaitingTables []string `json:"waiting_tables,omitempty"`
 	// Certificates has the results of Config.Certificates.
 	Certificates map[string]time.Time `json:"certificates,omitempty"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
@@ -186,6 +189,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	s := n.own()
 	s.Members, s.IfLostForGood = n.Members(), n.peers.RecoveryAdvice()
 	s.Indexes, s.Migrations = unreadyIndexes(n.replica), unfinishedMigrations(n.replica)
+	n.waiting.note(s.Migrations)
 	replies := make([]statusReply, len(s.Members))
 	var asking sync.WaitGroup
 	for i := range s.Members {
@@ -327,7 +331,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	// The member read its clock between the question and the answer.
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
-	m.Usage, m.Certificates = status.Usage, status.Certificates
+	m.Usage, m.Certificates, m.WaitingTables = status.Usage, status.Certificates, status.WaitingTables
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
@@ -365,9 +369,10 @@ func (n *Node) ContentHash(ctx context.Context) (hash string, index uint64, err 
 // statusReply is what a node tells another one about itself.
 type statusReply struct {
 	Status
-	Calls        Calls                `json:"calls"`
-	Usage        Usage                `json:"usage,omitzero"`
-	Certificates map[string]time.Time `json:"certificates,omitempty"`
+	Calls         Calls                `json:"calls"`
+	Usage         Usage                `json:"usage,omitzero"`
+	Certificates  map[string]time.Time `json:"certificates,omitempty"`
+	WaitingTables []string             `json:"waiting_tables,omitempty"`
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
@@ -383,6 +388,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	}
 	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli()}
 	reply.Usage = Usage(n.replica.Usage())
+	reply.WaitingTables = n.waiting.recent()
 	reply.Certificates = make(map[string]time.Time)
 	for use, expiry := range n.config.Certificates {
 		reply.Certificates[use] = expiry().UTC()

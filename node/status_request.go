@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -51,4 +52,34 @@ func (n *Node) probeRoundTrip(to transport.Member) {
 	if err := n.peers.Port.Send(to, transport.Control, transport.MethodStatus, nil, done); err != nil {
 		done(nil, err)
 	}
+}
+
+// waitingTables remembers the waiting migrations in the last status of this node, which a server takes every second. The
+// answer to another member must not read the state, because it would block the connection while the disk hangs.
+type waitingTables struct {
+	// mu guards the fields below.
+	mu     sync.Mutex
+	tables []string
+	noted  time.Time
+}
+
+func (w *waitingTables) note(migrations []MigrationStatus) {
+	const tablesMax = 16 // a status must fit one frame
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tables, w.noted = nil, time.Now()
+	for _, m := range migrations {
+		if m.Phase == "waiting" && len(w.tables) < tablesMax {
+			w.tables = append(w.tables, m.Table)
+		}
+	}
+}
+
+func (w *waitingTables) recent() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.noted) > 3*time.Second {
+		return nil
+	}
+	return slices.Clone(w.tables)
 }

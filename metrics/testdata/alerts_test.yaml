@@ -20,6 +20,10 @@ tests:
       - {series: 'quorate_server_ready{job="quorate-a", instance="a2"}', values: 0x10}
       - {series: 'quorate_server_has_leader{job="quorate-b", instance="b1"}', values: 1x10}
       - {series: 'quorate_server_ready{job="quorate-b", instance="b1"}', values: 0x10}
+      - {series: 'quorate_attention{job="quorate-a", instance="a1", kind="member_not_ready", self="false"}', values: 1x10}
+      - {series: 'quorate_attention{job="quorate-a", instance="a2", kind="member_not_ready", self="true"}', values: 1x10}
+      - {series: 'quorate_attention{job="quorate-b", instance="b1", kind="member_not_ready", self="true"}', values: 1x10}
+      - {series: 'quorate_attention{job="quorate-b", instance="b1", kind="none_serves"}', values: 1x10}
     promql_expr_test:
       - expr: count by (alertname, job, instance) (ALERTS{alertstate="firing"})
         eval_time: 10m
@@ -27,21 +31,16 @@ tests:
           - {labels: '{alertname="NodeNotReady", job="quorate-a", instance="a2"}', value: 1}
           - {labels: '{alertname="NoNodeServes", job="quorate-b"}', value: 1}
 
-  - name: a node that is cut off says nothing about backups that work
+  - name: a node that is cut off does not speak for the cluster
     interval: 1m
     input_series:
-      - {series: 'quorate_backup_has_member{job="quorate", instance="n1"}', values: 1x30}
-      - {series: 'quorate_backup_failing{job="quorate", instance="n1"}', values: 0x30}
-      - {series: 'quorate_backup_refused{job="quorate", instance="n1"}', values: 0x30}
-      - {series: 'quorate_backup_last_success_timestamp_seconds{job="quorate", instance="n1"}', values: 0+60x30}
-      - {series: 'quorate_backup_log_archived_timestamp_seconds{job="quorate", instance="n1"}', values: 0+60x30}
-      - {series: 'quorate_backup_has_member{job="quorate", instance="n2"}', values: 0x30}
-      - {series: 'quorate_backup_failing{job="quorate", instance="n2"}', values: 1x30}
-      - {series: 'quorate_backup_refused{job="quorate", instance="n2"}', values: 0x30}
-      - {series: 'quorate_backup_last_success_timestamp_seconds{job="quorate", instance="n2"}', values: -7200x30}
-      - {series: 'quorate_backup_log_archived_timestamp_seconds{job="quorate", instance="n2"}', values: 1x30}
+      - {series: 'quorate_server_has_leader{job="quorate", instance="n1"}', values: 1x30}
+      - {series: 'quorate_attention{job="quorate", instance="n1", kind="no_majority"}', values: 0x30}
+      - {series: 'quorate_attention{job="quorate", instance="n1", kind="no_leader"}', values: 0x30}
+      - {series: 'quorate_attention{job="quorate", instance="n2", kind="no_majority"}', values: 1x30}
+      - {series: 'quorate_attention{job="quorate", instance="n2", kind="no_leader"}', values: 0x30}
     promql_expr_test:
-      - {expr: 'ALERTS{alertname=~".*Backup.*"}', eval_time: 30m, exp_samples: []}
+      - {expr: ALERTS, eval_time: 30m, exp_samples: []}
 
   - name: one cluster has lost its schedule hours ago, and one never had any
     interval: 1m
@@ -54,36 +53,25 @@ tests:
         eval_time: 5h
         exp_samples: [{labels: '{alertname="BackupsSwitchedOff", job="quorate-a"}', value: 1}]
 
-  - name: a trigger keeps failing, which a node that is cut off does not know, and an index has failed only briefly
+  - name: a job keeps failing, which a node that is cut off does not know, and a job of another cluster has failed only briefly
     interval: 1m
     input_series:
-      - {series: 'quorate_jobs_failing{job="quorate", instance="n1", kind="trigger"}', values: 1x5}
-      - {series: 'quorate_jobs_failing{job="quorate", instance="n2", kind="trigger"}', values: 0x5}
-      - {series: 'quorate_jobs_failing{job="quorate", instance="n1", kind="index"}', values: 0 1 0 0 1 1}
+      - {series: 'quorate_attention{job="quorate-a", instance="a1", kind="job_failing"}', values: 1x5}
+      - {series: 'quorate_attention{job="quorate-a", instance="a2", kind="job_failing"}', values: 0x5}
+      - {series: 'quorate_attention{job="quorate-b", instance="b1", kind="job_failing"}', values: 0 1 0 0 1 1}
     promql_expr_test:
-      - expr: count by (alertname, kind) (ALERTS{alertname="JobFailing", alertstate="firing"})
+      - expr: count by (alertname, job) (ALERTS{alertname="JobFailing", alertstate="firing"})
         eval_time: 5m
-        exp_samples: [{labels: '{alertname="JobFailing", kind="trigger"}', value: 1}]
+        exp_samples: [{labels: '{alertname="JobFailing", job="quorate-a"}', value: 1}]
 
   - name: members keep differing in one cluster, and are repaired within a minute in another
     interval: 30s
     input_series:
-      - {series: 'quorate_integrity_differing_tables{job="quorate-a", instance="a1"}', values: 1x10}
-      - {series: 'quorate_integrity_differing_tables{job="quorate-a", instance="a2"}', values: 0x10}
-      - {series: 'quorate_integrity_differing_tables{job="quorate-b", instance="b1"}', values: 0x8 1 1}
-      - {series: 'quorate_integrity_damage{job="quorate-b", instance="b1", kind="contents"}', values: 0x8 1 1}
+      - {series: 'quorate_attention{job="quorate-a", instance="a1", kind="members_differ"}', values: 1x10}
+      - {series: 'quorate_attention{job="quorate-a", instance="a2", kind="members_differ"}', values: 0x10}
+      - {series: 'quorate_attention{job="quorate-b", instance="b1", kind="members_differ"}', values: 0x8 1 1}
+      - {series: 'quorate_attention{job="quorate-b", instance="b1", kind="damage"}', values: 0x8 1 1}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertname=~"MembersDiffer|Data.*", alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="MembersDiffer", job="quorate-a"}', value: 1}]
-
-  - name: a repair is reported for a day, and a node that was never repaired is not
-    interval: 1m
-    input_series:
-      - {series: 'quorate_integrity_repaired_timestamp_seconds{job="quorate", instance="n1"}', values: 60x1500}
-      - {series: 'quorate_integrity_repaired_timestamp_seconds{job="quorate", instance="n2"}', values: 0x1500}
-    promql_expr_test:
-      - expr: count by (instance) (ALERTS{alertname="DataRepaired"})
-        eval_time: 23h
-        exp_samples: [{labels: '{instance="n1"}', value: 1}]
-      - {expr: 'ALERTS{alertname="DataRepaired"}', eval_time: 25h, exp_samples: []}

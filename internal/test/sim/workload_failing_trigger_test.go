@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -72,7 +73,7 @@ func (a *actor) checkTriggerReport(broken bool) {
 	o := a.observed()
 	reached := slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Role == node.Leader && m.Term == o.term && m.NotReady == "" })
 	if reached && o.calm() >= twoRetries && a.quit.Err() == nil {
-		reported := slices.ContainsFunc(s.Jobs, func(job node.JobStatus) bool { return job.Name == "fragile" && job.Error != "" })
+		reported := slices.ContainsFunc(s.Attention, func(c node.Concern) bool { return c.Kind == "job_failing" && strings.Contains(c.Cause, "fragile") })
 		reportCheck.on(a.simulation, triggerReport{broken, reported})
 	}
 }
