@@ -169,6 +169,10 @@ func (o Operation) addTo(s *Service) error {
 			return err
 		}
 	}
+	if slices.ContainsFunc(s.operations, o.yieldsTo) {
+		return nil
+	}
+	s.operations = slices.DeleteFunc(s.operations, func(other Operation) bool { return other.yieldsTo(o) })
 	for i := range s.operations {
 		other := &s.operations[i]
 		switch same := other.kind == o.kind && other.info.WatchedTable == o.info.WatchedTable; {
@@ -189,6 +193,11 @@ func (o Operation) addTo(s *Service) error {
 	}
 	s.operations = append(s.operations, o)
 	return nil
+}
+
+// yieldsTo reports whether another operation replaces this one. A command line does not tell dashes from underscores.
+func (o Operation) yieldsTo(other Operation) bool {
+	return o.info.Yields && !other.info.Yields && o.name == strings.ReplaceAll(other.name, "-", "_")
 }
 
 // Name returns the name of the service.

@@ -48,7 +48,7 @@ const (
 		XADD k:x 2 f 2; XDEL k:x 1; XSETID k:x 9; XTRIM k:x MAXLEN 0; MOVE k:s 1`
 	// These name no key. A user with other keys may run them, and sees its own.
 	scanSamples  = "SCAN 0; KEYS *; DBSIZE; RANDOMKEY; SIZE; RANDOM 1; MESSAGES 0"
-	flushSamples = "FLUSHALL; FLUSHDB; FLUSH"
+	flushSamples = "FLUSHALL; FLUSHDB; FLUSH; DELETE_PREFIX k:; DELETE_PREFIX k: true"
 	// withoutSample only carry other commands, or are covered by the sample of their Redis command, or by
 	// TestRights_KeyspaceNotifications.
 	withoutSample = "EVAL EVAL_RO EVALSHA EVALSHA_RO SCRIPT TXN REDIS REDIS_RO MPUT SETEVENTS GETEVENTS"
@@ -155,6 +155,19 @@ func TestRights_EveryCommandOnEveryPath(t *testing.T) {
 		if missing := slices.DeleteFunc(all, func(name string) bool { return slices.Contains(covered, name) }); len(missing) > 0 {
 			t.Errorf("there is no sample of %v", missing)
 		}
+	})
+}
+
+func TestRights_DeletePrefix(t *testing.T) {
+	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
+		admin := s.dial()
+		admin.redis("MSET k:a 1 k:b 2")
+		if reply := s.newUser("careful", "+@all -@dangerous ~*").redis("DELETE_PREFIX k:"); !strings.Contains(reply, "no permissions") {
+			t.Errorf("a user without @dangerous got %q", reply)
+		}
+		s.newUser("narrow", "+@all ~k:a").redis("DELETE_PREFIX k:")
+		admin.want("KEYS *", admin.redis("KEYS k:b"))
+		admin.want("GET k:b", admin.redis("ECHO 2"))
 	})
 }
 

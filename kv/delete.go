@@ -68,7 +68,7 @@ func (g GetDel) Apply(tx *quorate.Tx) (quorate.Value, error) {
 // with After set to Next. This deletes every key that exists throughout; a key that is added
 // concurrently may remain.
 type Flush struct {
-	After *Key `doc:"only keys after this one"`
+	After *Key `doc:"paging cursor, not a prefix: deletes all keys that sort after it"`
 }
 
 // Flushed is the result of one Flush.
@@ -103,6 +103,11 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 	if f.After != nil {
 		from.after = *f.After
 	}
+	return deleteBatch(tx, from, false), nil
+}
+
+// deleteBatch deletes the first keys of a range.
+func deleteBatch(tx *quorate.Tx, from keyRange, dryRun bool) Flushed {
 	var (
 		done  Flushed
 		bytes int
@@ -116,7 +121,11 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 			done.More = true
 			break
 		}
-		records(tx).Delete(tx, key)
+		if dryRun {
+			records(tx).Ref(tx, key) // checks the right to write
+		} else {
+			records(tx).Delete(tx, key)
+		}
 		done.Deleted++
 		done.Next = key
 		bytes += len(key)
@@ -124,5 +133,5 @@ func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
 			bytes += len(tableName) + 1
 		}
 	}
-	return done, nil
+	return done
 }

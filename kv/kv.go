@@ -18,6 +18,7 @@
 //	MDELETE  key …                                 number of deleted keys
 //	GETDEL   key                                   the deleted value     not_found if it is missing
 //	FLUSH    [after]                               deletes all keys, in batches
+//	DELETE_PREFIX prefix [dry_run after]           deletes the keys with a prefix, in batches
 //
 //	INC      key [value text]                      the new value; a missing key starts at 0
 //	INCFLOAT key value                             the same with fractions
@@ -85,6 +86,7 @@ var Service = quorate.Define("kv", allTables(), collection.Under(stored), collec
 	quorate.Read[Scan]("SCAN", "Return the keys in the order of their bytes, in pages."),
 	quorate.Read[Size]("SIZE", "Count the keys in batches."),
 	quorate.Read[Random]("RANDOM", "Return a pseudorandom key, chosen by a number."),
+	deletePrefixOperation(),
 )
 
 // checkRecord returns an error if a key or a value cannot be stored.

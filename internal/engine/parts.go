@@ -39,6 +39,8 @@ type OperationInfo struct {
 	UserCode UserCode
 	// Container means that it needs no right of its own, because it checks the rights of the operations in it.
 	Container bool
+	// Yields marks an operation that was added to a released service. A program's own operation or route with its name replaces it.
+	Yields bool
 	// WatchedTable is the name of the table that it publishes, or "".
 	WatchedTable string
 }
