@@ -62,11 +62,19 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 		if f := given.flag("to_db"); f != nil {
 			f.flagOnly = true // a third word is the switch before it
 		}
+	case "DELETE_PREFIX":
+		if p.isDeletePrefix(given) {
+			given.flag("after").flagOnly = true // a second word would be meant as a second prefix
+		}
 	case "REDIS", "REDIS_RO":
 		if f := given.flag("args"); f != nil {
 			f.keepsDash = func(words []string) bool { return hasLexicalRange(words) || isDevice(p.in) }
 		}
 	}
+}
+
+func (p *program) isDeletePrefix(given *argumentFlags) bool {
+	return given.op.Name() == "DELETE_PREFIX" && p.has("DELETE_PREFIX", kv.DeletePrefix{Prefix: "k"})
 }
 
 // timeAsMilliseconds converts a time to milliseconds since 1970, and returns any other text as it is.

@@ -80,7 +80,12 @@ func (p *program) addExec(root *cobra.Command) {
 			if err != nil {
 				return invalidArguments(err)
 			}
-			return p.callOnce(cmd, nodes, op, args)
+			given := newArgumentFlags(new(cobra.Command), op, nil)
+			slip := p.slip(given, given.flags, words[1:])
+			if slip != "" {
+				slip += " to the command " + p.commandOf[op.Name()]
+			}
+			return p.confirm(cmd.Context(), nodes, slip, func() error { return p.callOnce(cmd, nodes, op, args) })
 		},
 	}
 	nodes.addTo(cmd)
@@ -325,7 +330,7 @@ func (c *oldCommand) put(words []string) error {
 		return err
 	}
 	if !c.asStrings && !c.typedHidden("string") {
-		return c.warn(fileWarning(words[1]), func() error { return c.current(words) })
+		return c.program.warn(c.nodes, fileWarning(words[1]), func() error { return c.current(words) })
 	}
 	return c.store(words, "key", "value")
 }
@@ -344,7 +349,7 @@ func (c *oldCommand) mput(words []string) error {
 		for pair := range slices.Chunk(words, 2) {
 			stored = append(stored, pair[1])
 		}
-		return c.warn(fileWarning(stored...), func() error { return c.current(words) })
+		return c.program.warn(c.nodes, fileWarning(stored...), func() error { return c.current(words) })
 	}
 	for pair := range slices.Chunk(words, 2) {
 		value, err := c.value(pair[1])
@@ -379,7 +384,7 @@ func (c *oldCommand) cas(words []string) error {
 		fields = []string{"key", "value", "expect"}
 		warning = "cas KEY NEW OLD was cas KEY OLD NEW in release v0.1.0; the unambiguous form is cas KEY NEW --expect OLD"
 	}
-	return c.warn(warning, func() error {
+	return c.program.warn(c.nodes, warning, func() error {
 		if old || c.asStrings {
 			return c.store(words, fields...)
 		}
@@ -542,17 +547,17 @@ func fileWarning(words ...string) string {
 
 // warn runs a command, and adds a warning on standard error unless that is empty or the command line is
 // invalid. With -o json, standard error remains one JSON object.
-func (c *oldCommand) warn(warning string, run func() error) error {
+func (p *program) warn(nodes *clientFlags, warning string, run func() error) error {
 	err := run()
 	f, failed := errors.AsType[*failure](err)
 	switch {
 	case warning == "" || failed && f.exit == exitUsage:
-	case c.nodes.output.value != outputJSON:
-		fmt.Fprintln(c.program.log, "warning:", warning)
+	case nodes.output.value != outputJSON:
+		fmt.Fprintln(p.log, "warning:", warning)
 	case failed:
 		f.Warning = warning
 	default:
-		_ = json.NewEncoder(c.program.log).Encode(map[string]string{"warning": warning}) // there is nowhere else to report it
+		_ = json.NewEncoder(p.log).Encode(map[string]string{"warning": warning}) // there is nowhere else to report it
 	}
 	return err
 }

@@ -74,15 +74,22 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		if err := given.setWords(words); err != nil {
 			return err
 		}
-		return p.call(cmd, nodes, given)
+		return callPages(cmd, nodes, given, func(reply quorate.Reply) error {
+			return printed(printReply(p.out, nodes.output.value, reply, nodes.stale > 0))
+		})
 	}
-	p.acceptOldForms(given, nodes)
+	if p.isDeletePrefix(given) {
+		p.adaptDeletePrefix(given, nodes)
+	} else {
+		p.acceptOldForms(given, nodes)
+	}
+	p.confirmSlips(given, nodes)
 	return cmd
 }
 
-// call calls an operation and prints its result. If that is a page, it continues until the last one,
+// callPages calls an operation and delivers its result. If that is a page, it continues until the last one,
 // unless the user gave an id, which belongs to one call.
-func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags) error {
+func callPages(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, deliver func(quorate.Reply) error) error {
 	op := given.op
 	s, err := nodes.open(cmd.Context())
 	if err != nil {
@@ -100,8 +107,8 @@ func (p *program) call(cmd *cobra.Command, nodes *clientFlags, given *argumentFl
 		if err != nil {
 			return err
 		}
-		if err := printReply(p.out, nodes.output.value, reply, nodes.stale > 0); err != nil {
-			return printed(err)
+		if err := deliver(reply); err != nil {
+			return err
 		}
 		if nodes.id != "" || !given.nextPage(reply.Value) {
 			return nil

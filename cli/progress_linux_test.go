@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +19,9 @@ import (
 	rediskv "github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/respapi"
 )
+
+// typedInput begins an input that is typed on the terminal, and is not the name of a file.
+const typedInput = "typed:"
 
 // onTerminal runs a command with a file as its input and a pseudo-terminal for both outputs, and returns what that got.
 func onTerminal(t *testing.T, input string, args ...string) string {
@@ -43,7 +47,12 @@ func serviceOnTerminal(t *testing.T, service *quorate.Service, input string, arg
 	check(err)
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	check(err)
-	in, err := os.Open(input)
+	in := terminal
+	if keys, isTyped := strings.CutPrefix(input, typedInput); isTyped {
+		_, err = master.WriteString(keys)
+	} else {
+		in, err = os.Open(input)
+	}
 	check(err)
 	defer in.Close()
 	go func() {

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/values"
+)
+
+// adaptDeletePrefix makes the command of kv.DeletePrefix print one total for all batches.
+func (p *program) adaptDeletePrefix(given *argumentFlags, nodes *clientFlags) {
+	given.cmd.Example = "  " + p.name + " delete-prefix cache: --dry-run\n  " + p.name + " delete-prefix cache:"
+	given.cmd.RunE = func(cmd *cobra.Command, words []string) error {
+		if err := given.setWords(words); err != nil {
+			return err
+		}
+		var last quorate.Reply
+		var keys int64
+		err := callPages(cmd, nodes, given, func(reply quorate.Reply) error {
+			last = reply
+			keys += reply.Value.Field("keys").Int()
+			return nil
+		})
+		if err == nil && last.Value.Field("more").Bool() {
+			err = failed("more keys remain, because --id covers one batch: repeat the command without it")
+		}
+		if f, ok := errors.AsType[*failure](err); ok && keys > 0 {
+			f.Message += fmt.Sprintf("; the completed batches had %d keys", keys)
+		}
+		if err != nil {
+			return err
+		}
+		last.Value = values.Int(keys)
+		return printed(printReply(p.out, nodes.output.value, last, false))
+	}
+}
