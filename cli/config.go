@@ -28,6 +28,11 @@ const (
 	configMark = "configuration file"
 	// lineMark is the annotation of a flag whose value is from the file: its place, as FILE:LINE.
 	lineMark = "line"
+	// configBytesMax bounds the file. All flags with their help take under 10 KiB, and parsing YAML can take 400 times the
+	// size of the text.
+	configBytesMax = 256 << 10
+	// configMistakesMax bounds the mistakes that are reported. It exceeds the number of flags.
+	configMistakesMax = 100
 )
 
 func addConfigFlag(flags *pflag.FlagSet) {
@@ -55,6 +60,10 @@ func fromConfigFile(flags *pflag.FlagSet) error {
 	for i := 0; i < len(pairs); i += 2 {
 		key, value := pairs[i], pairs[i+1]
 		place := fmt.Sprintf("%s:%d", name, key.Line)
+		if len(mistakes) == configMistakesMax {
+			mistakes = append(mistakes, place+": too many mistakes; the rest of the file is not checked")
+			break
+		}
 		f, err := flagOfKey(flags, key.Value)
 		switch {
 		case err != nil:
@@ -78,7 +87,7 @@ func fromConfigFile(flags *pflag.FlagSet) error {
 
 // readMapping returns the keys and values of a YAML file, in turns.
 func readMapping(name string) ([]*yaml.Node, error) {
-	content, err := textfile.ReadFile(name)
+	content, err := textfile.ReadFile(name, configBytesMax)
 	if err != nil {
 		return nil, errors.Unwrap(err) // without the name
 	}

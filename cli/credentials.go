@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -62,7 +61,7 @@ func readCA(file string) (*tls.Config, error) {
 	if file == "" {
 		return nil, nil
 	}
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadBytes(file, textfile.PEMBytesMax)
 	if err != nil {
 		return nil, failed("read the certificates of --tls-ca: %v", err)
 	}

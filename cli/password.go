@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"os"
 	"strings"
 	"time"
 	"unicode/utf16"
@@ -25,7 +24,7 @@ func readPasswords(flag, file string) (password, former string, err error) {
 	if file == "" {
 		return "", "", nil
 	}
-	content, err := os.ReadFile(file)
+	content, err := textfile.ReadBytes(file, textfile.SettingsBytesMax)
 	if err != nil {
 		return "", "", failed("read the password of --%s: %v", flag, err)
 	}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 const (
@@ -54,7 +56,7 @@ func (f *passwordFile) current() string {
 func (f *passwordFile) reread() (password string, replacing bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.regular {
+	if !f.regular || textfile.IsSpecial(f.name) {
 		return f.chosen, false
 	}
 	text, former, err := readPasswords(f.flag, f.name)

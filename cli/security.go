@@ -3,11 +3,11 @@ package cli
 import (
 	"cmp"
 	"log/slog"
-	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/pki"
 	"github.com/quorate/quorate/server"
 )
@@ -78,7 +78,7 @@ func (f *securityFlags) hasTLS() bool { return f.secretFile != "" || f.cert != "
 // reloadPassword reads the file with the password again, unless it is a pipe. Package pki does so by
 // itself for the secret and the certificates.
 func (f *securityFlags) reloadPassword(srv *server.Server, log *slog.Logger) {
-	if info, err := os.Stat(f.passwordFile); f.passwordFile == "" || err == nil && !info.Mode().IsRegular() {
+	if f.passwordFile == "" || textfile.IsSpecial(f.passwordFile) {
 		return
 	}
 	password, err := readPassword("resp-password-file", f.passwordFile)

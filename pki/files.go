@@ -26,7 +26,7 @@ func OpenFiles(cert, key, ca string, log *slog.Logger) (*Files, error) {
 	if ca != "" {
 		names = append(names, ca)
 	}
-	files, err := newReloader(log, func(contents [][]byte) (fileContents, error) {
+	files, err := newReloader(log, textfile.PEMBytesMax, func(contents [][]byte) (fileContents, error) {
 		texts := make([][]byte, len(contents))
 		for i, content := range contents {
 			texts[i] = textfile.PEM(content)

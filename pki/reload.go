@@ -3,11 +3,13 @@ package pki
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 // reloader holds the parsed contents of files, and parses them again when they change. It compares
@@ -16,6 +18,8 @@ type reloader[T any] struct {
 	names []string
 	parse func(contents [][]byte) (T, error)
 	log   *slog.Logger
+	// bytesMax bounds each file.
+	bytesMax int
 	// regular is false if a file is a pipe, as with <(command) in a shell. It can be read only once.
 	regular bool
 
@@ -27,12 +31,9 @@ type reloader[T any] struct {
 	failure  string // the last error, so that it is logged once
 }
 
-func newReloader[T any](log *slog.Logger, parse func([][]byte) (T, error), names ...string) (*reloader[T], error) {
-	r := &reloader[T]{names: names, parse: parse, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
-	r.regular = !slices.ContainsFunc(names, func(name string) bool {
-		info, err := os.Stat(name)
-		return err == nil && !info.Mode().IsRegular()
-	})
+func newReloader[T any](log *slog.Logger, bytesMax int, parse func([][]byte) (T, error), names ...string) (*reloader[T], error) {
+	r := &reloader[T]{names: names, bytesMax: bytesMax, parse: parse, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	r.regular = !slices.ContainsFunc(names, textfile.IsSpecial)
 	_, err := r.reload()
 	return r, err
 }
@@ -62,7 +63,10 @@ func (r *reloader[T]) reload() (changed bool, err error) {
 	r.read = time.Now()
 	contents := make([][]byte, len(r.names))
 	for i, name := range r.names {
-		if contents[i], err = os.ReadFile(name); err != nil {
+		if r.regular && textfile.IsSpecial(name) {
+			return false, fmt.Errorf("%s is no longer a regular file", name)
+		}
+		if contents[i], err = textfile.ReadBytes(name, r.bytesMax); err != nil {
 			return false, err
 		}
 	}

@@ -61,7 +61,7 @@ func OpenSecret(name string, log *slog.Logger) (*Secret, error) {
 	if strings.HasPrefix(name, secretPrefix) && len(name) > 2*secretBytes {
 		return nil, errors.New("give the name of a file with the secret, not the secret itself")
 	}
-	file, err := newReloader(log, parseSecrets, name)
+	file, err := newReloader(log, textfile.SettingsBytesMax, parseSecrets, name)
 	if err != nil {
 		return nil, fmt.Errorf("read the secret in %s: %w", name, err)
 	}

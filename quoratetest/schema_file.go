@@ -26,12 +26,15 @@ type schemaFile struct {
 	shape.Schema
 }
 
+// schemaFileBytesMax leaves 64 KiB for each of a thousand tables and operations.
+const schemaFileBytesMax = 64 << 20
+
 // conflictMarker matches the lines that version control puts around a merge conflict.
 var conflictMarker = regexp.MustCompile(`(?m)^(<{7}|={7}|>{7})`)
 
 // readSchemaFile reads a file. Its white space, line endings and encoding do not matter.
 func readSchemaFile(path string) (schemaFile, error) {
-	content, err := textfile.ReadFile(path)
+	content, err := textfile.ReadFile(path, schemaFileBytesMax)
 	if err != nil {
 		return schemaFile{}, fmt.Errorf("read the schema file: %w", err)
 	}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 const (
@@ -161,6 +163,9 @@ func (c chain) fromWebIdentity(ctx context.Context, profile map[string]string) (
 	if err != nil {
 		return misconfigured("web identity: %w", err)
 	}
+	if err := checkTokenSize(cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), profile["web_identity_token_file"])); err != nil {
+		return misconfigured("web identity: %w", err)
+	}
 	provider := &credentials.IAM{Endpoint: endpoint}
 	provider.EKSIdentity.TokenFile = profile["web_identity_token_file"]
 	provider.EKSIdentity.RoleARN = profile["role_arn"]
@@ -169,6 +174,9 @@ func (c chain) fromWebIdentity(ctx context.Context, profile map[string]string) (
 }
 
 func (c chain) fromContainer(ctx context.Context) (credentials.Value, error) {
+	if err := checkTokenSize(os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")); err != nil {
+		return misconfigured("role of the container: %w", err)
+	}
 	provider := &credentials.IAM{}
 	if os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") == "" {
 		provider.Endpoint = os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
@@ -177,6 +185,18 @@ func (c chain) fromContainer(ctx context.Context) (credentials.Value, error) {
 		}
 	}
 	return c.retrieve(withoutProxy(ctx), "role of the container", provider)
+}
+
+// checkTokenSize refuses a token file over the limit. minio-go reads the file itself, whatever its size, and reports
+// all other errors. So a pipe, which can be read only once, is not checked.
+func checkTokenSize(file string) error {
+	if info, err := os.Stat(file); err != nil || info.Mode()&os.ModeNamedPipe != 0 {
+		return nil
+	}
+	if _, err := textfile.ReadBytes(file, textfile.SettingsBytesMax); errors.Is(err, textfile.ErrTooLarge) {
+		return err
+	}
+	return nil
 }
 
 // mayGetToken reports whether the token of a container may be sent to a URL, by the rule of AWS.

@@ -33,10 +33,10 @@ func readSharedFiles() (sharedFiles, error) {
 }
 
 // readSharedFile returns the text of the file that a variable names, or else of ~/.aws/NAME. A service often cannot
-// read the home directory, so only a file that was named can fail.
+// read the home directory, so a file that was not named fails only for its size.
 func readSharedFile(variable, name string) (string, error) {
 	if file := os.Getenv(variable); file != "" {
-		text, err := textfile.ReadFile(file)
+		text, err := textfile.ReadFile(file, textfile.SettingsBytesMax)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("read %s: %w", variable, err)
 		}
@@ -46,7 +46,10 @@ func readSharedFile(variable, name string) (string, error) {
 	if err != nil {
 		return "", nil
 	}
-	text, _ := textfile.ReadFile(filepath.Join(home, ".aws", name))
+	text, err := textfile.ReadFile(filepath.Join(home, ".aws", name), textfile.SettingsBytesMax)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		return "", err
+	}
 	return string(text), nil
 }
 

@@ -148,7 +148,7 @@ func newTransport(caBundle string) (*http.Transport, error) {
 	if caBundle == "" {
 		return transport, nil
 	}
-	pem, err := os.ReadFile(caBundle)
+	pem, err := textfile.ReadBytes(caBundle, textfile.PEMBytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("read AWS_CA_BUNDLE: %w", err)
 	}

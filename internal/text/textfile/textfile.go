@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"unicode/utf8"
 )
 
@@ -23,9 +22,9 @@ func Decode(content []byte) ([]byte, error) {
 	return io.ReadAll(NewReader(bytes.NewReader(content)))
 }
 
-// ReadFile returns the text in a file, as Decode does.
-func ReadFile(name string) ([]byte, error) {
-	content, err := os.ReadFile(name)
+// ReadFile returns the text in a file, as Decode does. It has the limit of ReadBytes.
+func ReadFile(name string, bytesMax int) ([]byte, error) {
+	content, err := ReadBytes(name, bytesMax)
 	if err != nil {
 		return nil, err
 	}
