@@ -34,7 +34,7 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 	check := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if err := p.fromEnvironment(cmd.Flags()); err != nil {
-			return err
+			return delayHookFailure(cmd, err)
 		}
 		if err := fromConfigFile(cmd.Flags()); err != nil {
 			return err

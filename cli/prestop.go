@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/node"
 )
 
@@ -21,7 +23,15 @@ const (
 	// outageMin is how long a cluster must be out of service before a stop can do no more harm. It is far longer
 	// than an election.
 	outageMin = 30 * time.Second
+	// hookMark is the annotation of the command prestop.
+	hookMark = "hook"
 )
+
+// nodeGoneError is the error for an address at which no process listens.
+type nodeGoneError struct{ error }
+
+// Unwrap returns the error.
+func (e nodeGoneError) Unwrap() error { return e.error }
 
 func (p *program) prestopCommand() *cobra.Command {
 	nodes := p.newClientFlags()
@@ -33,25 +43,19 @@ The command itself stops nothing. It exits with code 0 as soon as one of these i
 
   - the node is not a voter, or all other voters can serve
   - the node cannot serve, and a majority of the voters can
-  - for 30 s the node has not responded, or no member has been able to serve
+  - for 30 s nothing has listened at the address, or no member has been able to serve
   - no member's host name resolves any more: the cluster is being uninstalled
 
-It exits with code 4 after --timeout.`,
-		Example: "  " + p.name + " prestop --timeout 1h",
-		GroupID: groupClient,
-		Args:    noWords,
+Kubernetes stops a pod even if its hook fails, so no error ends the wait. After --timeout
+the command exits with code 4, or with the code of the last error.
+
+On the node's own machine, --secret-file is sufficient whatever certificate the node has.`,
+		Example:     "  " + p.name + " prestop --timeout 1h",
+		GroupID:     groupClient,
+		Args:        noWords,
+		Annotations: map[string]string{hookMark: ""},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := nodes.check(); err != nil {
-				return err
-			}
-			if len(nodes.addrs) > 1 {
-				return usage("--addr has %d addresses: give only the address of the node that will stop", len(nodes.addrs))
-			}
-			readStatus := func(ctx context.Context) (node.Status, error) {
-				_, status, err := nodes.readStatus(ctx, pollTimeout)
-				return status, err
-			}
-			reason, err := awaitSpare(cmd.Context(), nodes.timeout, readStatus, net.DefaultResolver.LookupHost)
+			reason, err := awaitSpare(cmd.Context(), nodes.timeout, newOwnNode(nodes).readStatus, net.DefaultResolver.LookupHost)
 			if err == nil && nodes.output.value == outputTable {
 				_, err = fmt.Fprintln(p.out, "the node may stop:", reason)
 				return printed(err)
@@ -63,6 +67,66 @@ It exits with code 4 after --timeout.`,
 	return cmd
 }
 
+// delayHookFailure returns the error of an invalid environment variable: after --timeout if the command is prestop,
+// and otherwise immediately.
+func delayHookFailure(cmd *cobra.Command, err error) error {
+	if _, isHook := cmd.Annotations[hookMark]; isHook {
+		timeout, _ := cmd.Flags().GetDuration("timeout") // the flag exists
+		backoff.Sleep(cmd.Context(), timeout)
+	}
+	return err
+}
+
+// ownNode reads the status of the node that will stop.
+type ownNode struct {
+	nodes *clientFlags
+	// checked is true once the flags are valid and their files were read. A pipe can be read only once.
+	checked bool
+	// gone is whether the last dial has shown that no process listens at the address.
+	gone atomic.Bool
+}
+
+func newOwnNode(nodes *clientFlags) *ownNode {
+	o, connect := &ownNode{nodes: nodes}, nodes.connect
+	nodes.connect = func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := connect(ctx, addr)
+		o.gone.Store(raftgroup.IsRefused(err) || dialFailure(addr, err).kind == noHost)
+		return conn, err
+	}
+	return o
+}
+
+// readStatus first tries the secret alone, since the environment of a pod may have a CA or a login that is meant for
+// other commands.
+func (o *ownNode) readStatus(ctx context.Context) (node.Status, error) {
+	if count := len(o.nodes.addrs); count > 1 {
+		return node.Status{}, usage("--addr has %d addresses: give only the address of the node that will stop", count)
+	}
+	if !o.checked {
+		if err := o.nodes.check(); err != nil {
+			return node.Status{}, err
+		}
+		o.checked = true
+	}
+	if secret := o.nodes.secret; secret != nil {
+		local := *o.nodes
+		local.credentials = credentials{secret: secret, tls: secret.LocalClientTLS()}
+		status, err := o.ask(ctx, &local)
+		if err == nil || o.nodes.ca == "" && o.nodes.password == nil {
+			return status, err
+		}
+	}
+	return o.ask(ctx, o.nodes)
+}
+
+func (o *ownNode) ask(ctx context.Context, nodes *clientFlags) (node.Status, error) {
+	_, status, err := nodes.readStatus(ctx, pollTimeout)
+	if err != nil && o.gone.Load() {
+		return status, nodeGoneError{err}
+	}
+	return status, err
+}
+
 // lookupFunc returns the addresses of a host name.
 type lookupFunc func(ctx context.Context, host string) ([]string, error)
 
@@ -71,8 +135,8 @@ func awaitSpare(ctx context.Context, timeout time.Duration, readStatus func(cont
 	end, served := time.Now().Add(timeout), time.Now()
 	for {
 		status, err := readStatus(ctx)
-		if f, ok := errors.AsType[*failure](err); ok && f.exit != exitUnavailable {
-			return "", f
+		if _, gone := errors.AsType[nodeGoneError](err); err != nil && !gone {
+			served = time.Now() // a node that cannot be asked may still vote
 		}
 		if err == nil {
 			needed := whyNeeded(status)
@@ -87,7 +151,7 @@ func awaitSpare(ctx context.Context, timeout time.Duration, readStatus func(cont
 			err = unavailable(false, "the cluster still needs this node, because %s", needed)
 		}
 		if time.Since(served) >= outageMin {
-			return fmt.Sprintf("for %v it has not answered, or no member has served", outageMin), nil
+			return fmt.Sprintf("for %v nothing has listened at its address, or no member has served", outageMin), nil
 		}
 		if time.Until(end) <= 0 {
 			return "", err

@@ -30,7 +30,7 @@ func statusOfFirst(members string) node.Status {
 func TestAwaitSpare(t *testing.T) {
 	const change, timeout = 10 * time.Second, 2 * time.Minute
 	for _, c := range []struct {
-		name, before, after string // members before and after change; "?" if the node does not answer
+		name, before, after string // members before and after change; "?" if the node does not answer, "!" if it is gone
 		lookup              error
 		waits               time.Duration
 		fails               string
@@ -48,7 +48,10 @@ func TestAwaitSpare(t *testing.T) {
 		{name: "a voter is catching up", before: "+-+", after: "+~+", waits: timeout, fails: "b cannot serve"},
 		{name: "the leader commits with this ailing node", before: "~+-", after: "~+-", waits: timeout, fails: "c does not answer"},
 		{name: "the majority is lost", before: "++-", after: "~--", waits: change - prestopInterval + outageMin},
-		{name: "the node does not answer", before: "?", after: "?", waits: outageMin},
+		{name: "the node does not answer", before: "?", after: "?", waits: timeout, fails: "no answer"},
+		{name: "the node answers again", before: "?", after: "+++", waits: change},
+		{name: "the node is gone", before: "!", after: "!", waits: outageMin},
+		{name: "errors do not count as an outage", before: "?", after: "~~~", waits: change - prestopInterval + outageMin},
 		{name: "uninstalled", before: "++-", lookup: &net.DNSError{IsNotFound: true}},
 		{name: "DNS fails", before: "++-", after: "+++", lookup: &net.DNSError{IsTimeout: true}, waits: change},
 	} {
@@ -61,6 +64,9 @@ func TestAwaitSpare(t *testing.T) {
 				}
 				if members == "?" {
 					return node.Status{}, errors.New("no answer")
+				}
+				if members == "!" {
+					return node.Status{}, nodeGoneError{errors.New("refused")}
 				}
 				return statusOfFirst(members), nil
 			}

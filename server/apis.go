@@ -59,7 +59,7 @@ func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 		Executor:      in.executor,
 		Table:         s.config.Redis,
 		Address:       address,
-		TLS:           s.tls,
+		TLS:           s.redisTLS(),
 		AlsoPlain:     s.config.Node.AlsoPlain,
 		Users:         in.users,
 		MaxClients:    s.config.RESPMaxClients,

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/tls"
 	"maps"
 	"net"
 	"slices"
@@ -50,6 +51,15 @@ func (c *Config) expiries() map[string]func() time.Time {
 	}
 	maps.Copy(all, c.Node.Certificates)
 	return all
+}
+
+// redisTLS returns the TLS of the Redis port. The command prestop reaches that port with only the secret, whatever
+// certificate the other clients get.
+func (s *Server) redisTLS() *tls.Config {
+	if s.config.Secret == nil {
+		return s.tls
+	}
+	return s.config.Secret.LocalServerTLS(s.tls)
 }
 
 // certificateNames returns the host names and IP addresses at which clients may reach this node.
