@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Checks that the manifests are what the chart renders, and its service account.
+# Checks that the manifests are what the chart renders, and its hook, service account and values schema.
 # shellcheck source=deploy/test/common.sh
 source "$(dirname "$0")/common.sh"
 
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 if ! command -v helm >/dev/null && command -v micromamba >/dev/null; then # Debian has no helm
-  work=$(mktemp -d)
-  trap 'rm -rf "$work"' EXIT
   timeout 2m micromamba create --yes --quiet --prefix "$work/helm" --channel conda-forge kubernetes-helm || true
   PATH=$PATH:$work/helm/bin
 fi
@@ -29,3 +29,31 @@ renders serviceAccount=null 'automountServiceAccountToken: false'
 renders serviceAccount.name=backups 'serviceAccountName: "backups"' 'automountServiceAccountToken: true'
 renders serviceAccount.create=true,serviceAccount.annotations.role=arn \
   $'kind: ServiceAccount\nmetadata:\n  name: "quorate"' 'annotations: {"role":"arn"}' 'serviceAccountName: "quorate"'
+
+echo '-- the hook finds its own node'
+renders 'extraArgs={--resp=:6379}' '{name: QUORATE_ADDR, value: ":6379"}'
+renders 'extraArgs={--resp,:6379,--resp-max-clients,5}' '{name: QUORATE_ADDR, value: ":6379"}'
+renders 'extraArgs={--resp=}' '- --resp=127.0.0.1:7301'
+renders 'extraEnv[0].name=QUORATE_ADDR,extraEnv[0].value=quorate:7301' '"--addr=127.0.0.1:7301"]'
+
+echo '-- the schema refuses mistakes'
+for mistake in replicaCount=5 image.tag=1.0 replicas=3.5 stopWaitSeconds=1h stopWaitSeconds=true imagePullPolicy=always \
+  storage.class=fast storage.size=10GB resources.limit.memory=2Gi serviceAccount.create=no extraArgs=--insecure \
+  extraArgs.log-level=debug extraEnv.NAME=value 'imagePullSecrets={registry}' nodeSelector=ssd; do
+  refusal=$(helm template quorate "$deploy/helm/quorate" --set "$mistake" 2>&1) && fail "$mistake is accepted"
+  [[ $refusal == *schema*"${mistake%%[.=]*}"* ]] || fail "$mistake: $refusal"
+done
+
+echo '-- the schema accepts the other forms that the templates understand, also in a subchart'
+mkdir -p "$work/parent/charts"
+cp -r "$deploy/helm/quorate" "$work/parent/charts"
+echo '{apiVersion: v2, name: parent, version: 1.0.0}' >"$work/parent/Chart.yaml"
+while read -r values; do
+  helm template quorate "$deploy/helm/quorate" --values - <<<"$values" >/dev/null
+  helm template quorate "$work/parent" --values - <<<"{global: {team: a}, other: 1, quorate: $values}" >/dev/null
+done <<'END'
+{enabled: true, x-size: &size 1.5Ti, storage: {size: *size, className: null}, replicas: "5", stopWaitSeconds: "60"}
+{stopWaitSeconds: false, topologyKey: false, secretName: null, resources: null, serviceAccount: null, extraArgs: null}
+{tolerations: {}, imagePullSecrets: "", storage: {size: 5000000000}, resources: {limits: {cpu: 2, memory: null}}}
+{extraArgs: {level: --log-level=debug}, extraEnv: {a: {name: A, value: b}}, tolerations: [{operator: Exists}], nodeSelector: {disk: ssd}}
+END

@@ -2,6 +2,16 @@
 {{- $name := .Release.Name }}
 {{- /* After helm upgrade --reuse-values, the key may be missing. */}}
 {{- $stopWait := hasKey .Values "stopWaitSeconds" | ternary .Values.stopWaitSeconds 3600 | int }}
+{{- /* The hook must reach the Redis port of its own node, whatever extraArgs and extraEnv say. */}}
+{{- $resp := ":7301" }}
+{{- $previous := "" }}
+{{- range .Values.extraArgs }}
+{{- if or (eq $previous "--resp") (hasPrefix "--resp=" (toString .)) }}{{ $resp = trimPrefix "--resp=" (toString .) }}{{ end }}
+{{- $previous = toString . }}
+{{- end }}
+{{- $movesResp := not (has $resp (list ":7301" "")) }}
+{{- $setsAddr := false }}
+{{- range .Values.extraEnv }}{{ if eq (toString .name) "QUORATE_ADDR" }}{{ $setsAddr = true }}{{ end }}{{ end }}
 {{- $peers := printf "%s-peers.$(POD_NAMESPACE).svc.%s:7302" $name .Values.clusterDomain -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -79,12 +89,18 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
+            {{- if and (eq $resp "") (gt $stopWait 0) }}
+            - --resp=127.0.0.1:7301 # for the preStop hook only
+            {{- end }}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: QUORATE_SECRET_FILE, value: /secret/secret} # set as a variable, so that kubectl exec uses it too
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
+            {{- end }}
+            {{- if and $movesResp (not $setsAddr) }}
+            - {name: QUORATE_ADDR, value: {{ quote $resp }}} # Kubernetes expands $(NAME) here, but not in a hook
             {{- end }}
           ports:
             - {name: http, containerPort: 7300}
@@ -95,7 +111,7 @@ spec:
           # disruption budget. The hook keeps the node running until the other voters can serve. It removes no member.
           lifecycle:
             preStop:
-              exec: {command: [quorate, prestop, --timeout={{ $stopWait }}s]}
+              exec: {command: [quorate, prestop, --timeout={{ $stopWait }}s{{ if and $setsAddr (not $movesResp) }}, "--addr=127.0.0.1:7301"{{ end }}]}
           {{- end }}
           # The probes that restart a node do not require a leader, because a restart does not help an election.
           startupProbe: # allows an hour, for a restore
