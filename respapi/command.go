@@ -37,6 +37,8 @@ type Table struct {
 	Aliases map[string][]string
 	// Keys counts the keys for INFO. Without it INFO has no keyspace.
 	Keys func(ctx context.Context, on quorate.Executor) (keys, expiring int64, err error)
+	// Scripts counts the cached scripts for INFO. It may be nil.
+	Scripts func() int
 }
 
 // Command maps a Redis command to a call of the service.

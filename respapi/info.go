@@ -185,6 +185,9 @@ func (s *Server) infoMemory(text *bytes.Buffer) {
 	field(text, "used_memory_peak", peak)
 	field(text, "used_memory_peak_human", megabytes(peak))
 	field(text, "used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(used)/float64(peak)))
+	if count := s.config.Table.Scripts; count != nil {
+		field(text, "number_of_cached_scripts", count())
+	}
 	field(text, "maxmemory", 0)
 	field(text, "maxmemory_human", "0B")
 	field(text, "maxmemory_policy", "noeviction")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -35,6 +36,19 @@ func TestInfo_Persistence_Backups(t *testing.T) {
 		got := strings.NewReplacer(" ", "_", "\r\n", " ").Replace(c.read().Text())
 		if !strings.Contains(got, want) {
 			t.Errorf("with the backups %s INFO has\n%s\nwant %s", backups, got, want)
+		}
+	}
+}
+
+func TestInfo_CountsCachedScripts(t *testing.T) {
+	_, address := mustServe(t, respapi.Config{Service: redis.Service, Table: redis.Table()})
+	c := mustDial(t, address)
+	for _, step := range [][2]string{{"SCRIPT FLUSH", "0"}, {"SCRIPT LOAD return", "1"}, {"EVAL return 0", "1"}, {"EVAL return(1) 0", "2"}, {"SCRIPT FLUSH", "0"}} {
+		c.send(step[0])
+		c.read()
+		c.send("INFO memory")
+		if info := c.read().Text(); !strings.Contains(info, "number_of_cached_scripts:"+step[1]+"\r\n") {
+			t.Errorf("after %s, want %s scripts:\n%s", step[0], step[1], info)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func unsupported(name string) (text string, ok bool) {
 
 // NotInScripts returns the error for a script that calls a name, in upper case, which is not a command of the Table.
 func NotInScripts(name string) *Error {
-	if _, own := commandsOfServer()[name]; own {
+	if _, own := commandsOfServer()[name]; own || containsWord(unsupportedCluster, name) {
 		return errorf("This Redis command is not allowed from script: %s is a connection or server command", name)
 	}
 	if reason, ok := unsupported(name); ok {

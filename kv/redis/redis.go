@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/redis/lua"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
@@ -55,7 +56,7 @@ func Table() respapi.Table {
 	}
 	return respapi.Table{
 		Commands: commands, Watch: watch, Messages: messagesAfter, Changes: changes, Events: events,
-		Keys: new(keyCounters).keys, Aliases: aliases(commands),
+		Keys: new(keyCounters).keys, Aliases: aliases(commands), Scripts: lua.Count,
 	}
 }
 

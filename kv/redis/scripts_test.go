@@ -142,9 +142,10 @@ func TestEval_FailureUndoesAllWrites(t *testing.T) {
 func TestEval_NamesUnsupportedCommands(t *testing.T) {
 	o := newOurs(t)
 	for name, want := range map[string]string{
-		"pfadd": "PFADD called from script: hyperloglogs are not supported",
-		"sort":  "SORT is not supported",
-		"info":  "not allowed from script: INFO is a connection or server command",
+		"pfadd":   "PFADD called from script: hyperloglogs are not supported",
+		"sort":    "SORT is not supported",
+		"cluster": "not allowed from script: CLUSTER is a connection or server command",
+		"info":    "not allowed from script: INFO is a connection or server command",
 	} {
 		if got := shown(o.do("EVAL", "return redis.call(ARGV[1], 'a')", "0", name)); !strings.Contains(got, want) {
 			t.Errorf("%s in a script: got %s, want %s", name, got, want)

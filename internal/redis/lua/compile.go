@@ -336,6 +336,13 @@ func Find(sha string) (*Script, bool) {
 	return s, ok
 }
 
+// Count returns the number of scripts that Find knows.
+func Count() int {
+	compiled.mu.Lock()
+	defer compiled.mu.Unlock()
+	return len(compiled.scripts)
+}
+
 // Flush forgets all scripts.
 func Flush() {
 	compiled.mu.Lock()

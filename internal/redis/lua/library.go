@@ -18,21 +18,28 @@ import (
 // the script uses it.
 type library map[string]lua.LValue
 
+const (
+	readOnlyText = "Attempt to modify a readonly table"
+	// libraryMark is a field of the metatable of each library.
+	libraryMark = "library metatable"
+)
+
 // metatable returns the metatable of the tables of a library. Scripts can neither see it nor add
-// members. missing, if not nil, is called for a name that the library does not have.
-func (lib library) metatable(missing func(l *lua.LState, name string)) *lua.LTable {
+// members. missing, if not nil, returns the value of a name that the library does not have.
+func (lib library) metatable(missing func(l *lua.LState, name string) lua.LValue) *lua.LTable {
 	l := lua.NewState(lua.Options{SkipOpenLibs: true})
 	mt := l.NewTable()
+	mt.RawSetString(libraryMark, lua.LTrue)
 	mt.RawSetString("__metatable", lua.LFalse)
 	mt.RawSetString("__newindex", l.NewFunction(func(l *lua.LState) int {
-		l.RaiseError("Attempt to modify a readonly table")
+		l.RaiseError(readOnlyText)
 		return 0
 	}))
 	mt.RawSetString("__index", l.NewFunction(func(l *lua.LState) int {
 		name := l.Get(2).String()
 		member, ok := lib[name]
 		if !ok && missing != nil {
-			missing(l, name)
+			return push(l, missing(l, name))
 		}
 		if !ok {
 			l.Push(lua.LNil)
@@ -71,6 +78,7 @@ var globals = sync.OnceValue(func() *lua.LTable {
 		"error": raiseError, "pcall": pcall, "tostring": tostring, "tonumber": tonumber, "loadstring": loadstring, concatName: concat, indexName: index, numberName: asNumber, "rawset": withIndex(base["rawset"]),
 		"xpcall": xpcall, identityName: identity, setListName: setList, lengthName: length,
 		"collectgarbage": func(l *lua.LState) int { l.Push(lua.LNumber(0)); return 1 },
+		"getmetatable":   withStandIn(base["getmetatable"]),
 		"setmetatable":   withTable(base["setmetatable"]),
 	}))
 	base.takeNumbers(2, 2, "error tonumber")
@@ -87,8 +95,11 @@ var globals = sync.OnceValue(func() *lua.LTable {
 	math.takeNumbers(1, indexMax, "max min")
 	base["table"], base["math"], base["string"], base["redis"] = tableOf(tables), tableOf(math), tableOf(stringLibrary()), tableOf(redisLibrary(l))
 	base["bit"], base["cjson"], base["cmsgpack"], base["struct"] = tableOf(bitLibrary(l)), tableOf(jsonLibrary(l)), tableOf(msgpackLibrary(l)), tableOf(structLibrary(l))
-	return base.metatable(func(l *lua.LState, name string) {
-		l.RaiseError("Script attempted to access nonexistent global variable '%s'", name)
+	return base.metatable(func(l *lua.LState, name string) lua.LValue {
+		if name != "_G" {
+			l.RaiseError("Script attempted to access nonexistent global variable '%s'", name)
+		}
+		return l.G.Global // it is never stored, so that an assignment is refused
 	})
 })
 
@@ -300,7 +311,23 @@ func withTable(setmetatable lua.LValue) lua.LGFunction {
 		if l.Get(1).Type() != lua.LTTable {
 			typeError(l, 1, "table")
 		}
+		if mt, ok := l.CheckTable(1).Metatable.(*lua.LTable); ok && mt.RawGetString(libraryMark) == lua.LTrue {
+			raiseValue(l, lua.LString(readOnlyText))
+		}
 		return setmetatable.(*lua.LFunction).GFunction(l)
+	}
+}
+
+// withStandIn returns a getmetatable that answers for _G with an empty read-only table. All runs share the real one.
+func withStandIn(getmetatable lua.LValue) lua.LGFunction {
+	readOnly := library{}.metatable(nil)
+	return func(l *lua.LState) int {
+		if l.Get(1) != l.G.Global {
+			return getmetatable.(*lua.LFunction).GFunction(l)
+		}
+		standIn := l.NewTable()
+		standIn.Metatable = readOnly
+		return push(l, standIn)
 	}
 }
 

@@ -68,7 +68,6 @@ func (s *Script) Run(keys, args []string, call Call) (values.Value, error) {
 	l.SetContext(r)
 	l.SetMetatable(lua.LString(""), stringMethods())
 	l.G.Global.Metatable = globals()
-	l.G.Global.RawSetString("_G", l.G.Global)
 	l.G.Global.RawSetString("KEYS", texts(l, keys))
 	l.G.Global.RawSetString("ARGV", texts(l, args))
 	l.Push(l.NewFunctionFromProto(s.proto))
