@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -27,7 +28,7 @@ type object = args.Schema
 // UTF-8, a float that is not finite, and a constant without a name. GET /v1/operations has the exact schemas.
 func OpenAPI(service *quorate.Service) []byte {
 	var schemas args.Components
-	failure := errorResponse(schemas.Add("Error", errorSchema()))
+	failures := errorResponses(schemas.Add("Error", errorSchema()))
 	paths, ids := object{}, make(map[string]bool)
 	operations := service.Operations()
 	for i := range operations {
@@ -40,12 +41,13 @@ func OpenAPI(service *quorate.Service) []byte {
 		paths = append(paths, pathOf(op), object{"post", describeOperation(op, id, &schemas)})
 	}
 	api := object{
+		"servers", servers(),
 		"paths", paths,
 		"security", []any{object{}, object{"token", []any{}}, object{"password", []any{}}},
 		"components", object{
 			"schemas", schemas.Schemas,
 			"parameters", parameters(),
-			"responses", object{"Failure", failure},
+			"responses", failures,
 			"securitySchemes", object{
 				"token", object{"type", "http", "scheme", "bearer", "description", "The token of a user. A cluster without users needs no login."},
 				"password", object{"type", "http", "scheme", "basic", "description", "The name and the password of a user."},
@@ -64,6 +66,17 @@ func OpenAPI(service *quorate.Service) []byte {
 const apiDescription = "Every node of the cluster accepts every operation. To apply a command exactly once, send it with a new " +
 	idHeader + ", and repeat it with the same key on the next node after status 503 or a broken connection."
 
+// servers begins with the server that OpenAPI assumes by default. The second is for a document in a file.
+func servers() []any {
+	return []any{
+		object{"url", "/", "description", "The node that served this document."},
+		object{"url", "{scheme}://{address}", "description", "Any node of the cluster.", "variables", object{
+			"scheme", object{"default", "http", "enum", []string{"http", "https"}},
+			"address", object{"default", "127.0.0.1:7300", "description", "The host and port of the HTTP API, and its path prefix if it has one."},
+		}},
+	}
+}
+
 func describeOperation(op *quorate.Operation, id string, schemas *args.Components) object {
 	signature := bridge.Signature(op)
 	arguments := schemas.Arguments(op.Name(), signature)
@@ -77,18 +90,20 @@ func describeOperation(op *quorate.Operation, id string, schemas *args.Component
 		fields = append(fields, "age", object{"type", "string", "description", "With the parameter stale: how old the state may be, such as 12ms."})
 	}
 	reply := schemas.Add(id+"Reply", object{"type", "object", "properties", fields, "required", []string{"value", "revision"}})
-	described := object{"operationId", strings.ToLower(id[:1]) + id[1:], "tags", []string{kind}}
-	if op.Doc() != "" {
-		described = append(described, "summary", op.Doc())
+	responses := object{"200", object{"description", "The result.", "content", jsonContent(reply)}}
+	for _, e := range clientErrors {
+		if op.Writes() || e.status != statusOfCode(quorate.CodeIDReused) {
+			responses = append(responses, strconv.Itoa(e.status), reference("responses", e.name))
+		}
 	}
-	return append(described,
+	return object{
+		"operationId", strings.ToLower(id[:1]) + id[1:],
+		"tags", []string{kind},
+		"summary", cmp.Or(op.Doc(), op.Name()),
 		"parameters", []any{reference("parameters", parameter), reference("parameters", "Timeout"), reference("parameters", "Wait"), reference("parameters", "Traceparent")},
 		"requestBody", object{"required", true, "content", jsonContent(arguments)},
-		"responses", object{
-			"200", object{"description", "The result.", "content", jsonContent(reply)},
-			"default", reference("responses", "Failure"),
-		},
-	)
+		"responses", append(responses, "default", reference("responses", "Failure")),
+	}
 }
 
 func reference(kind, name string) object { return object{"$ref", "#/components/" + kind + "/" + name} }
@@ -112,18 +127,38 @@ func parameters() object {
 	}
 }
 
-func errorResponse(schema object) object {
+// clientErrors lists the statuses from 400 to 499 that a call can get.
+var clientErrors = []struct {
+	status            int
+	name, description string
+}{
+	{http.StatusBadRequest, "BadRequest", "`invalid`: the body, a header or a parameter is invalid."},
+	{http.StatusUnauthorized, "Unauthorized", "`unauthenticated`: the login is missing or wrong."},
+	{http.StatusForbidden, "Forbidden", "`forbidden`: the user lacks a right. `foreign_origin`: the origin or the host of the request is not allowed."},
+	{http.StatusNotFound, "NotFound", "`not_found`: what the arguments name does not exist. `unknown_operation`: the node lacks the operation."},
+	{http.StatusConflict, "Conflict", "`conflict`, or any other code with which the operation refuses the call."},
+	{http.StatusRequestEntityTooLarge, "TooLarge", "`too_large`: the call or its result is over a limit."},
+	{http.StatusUnprocessableEntity, "KeyReused", "`id_reused`: the " + idHeader + " was used for a different call."},
+}
+
+// errorResponses returns the responses that all operations share, by name.
+func errorResponses(schema object) object {
 	header := func(description string) object {
 		return object{"description", description, "schema", object{"type", "string"}}
 	}
-	return object{
-		"description", errorStatuses(),
-		"headers", object{
-			"Retry-After", header("With the code overloaded: the seconds to wait."),
-			"WWW-Authenticate", header("With status 401."),
-		},
-		"content", jsonContent(schema),
+	var responses object
+	for _, e := range clientErrors {
+		response := object{"description", e.description, "content", jsonContent(schema)}
+		if e.status == http.StatusUnauthorized {
+			response = append(response, "headers", object{"WWW-Authenticate", header("How to log in.")})
+		}
+		responses = append(responses, e.name, response)
 	}
+	return append(responses, "Failure", object{
+		"description", errorStatuses(),
+		"headers", object{"Retry-After", header("With the code overloaded: the seconds to wait.")},
+		"content", jsonContent(schema),
+	})
 }
 
 // errorStatuses returns the status of each code, as Markdown.

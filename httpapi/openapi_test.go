@@ -7,8 +7,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
@@ -62,6 +64,57 @@ func schemaAt(t *testing.T, service *quorate.Service) func(pointer string) *json
 	}
 }
 
+// responseOf returns the JSON pointer of the response that an operation lists for an error status.
+func responseOf(t *testing.T, service *quorate.Service, operation string, status int) string {
+	var document struct {
+		Paths map[string]map[string]struct{ Responses map[string]map[string]any }
+	}
+	err := json.Unmarshal(httpapi.OpenAPI(service), &document)
+	pointer, ok := document.Paths["/"+operation]["post"].Responses[strconv.Itoa(status)]["$ref"].(string)
+	if !ok {
+		t.Fatalf("%s lacks the status %d (%v)", operation, status, err)
+	}
+	return strings.TrimPrefix(pointer, "#")
+}
+
+func TestOpenAPI_Units(t *testing.T) {
+	type Times struct {
+		Millis  *int64         `unit:"ms" doc:"pause"`
+		Seconds []int32        `unit:"s"`
+		Days    float64        `unit:"days"`
+		Span    *time.Duration `unit:"ms"`
+		Spans   []time.Duration
+		At      *time.Time `doc:"start"`
+		Ats     map[string]time.Time
+	}
+	own := map[string]string{
+		"millis": "pause (in milliseconds)", "seconds": "in seconds", "days": "in days",
+		"span": "1m30s", "spans": "1m30s", "at": "start (a time in RFC 3339", "ats": "RFC 3339",
+	}
+	builtIn := map[string]string{"ttl": "in milliseconds", "until": "in milliseconds since 1970"}
+	for service, schemas := range map[*quorate.Service]map[string]map[string]string{
+		quorate.Define("units", quorate.Write[echo[Times]]("ECHO", "")): {"TimesInput": own, "TimesOutput": own},
+		kv.Service: {"PutArguments": builtIn, "ExpireArguments": builtIn, "GetexArguments": builtIn, "LifetimeOutput": builtIn},
+	} {
+		var document struct {
+			Components struct {
+				Schemas map[string]struct{ Properties map[string]json.RawMessage }
+			}
+		}
+		if err := json.Unmarshal(httpapi.OpenAPI(service), &document); err != nil {
+			t.Fatal(err)
+		}
+		for name, fields := range schemas {
+			for field, want := range fields {
+				got := string(document.Components.Schemas[name].Properties[field])
+				if !strings.Contains(got, want) || strings.Count(got, `"description"`) != 1 {
+					t.Errorf("%s.%s lacks %q: %s", name, field, want, got)
+				}
+			}
+		}
+	}
+}
+
 func TestOpenAPI_DescribesRealCalls(t *testing.T) {
 	type call struct {
 		path, body string
@@ -109,7 +162,7 @@ func TestOpenAPI_DescribesRealCalls(t *testing.T) {
 			}
 			response, described := post(api.Handler(), "/"+c.path, c.body), at(operation+"/responses/200")
 			if c.status != 200 {
-				described = at("/components/responses/Failure")
+				described = at(responseOf(t, service, name, c.status))
 			}
 			if err := taken(t, described, response.Body.String()); err != nil || response.Code != c.status {
 				t.Errorf("%s %s answers %d %s: %v", c.path, c.body, response.Code, response.Body, err)

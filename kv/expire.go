@@ -65,9 +65,9 @@ type TTL struct{ Key Key }
 // Lifetime describes when a key expires. Both fields are nil if it has no expiry.
 type Lifetime struct {
 	// TTL is the time to live in milliseconds.
-	TTL *int64 `json:"ttl"`
+	TTL *int64 `json:"ttl" unit:"ms" doc:"time to live"`
 	// Until is the expiry in milliseconds since 1970.
-	Until *int64
+	Until *int64 `doc:"expiry in milliseconds since 1970"`
 }
 
 // Validate returns an error if the key is invalid.

@@ -29,7 +29,7 @@ func main() {
 
 	job.Name = ""
 	refused := must(queue.SubmitWithResponse(ctx, nil, job))
-	fmt.Println("error", refused.StatusCode(), refused.JSONDefault.Code, *refused.JSONDefault.Outcome)
+	fmt.Println("error", refused.StatusCode(), refused.JSON409.Code, *refused.JSON409.Outcome)
 	fmt.Println("ping", must(queue.JobsPingWithResponse(ctx, nil, jobs.JobsPingArguments{})).StatusCode())
 
 	for range 2 {

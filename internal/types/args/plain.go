@@ -21,6 +21,8 @@ const (
 	typeName
 	// sharedName has the name of a form that needs no suffix: it is not one of a user.
 	sharedName
+	// unitTag has the tag unit of a field.
+	unitTag
 )
 
 // Components converts exact schemas to the plain ones of an OpenAPI document, and collects those that have a name.
@@ -113,6 +115,11 @@ func (c plainConversion) convert(exact Schema, keepNull bool) Schema {
 		plain = orNull(plain)
 	}
 	description, _ := exact.Keyword("description").(string)
+	if unit := unitOf(exact); unit != "" && description != "" {
+		description += " (" + unit + ")"
+	} else if unit != "" {
+		description = unit
+	}
 	// Generators for TypeScript take a field with the keyword default for required.
 	if preset, ok := exact.Keyword("default").(json.RawMessage); ok {
 		description = strings.TrimSpace(description + " (default: " + string(preset) + ")")

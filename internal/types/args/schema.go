@@ -208,7 +208,7 @@ func (f *field) schema() (s Schema) {
 			s = append(s, "default", json.RawMessage(text))
 		}
 	}
-	return s
+	return withUnit(s, f.unit)
 }
 
 // ResultSchema returns the schema of a result of a Go type, as values.Of converts it.
@@ -270,7 +270,7 @@ func structSchema(t reflect.Type, shown bool) Schema {
 		if doc := strings.TrimSpace(f.Tag.Get("doc")); doc != "" {
 			s = Schema{"description", doc}
 		}
-		properties = append(properties, f.JSON, append(s, resultSchema(f.Type, shown)...))
+		properties = append(properties, f.JSON, withUnit(append(s, resultSchema(f.Type, shown)...), f.Tag.Get("unit")))
 		required = append(required, f.JSON)
 	}
 	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false, typeName, t.Name()}
