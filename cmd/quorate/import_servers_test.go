@@ -258,6 +258,53 @@ func TestImport_RealServers_RedisUsers(t *testing.T) {
 	}
 }
 
+// awaitInfo waits until INFO has a text.
+func (c redisClient) awaitInfo(text string) {
+	c.t.Helper()
+	testkit.WaitFor(c.t, text, func() error {
+		if info := c.do("INFO").Text(); !strings.Contains(info, text) {
+			return errors.New(info)
+		}
+		return nil
+	})
+}
+
+func TestImport_RealServers_RedisReplica(t *testing.T) {
+	master, node := startRedis(t, "--repl-diskless-sync-delay", "3600"), startEmptyNode(t)
+	host, port, _ := net.SplitHostPort(master.addr)
+	replica := startRedis(t, "--replicaof", host, port, "--dir", t.TempDir())
+	m, r := master.dial(t), replica.dial(t)
+	m.do("SET", "a", "1")
+	r.do("ACL", "SETUSER", "role", "on", ">secret", "~*", "+@read", "+role")
+	r.do("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read")
+	imports := func(exit int, want ...string) {
+		t.Helper()
+		for _, login := range []string{"", "role:secret@"} {
+			mustName(t, node.run(t, "", "import", "redis://"+login+replica.addr), exit, want...)
+		}
+	}
+	imports(1, "down or still syncing")
+	m.do("CONFIG", "SET", "repl-diskless-sync-delay", "0")
+	r.awaitInfo("master_link_status:up")
+	imports(0)
+	mustName(t, node.run(t, "", "import", "redis://reader:secret@"+replica.addr), 0, "unknown whether it has all keys of its master")
+	master.MustKill()
+	r.awaitInfo("master_link_status:down")
+	imports(1, "REPLICAOF NO ONE", "0 stored")
+	r.do("REPLICAOF", "NO", "ONE")
+	imports(0)
+}
+
+func TestImport_RealServers_RedisLoading(t *testing.T) {
+	dir, node := t.TempDir(), startEmptyNode(t)
+	c := startRedis(t, "--dir", dir).dial(t)
+	c.do("EVAL", "for i = 1, 200000 do redis.call('SET', i, redis.sha1hex(i)) end", "0")
+	c.do("SAVE")
+	// Loading would take half an hour.
+	source := startRedis(t, "--dir", dir, "--key-load-delay", "10000", "--loading-process-events-interval-bytes", "1024")
+	mustName(t, node.run(t, "", "import", "redis://"+source.addr), 1, "still loading")
+}
+
 func TestImport_RealServers_RedisCluster(t *testing.T) {
 	var masters []process
 	var clients []redisClient
@@ -299,6 +346,9 @@ func TestImport_RealServers_RedisCluster(t *testing.T) {
 	clients[0].do("CLUSTER", "SETSLOT", "0", "MIGRATING", clients[1].do("CLUSTER", "MYID").Text())
 	masters[2].MustKill()
 	mustName(t, node.run(t, "", "import", "redis://"+masters[1].addr), 1, "the keys in the slots 10922-16383: ", "slots 0-5460 may be missing")
+	clients[1].do("CONFIG", "SET", "cluster-require-full-coverage", "yes", "cluster-allow-reads-when-down", "yes")
+	clients[1].do("CLUSTER", "DELSLOTS", "6000")
+	mustName(t, node.run(t, "", "import", "redis://"+masters[1].addr), 1, "slots 6000-6000: no master", "import again when it has recovered")
 }
 
 func TestImport_RealServers_Etcd(t *testing.T) {

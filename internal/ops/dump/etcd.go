@@ -154,8 +154,9 @@ func (r *etcdReader) readAnswer() error {
 			return err
 		}
 	}
-	if read := r.keys - before; more || read == 0 && count != "" && count != "0" {
-		r.im.Omit(Omission{Reason: fmt.Sprintf("etcd returned only %d of %s keys: run etcdctl get without --limit and --count-only", read, cmp.Or(count, "its"))})
+	total, _ := count.Float64() // 0 without a count
+	if read := r.keys - before; more || float64(read) < total {
+		r.im.Omit(Omission{Reason: fmt.Sprintf("etcd returned only %d of %s keys: run etcdctl get without --limit and --count-only; if you have filtered the keys, remove the field count", read, cmp.Or(count, "its"))})
 	}
 	if id == "" {
 		r.hasRange = true

@@ -80,7 +80,8 @@ func TestImport_Etcd_Leases(t *testing.T) {
 func TestImport_Etcd_Incomplete(t *testing.T) {
 	s := newStore(t)
 	s.mustImport(etcdHeader + `,"kvs":[{"key":"YQ==","value":"NDE="}],"more":true,"count":4}` + etcdHeader + `,"count":7}`)
-	s.mustHaveOmitted("etcd returned only 1 of 4 keys", "etcd returned only 0 of 7 keys")
+	s.mustImport(`{"count":"2","kvs":[{"key":"YQ==","value":"NDE="}]}`)
+	s.mustHaveOmitted("etcd returned only 1 of 4 keys", "etcd returned only 0 of 7 keys", "etcd returned only 1 of 2 keys")
 	if report := s.mustImport(etcdHeader + `,"kvs":[{"key":"YQ=="},{"key":"Yg=="}],"count":2}`); len(report.Warnings) != 1 {
 		t.Errorf("without values: %+v", report)
 	}

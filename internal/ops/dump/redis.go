@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type redisImport struct {
 	// so many were read.
 	keys        map[int]int64
 	total, read int64
+	// clusterFailed is true once a failure of the Redis cluster was reported.
+	clusterFailed bool
 	// sketches counts the HyperLogLogs, of which firstSketch is one.
 	sketches    int
 	firstSketch Position
@@ -73,7 +76,7 @@ func (r *redisImport) run() error {
 	return nil
 }
 
-// survey returns the keyspace of a shard, and counts its keys.
+// survey returns the keyspace of a shard, and counts its keys. It refuses a shard whose data is incomplete.
 func (r *redisImport) survey(s shard) (keyspace, error) {
 	if s.addr == "" {
 		return keyspace{}, fmt.Errorf("no master has these slots, according to %s", r.url.addr)
@@ -83,6 +86,16 @@ func (r *redisImport) survey(s shard) (keyspace, error) {
 		return keyspace{}, err
 	}
 	defer conn.close()
+	state, err := conn.state()
+	if err == nil {
+		err = state.check()
+	}
+	if err != nil {
+		return keyspace{}, err
+	}
+	if state.replica && state.link == "" {
+		r.warn("the Redis server is a replica and refuses INFO and ROLE, so it is unknown whether it has all keys of its master")
+	}
 	k, err := conn.keyspace()
 	for database, count := range k.keys {
 		r.keys[database] += count
@@ -150,9 +163,40 @@ func (r *redisImport) copyShard(s shard, k keyspace) error {
 		return err
 	}
 	defer conn.close()
-	fieldsExpire := k.fieldsExpire && !k.permanentFields[r.url.database]
-	if err := (&redisKeys{redisImport: r, conn: conn, fieldsExpire: fieldsExpire}).copyAll(); err != nil || s.slots == nil {
+	before, err := conn.state()
+	if err == nil {
+		err = before.check()
+	}
+	if err != nil {
 		return err
+	}
+	fieldsExpire := k.fieldsExpire && !k.permanentFields[r.url.database]
+	if err := (&redisKeys{redisImport: r, conn: conn, fieldsExpire: fieldsExpire}).copyAll(); err != nil {
+		return err
+	}
+	return r.verifyShard(conn, s, before)
+}
+
+// verifyShard reports an omission if a shard that was copied may not have had all its keys throughout.
+func (r *redisImport) verifyShard(conn *redisConn, s shard, before serverState) error {
+	after, err := conn.state()
+	if err != nil {
+		return err
+	}
+	if after != before {
+		cause := cmp.Or(after.check(), errors.New("the Redis server has another role or master now: import again"))
+		r.Omit(Omission{Reason: fmt.Sprintf("some of %v may be missing after a change during the import: %v", s, cause)})
+	}
+	if s.slots == nil {
+		return nil
+	}
+	failure, err := conn.clusterFailure()
+	if err != nil {
+		return err
+	}
+	if failure != "" && !r.clusterFailed {
+		r.clusterFailed = true
+		r.Omit(Omission{Reason: fmt.Sprintf("keys may be missing, because %s, according to %s: import again when it has recovered", failure, s.addr)})
 	}
 	kept, err := conn.hasKeptSlots(s)
 	if err == nil && !kept {

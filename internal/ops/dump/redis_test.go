@@ -258,6 +258,8 @@ func TestImportRedis_IncompleteCluster(t *testing.T) {
 			server:  script{"CLUSTER SLOTS": {whole, "*2\r\n" + slots("0", "0", down) + slots("1", "16383", announced)}},
 			omitted: []string{"slots have moved"},
 		},
+		"cut off":        {server: script{"CLUSTER SLOTS": {whole}, "CLUSTER INFO": {bulk("cluster_state:fail\r\ncluster_slots_fail:0")}}, omitted: []string{"cluster is down"}},
+		"failed slots":   {server: script{"CLUSTER SLOTS": {whole}, "CLUSTER INFO": {bulk("cluster_state:ok\r\ncluster_slots_fail:9")}}, omitted: []string{"9 slots"}},
 		"slot is moving": {server: script{"CLUSTER SLOTS": {whole}, "CLUSTER NODES": {bulk("a myself,master 0-16383 [5->-b]")}}, omitted: []string{"slots have moved"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -267,6 +269,33 @@ func TestImportRedis_IncompleteCluster(t *testing.T) {
 			s.mustHave(map[string]string{"k": "string v"})
 			s.mustHaveOmitted(c.omitted...)
 		})
+	}
+}
+
+// The server is asked before the import, and before and after its keys are read. Each sequence of answers is tried.
+func TestImportRedis_ReplicationStates(t *testing.T) {
+	const down = "master_link_status:down\r\nmaster_replid:a"
+	states := []string{"role:master", "master_link_status:up\r\nmaster_replid:a", "master_link_status:up\r\nmaster_replid:b", down}
+	for i := range 4 * 4 * 4 {
+		first, before, after := states[i/16], states[i/4%4], states[i%4]
+		s, server := newStore(t), withKeys(script{"INFO replication": {bulk(first), bulk(before), bulk(after)}}, "k")
+		report, err := s.cluster().ImportRedis(t.Context(), "redis://"+server.serve(t), "", dump.Options{})
+		copies, succeeded := first != down && before != down, err == nil && len(s.omitted) == 0
+		if (report.Stored == 1) != copies || succeeded != (copies && before == after) {
+			t.Errorf("%q, %q, %q: %+v, %v, omitted %q", first, before, after, report, err, s.omitted)
+		}
+	}
+}
+
+func TestImportRedis_IncompleteServer(t *testing.T) {
+	for want, server := range map[string]script{
+		"still loading": {"INFO persistence": {bulk("loading:1\r\n")}},
+		"still syncing": {"INFO replication": {"-NOPERM no permissions\r\n"}, "ROLE": {array("slave", "host", "1", "sync", "-1")}},
+	} {
+		s := newStore(t)
+		s.importRedis(withKeys(server, "k").serve(t), dump.Options{})
+		s.mustHaveOmitted(want)
+		s.mustHave(nil)
 	}
 }
 
