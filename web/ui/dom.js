@@ -1,5 +1,7 @@
 // Builds elements. Text becomes text nodes and never HTML, so no key or value can inject markup.
 
+import { markInvisible } from './invisible.js';
+
 // h returns an element. Attributes that begin with "on" are listeners; false and null are left out.
 export function h(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
@@ -12,13 +14,19 @@ export function h(tag, attributes = {}, ...children) {
 
 // fill replaces the children of an element.
 export function fill(element, ...children) {
-  element.replaceChildren(...children.flat(Infinity).filter((child) => child != null && child !== false));
+  const present = children.flat(Infinity).filter((child) => child != null && child !== false);
+  element.replaceChildren(...present.flatMap((child) => (typeof child === 'string' ? markInvisible(child) : child)));
   return element;
 }
 
+// written has the last text of write for each element, without escapes.
+const written = new WeakMap();
+
 // write sets the text of an element unless it has it, which keeps a selection, and screen readers quiet.
 export function write(element, text) {
-  if (element.textContent !== text) element.textContent = text;
+  if (written.get(element) === text) return;
+  written.set(element, text);
+  fill(element, text);
 }
 
 // keep makes one child of parent for each item, and keeps it while its key stays, with its focus.
@@ -45,10 +53,11 @@ export const table = (headers, body) =>
 
 // commandBox shows what a person would type, with a button that copies it.
 export function commandBox(text = '') {
-  const code = h('code', {}, text);
+  const code = h('code');
+  write(code, text);
   const copy = h('button', { type: 'button', class: 'quiet', hidden: !navigator.clipboard }, 'Copy');
   copy.addEventListener('click', async () => {
-    await navigator.clipboard.writeText(code.textContent);
+    await navigator.clipboard.writeText(written.get(code));
     write(copy, 'Copied');
     setTimeout(() => write(copy, 'Copy'), 1500);
   });

@@ -3,6 +3,7 @@
 import { call, fromText, isInteger, text } from './api.js';
 import { operationCommand } from './command.js';
 import { card, commandBox, duration, errorLine, fill, h, reporting, table, write } from './dom.js';
+import { escapeInvisible, hasInvisible } from './invisible.js';
 
 const pageKeys = 25;
 // shownMax bounds the characters of a value in the list.
@@ -26,6 +27,8 @@ function editor(changed) {
   const key = h('input', { name: 'key', required: true, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
   const value = h('textarea', { name: 'value', rows: 3, spellcheck: 'false' });
   const [error, done, typed] = [errorLine(), h('p', { class: 'fine', role: 'status' }), commandBox()];
+  // exact repeats a value with characters that the text area does not show.
+  const exact = h('pre', { 'aria-label': 'Invisible characters' });
   // read is the key, its value and whether it expires, as they were opened; undefined for a new key.
   let read;
 
@@ -40,11 +43,15 @@ function editor(changed) {
     inc: () => ['INC', { ...args(), text: typeof read?.value === 'string' || undefined }],
     delete: () => ['DELETE', args()],
   };
-  const show = (action) => typed.show(operationCommand(...actions[action]()));
+  function show(action) {
+    typed.show(operationCommand(...actions[action]()));
+    const current = value.readOnly ? text(read.value ?? '') : value.value;
+    write(exact, hasInvisible(current) ? current : '');
+  }
   const run = (action, sentence) => reporting(error, async () => {
     write(done, '');
     const [operation, given] = actions[action]();
-    if (action === 'delete' && !confirm(`Delete ${text(given.key)}?`)) return;
+    if (action === 'delete' && !confirm(`Delete ${escapeInvisible(text(given.key))}?`)) return;
     const { key: changedKey } = args();
     if ((await call(operation, given))?.held === false) throw new Error('the key has changed or expired since it was opened');
     await open(action === 'delete' ? undefined : changedKey, 'string');
@@ -64,7 +71,7 @@ function editor(changed) {
     read = opened === undefined ? undefined : { key: opened, value: found, expires: expiry?.ttl != null };
     // A text area would change bytes that are no text, and the ends of lines.
     const editable = !read || isInteger(read.value) || (typeof read.value === 'string' && !read.value.includes('\r'));
-    Object.assign(key, { value: read ? text(read.key) : '', readOnly: !!read });
+    Object.assign(key, { value: read ? escapeInvisible(text(read.key)) : '', readOnly: !!read });
     Object.assign(value, { value: read?.value === undefined ? '' : text(read.value), readOnly: !editable, placeholder: read && type !== 'string' ? `This key holds a ${type}. Use the operations REDIS and REDIS_RO to access it.` : '' });
     [save.hidden, inc.hidden, remove.hidden, fresh.hidden] = [!editable, !read || !isInteger(fromText(value.value)), !read, !read];
     [error, done].forEach((line) => write(line, ''));
@@ -74,7 +81,7 @@ function editor(changed) {
   open();
   return {
     element: card('Key', h('form', { onsubmit: run('save', 'Saved.'), oninput: () => show('save') },
-      h('label', {}, 'Key', key), h('label', {}, 'Value', value), h('div', { class: 'buttons' }, save, inc, remove, fresh), error, done, typed.element)),
+      h('label', {}, 'Key', key), h('label', {}, 'Value', value), exact, h('div', { class: 'buttons' }, save, inc, remove, fresh), error, done, typed.element)),
     open: (opened, type) => reporting(error, () => open(opened, type).then(() => value.focus()))(),
   };
 }

@@ -4,6 +4,7 @@ import { events, get, loggedIn, logIn } from './api.js';
 import { clusterPage } from './cluster.js';
 import { setCommandLine } from './command.js';
 import { fill, h, write } from './dom.js';
+import { escapeInvisible } from './invisible.js';
 import { keysPage } from './keys.js';
 import { operationsPage } from './operations.js';
 import { tablesPage } from './tables.js';
@@ -36,7 +37,7 @@ function showPage() {
 function showSummary(sentence, health) {
   write(summary, sentence);
   summary.className = health;
-  document.title = `${sentence} · Quorate`;
+  document.title = `${escapeInvisible(sentence)} · Quorate`;
 }
 
 async function receive(message) {

@@ -75,7 +75,7 @@ function form(operation) {
   showCommand();
   return card([operation.name, ' ', h('span', { class: `badge ${operation.writes ? 'leader' : 'voter'}` }, operation.writes ? 'writes' : 'reads')],
     h('form', { onsubmit: run, oninput: showCommand },
-      operation.doc && h('p', {}, operation.doc), h('div', { class: 'fields' }, fields.map((f) => f.element)),
+      operation.doc && h('p', {}, operation.doc.replace(/\s+/g, ' ')), h('div', { class: 'fields' }, fields.map((f) => f.element)),
       h('div', { class: 'buttons' }, h('button', { class: 'primary' }, 'Run')), error, result, typed.element));
 }
 
