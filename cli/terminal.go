@@ -45,7 +45,7 @@ func unescaped(w io.Writer) io.Writer {
 
 // isControl reports whether a character can move the cursor, begin an escape sequence or reorder the text around it.
 func isControl(char rune) bool {
-	return unicode.In(char, unicode.Cc, unicode.Zl, unicode.Zp) || char >= '\u202a' && char <= '\u202e' || char >= '\u2066' && char <= '\u2069'
+	return unicode.In(char, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
 // escape returns a text for one line or one cell of a table, without control characters and invalid bytes.
