@@ -3,8 +3,9 @@
 import { post } from './api.js';
 import { chart } from './chart.js';
 import { command } from './command.js';
+import { confirmAction } from './confirm.js';
 import { demoPanel } from './demo.js';
-import { card, commandBox, count, duration, errorLine, h, keep, reporting, table, write } from './dom.js';
+import { card, commandBox, count, duration, h, keep, table, write } from './dom.js';
 
 // The actions on a member, by their word in the command line and in the path.
 const actions = {
@@ -15,20 +16,8 @@ const actions = {
 // confirm asks before an action, and shows its command.
 function confirm(word, member) {
   const [path, body] = [`v1/members/${word}`, { member: member.id }];
-  const error = errorLine();
-  const act = reporting(error, async () => {
-    await post(path, body);
-    dialog.close();
-  });
-  const dialog = h('dialog', { class: 'card', 'aria-label': actions[word].label, onclose: () => dialog.remove() },
-    h('p', {}, actions[word].asks(member)),
-    commandBox(command(['members', word, member.id], path, body)).element,
-    error,
-    h('div', { class: 'buttons' },
-      h('button', { onclick: () => dialog.close() }, 'Cancel'),
-      h('button', { class: word === 'remove' ? 'danger' : 'primary', onclick: act }, actions[word].label)));
-  document.body.append(dialog);
-  dialog.showModal();
+  const { label, asks } = actions[word];
+  confirmAction({ label, question: asks(member), command: command(['members', word, member.id], path, body), dangerous: word === 'remove', run: () => post(path, body) });
 }
 
 function memberRow(member) {
