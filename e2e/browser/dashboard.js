@@ -2,42 +2,11 @@
 // dashboard_test.go starts the nodes. An error in the console, or a request to another host, fails each scenario.
 
 const assert = require('node:assert/strict');
-const { execSync } = require('node:child_process');
 const fs = require('node:fs');
 const { chromium } = require('playwright-core');
+const { healthy, logIn, number, pictures, press, says, shell, timeout, until } = require('./kit.js');
 
 const [scenario, address, ...args] = process.argv.slice(2);
-const timeout = 60e3;
-
-// until waits until a function returns without an error.
-async function until(check) {
-  for (const end = Date.now() + timeout; ; await new Promise((resolve) => setTimeout(resolve, 100))) {
-    try {
-      return await check();
-    } catch (error) {
-      if (Date.now() > end) throw error;
-    }
-  }
-}
-
-const says = (locator, pattern) => until(async () => assert.match(await locator.innerText(), pattern));
-const number = async (locator) => Number((await locator.innerText()).replaceAll(',', ''));
-const press = (within, name) => within.getByRole('button', { name, exact: true }).click();
-const shell = (command, cwd) => execSync(command, { cwd, encoding: 'utf8' }).trim();
-const healthy = /^3 of 3 voters answer, \S+ leads, 1 more may fail$/;
-
-// pictures takes four screenshots, and checks that the page is no wider than the screen.
-async function pictures(page, name) {
-  for (const [width, height] of [[390, 844], [1440, 600]]) {
-    await page.setViewportSize({ width, height });
-    for (const colorScheme of ['dark', 'light']) {
-      await page.emulateMedia({ colorScheme });
-      await until(async () => assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), width));
-      await page.waitForTimeout(300); // until charts and borders have changed
-      await page.screenshot({ path: `${process.env.PICTURES}/${name}-${width}-${colorScheme}.png`, fullPage: true, caret: 'initial' });
-    }
-  }
-}
 
 // measure checks the size of the page. It only reports the time, which depends on the load of the machine.
 async function measure(page) {
@@ -199,19 +168,14 @@ async function cluster(page, folder, backups) {
 async function service(page, folder, resp) {
   const bank = (words) => shell(`./bank ${words} --addr ${resp} --secret-file cluster.secret --timeout 30s`, folder);
   const [admin, clerk] = ["admin 'on ~* +@all'", "clerk 'on ~* +@read'"].map((user) => bank(`users set ${user} --generate-password`));
-  async function logIn(user, password) {
-    await page.getByLabel('User').fill(user);
-    await page.getByLabel('Password').fill(password);
-    await press(page, 'Log in');
-  }
   assert.equal((await page.request.get(`http://${address}/`, { headers: { Accept: 'text/html' } })).status(), 400, 'the form is served without TLS');
   for (const path of ['v1/events', 'v1/tables', 'metrics']) assert.equal((await page.request.get(`https://${address}/${path}`)).status(), 401, path);
 
   await page.goto(`https://${address}/#operations/OPEN`);
-  await logIn('admin', 'guess');
+  await logIn(page, 'admin', 'guess');
   await says(page.getByRole('alert'), /wrong/);
   await pictures(page, 'login');
-  await logIn('admin', admin);
+  await logIn(page, 'admin', admin);
   for (const [account, balance] of [['ann', '12000'], ['bob', '4500'], ['<b>eve</b>', '0']]) {
     await page.locator('[name=account]').fill(account);
     await page.locator('[name=balance]').fill(balance);
@@ -230,7 +194,7 @@ async function service(page, folder, resp) {
   assert.deepEqual(await page.evaluate(() => [document.cookie, localStorage.length, sessionStorage.length]), ['', 0, 0]);
 
   await press(page, 'Log out');
-  await logIn('', clerk);
+  await logIn(page, '', clerk);
   await says(page.getByRole('alert'), /@admin/);
   assert.equal(await page.getByRole('table').count(), 0);
 }
