@@ -71,6 +71,7 @@ var Service = quorate.Define("lease",
 	bridge.Upkeep(reconcileOperation()),
 	quorate.Read[Remaining]("LEASE.REMAINING", "Return the TTL of a session, and the time until it expires."),
 	quorate.Read[Locks]("LEASE.LOCKS", "Return one page of the holders and queued claims of the locks with a prefix."),
+	quorate.Read[Overview]("LEASE.OVERVIEW", "Count the locks with a prefix, and return those with the longest waits."),
 	bridge.Upkeep(quorate.Write[Break]("LEASE.BREAK", "Take a lock away from its holders, and return them. They learn of it with their next renewal.")),
 	quorate.Watch(Entries, "LEASE.WATCH", "Follow the entries."),
 )
