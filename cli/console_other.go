@@ -5,6 +5,8 @@ package cli
 import (
 	"io"
 	"os"
+
+	"golang.org/x/sys/unix"
 )
 
 // isTerminal reports whether w is a terminal, or another character device that is not the null device.
@@ -23,6 +25,19 @@ func isTerminal(w io.Writer) bool {
 
 // enableEscapes reports whether w is a terminal that follows escape sequences, until restore is called.
 func enableEscapes(w io.Writer) (restore func(), ok bool) { return func() {}, isTerminal(w) }
+
+// terminalSize returns the size of w, or the zero value if it is unknown.
+func terminalSize(w io.Writer) screenSize {
+	f, ok := unescaped(w).(*os.File)
+	if !ok {
+		return screenSize{}
+	}
+	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return screenSize{}
+	}
+	return screenSize{int(size.Col), int(size.Row)}
+}
 
 // parentShell returns the shell that has started this program.
 func parentShell() shell { return posixShell }

@@ -39,6 +39,15 @@ func enableEscapes(w io.Writer) (restore func(), ok bool) {
 	return func() { _ = windows.SetConsoleMode(console, mode) }, true // the window may be closed
 }
 
+// terminalSize returns the size of the window of w, or the zero value if it is unknown.
+func terminalSize(w io.Writer) screenSize {
+	var info windows.ConsoleScreenBufferInfo
+	if console, _, ok := consoleOf(w); !ok || windows.GetConsoleScreenBufferInfo(console, &info) != nil {
+		return screenSize{}
+	}
+	return screenSize{int(info.Window.Right-info.Window.Left) + 1, int(info.Window.Bottom-info.Window.Top) + 1}
+}
+
 // ancestorsMax bounds the search for a shell. Between it and this program may be go run, or the shim
 // of a package manager.
 const ancestorsMax = 4

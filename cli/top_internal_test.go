@@ -1,34 +1,123 @@
 package cli
 
 import (
+	"errors"
+	"math/rand/v2"
+	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 )
 
-func TestPrintScreen_NoAnswer_HasNoOldFigures(t *testing.T) {
-	var screen strings.Builder
-	view := monitor.View{Summary: "nothing answers", Samples: []monitor.Sample{{Writes: 299}}, Events: []monitor.Event{{Text: "n1 leads"}}}
-	if err := printScreen(&screen, view, outputTable, false); err != nil || strings.Contains(screen.String(), "299") || !strings.Contains(screen.String(), "n1 leads") {
-		t.Errorf("error %v, screen:\n%s", err, &screen)
+// troubledScreen has a text of a user in each place that can have one.
+func troubledScreen(text string) *topScreen {
+	status := node.Status{Cluster: "c", Level: 1, Leader: "1", LeaderReason: text, Members: []node.Member{
+		{ID: "1", Name: "n1", Voter: true, Reached: true, Role: node.Leader, Level: 1, LevelMax: 2, Usage: node.Usage{StateBytes: 5e6, FreeBytes: 7e9, Blocked: 2}},
+		{ID: "2", Name: "n2", Voter: true, Reached: true, Level: 1, LevelMax: 2},
+		{ID: "3", Name: "n3", Voter: true, Peer: text},
+	}, Jobs: []node.JobStatus{
+		{Kind: "index", Name: "city", Phase: "filling", Done: 7},
+		{Kind: "trigger", Name: "reaper", Error: text, FailingSince: time.Unix(60, 0)},
+	}}
+	p := newProgram(programService, "quorate", nil, nil, nil)
+	p.rootCommand()
+	p.shell = posixShell
+	claims := []lease.Claim{{Name: text, State: lease.StateHeld, Host: text, Token: 42}}
+	locks := lease.Summary{Held: 10_000, Contended: 1, Queued: 2, Locks: []lease.LockSummary{{Name: text, Held: 1, Queued: 2, Holders: claims, Queue: claims}}}
+	return &topScreen{program: p, flags: " --addr a:1", view: new(monitor.Monitor).Observe(time.Now(), status), locks: lockPanel{summary: &locks}}
+}
+
+func TestTopScreen_NoAnswer_HasNoOldFigures(t *testing.T) {
+	screen := troubledScreen("x")
+	screen.view.Samples = []monitor.Sample{{Writes: 299}}
+	screen.view = screen.view.Unanswered(errors.New("nothing answers"))
+	if text := screen.text(screenSize{}); strings.Contains(text, "299") || strings.Contains(text, "held") || strings.Contains(text, "warning") || !strings.Contains(text, "n1 leads") {
+		t.Errorf("the screen is\n%s", text)
 	}
 }
 
 func TestStatusAndTop_ListJobs(t *testing.T) {
-	status := node.Status{Members: []node.Member{{Name: "n1"}}, Jobs: []node.JobStatus{
-		{Kind: "index", Name: "city", Phase: "filling", Done: 7},
-		{Kind: "trigger", Name: "reaper", Error: "cannot reap", FailingSince: time.Unix(60, 0).UTC()},
-	}}
-	const want = "job      index city (filling, 7 done)\njob      trigger reaper has been failing since 1970-01-01T00:01:00Z: cannot reap\n"
-	var screen strings.Builder
-	if err := new(program).printStatus(&screen, status); err != nil {
+	screen := troubledScreen("cannot reap")
+	var status strings.Builder
+	if err := screen.program.printStatus(&status, screen.view.Status); err != nil {
 		t.Fatal(err)
 	}
-	err := printScreen(&screen, new(monitor.Monitor).Observe(time.Now(), status), outputTable, false)
-	if err != nil || strings.Count(screen.String(), want) != 2 {
-		t.Errorf("error %v, screens:\n%s", err, &screen)
+	for _, want := range []string{"job      index city (filling, 7 done)\n", "job trigger reaper has been failing since 1970-01-01T00:01:00Z\n  error  cannot reap\n"} {
+		if both := status.String() + screen.text(screenSize{}); strings.Count(both, want) != 2 {
+			t.Errorf("not both have %q:\n%s", want, both)
+		}
+	}
+}
+
+func TestTopScreen_KeepsTheUrgentLines(t *testing.T) {
+	for size, wanted := range map[screenSize][]string{
+		{}:       {"upgrade finish --addr a:1`", "level    1", "election my job"},
+		{80, 24}: {"upgrade is unfinished", "5.0 MB", "7.0 GB", "2 blocked calls", " lease.break --name 'my job' --token 42 --addr a:1\n"},
+		{40, 99}: {"job trigger reaper has been failing since 1970-01-01T00:01:00Z\n"},
+		{40, 6}:  {"2 of 3 voters", "n3 does not answer", "1 contended", "more lines"},
+	} {
+		text := troubledScreen("my job").text(size)
+		for _, want := range wanted {
+			if !strings.Contains(text, want) {
+				t.Errorf("%v lacks %q:\n%s", size, want, text)
+			}
+		}
+	}
+}
+
+const hiddenChars = "\r\t\x1b\u009b\u200f\u061c\u202e\u2066"
+
+func awkwardText(random *rand.Rand) (text string) {
+	alphabet := []rune("a7 '\"\\$!`-界\n" + hiddenChars)
+	for range 1 + random.IntN(30) {
+		text += string(alphabet[random.IntN(len(alphabet))])
+	}
+	return text
+}
+
+func TestTopScreen_FitsAnyTerminal(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	for range 10 {
+		screen := troubledScreen(awkwardText(random) + "\nFAKE")
+		for range 30 {
+			size := screenSize{2 + random.IntN(120), 1 + random.IntN(50)}
+			text, row, column := screen.text(size), 1, 0
+			for _, char := range text {
+				width := 1 + strings.Count(string(char), "界")
+				switch {
+				case char == '\n':
+					row, column = row+1, 0
+				case column+width > size.columns:
+					row, column = row+1, width
+				default:
+					column += width
+				}
+			}
+			if row > size.rows || strings.ContainsAny(text, hiddenChars) || strings.Contains(text, "\nFAKE") {
+				t.Fatalf("%v: the cursor is in row %d after %q", size, row, text)
+			}
+		}
+	}
+}
+
+func TestQuoteVisibly_InBash(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
+		t.Skip("bash is not installed")
+	}
+	random := rand.New(rand.NewPCG(1, 1))
+	command, want := "printf %s,", ""
+	for range 100 {
+		word := awkwardText(random)
+		quoted, _ := posixShell.quoteVisibly(word)
+		command += " " + quoted
+		want += word + ","
+	}
+	if got, err := exec.Command("bash", "-c", command).Output(); err != nil || string(got) != want || command != escape(command) {
+		t.Errorf("%q prints %q, %v", command, got, err)
 	}
 }

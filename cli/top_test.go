@@ -51,7 +51,8 @@ func TestTop_ShowsTheDemo(t *testing.T) {
 	runInBackground(t, "demo", "--http", page, "--resp", resp)
 	awaitPage(t, "POST", "http://"+page+"/v1/demo/kill/n4", `there is no node \\"n4\\"`)
 	awaitPage(t, "POST", "http://"+page+"/v1/demo/kill/n3", `^\{\}`)
-	screen := regexp.MustCompile(`^2 of 3 voters answer, n[12] leads, none may fail\n\nNAME .*\nn1 .* now +\d+\nn2 .* now +\d+\nn3 .* -\n\n` +
+	screen := regexp.MustCompile(`^2 of 3 voters answer, n[12] leads, none may fail\n\nwarning  n3 .*does not answer.*\n  next .*\n(.+\n)*\n` +
+		`NAME .*\n(n[12] .* now +\d+( +[\d.]+ .?B){3} .*\n){2}n3 .* - .*\n\n(.+\n)+\n` +
 		`writes +[1-9]\d* /s  █\nreads .*\nfailed .*\np50 .* ms  █\np99 .* ms  █\n\n.* Started monitoring`)
 	testkit.WaitFor(t, "top shows it", func() error {
 		if got := run(t, "", "top", "-n", "1", "--addr", resp); got.exit != 0 || !screen.MatchString(got.out) {

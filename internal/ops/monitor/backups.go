@@ -1,14 +1,16 @@
 package monitor
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/quorate/quorate/node"
 )
 
-// DescribeBackups says in one line which member makes the backups, how new they are, and why there are no newer
-// ones. It returns "" if no member has a schedule.
+// DescribeBackups says in one line which member makes the backups, and how new they are.
+// It returns "" if no member has a schedule.
 func DescribeBackups(b *node.BackupStatus) string {
 	if b == nil {
 		return ""
@@ -28,36 +30,23 @@ func DescribeBackups(b *node.BackupStatus) string {
 	if !b.Archived.IsZero() {
 		facts = append(facts, "log archived up to "+b.Archived.UTC().Format(time.RFC3339))
 	}
-	text := strings.Join(facts, ", ")
-	if problem := backupProblem(b); problem != "" {
-		text += "; " + problem
-	}
-	return text
+	return strings.Join(facts, ", ")
 }
 
-// backupProblem returns what is wrong with the backups in one line, or "".
-func backupProblem(b *node.BackupStatus) string {
+// describeWindow says which moments can be restored, and from where. It returns "" if nothing of that is known.
+func describeWindow(now time.Time, b *node.BackupStatus) string {
 	if b == nil {
 		return ""
 	}
-	problem := strings.ReplaceAll(b.Error, "\n", "; ")
-	if b.Refused {
-		return "refused: " + problem
+	var facts []string
+	if newest := slices.MaxFunc([]time.Time{b.Last, b.Archived}, time.Time.Compare); !b.Oldest.IsZero() && !newest.IsZero() {
+		facts = append(facts, fmt.Sprintf("restorable from %s to %v ago", inUTC(b.Oldest), max(now.Sub(newest), 0).Truncate(time.Second)))
 	}
-	return problem
-}
-
-// backupChange returns the event between two statuses of the backups; its text is "" if there is none. One error
-// that follows another is no event, since errors name files and times.
-func backupChange(before, after *node.BackupStatus) (Level, string) {
-	had, has := backupProblem(before), backupProblem(after)
-	switch {
-	case before != nil && after == nil:
-		return Bad, "No member has a backup schedule any more"
-	case has != "" && (had == "" || after.Refused != before.Refused || after.Member != before.Member):
-		return Bad, "Backups have a problem: " + has
-	case has == "" && had != "":
-		return Good, "Backups work again"
+	if b.EveryMS > 0 {
+		facts = append(facts, fmt.Sprint("a backup every ", time.Duration(b.EveryMS)*time.Millisecond))
 	}
-	return Info, ""
+	if b.Location != "" {
+		facts = append(facts, "in "+b.Location)
+	}
+	return strings.Join(facts, ", ")
 }

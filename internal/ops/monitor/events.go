@@ -25,7 +25,7 @@ type Event struct {
 	Text  string `json:"text"`
 }
 
-// changes returns what has happened between two statuses.
+// changes returns how the members and their leader have changed between two statuses.
 func changes(now time.Time, before, after node.Status) (events []Event) {
 	add := func(level Level, format string, args ...any) {
 		events = append(events, Event{now.UnixMilli(), level, fmt.Sprintf(format, args...)})
@@ -33,23 +33,10 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 	if before.Cluster != "" && after.Cluster != "" && after.Cluster != before.Cluster {
 		add(Bad, "Cluster %.8s has replaced cluster %.8s: it was restored, recovered or formed again", after.Cluster, before.Cluster)
 	}
-	// No member can serve during an election, which has its own event.
-	sameTerm := leaderOf(after).ID != "" && leaderOf(after).Term == leaderOf(before).Term
 	for _, m := range after.Members {
 		old, known := find(before, m.ID)
-		switch {
-		case !known:
+		if !known {
 			add(Info, "%s joined as member %.8s", m.Name, m.ID)
-		case old.Reached && !m.Reached:
-			add(Bad, "%s does not answer", m.Name)
-		case !old.Reached && m.Reached:
-			add(Good, "%s answers again", m.Name)
-		}
-		switch {
-		case Serves(old) && m.NotReady != "" && sameTerm:
-			add(Bad, "%s cannot serve: %s", m.Name, m.NotReady)
-		case old.NotReady != "" && Serves(m) && sameTerm:
-			add(Good, "%s can serve", m.Name)
 		}
 		if m.Voter && !old.Voter && len(before.Members) > 0 {
 			add(Good, "%s has caught up and votes", m.Name)
@@ -60,15 +47,20 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 			add(Info, "Member %.8s (%s) was removed", old.ID, old.Name)
 		}
 	}
-	if had, has := before.Tolerance() >= 0, after.Tolerance() >= 0; had && !has {
-		add(Bad, "There is no majority: calls wait or fail")
-	} else if has && !had && len(before.Members) > 0 {
-		add(Good, "A majority answers again")
-	}
-	if old, leader := leaderOf(before), leaderOf(after); leader.ID != "" && (leader.ID != old.ID || leader.Term != old.Term) {
-		add(Good, "%s leads in term %d", leader.Name, leader.Term)
+	if leader := leaderOf(after); leader.ID != "" && !sameLeader(before, after) {
+		reason := ""
+		if after.LeaderReason != "" && after.Leader == leader.ID && after.Term == leader.Term {
+			reason = ": " + after.LeaderReason
+		}
+		add(Good, "%s leads in term %d%s", leader.Name, leader.Term, reason)
 	}
 	return events
+}
+
+// sameLeader reports whether one member leads in both statuses, in the same term.
+func sameLeader(before, after node.Status) bool {
+	old, leader := leaderOf(before), leaderOf(after)
+	return leader.ID != "" && leader.ID == old.ID && leader.Term == old.Term
 }
 
 func find(s node.Status, id string) (node.Member, bool) {

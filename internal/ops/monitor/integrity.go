@@ -29,23 +29,6 @@ func DescribeChecks(s node.Status) string {
 	return strings.Join(facts, ", ")
 }
 
-// DescribeDamage returns a line for each member with damage that is not repaired, and for each table that differs.
-func DescribeDamage(s node.Status) (lines []string) {
-	for _, m := range byName(s) {
-		if d := m.Integrity.Damage; d != nil {
-			line := fmt.Sprintf("%s since %s (%s): %s", m.Name, inUTC(d.Found), d.Kind, d.Cause)
-			if d.Next != "" {
-				line += "; next: " + d.Next
-			}
-			lines = append(lines, line)
-		}
-	}
-	for _, d := range s.Differences() {
-		lines = append(lines, d.String())
-	}
-	return lines
-}
-
 // DescribeRepairs returns a line for each repair after a time.
 func DescribeRepairs(s node.Status, after time.Time) (lines []string) {
 	for _, m := range byName(s) {
@@ -77,44 +60,3 @@ func byName(s node.Status) []node.Member {
 }
 
 func inUTC(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
-// integrityEvents remembers what was reported, so that a member which is silent for a moment repeats no event.
-type integrityEvents struct {
-	// began is the time of the first status. Earlier repairs are no events.
-	began time.Time
-	// found and repaired have the times of the last reported damage and repair, by the name of the member, because a
-	// repair may change its id.
-	found, repaired map[string]time.Time
-	differences     []string
-}
-
-// observe returns the events in a status.
-func (e *integrityEvents) observe(now time.Time, s node.Status) (events []Event) {
-	if e.found == nil {
-		e.began = now
-		e.found = make(map[string]time.Time)
-		e.repaired = make(map[string]time.Time)
-	}
-	add := func(level Level, text string) { events = append(events, Event{now.UnixMilli(), level, text}) }
-	for _, m := range byName(s) {
-		for _, r := range m.Integrity.Repairs {
-			if r.At.After(e.began) && r.At.After(e.repaired[m.Name]) {
-				e.repaired[m.Name] = r.At
-				add(Good, m.Name+" was repaired "+describeRepair(r))
-			}
-		}
-		if d := m.Integrity.Damage; d != nil && !d.Found.Equal(e.found[m.Name]) {
-			e.found[m.Name] = d.Found
-			add(Bad, fmt.Sprintf("%s has found damage (%s): %s", m.Name, d.Kind, d.Cause))
-		}
-	}
-	var differences []string
-	for _, d := range s.Differences() {
-		differences = append(differences, d.String())
-		if !slices.Contains(e.differences, d.String()) {
-			add(Bad, "The members differ: "+d.String())
-		}
-	}
-	e.differences = differences
-	return events
-}

@@ -1,5 +1,5 @@
 // Package monitor turns one status of a cluster after the other into what people look at: calls a second,
-// latency, and events in sentences.
+// latency, and events in sentences. What needs attention is decided by package node.
 //
 // It knows only what is in a status, so it works the same beside a node, for the dashboard, and beside a client,
 // for quorate top. What happens and is over between two statuses is not seen. Calls through a member are not counted
@@ -49,15 +49,12 @@ type Member struct {
 
 // View is a cluster at one moment, with its history. Its slices are never modified.
 type View struct {
-	// Summary is the state in a sentence, and Health the same in a word: ok, degraded or down.
+	// Summary is the state in a sentence, and Health is Status.Attention in a word: OK, Degraded or Down.
 	Summary string `json:"summary"`
 	Health  string `json:"health"`
 	// Backups is the result of DescribeBackups.
 	Backups string `json:"backups,omitempty"`
-	// Damage is the result of DescribeDamage.
-	Damage []string `json:"damage,omitempty"`
-	// Jobs is the result of DescribeJobs for Status.Jobs.
-	Jobs []string `json:"jobs,omitempty"`
+	Facts   []Fact `json:"facts,omitempty"`
 	// Status has no members: they are in Members, by name.
 	Status  node.Status `json:"status"`
 	Members []Member    `json:"members"`
@@ -73,31 +70,26 @@ type Monitor struct {
 	last, sampled node.Status
 	sampledAt     time.Time
 	rates         map[string]float32 // by member id
-	// backups is the status of the backups in the newest status with a leader.
-	backups   *node.BackupStatus
-	integrity integrityEvents
+	concerns      openConcerns
 }
 
 // Observe adds the status of a moment, and returns the cluster as it is then.
 func (m *Monitor) Observe(now time.Time, status node.Status) View {
+	if status.Time.IsZero() { // release v0.3.0 or older
+		status.Attention = status.Concerns()
+	}
 	if m.sampledAt.IsZero() {
 		m.sampled, m.sampledAt = status, now
 		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + status.Describe()})
 	} else {
 		m.note(changes(now, m.last, status)...)
 	}
-	if leaderOf(status).ID != "" { // otherwise each election would be a problem of the backups too
-		if level, text := backupChange(m.backups, status.Backups); text != "" {
-			m.note(Event{now.UnixMilli(), level, text})
-		}
-		m.backups = status.Backups
-	}
-	m.note(m.integrity.observe(now, status)...)
+	m.note(m.concerns.observe(now, status, sameLeader(m.last, status))...)
 	if now.Sub(m.sampledAt) >= sampleMin {
 		m.sample(now, status)
 	}
 	m.last = status
-	m.view.Summary, m.view.Health, m.view.Members = status.Describe(), health(status), nil
+	m.view.Summary, m.view.Health, m.view.Members = status.Describe(), health(status.Attention), nil
 	for _, member := range status.Members {
 		shown := Member{member, status.RoleOf(member), m.rates[member.ID]}
 		shown.Calls = node.Calls{}
@@ -106,8 +98,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	slices.SortFunc(m.view.Members, func(a, b Member) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
 	m.view.Backups, m.view.Status = DescribeBackups(status.Backups), status
 	m.view.Status.Members = nil
-	m.view.Damage = DescribeDamage(status)
-	m.view.Jobs = DescribeJobs(status.Jobs)
+	m.view.Facts = factsOf(cmp.Or(status.Time, now), status)
 	return m.view
 }
 
@@ -163,13 +154,3 @@ func newest[T any](list []T, limit int, more ...T) []T {
 
 // Serves reports whether a member answers and can serve.
 func Serves(m node.Member) bool { return m.Reached && m.NotReady == "" }
-
-func health(s node.Status) string {
-	switch {
-	case s.Tolerance() < 0 || leaderOf(s).ID == "" || !slices.ContainsFunc(s.Members, Serves):
-		return "down"
-	case slices.ContainsFunc(s.Members, func(m node.Member) bool { return !Serves(m) || s.RoleOf(m) == "learner" }), len(DescribeDamage(s)) > 0:
-		return "degraded"
-	}
-	return "ok"
-}

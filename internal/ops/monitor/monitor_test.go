@@ -1,6 +1,7 @@
 package monitor_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +30,8 @@ func cluster(term uint64, members ...string) (s node.Status) {
 
 func TestMonitor_Events(t *testing.T) {
 	var m monitor.Monitor
+	const noLeader = "there is no leader, so calls wait or fail"
+	noMajority := cluster(2, "n1x", "n2v", "n3x").Describe()
 	seen := 0
 	for i, step := range []struct {
 		status node.Status
@@ -37,14 +40,14 @@ func TestMonitor_Events(t *testing.T) {
 	}{
 		{cluster(1, "n1l", "n2v", "n3v"), "ok", []string{"Started monitoring: 3 of 3 voters answer, n1 leads, 1 more may fail"}},
 		{cluster(1, "n1l", "n2v", "n3v"), "ok", nil},
-		{cluster(1, "n1x", "n2v", "n3v"), "down", []string{"n1 does not answer"}},
-		{cluster(2, "n1x", "n2l", "n3v"), "degraded", []string{"n2 leads in term 2"}},
-		{cluster(2, "n1x", "n2v", "n3x"), "down", []string{"n3 does not answer", "There is no majority: calls wait or fail"}},
-		{cluster(3, "n1x", "n2l", "n3v"), "degraded", []string{"n3 answers again", "A majority answers again", "n2 leads in term 3"}},
+		{cluster(1, "n1x", "n2v", "n3v"), "down", []string{noLeader, "n1 does not answer"}},
+		{cluster(2, "n1x", "n2l", "n3v"), "degraded", []string{"n2 leads in term 2", "Resolved: " + noLeader}},
+		{cluster(2, "n1x", "n2v", "n3x"), "down", []string{noMajority, "n3 does not answer"}},
+		{cluster(3, "n1x", "n2l", "n3v"), "degraded", []string{"n2 leads in term 3", "Resolved: " + noMajority, "Resolved: n3 does not answer"}},
 		{cluster(3, "n1x", "n2l", "n3v", "n4c"), "degraded", []string{"n4 joined as member n4"}},
-		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n4 has caught up and votes", "Member n1 (n1) was removed"}},
+		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n4 has caught up and votes", "Member n1 (n1) was removed", "Resolved: n1 does not answer"}},
 		{cluster(3, "n2l", "n3a", "n4v"), "degraded", []string{"n3 cannot serve: its disk is full"}},
-		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"n3 can serve"}},
+		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"Resolved: n3 cannot serve: its disk is full"}},
 		{cluster(4, "n2a", "n3a", "n4l"), "degraded", []string{"n4 leads in term 4"}},
 	} {
 		view := m.Observe(time.Unix(int64(i), 0), step.status)
@@ -69,40 +72,6 @@ func TestMonitor_AnotherCluster(t *testing.T) {
 	}
 }
 
-func TestMonitor_Backups(t *testing.T) {
-	var m monitor.Monitor
-	seen := len(m.Observe(time.Unix(0, 0), cluster(1, "n1l")).Events)
-	at := time.Date(2026, 12, 21, 14, 0, 3, 0, time.UTC)
-	for i, step := range []struct {
-		backups     *node.BackupStatus
-		line, event string
-	}{
-		{&node.BackupStatus{Member: "n1"}, "made by n1, none yet", ""},
-		{&node.BackupStatus{Member: "n1", Error: "a\nb"}, "made by n1, none yet; a; b", "Backups have a problem: a; b"},
-		{&node.BackupStatus{Member: "n1", Error: "c"}, "made by n1, none yet; c", ""},
-		{&node.BackupStatus{Member: "n1", Error: "d", Refused: true}, "made by n1, none yet; refused: d", "Backups have a problem: refused: d"},
-		{
-			&node.BackupStatus{Member: "n1", Last: at, Archived: at.Add(time.Minute)},
-			"made by n1, up to date at 2026-12-21T14:00:03Z, log archived up to 2026-12-21T14:01:03Z", "Backups work again",
-		},
-		{&node.BackupStatus{Error: "nobody"}, "none known; nobody", "Backups have a problem: nobody"},
-		{nil, "", "No member has a backup schedule any more"},
-		{nil, "", ""},
-	} {
-		status := cluster(1, "n1l")
-		status.Backups = step.backups
-		view := m.Observe(time.Unix(int64(i), 0), status)
-		var event string
-		for _, e := range view.Events[seen:] {
-			event += e.Text
-		}
-		seen = len(view.Events)
-		if view.Backups != step.line || event != step.event {
-			t.Errorf("step %d: %q with the event %q, want %q with %q", i, view.Backups, event, step.line, step.event)
-		}
-	}
-}
-
 func TestMonitor_Backups_ElectionIsNoEvent(t *testing.T) {
 	var m monitor.Monitor
 	status := cluster(1, "n1v")
@@ -111,7 +80,7 @@ func TestMonitor_Backups_ElectionIsNoEvent(t *testing.T) {
 	m.Observe(time.Unix(1, 0), status)
 	status = cluster(2, "n1l")
 	status.Backups = &node.BackupStatus{Member: "n1"}
-	if events := m.Observe(time.Unix(2, 0), status).Events; len(events) != 2 || events[1].Text != "n1 leads in term 2" {
+	if events := m.Observe(time.Unix(2, 0), status).Events; len(events) != 4 || events[2].Text != "n1 leads in term 2" || strings.Contains(fmt.Sprint(events), "backups") {
 		t.Errorf("the events are %v", events)
 	}
 }

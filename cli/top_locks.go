@@ -1,0 +1,122 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/lease"
+)
+
+const (
+	// topLocks bounds the locks on the screen, and lockColumns the width of each name.
+	topLocks, lockColumns = 5, 40
+	// locksEvery is the number of screens for each query of the locks, which may count 50,000 claims.
+	locksEvery = 5
+)
+
+// lockPanel is what top knows about the locks. Without a summary or an error, the cluster cannot list locks.
+type lockPanel struct {
+	summary *lease.Summary
+	err     error
+}
+
+// readLocks asks for the locks that the user may see.
+func readLocks(ctx context.Context, nodes *clientFlags) lockPanel {
+	ctx, cancel := context.WithTimeout(ctx, min(nodes.timeout, pollTimeout))
+	defer cancel()
+	s, err := nodes.open(ctx)
+	if err != nil {
+		return lockPanel{err: err}
+	}
+	defer s.close()
+	summary, err := quorate.Ask(s.ctx, s.client, lease.Overview{})
+	switch {
+	case err == nil:
+		return lockPanel{summary: &summary}
+	case quorate.CodeOf(err) == quorate.CodeUnknownOperation: // an older release
+		return lockPanel{}
+	}
+	return lockPanel{err: err}
+}
+
+// lockLines returns the totals, the locks with the longest waits, and the command that frees the first lock.
+func (t *topScreen) lockLines() []screenLine {
+	if t.locks.err != nil {
+		return []screenLine{labeled(rankFact, "locks", "cannot be listed: "+t.locks.err.Error())}
+	}
+	s := t.locks.summary
+	if s == nil {
+		return nil
+	}
+	totals := fmt.Sprintf("%d held, %d contended, %d queued", s.Held, s.Contended, s.Queued)
+	if s.Partial {
+		totals += " among the first names; there are more"
+	}
+	lines := []screenLine{labeled(rankFact, "locks", totals)}
+	for i, l := range s.Locks[:min(len(s.Locks), topLocks)] {
+		line := labeled(rankDetail, "", describeLock(l))
+		line.optional = l.Queued == 0
+		lines = append(lines, line)
+		if i == 0 && l.Queued > 0 && len(l.Holders) > 0 {
+			lines[0].rank = rankHeadline
+			lines[1].rank = rankFirstLock
+			lines = append(lines, wrapped(rankFirstStep, "", "if it is stuck: "+t.breakCommand(l.Holders[0])))
+		}
+	}
+	return lines
+}
+
+func describeLock(l lease.LockSummary) string {
+	text := screenSize{columns: lockColumns}.clip(escape(l.Name)) + ":"
+	if len(l.Holders) > 0 {
+		text += fmt.Sprintf(" %s by %s", l.Holders[0].State, describeClaim(l.Holders[0]))
+	}
+	if l.Held > 1 {
+		text += fmt.Sprintf(" and by %d more", l.Held-1)
+	}
+	if len(l.Queue) > 0 {
+		text += fmt.Sprintf("; %d queued, first %s", l.Queued, describeClaim(l.Queue[0]))
+	}
+	return text
+}
+
+func describeClaim(c lease.Claim) string {
+	who := cmp.Or(c.Host, fmt.Sprint("session ", c.Session))
+	if c.Process != 0 {
+		who += fmt.Sprintf("[%d]", c.Process)
+	}
+	return fmt.Sprintf("%s for %v", who, c.Age.Truncate(time.Second))
+}
+
+// breakCommand returns the command that takes a lock away. It has the token, so that it cannot hit a later holder.
+func (t *topScreen) breakCommand(holder lease.Claim) string {
+	p := t.program
+	name, ok := p.shell.quoteVisibly(holder.Name)
+	if !ok {
+		return "press Break in the dashboard, because this shell cannot pass the name"
+	}
+	return fmt.Sprintf("%s %s --name %s --token %d%s", p.typed(), p.commandOf["LEASE.BREAK"], name, holder.Token, t.flags)
+}
+
+// quoteVisibly is quote without control characters in the result. It reports whether the shell has such a notation.
+func (s shell) quoteVisibly(word string) (quoted string, ok bool) {
+	if word == escape(word) {
+		return s.quote(word), true
+	}
+	if s != posixShell || strings.Contains(word, "\x00") {
+		return "", false
+	}
+	var escaped strings.Builder
+	for _, b := range []byte(word) {
+		if b < ' ' || b > '~' || strings.IndexByte(`'\!`, b) >= 0 {
+			fmt.Fprintf(&escaped, `\%03o`, b)
+		} else {
+			escaped.WriteByte(b)
+		}
+	}
+	return "$'" + escaped.String() + "'", true
+}

@@ -1,0 +1,100 @@
+package monitor
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// The values of View.Health.
+const (
+	OK       = "ok"       // nothing needs attention
+	Degraded = "degraded" // something does, but the cluster serves
+	Down     = "down"
+)
+
+func health(attention []node.Concern) string {
+	switch {
+	case slices.ContainsFunc(attention, isOutage):
+		return Down
+	case len(attention) > 0:
+		return Degraded
+	}
+	return OK
+}
+
+func isOutage(c node.Concern) bool {
+	return c.Kind == "no_majority" || c.Kind == "no_leader" || c.Kind == "none_serves"
+}
+
+// Unanswered returns the view while no node returns a status. It keeps the history.
+func (v View) Unanswered(err error) View {
+	v.Summary, v.Health = err.Error(), Down
+	v.Members, v.Facts, v.Status.Attention = nil, nil, nil
+	return v
+}
+
+// subjectOf tells apart the concerns of one kind. It omits the figures and times of a cause, which change while the
+// condition lasts.
+func subjectOf(c node.Concern) string {
+	if c.Member != "" || isOutage(c) {
+		return c.Member
+	}
+	subject, _, _ := strings.Cut(c.Cause, " since ")
+	subject, _, _ = strings.Cut(subject, ": ")
+	return subject
+}
+
+// openConcerns is the concerns whose beginning was an event, and whose end was not yet.
+type openConcerns []node.Concern
+
+// observe returns an event for each concern that has ended or begun. The status is settled if it has the leader of the
+// previous status.
+func (open *openConcerns) observe(now time.Time, s node.Status, settled bool) (events []Event) {
+	added := slices.Clone(s.Attention)
+	var lasting openConcerns
+	for _, old := range *open {
+		i := slices.IndexFunc(added, func(c node.Concern) bool { return c.Kind == old.Kind && subjectOf(c) == subjectOf(old) })
+		switch {
+		case i >= 0:
+			lasting = append(lasting, added[i])
+			added = slices.Delete(added, i, i+1)
+		case !canJudge(s, settled, old):
+			lasting = append(lasting, old)
+		default:
+			events = append(events, Event{now.UnixMilli(), Good, "Resolved: " + old.Cause})
+		}
+	}
+	for _, c := range added {
+		if c.Kind == "member_not_ready" && !settled {
+			continue // no member can serve during an election, which has its own event
+		}
+		event := Event{now.UnixMilli(), Bad, c.Cause}
+		if c.Severity == node.Notice {
+			event.Level = Info
+		}
+		if c.Detail != "" {
+			event.Text += ": " + c.Detail
+		}
+		events = append(events, event)
+		lasting = append(lasting, c)
+	}
+	*open = lasting
+	return events
+}
+
+// canJudge reports whether a status would list a concern that still holds. A silent member reports no damage, and a
+// cluster without a leader no failing job.
+func canJudge(s node.Status, settled bool, c node.Concern) bool {
+	switch {
+	case c.Kind == "member_unreached" || c.Kind == "no_majority":
+		return true
+	case health(s.Attention) == Down:
+		return false
+	case isOutage(c):
+		return true
+	}
+	return settled && !slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Name == c.Member && !m.Reached })
+}

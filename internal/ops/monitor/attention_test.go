@@ -1,0 +1,62 @@
+package monitor_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/node"
+)
+
+func TestMonitor_EachKind_BeginsAndEnds(t *testing.T) {
+	outages := 0
+	for kind, severity := range node.ConcernKinds() {
+		var m monitor.Monitor
+		well := cluster(1, "n1l")
+		well.Time = time.Unix(1, 0)
+		troubled := well
+		troubled.Attention = []node.Concern{{Kind: kind, Severity: severity, Cause: "cause", Detail: "detail"}}
+		m.Observe(well.Time, well)
+		during, after := m.Observe(well.Time, troubled), m.Observe(well.Time, well)
+		if e := after.Events; during.Health == "ok" || after.Health != "ok" || len(e) != 3 || e[1].Text != "cause: detail" || e[2].Text != "Resolved: cause" {
+			t.Errorf("%s: the health is %s and then %s, with the events %v", kind, during.Health, after.Health, e)
+		}
+		if during.Health == "down" {
+			outages++
+		}
+	}
+	if outages != 3 {
+		t.Errorf("%d kinds are outages, want 3", outages)
+	}
+}
+
+// Figures and errors change, a member falls silent and the leader changes, while the conditions last.
+func TestMonitor_LastingCondition_IsOneEvent(t *testing.T) {
+	var m monitor.Monitor
+	var view monitor.View
+	for i, s := range []node.Status{
+		cluster(1, "n1l", "n2v", "n3v"), cluster(1, "n1l", "n2v", "n3x"), cluster(1, "n1l", "n2v", "n3v"),
+		cluster(2, "n1v", "n2v", "n3v"), cluster(2, "n1v", "n2l", "n3v"), cluster(2, "n1v", "n2l", "n3v"),
+	} {
+		now := time.Unix(int64(i), 0)
+		if n3 := &s.Members[2]; n3.Reached {
+			n3.Usage.FreeBytes = int64(100 - i)
+			n3.Integrity.Damage = &node.Damage{Kind: "contents"}
+		}
+		if s.Leader != "" {
+			s.Backups = &node.BackupStatus{Member: "n1", Error: now.String()}
+			s.Jobs = []node.JobStatus{{Name: "first", Error: "no", FailingSince: now}, {Name: "second", Error: "no", FailingSince: now}}
+		}
+		if i == 5 {
+			s.Jobs = s.Jobs[1:]
+		}
+		view = m.Observe(now, s)
+	}
+	for text, want := range map[string]int{"damage": 1, "low on space": 1, "backups": 1, "job second": 1, "job first": 2} {
+		if got := slices.DeleteFunc(slices.Clone(view.Events), func(e monitor.Event) bool { return !strings.Contains(e.Text, text) }); len(got) != want {
+			t.Errorf("the events with %q are %v, want %d", text, got, want)
+		}
+	}
+}

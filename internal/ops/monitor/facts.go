@@ -1,0 +1,77 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// Fact is a labeled line about a cluster. It states figures and progress; what is wrong stands in Status.Attention.
+type Fact struct {
+	Label string `json:"label"`
+	Text  string `json:"text"`
+}
+
+// factsOf returns the facts in a status, those that change fastest first.
+func factsOf(now time.Time, s node.Status) (facts []Fact) {
+	add := func(label, text string) {
+		if text != "" {
+			facts = append(facts, Fact{label, text})
+		}
+	}
+	add("waiting", describeWaiters(s.Members))
+	for _, line := range DescribeJobs(allWork(s)) {
+		add("job", line)
+	}
+	add("backups", cmp.Or(DescribeBackups(s.Backups), "no member has a schedule; see --backup-to"))
+	add("window", describeWindow(now, s.Backups))
+	if s.Cluster != "" {
+		add("election", cmp.Or(s.LeaderReason, s.Name+" has seen no change of leader"))
+	}
+	if s.Level > 0 {
+		add("level", fmt.Sprint(s.Level))
+	}
+	add("data", DescribeChecks(s))
+	return facts
+}
+
+// describeWaiters returns "" if no member reports its waiters.
+func describeWaiters(members []node.Member) string {
+	blocked, watchers, known := 0, 0, false
+	for _, m := range members {
+		blocked += m.Usage.Blocked
+		watchers += m.Usage.Watchers
+		known = known || m.Usage != node.Usage{}
+	}
+	if !known {
+		return ""
+	}
+	return counted(blocked, "blocked call") + ", " + counted(watchers, "watcher")
+}
+
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// allWork returns the jobs of the leader that have progress, and the unfinished indexes and migrations for which it reports none.
+func allWork(s node.Status) []node.JobStatus {
+	work := slices.DeleteFunc(slices.Clone(s.Jobs), func(j node.JobStatus) bool { return j.Phase == "" })
+	add := func(job node.JobStatus) {
+		if !slices.ContainsFunc(work, func(j node.JobStatus) bool { return j.Kind == job.Kind && j.Name == job.Name }) {
+			work = append(work, job)
+		}
+	}
+	for _, x := range s.Indexes {
+		add(node.JobStatus{Kind: "index", Name: x.Name, Phase: x.Phase, Done: x.Done})
+	}
+	for _, m := range s.Migrations {
+		add(node.JobStatus{Kind: "migration", Name: m.Table, Phase: m.Phase, Done: m.Done})
+	}
+	return work
+}

@@ -1,0 +1,42 @@
+package monitor_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/node"
+)
+
+func TestMonitor_Facts(t *testing.T) {
+	at := time.Date(2026, 12, 21, 14, 0, 3, 0, time.UTC)
+	busy := node.Status{
+		Time: at.Add(90 * time.Second), Cluster: "c", Level: 2, LeaderReason: "n2 stopped",
+		Members:    []node.Member{{Usage: node.Usage{Blocked: 1, Watchers: 2}}, {Usage: node.Usage{Watchers: 3}}},
+		Jobs:       []node.JobStatus{{Kind: "index", Name: "city", Phase: "filling", Done: 7, Error: "no"}},
+		Indexes:    []node.IndexStatus{{Name: "city", Phase: "filling", Done: 6}},
+		Migrations: []node.MigrationStatus{{Table: "tags", Phase: "waiting"}},
+		Backups:    &node.BackupStatus{Member: "n1", Oldest: at.Add(-time.Hour), Last: at, Archived: at.Add(time.Minute), EveryMS: 60e3, Location: "/b"},
+	}
+	for want, status := range map[string]node.Status{
+		"backups: no member has a schedule; see --backup-to\n": {},
+		"backups: made by n1, none yet\n":                      {Backups: &node.BackupStatus{Member: "n1", Error: "no"}},
+		"backups: none known\n":                                {Backups: &node.BackupStatus{Error: "nobody"}},
+		`waiting: 1 blocked call, 5 watchers
+job: index city (filling, 7 done)
+job: migration tags (waiting, 0 done)
+backups: made by n1, up to date at 2026-12-21T14:00:03Z, log archived up to 2026-12-21T14:01:03Z
+window: restorable from 2026-12-21T13:00:03Z to 30s ago, a backup every 1m0s, in /b
+election: n2 stopped
+level: 2
+`: busy,
+	} {
+		got := ""
+		for _, fact := range new(monitor.Monitor).Observe(at, status).Facts {
+			got += fact.Label + ": " + fact.Text + "\n"
+		}
+		if got != want {
+			t.Errorf("the facts are\n%swant\n%s", got, want)
+		}
+	}
+}
