@@ -111,10 +111,11 @@ func (s *Server) start(listeners ports.Listeners) (*instance, error) {
 	if s.config.OnStart != nil {
 		s.config.OnStart(n, listeners.Addrs())
 	}
-	in := &instance{node: n, executor: executor, dashboard: web.New(web.Config{Status: n.Status, CommandLine: commands})}
+	in := &instance{node: n, executor: executor}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	in.users = auth.New(n, s.logins())
+	in.dashboard = web.New(web.Config{Status: n.Status, CheckAdmin: in.users.CheckAdmin, CommandLine: commands})
 	in.resp = s.newRESP(in, config.RESP)
 	in.http = s.newHTTP(in)
 	in.collector = metrics.NewCollector(s.metricsOf(in))

@@ -1,9 +1,9 @@
-// Package web is the dashboard of a node: one page with the state of its cluster, its calls, its keys or tables, and
-// a form for each operation.
+// Package web is the dashboard of a node: one page with the state of its cluster, its calls, its locks, its keys or
+// tables, and a form for each operation.
 //
-//	dashboard := web.New(web.Config{Status: n.Status})
+//	dashboard := web.New(web.Config{Status: n.Status, CheckAdmin: users.CheckAdmin})
 //	go dashboard.Run(ctx)
-//	api := httpapi.New(httpapi.Config{Executor: n, View: n.View, Page: dashboard.Page(), Routes: dashboard.Routes()})
+//	api := httpapi.New(httpapi.Config{Executor: n, Users: users, View: n.View, Page: dashboard.Page(), Routes: dashboard.Routes()})
 //
 // The page consists of static files embedded in the program, and contacts no other host. It uses the HTTP API
 // like any client, with the rights of the user who has logged in. This package adds one route to that API: GET
@@ -31,6 +31,9 @@ import (
 type Config struct {
 	// Status returns the status of the cluster, as Node.Status does.
 	Status func(context.Context) node.Status
+	// CheckAdmin returns nil if the user of a request is an administrator, as auth.Users.CheckAdmin does. Other users
+	// get Status.Redacted, and events without details. Without it, all users do.
+	CheckAdmin func(context.Context) error
 	// CommandLine describes the command line of the program, which the page shows beside each action. Without
 	// it, the page shows curl.
 	CommandLine *CommandLine
@@ -49,6 +52,8 @@ type CommandLine struct {
 	Shell string `json:"shell,omitempty"`
 	// Commands has the command of each operation, by the name of the operation.
 	Commands map[string]Command `json:"commands"`
+	// Renamed has the names of the built-in commands whose usual name an operation has taken, by the usual name.
+	Renamed map[string]string `json:"renamed,omitempty"`
 }
 
 // Command is the command of an operation.
@@ -81,6 +86,8 @@ type Dashboard struct {
 type state struct {
 	monitor.View
 	Demo any `json:"demo,omitempty"`
+	// redacted is the view for users who are not administrators.
+	redacted monitor.View
 	// replaced is closed when there is a newer one.
 	replaced chan struct{}
 }
@@ -101,14 +108,15 @@ func New(config Config) *Dashboard {
 
 // Run watches the cluster until ctx ends. It keeps the last 15 minutes.
 func (d *Dashboard) Run(ctx context.Context) {
-	var m monitor.Monitor
+	var full, redacted monitor.Monitor // each has its own events
 	for replaced := d.first; ; {
 		beat := cadence.After(d.config.Interval)
 		status := d.config.Status(ctx)
 		if ctx.Err() != nil {
 			return // the members were not asked to the end
 		}
-		next := &state{View: m.Observe(time.Now(), status), replaced: make(chan struct{})}
+		now := time.Now()
+		next := &state{View: full.Observe(now, status), redacted: redacted.Observe(now, status.Redacted()), replaced: make(chan struct{})}
 		if d.config.Demo != nil {
 			next.Demo = d.config.Demo()
 		}
@@ -157,6 +165,9 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		m := message{*d.current.Load(), commandLine}
+		if d.config.CheckAdmin == nil || d.config.CheckAdmin(ctx) != nil { // for each message, since rights change
+			m.View = m.redacted
+		}
 		from, _ := slices.BinarySearchFunc(m.Samples, after+1, func(s monitor.Sample, t int64) int { return cmp.Compare(s.Time, t) })
 		if m.Samples = m.Samples[from:]; len(m.Samples) > 0 {
 			after = m.Samples[len(m.Samples)-1].Time

@@ -32,7 +32,10 @@ type Front struct {
 
 // Serve serves the page and both APIs through the nodes that run, until ctx ends.
 func (c *Cluster) Serve(ctx context.Context, front Front) error {
-	dashboard := web.New(web.Config{Status: c.Status, CommandLine: front.CommandLine, Interval: pageInterval, Demo: func() any { return c.Report() }})
+	dashboard := web.New(web.Config{
+		Status: c.Status, CommandLine: front.CommandLine, Interval: pageInterval, Demo: func() any { return c.Report() },
+		CheckAdmin: func(context.Context) error { return nil }, // the demo has no users
+	})
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)

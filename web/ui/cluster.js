@@ -1,11 +1,16 @@
-// The first page: members, calls, latency and events.
+// The first page: what needs attention, members, locks, facts, calls, latency and events.
 
 import { post } from './api.js';
+import { attentionCard } from './attention.js';
 import { chart } from './chart.js';
 import { command } from './command.js';
 import { confirmAction } from './confirm.js';
+import { contentionCard, hasLocks } from './contention.js';
 import { demoPanel } from './demo.js';
-import { card, commandBox, count, duration, h, keep, table, write } from './dom.js';
+import { card, commandBox, count, duration, h, keep, size, table, write } from './dom.js';
+
+// locksShown bounds the locks on this page.
+const locksShown = 3;
 
 // The actions on a member, by their word in the command line and in the path.
 const actions = {
@@ -20,23 +25,27 @@ function confirm(word, member) {
   confirmAction({ label, question: asks(member), command: command(['members', word, member.id], path, body), dangerous: word === 'remove', run: () => post(path, body) });
 }
 
+const figures = ['Lag', 'Contact', 'Calls/s', 'Data', 'Log', 'Disk free', 'Version'];
+
 function memberRow(member) {
-  const [name, role, lag, contact, rate, version] = [h('b'), h('span'), h('td'), h('td'), h('td'), h('td', { class: 'muted' })];
-  const [address, why] = [h('small'), h('small', { class: 'error' })];
+  const [name, address, role] = [h('b'), h('small'), h('span')];
+  const [lag, contact, rate, data, log, free, version] = figures.map((label) => h('td', { 'data-label': label }));
   const buttons = Object.keys(actions).map((word) =>
     [word, h('button', { class: 'quiet', 'aria-label': `${actions[word].label}: ${member.name}`, onclick: () => confirm(word, member) }, actions[word].label)]);
   return {
-    element: h('tr', {}, h('td', {}, name, address, why), h('td', {}, role), lag, contact, rate, version, h('td', { class: 'actions' }, buttons.map(([, button]) => button))),
+    element: h('tr', {}, h('td', {}, name, address), h('td', {}, role), lag, contact, rate, data, log, free, version, h('td', { class: 'actions' }, buttons.map(([, button]) => button))),
     update(m) {
       member = m;
       write(name, m.name);
       write(address, [m.name !== m.peer && m.peer, m.id.slice(0, 8), m.backups && 'backup schedule'].filter(Boolean).join(' · '));
-      write(why, m.error ?? (m.not_ready ? `cannot serve: ${m.not_ready}` : ''));
       write(role, m.duty);
       role.className = `badge ${m.reached && !m.not_ready ? m.duty : 'lost'}`;
       write(lag, m.reached ? count(m.lag) : '–');
       write(contact, m.reached ? 'now' : m.silent_ms ? `${duration(m.silent_ms)} ago` : 'none');
       write(rate, m.reached ? count(m.rate) : '–');
+      write(data, size(m.usage?.state_bytes));
+      write(log, size(m.usage?.log_bytes));
+      write(free, size(m.usage?.free_bytes));
       write(version, m.version ?? '–');
       for (const [word, button] of buttons) button.hidden = !actions[word].fits(m);
     },
@@ -47,9 +56,18 @@ function membersCard() {
   const rows = h('tbody');
   const show = keep(rows, (m) => m.id, memberRow);
   return {
-    element: card('Members', table(['Name', 'Role', 'Lag', 'Contact', 'Calls/s', 'Version', ''], rows), commandBox(command(['members'], 'v1/members')).element),
+    element: card('Members', h('div', { class: 'folding' }, table(['Name', 'Role', ...figures, ''], rows)), commandBox(command(['members'], 'v1/members')).element),
     update: (state) => show(state.members),
   };
+}
+
+function factsCard() {
+  const list = h('dl', { id: 'facts' });
+  const show = keep(list, (fact) => `${fact.place} ${fact.label}`, ({ label }) => {
+    const value = h('dd');
+    return { element: h('div', {}, h('dt', {}, label), value), update: (fact) => write(value, fact.text) };
+  });
+  return { element: card('Status', list), update: ({ facts = [] }) => show(facts.map((fact, place) => ({ ...fact, place }))) };
 }
 
 function eventsCard() {
@@ -60,9 +78,12 @@ function eventsCard() {
   return { element: card('Events', list), update: (state) => show(state.events.toReversed()) };
 }
 
-export function clusterPage({ state }) {
-  const parts = [
-    state.demo ? demoPanel() : membersCard(),
+export function clusterPage({ state, catalog }) {
+  const locks = hasLocks(catalog) ? [contentionCard({ choose: (all) => all.slice(0, locksShown), corner: h('a', { href: '#locks' }, 'All locks') })] : [];
+  // In the demo, nothing that changes its height stands above the buttons.
+  const above = state.demo ? [demoPanel()] : [attentionCard(), ...locks, membersCard(), factsCard()];
+  const below = state.demo ? [attentionCard(), ...locks, factsCard()] : [];
+  const history = [
     chart('Calls per second', [
       { label: 'writes', color: 'accent', filled: true, of: (s) => s.writes },
       { label: 'reads', color: 'second', of: (s) => s.reads },
@@ -74,9 +95,10 @@ export function clusterPage({ state }) {
     ], duration, { logarithmic: true }),
     eventsCard(),
   ];
-  const [first, ...others] = parts.map((part) => part.element);
+  const parts = [...above, ...history, ...below];
+  const elements = (some) => some.map((part) => part.element);
   return {
-    element: h('div', { class: 'stack' }, first, h('div', { class: 'three' }, others)),
+    element: h('div', { class: 'stack' }, elements(above), h('div', { class: 'three' }, elements(history)), elements(below)),
     update: (next) => parts.forEach((part) => part.update(next)),
     close: () => parts.forEach((part) => part.close?.()),
   };

@@ -20,6 +20,12 @@ export function curl(path, body) {
 // command returns a command of the program, or curl with a path and a body if there is none.
 export const command = (words, path, body) => (line ? `${line.program} ${words.map(quote).join(' ')}${line.flags}` : curl(path, body));
 
+// ownCommand rewrites a command in the advice of a node, such as "quorate verify", for this program and this cluster.
+export function ownCommand(advised) {
+  const [program, name, ...words] = advised.split(' ');
+  return line && program === 'quorate' ? [line.program, line.renamed?.[name] ?? name, ...words].join(' ') + line.flags : advised;
+}
+
 // The command line has no words for null, bytes, a dash, which is standard input, or a string that looks like an integer.
 // A terminal would change or obey invisible characters, so those are pasted as escapes in JSON.
 const hasWord = (value) => value !== null && value.base64 === undefined && !hasInvisible(text(value)) && !(typeof value === 'string' && /^-$|^-?\d+$/.test(value));

@@ -87,6 +87,13 @@ export const errorLine = () => h('p', { class: 'error', role: 'alert' });
 
 export const count = (n) => Math.round(n).toLocaleString('en-US');
 
+// size formats bytes, which are unknown if they are negative or absent.
+export function size(bytes = -1) {
+  if (bytes < 0) return '–';
+  const power = Math.floor(Math.log10(bytes || 1) / 3);
+  return power ? `${(bytes / 1000 ** power).toFixed(1)} ${'kMGTPE'[power - 1]}B` : `${bytes} B`;
+}
+
 // duration formats milliseconds.
 export function duration(ms) {
   if (ms < 1000) return `${+ms.toPrecision(ms < 100 ? 2 : 3)} ms`;

@@ -3,9 +3,11 @@
 import { events, get, loggedIn, logIn } from './api.js';
 import { clusterPage } from './cluster.js';
 import { setCommandLine } from './command.js';
-import { fill, h, write } from './dom.js';
+import { hasLocks } from './contention.js';
+import { fill, write } from './dom.js';
 import { escapeInvisible } from './invisible.js';
 import { keysPage } from './keys.js';
+import { locksPage } from './locks.js';
 import { operationsPage } from './operations.js';
 import { tablesPage } from './tables.js';
 
@@ -13,8 +15,8 @@ const samplesMax = 900;
 // silenceMax is after how many milliseconds without a message the node counts as gone. It sends one a second.
 const silenceMax = 5000;
 
-const [summary, advice, damage, backups, jobs, login, logout, where, container] =
-  ['summary', 'advice', 'damage', 'backups', 'jobs', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
+const [summary, alarm, locksLink, login, logout, where, container] =
+  ['summary', 'alarm', 'locks-link', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
 
 // state is the last message, with all samples. page has an element, and may have the functions update and close.
 let state, catalog, page;
@@ -25,6 +27,8 @@ const isKV = ({ service, operations }) => service === 'kv' && ['SCAN', 'GETEX', 
 function showPage() {
   const [name, detail] = location.hash.slice(1).split('/');
   const pages = { cluster: clusterPage, data: isKV(catalog) ? keysPage : tablesPage, operations: operationsPage };
+  if (hasLocks(catalog)) pages.locks = locksPage;
+  locksLink.hidden = !pages.locks;
   const shown = Object.hasOwn(pages, name) ? name : 'cluster';
   for (const link of document.querySelectorAll('header nav a')) link.ariaCurrent = link.hash === `#${shown}` ? 'page' : null;
   page?.close?.();
@@ -43,19 +47,11 @@ function showSummary(sentence, health) {
 async function receive(message) {
   if (message.command_line) setCommandLine(message.command_line);
   state = { ...message, members: message.members ?? [], samples: [...(state?.samples ?? []), ...(message.samples ?? [])].slice(-samplesMax) };
-  const { name, service, if_lost_for_good: recover } = state.status;
-  showSummary(state.summary, state.health);
+  const { name, service, attention = [] } = state.status;
+  showSummary(state.summary, attention[0]?.severity ?? 'ok');
+  alarm.hidden = !attention.length;
+  if (attention.length) write(alarm.firstChild, `Needs attention: ${attention[0].cause}${attention.length > 1 ? `, and ${attention.length - 1} more` : ''}`);
   write(where, state.demo ? 'demo' : `${service} · seen from ${name}`);
-  advice.hidden = !recover;
-  if (recover && !advice.textContent.endsWith(recover)) fill(advice, 'Restart the lost members. If they are permanently lost: ', h('code', {}, recover));
-  damage.hidden = !state.damage;
-  write(damage, (state.damage ?? []).map((line) => `Damage: ${line}`).join('\n'));
-  backups.hidden = !state.backups;
-  backups.className = state.status.backups?.error ? 'problem' : 'muted';
-  write(backups, `Backups: ${state.backups}`);
-  jobs.hidden = !state.jobs;
-  jobs.className = state.status.jobs?.some((job) => job.error) ? 'problem' : 'muted';
-  write(jobs, (state.jobs ?? []).map((line) => `Job: ${line}`).join('\n'));
   container.classList.remove('stale');
   login.hidden = true;
   container.hidden = false;
@@ -71,7 +67,11 @@ async function askForLogin(error) {
   showSummary('This cluster requires a login', '');
   write(login.querySelector('.error'), loggedIn() ? error.message : '');
   login.hidden = false;
-  container.hidden = damage.hidden = backups.hidden = jobs.hidden = true;
+  container.hidden = alarm.hidden = true;
+  // The next user may have other rights.
+  page?.close?.();
+  page = undefined;
+  fill(container);
   login.elements.user.focus();
   await next(login, 'submit');
   logIn(login.elements.user.value, login.elements.password.value);
@@ -109,8 +109,6 @@ for (;;) {
     }
     showSummary(error.code ? error.message : 'This node is not responding', 'down');
     container.classList.add('stale');
-    backups.classList.add('stale');
-    jobs.classList.add('stale');
   }
   await (document.hidden ? next(document, 'visibilitychange') : new Promise((resolve) => setTimeout(resolve, 500)));
 }
