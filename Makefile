@@ -45,7 +45,7 @@ e2e:
 # Needs chromium, and npm ci in e2e/node.
 pictures:
 	cd e2e && go test . -run Dashboard -count=1 -v
-	for page in demo cluster tables operations; do cp e2e/pictures/$$page-1440-light.png docs/pictures/$$page.png; done
+	for page in demo cluster trouble tables operations; do cp e2e/pictures/$$page-1440-light.png docs/pictures/$$page.png; done
 
 # Archives, packages, SBOMs and checksums of the commit, in dist. For some systems
 # only: make release TARGETS='linux/amd64 darwin/arm64'

@@ -5,6 +5,7 @@ const assert = require('node:assert/strict');
 const fs = require('node:fs');
 const { chromium } = require('playwright-core');
 const { healthy, logIn, number, pictures, press, says, shell, timeout, until } = require('./kit.js');
+const { trouble } = require('./trouble.js');
 
 const [scenario, address, ...args] = process.argv.slice(2);
 
@@ -108,6 +109,26 @@ async function cluster(page, folder, backups) {
   await says(editor.getByRole('alert'), /./);
   assert.match(await call('get', { key: hostile }), /HOME/);
 
+  // Invisible characters are shown as escapes. The editor and the copied command use the true text.
+  const awkward = 'a\nb\u202ec';
+  await call('put', { key: awkward, value: 'x\u200f\ny' });
+  await press(keys, 'Search');
+  await says(keys, /a\\nb\\u202ec\s+string\s+x\\u200f\\ny/);
+  await keys.getByRole('button').filter({ has: page.locator('mark') }).click();
+  await says(editor.locator('pre'), /^x\\u200f\\ny$/);
+  assert.equal(await editor.locator('[name=key]').inputValue(), 'a\\nb\\u202ec');
+  await editor.getByLabel('Value').press('Control+End');
+  await page.keyboard.type('1');
+  await press(editor, 'Save');
+  await says(editor.getByRole('status'), /Saved/);
+  await editor.getByLabel('Value').press('Control+End');
+  await page.keyboard.type('2');
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  await press(editor, 'Copy');
+  shell(`${await page.evaluate(() => navigator.clipboard.readText())} --silent`, folder);
+  assert.equal(JSON.parse(await call('get', { key: awkward })).value, 'x\u200f\ny12');
+  await pictures(page, 'invisible');
+
   // By keyboard alone, with an integer that JavaScript would round.
   await press(editor, 'New key');
   await until(async () => assert.equal(await page.evaluate(() => document.activeElement.name), 'key'));
@@ -152,7 +173,10 @@ async function cluster(page, folder, backups) {
   await press(page, `Make leader: ${follower}`);
   await press(page.getByRole('dialog'), 'Make leader');
   await says(page.locator('.events'), new RegExp(`${follower} leads in term`));
-  await says(page.locator('#backups.muted'), new RegExp(`^Backups: made by ${follower}, up to date at \\S+, log archived up to \\S+$`));
+  await says(page.locator('#facts'), new RegExp(`Backups\\s+made by ${follower}, up to date at \\S+, log archived up to \\S+\\s+Window\\s+restorable from`));
+  await says(page.locator('#facts'), /Election\s+(?!.*has seen no change)\S/);
+  await says(page.locator('h1.ok'), healthy);
+  assert.ok(await page.locator('#attention').isHidden());
   await pictures(page, 'cluster');
 
   // A file takes the name of the backup directory.
@@ -160,8 +184,8 @@ async function cluster(page, folder, backups) {
     fs.rmSync(backups, { recursive: true, force: true });
     fs.writeFileSync(backups, '');
   });
-  await says(page.locator('#backups.problem'), /not a directory/);
-  await says(page.locator('.events'), /Backups have a problem/);
+  await says(page.locator('#attention'), /not a directory/);
+  await says(page.locator('.events'), /backups are failing/);
   await pictures(page, 'backups');
 }
 
@@ -193,6 +217,11 @@ async function service(page, folder, resp) {
   await pictures(page, 'tables');
   assert.deepEqual(await page.evaluate(() => [document.cookie, localStorage.length, sessionStorage.length]), ['', 0, 0]);
 
+  await page.getByRole('link', { name: 'Cluster' }).click();
+  await says(page.locator('#facts'), /no member has a schedule/);
+  assert.doesNotMatch(await page.locator('body').innerText(), /Locks/);
+  await page.getByRole('link', { name: 'Data' }).click();
+
   await press(page, 'Log out');
   await logIn(page, '', clerk);
   await says(page.getByRole('alert'), /@admin/);
@@ -210,7 +239,7 @@ async function service(page, folder, resp) {
   page.on('request', (request) => new URL(request.url()).host === address || problems.push(`a request for ${request.url()}`));
   page.on('dialog', (dialog) => dialog.accept());
   try {
-    await { demo, cluster, service }[scenario](page, ...args);
+    await { demo, cluster, service, trouble: () => trouble(page, address, ...args) }[scenario](page, ...args);
   } catch (error) {
     problems.push(error.stack, `the page says:\n${await page.locator('body').innerText()}`);
   }
