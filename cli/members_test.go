@@ -50,7 +50,7 @@ func TestMembers_Backups(t *testing.T) {
 	scheduled := strings.Replace(lost, "{", `{"backups":true,`, 1)
 	status := strings.Replace(members(leader, voter, scheduled), "{", `{"backups":{"last":"2026-12-21T14:00:03Z","error":"no member makes backups"},`, 1)
 	node := mustServe(t, &fake{reply: done}, withStatus(status))
-	const line = "\nbackups  up to date at 2026-12-21T14:00:03Z; no member makes backups\n"
+	const line = "\nbackups  up to date at 2026-12-21T14:00:03Z\n"
 	const table = `
 NAME  ID  ADDRESS        ROLE    LAG  CONTACT    VERSION  BACKUP SCHEDULE
 n1    1   10.0.0.1:7302  leader  0    now        v1.2.0   no
@@ -58,7 +58,7 @@ n2    2   10.0.0.2:7302  voter   2    now        v1.2.0   unknown
 n3    3   10.0.0.3:7302  voter   -    1m30s ago  -        yes
 `
 	for command, want := range map[string]string{"members": table + line, "status": line} {
-		if got := run(t, "", command, "--addr", node); got.exit != 0 || !strings.Contains(got.out, want) {
+		if got := run(t, "", command, "--addr", node); got.exit != 0 || !strings.Contains(got.out, "\nwarning  no member makes backups\n") || !strings.Contains(got.out, want) {
 			t.Errorf("%s: exit %d, errors %q, output:\n%s", command, got.exit, got.log, got.out)
 		}
 	}
