@@ -347,8 +347,8 @@ func TestImport_RealServers_RedisCluster(t *testing.T) {
 	masters[2].MustKill()
 	mustName(t, node.run(t, "", "import", "redis://"+masters[1].addr), 1, "the keys in the slots 10922-16383: ", "slots 0-5460 may be missing")
 	clients[1].do("CONFIG", "SET", "cluster-require-full-coverage", "yes", "cluster-allow-reads-when-down", "yes")
-	clients[1].do("CLUSTER", "DELSLOTS", "6000")
-	mustName(t, node.run(t, "", "import", "redis://"+masters[1].addr), 1, "slots 6000-6000: no master", "import again when it has recovered")
+	clients[1].do("CLUSTER", "DELSLOTS", "16383")
+	mustName(t, node.run(t, "", "import", "redis://"+masters[1].addr), 1, "slots 16383-16383: no master", "import again when it has recovered")
 }
 
 func TestImport_RealServers_Etcd(t *testing.T) {
