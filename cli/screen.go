@@ -26,7 +26,7 @@ func (s screenSize) fit(lines []screenLine) string {
 	shown, omitted := s.choose(lines, s.rows-1)
 	if omitted > 0 && s.rows > 2 {
 		shown, omitted = s.choose(lines, s.rows-2)
-		shown = append(shown, screenLine{text: fmt.Sprintf("(%d more lines: enlarge the window, or add -n 1 | more)", omitted)})
+		shown = append(shown, screenLine{text: fmt.Sprintf("(%d more lines: add -n 1 | more)", omitted)})
 	}
 	var text strings.Builder
 	for _, line := range shown {

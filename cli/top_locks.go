@@ -58,8 +58,10 @@ func (t *topScreen) lockLines() []screenLine {
 	}
 	lines := []screenLine{labeled(rankFact, "locks", totals)}
 	for i, l := range s.Locks[:min(len(s.Locks), topLocks)] {
-		line := labeled(rankDetail, "", describeLock(l))
-		line.optional = l.Queued == 0
+		line := labeled(rankLaterLock, "", describeLock(l))
+		if l.Queued == 0 {
+			line.rank, line.optional = rankEvent+i, true
+		}
 		lines = append(lines, line)
 		if i == 0 && l.Queued > 0 && len(l.Holders) > 0 {
 			lines[0].rank = rankHeadline

@@ -38,7 +38,7 @@ const (
 	rankFact
 	rankStep
 	rankChart
-	rankDetail
+	rankLaterLock
 	rankSpace
 	rankEvent // of the newest; each older event has the next rank
 )
