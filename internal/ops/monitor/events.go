@@ -48,11 +48,7 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 		}
 	}
 	if leader := leaderOf(after); leader.ID != "" && !sameLeader(before, after) {
-		reason := ""
-		if after.LeaderReason != "" && after.Leader == leader.ID && after.Term == leader.Term {
-			reason = ": " + after.LeaderReason
-		}
-		add(Good, "%s leads in term %d%s", leader.Name, leader.Term, reason)
+		add(Good, "%s leads in term %d", leader.Name, leader.Term)
 	}
 	return events
 }

@@ -28,7 +28,7 @@ func factsOf(now time.Time, s node.Status) (facts []Fact) {
 	}
 	add("backups", cmp.Or(DescribeBackups(s.Backups), "no member has a schedule; see --backup-to"))
 	add("window", describeWindow(now, s.Backups))
-	if s.Cluster != "" {
+	if s.LeaderReason != "" || !s.Time.IsZero() { // release v0.3.0 reports neither
 		add("election", cmp.Or(s.LeaderReason, s.Name+" has seen no change of leader"))
 	}
 	if s.Level > 0 {
