@@ -63,10 +63,11 @@ func TestDashboard_Demo(t *testing.T) {
 func TestDashboard_KeysAndMembers(t *testing.T) {
 	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 3*clusterSize)
 	pages, resps, peers := addrs[:clusterSize], addrs[clusterSize:2*clusterSize], addrs[2*clusterSize:]
-	backups := filepath.Join(t.TempDir(), "backups")
+	backups := filepath.Join(filepath.Dir(binary), "backups") // the nodes get a relative path, since the manual has a picture of it
+	t.Cleanup(func() { _ = os.RemoveAll(backups) })
 	for i := range clusterSize {
 		startInFolder(t, binary, "serve", "--name", fmt.Sprint("n", i+1), "--data-dir", t.TempDir(),
-			"--http", pages[i], "--resp", resps[i], "--peer", peers[i], "--join", strings.Join(peers, ","), "--backup-to", backups, "--backup-every", "1s")
+			"--http", pages[i], "--resp", resps[i], "--peer", peers[i], "--join", strings.Join(peers, ","), "--backup-to", "backups", "--backup-every", "1s")
 	}
 	browse(t, browser, "cluster", pages[0], filepath.Dir(binary), backups)
 }
