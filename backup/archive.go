@@ -18,6 +18,9 @@ import (
 // member that answers has them, there is a gap, and a new backup is due immediately. A member that returns may still fill it.
 
 func (d *duty) archiveIfDue(ctx context.Context, r round) {
+	if !d.mayArchive.due() {
+		return
+	}
 	if r.confirmed && !d.segment.due() && r.status.AppliedIndex >= d.nextEntry() {
 		d.archives = true
 		return
@@ -54,6 +57,9 @@ func (d *duty) archive(ctx context.Context, r round) error {
 		if name.first > next && !knowsMembers(r.status) {
 			return fmt.Errorf("this node lacks log entry %d, and does not know yet which members have it", next)
 		}
+		for slices.Contains(d.own.record.Damaged, name.String()) && name.first > max(firstAvailable(r.status), 1) {
+			name.first-- // the name is taken, and segments may overlap
+		}
 		if err := d.storeSegment(ctx, name); err != nil {
 			return err
 		}
@@ -70,7 +76,7 @@ func (d *duty) archive(ctx context.Context, r round) error {
 
 // fillGaps stores the entries that are missing between two segments, as far as a member has them.
 func (d *duty) fillGaps(ctx context.Context, status node.Status) {
-	if len(d.own.backups) == 0 {
+	if len(d.own.backups) == 0 || !d.mayArchive.due() {
 		return
 	}
 	next := max(d.own.backups[0].Index+1, firstAvailable(status))
@@ -128,7 +134,7 @@ func (d *duty) slowMemberHas(ctx context.Context, status node.Status, index uint
 
 // storeSegment stores a segment and reads it back.
 func (d *duty) storeSegment(ctx context.Context, name segment) error {
-	err := d.store.Put(ctx, name.String(), func(w io.Writer) error {
+	err := putOnce(ctx, d.store, name.String(), func(w io.Writer) error {
 		packed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return err
@@ -139,8 +145,12 @@ func (d *duty) storeSegment(ctx context.Context, name segment) error {
 		return err
 	}
 	_, err = lastWrite(ctx, d.store, name)
-	if isDamage(err) {
-		err = errors.Join(err, d.store.Delete(ctx, name.String()))
+	err = discardIfDamaged(ctx, d.store, name.String(), err)
+	if d.noteUnusable(name.String(), err) {
+		d.mayArchive.backOff(d.atMost(heartbeatEvery), archiveEvery) // well within LogRetention
+	} else if err == nil {
+		d.mayArchive = retry{}
+		delete(d.reader.missing, name.String())
 	}
 	return err
 }

@@ -27,6 +27,9 @@ type catalog struct {
 	unreadable []unreadableBackup
 	// damaged has the errors of the damaged records. Their histories count as having no record.
 	damaged []error
+	// missing and discarded have the names of the unusable files: those that the store does not find, and those in
+	// record.Damaged.
+	missing, discarded []string
 	// partial is true if older backups were left out.
 	partial bool
 }
@@ -44,6 +47,10 @@ func readCatalog(ctx context.Context, store Store, service string) (*catalog, er
 // catalogReader reads a location again and again, and each header only once.
 type catalogReader struct {
 	headers map[string]storedBackup // by name
+	// missing has the listed files that the store did not find, and when to request each again.
+	missing map[string]retry
+	// damaged is record.Damaged of this member, which may not be stored yet.
+	damaged []string
 }
 
 // read is readCatalog, but leaves out all backups before the newest few.
@@ -65,7 +72,7 @@ func (r *catalogReader) read(ctx context.Context, store Store, service string, f
 		return nil, err
 	}
 	var backups []storedBackup
-	for _, object := range objects {
+	for _, object := range r.withoutUnusable(ctx, c, objects) {
 		if s, ok := parseSegment(service, object.Name); ok {
 			c.history(s.cluster).add(s, object.Size)
 		} else if name, ok := parseBackupName(service, object.Name); ok {
@@ -88,13 +95,23 @@ func readRecords(ctx context.Context, store Store, service string) (records map[
 	if err != nil {
 		return nil, nil, err
 	}
+	copies, err := listFirst(ctx, store, copyPrefix(service))
+	if err != nil {
+		return nil, nil, err
+	}
 	records = make(map[string]*record)
 	for _, object := range objects {
 		cluster, ok := parseRecordName(service, object.Name)
 		if !ok {
 			continue
 		}
-		switch r, err := readRecord(ctx, store, service, cluster); {
+		var r *record
+		if len(copies) == 0 {
+			r, _, err = readRecord(ctx, store, object.Name, cluster)
+		} else {
+			r, _, err = readNewestRecord(ctx, store, service, cluster)
+		}
+		switch {
 		case err == nil:
 			records[cluster] = r
 		case isDamage(err):
@@ -168,7 +185,10 @@ func (r *catalogReader) addBackups(ctx context.Context, c *catalog, backups []st
 			h.backups = append(h.backups, b)
 			h.lineage = b.lineage
 			h.bytes += b.size
-		case !errors.Is(errs[i], fs.ErrNotExist): // else it was deleted after the listing
+		case errors.Is(errs[i], fs.ErrNotExist): // usually it was deleted after the listing
+			r.noteMissing(b.name.String())
+			c.missing = append(c.missing, b.name.String())
+		default:
 			c.unreadable = append(c.unreadable, unreadableBackup{b.name, errs[i]})
 		}
 	}

@@ -25,7 +25,7 @@ func hourly() *history {
 // the newest one stay, with the whole log between them.
 func keptFrom(t *testing.T, h *history) int {
 	t.Helper()
-	expired := (&catalog{histories: []*history{h}}).expired(h, hour(6))
+	expired := slices.Concat((&catalog{histories: []*history{h}}).expired(h, hour(6))...)
 	oldest := slices.IndexFunc(h.backups, func(b storedBackup) bool { return !slices.Contains(expired, b.name.String()) })
 	for i := range h.backups {
 		if slices.Contains(expired, h.backups[i].name.String()) == (i == oldest || i == len(h.backups)-1) ||

@@ -50,7 +50,8 @@ func (d directory) removeAbandoned() {
 // isOurs reports whether a name is of a kind that a Scheduler stores.
 func isOurs(name string) bool {
 	suffix := filepath.Ext(name)
-	return suffix == backupSuffix || suffix == segmentSuffix || suffix == recordSuffix && strings.Contains(name, recordPrefix(""))
+	isRecord := strings.Contains(name, recordPrefix("")) || strings.Contains(name, copyPrefix(""))
+	return suffix == backupSuffix || suffix == segmentSuffix || suffix == recordSuffix && isRecord
 }
 
 // Get implements Store.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -34,9 +35,12 @@ type duty struct {
 	recorded State
 	job      job
 	scan     logScan
-	// The timers are due when the catalog must be read again, a heartbeat or a segment must be written, and a backup or
-	// a deletion may begin.
-	reread, heartbeat, segment, mayBackUp, mayDelete timer
+	// The timers are due when the catalog must be read again, a heartbeat or a segment must be written, and the
+	// copies of records must be pruned.
+	reread, heartbeat, segment, prune timer
+	// The retries are due when a backup, a segment or a deletion may begin, the record may be replaced, and a missing
+	// record may cause the catalog to be read again.
+	mayBackUp, mayArchive, mayDelete, mayReplace, maySeekRecord retry
 	// standsInFor is the id of the last leader without a schedule.
 	standsInFor string
 	// archives is true if the last attempt to archive the log succeeded.
@@ -46,10 +50,12 @@ type duty struct {
 }
 
 func (s *Scheduler) newDuty(n *node.Node, status node.Status, reader *catalogReader) *duty {
-	return &duty{
+	d := &duty{
 		Scheduler: s, store: s.schedule.Store, node: n, service: status.Service, cluster: status.Cluster, reader: reader, headersMax: math.MaxInt,
 		succession: succession{named: s.schedule.Replaces, unrecordedPatience: 2*s.atMost(archiveEvery) + dutyEvery, sightings: make(map[string]sighting)},
 	}
+	d.prune.set(copyKept)
+	return d
 }
 
 // step does what is due.
@@ -174,6 +180,7 @@ func (d *duty) refresh(ctx context.Context, now time.Time) error {
 	}
 	own := c.history(d.cluster)
 	own.lineage = d.node.Lineage()
+	d.noteRecordFound(own.record != nil || len(c.damaged) > 0)
 	d.recorded = ""
 	if own.record != nil {
 		d.recorded = own.record.State
@@ -184,11 +191,13 @@ func (d *duty) refresh(ctx context.Context, now time.Time) error {
 	case own.record == nil:
 		own.record = c.firstRecord(own, now)
 	}
+	own.record.Damaged = slices.DeleteFunc(own.record.Damaged, func(name string) bool { return !slices.Contains(c.discarded, name) })
+	d.reader.damaged = slices.Clone(own.record.Damaged)
 	d.catalog = c
 	d.own = own
 	if own.established && c.checkNewest(own) == nil {
 		d.reread.set(d.atMost(catalogEvery))
-	} else if own.established || own.record.State == Refused || own.record.State == "" {
+	} else if own.established || own.record.State == Refused || own.record.State == "" || d.mayBackUp.failures > 0 {
 		d.reread.set(d.atMost(archiveEvery))
 	}
 	return nil
@@ -205,7 +214,9 @@ func (d *duty) refreshRecords(ctx context.Context) (bool, error) {
 		delete(records, h.cluster)
 		switch {
 		case h == d.own:
-			if r == nil && d.recorded != "" {
+			if r != nil {
+				d.noteRecordFound(true)
+			} else if d.recorded != "" && d.maySeekRecord.due() {
 				return false, nil
 			}
 		case (r == nil) != (h.record == nil), r != nil && (r.Verified != h.record.Verified || r.checkpoint().Index != h.record.checkpoint().Index):
@@ -215,6 +226,21 @@ func (d *duty) refreshRecords(ctx context.Context) (bool, error) {
 		}
 	}
 	return len(records) == 0, nil
+}
+
+// noteRecordFound notes whether the location has the record of the cluster. The next heartbeat replaces a record that was
+// deleted, so only a record that stays missing is a failure.
+func (d *duty) noteRecordFound(found bool) {
+	switch {
+	case found:
+		d.maySeekRecord = retry{}
+		d.report(findingRecord, nil)
+	case d.recorded != "" && d.maySeekRecord.due():
+		if d.maySeekRecord.failures > 0 {
+			d.report(findingRecord, fmt.Errorf("%s: %w", recordName(d.service, d.cluster), errNotStored))
+		}
+		d.maySeekRecord.backOff(d.atMost(heartbeatEvery), retryMax)
+	}
 }
 
 // firstRecord returns the record for a history that has none. It keeps what the files of release v0.2.0 imply.
@@ -248,7 +274,7 @@ func (c *catalog) checkNewest(own *history) error {
 			return u.err
 		}
 	}
-	return nil
+	return c.checkMissing(newest, missingBackupsMax)
 }
 
 // writeRecord writes a heartbeat, and reports whether that succeeded. A stranger writes none, and a cluster that was
@@ -262,11 +288,11 @@ func (d *duty) writeRecord(ctx context.Context, r round) bool {
 	record.Term = r.status.Term
 	record.IntervalMS = d.atMost(heartbeatEvery).Milliseconds()
 	record.Stopped = r.last
-	if len(d.own.backups) > 0 && len(d.catalog.unreadable) == 0 && !d.catalog.partial {
+	if len(d.own.backups) > 0 && len(d.catalog.unreadable)+len(d.catalog.missing) == 0 && !d.catalog.partial {
 		oldest := d.own.backups[0].Index
 		record.Checkpoints = slices.DeleteFunc(record.Checkpoints, func(c checkpoint) bool { return c.Index < oldest })
 	}
-	err := writeRecord(ctx, d.store, d.service, record)
+	err := d.storeRecord(ctx, record)
 	d.report(writingRecord, err)
 	if err == nil {
 		d.recorded = record.State

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -47,6 +46,10 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 		if sole && d.mayDelete.due() && d.startDeletion(ctx, r.now.Add(-d.schedule.Keep)) {
 			return
 		}
+		if sole && d.prune.due() {
+			d.run(ctx, jobResult{task: pruning}, func(ctx context.Context) error { return pruneCopies(ctx, d.store, d.service, r.now.Add(-copyKept)) })
+			return
+		}
 	}
 	age := r.now.Sub(newest.name.made)
 	changed := d.isOutdated(newest, r)
@@ -81,15 +84,8 @@ func (d *duty) startDeletion(ctx context.Context, cutoff time.Time) bool {
 		d.report(deleting, nil)
 		return false
 	}
-	d.run(ctx, jobResult{task: deleting}, func(ctx context.Context) error {
-		for _, name := range names {
-			// The order keeps the remaining backups whole, so nothing is deleted after a failure.
-			if err := d.store.Delete(ctx, name); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-		}
-		return nil
-	})
+	locks := d.locks()
+	d.run(ctx, jobResult{task: deleting}, func(ctx context.Context) error { return locks.deleteUnlocked(ctx, d.store, names) })
 	return true
 }
 
@@ -108,17 +104,37 @@ func (d *duty) run(ctx context.Context, result jobResult, work func(context.Cont
 func (d *duty) finishJob(result jobResult) {
 	d.job.cancel()
 	d.job = job{}
-	d.report(result.task, result.err)
+	locked := result.task != backingUp && d.locks().caused(result.err)
+	if locked {
+		d.report(result.task, nil)
+	} else {
+		d.report(result.task, result.err)
+	}
 	d.reread = timer{} // also a request that failed may have taken effect
 	d.heartbeat = timer{}
 	switch {
+	case result.task == pruning && result.err != nil && !locked:
+		d.prune.set(d.atMost(retryAfter))
+	case result.task == pruning:
+		d.prune.set(pruneAfterHeartbeats * d.atMost(heartbeatEvery))
+	case locked:
+		if d.mayDelete.failures == 0 {
+			d.log.Info("expired backups are locked, and stay until the location allows their deletion", "cause", result.err)
+		}
+		d.mayDelete.backOff(d.atMost(retryAfter), retryMax)
 	case result.task == deleting && result.err != nil:
 		d.mayDelete.set(d.atMost(retryAfter))
 	case result.task == deleting:
+		d.mayDelete.failures = 0
 		d.mayDelete.set(tick) // a backup that is due goes first
+	case d.noteUnusable(result.backup.String(), result.err):
+		d.mayBackUp.backOff(d.atMost(retryAfter), retryMax)
 	case result.err != nil:
 		d.mayBackUp.set(d.atMost(retryAfter))
 	default:
+		if d.mayBackUp.failures > 0 {
+			d.mayBackUp = retry{}
+		}
 		d.own.record.Verified = result.backup.String()
 		d.segment = timer{} // so that the log reaches the backup
 	}
@@ -136,7 +152,7 @@ func (d *duty) cancelJob() {
 // backUp stores a backup and reads it back.
 func (d *duty) backUp(ctx context.Context, name backupName) error {
 	began := time.Now()
-	if err := d.store.Put(ctx, name.String(), func(w io.Writer) error { return d.node.Backup(ctx, w) }); err != nil {
+	if err := putOnce(ctx, d.store, name.String(), func(w io.Writer) error { return d.node.Backup(ctx, w) }); err != nil {
 		return err
 	}
 	info, err := d.readBack(ctx, name)
@@ -153,9 +169,7 @@ func (d *duty) readBack(ctx context.Context, name backupName) (info node.BackupI
 		info, err = node.VerifyBackup(file)
 		return err
 	})
-	if isDamage(err) {
-		err = errors.Join(err, d.store.Delete(ctx, name.String()))
-	}
+	err = discardIfDamaged(ctx, d.store, name.String(), err)
 	if err != nil {
 		return info, fmt.Errorf("read back %w", err)
 	}

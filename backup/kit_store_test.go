@@ -21,16 +21,53 @@ import (
 type bucket struct {
 	now func() time.Time
 
-	// mu guards files, and the fields of all clients.
-	mu    sync.Mutex
-	files map[string]file
+	// mu guards files, policy, and the fields of all clients.
+	mu     sync.Mutex
+	files  map[string]file
+	policy policy
+}
+
+// policy is how a bucket treats all its clients.
+type policy struct {
+	// lock is how long a file can be neither replaced nor deleted. The lock of the file held never ends.
+	lock time.Duration
+	held string
+	// versions, unless it is 0, is how often a name can be stored.
+	versions int
+	refusal  error
+	// missing, if set, selects the files that Get does not find. With unlisted, List omits them too.
+	missing  func(name string) bool
+	unlisted bool
+}
+
+func (b *bucket) setPolicy(p policy) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.policy = p
+}
+
+func (p policy) misses(name string) bool { return p.missing != nil && p.missing(name) }
+
+// refusal returns an error if the policy protects a file.
+func (s *memStore) refusal(name string, replaces bool) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.policy
+	f, ok := s.files[name]
+	locked := name == p.held || p.lock > 0 && s.now().Sub(f.stored) < p.lock
+	if ok && (locked || replaces && p.versions > 0 && f.versions >= p.versions) {
+		s.usage.refused++
+		return p.refusal
+	}
+	return nil
 }
 
 // file is a file in a bucket. Its data never changes.
 type file struct {
-	data   []byte
-	stored time.Time
-	by     *memStore
+	data     []byte
+	stored   time.Time
+	by       *memStore
+	versions int
 }
 
 func newBucket(now func() time.Time) *bucket {
@@ -97,8 +134,10 @@ type memStore struct {
 
 // usage is what a client has done.
 type usage struct {
-	// stored and deleted are the names of files.
-	stored, deleted []string
+	// stored, deleted and missed are the names of files.
+	stored, deleted, missed []string
+	// refused counts the requests that the policy has refused.
+	requests, refused int
 	// open is the number of readers that are not closed, and requests that have not returned.
 	open int
 	// met is the faults that have affected a request.
@@ -148,6 +187,9 @@ func (s *memStore) addOpen(n int) {
 func (s *memStore) admit(ctx context.Context, refusal fault) error {
 	s.addOpen(1)
 	defer s.addOpen(-1)
+	s.mu.Lock()
+	s.usage.requests++
+	s.mu.Unlock()
 	if s.meets(hangs) {
 		<-ctx.Done()
 	}
@@ -179,11 +221,14 @@ func (s *memStore) Put(ctx context.Context, name string, write func(io.Writer) e
 	if err := s.admit(ctx, refusesWrites); err != nil {
 		return err
 	}
+	if err := s.refusal(name, true); err != nil {
+		return err
+	}
 	if s.meets(damagesUploads) {
 		data.Truncate(data.Len() / 2)
 	}
 	s.mu.Lock()
-	s.files[name] = file{data.Bytes(), s.now(), s}
+	s.files[name] = file{data.Bytes(), s.now(), s, s.files[name].versions + 1}
 	s.usage.stored = append(s.usage.stored, name)
 	afterPut := s.afterPut
 	s.mu.Unlock()
@@ -203,6 +248,10 @@ func (s *memStore) Get(ctx context.Context, name string) (io.ReadCloser, error) 
 	}
 	s.mu.Lock()
 	f, ok := s.files[name]
+	if s.policy.misses(name) {
+		ok = false
+		s.usage.missed = append(s.usage.missed, name)
+	}
 	s.mu.Unlock()
 	if !ok {
 		return nil, fmt.Errorf("%s: %w", name, fs.ErrNotExist)
@@ -230,8 +279,10 @@ func (s *memStore) List(ctx context.Context, prefix string) ([]backup.Object, er
 		return nil, err
 	}
 	var objects []backup.Object
-	for name, f := range s.contents() { // in no order, since Store promises none
-		if strings.HasPrefix(name, prefix) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, f := range s.files { // in no order, since Store promises none
+		if strings.HasPrefix(name, prefix) && !(s.policy.unlisted && s.policy.misses(name)) {
 			objects = append(objects, backup.Object{Name: name, Size: int64(len(f.data))})
 		}
 	}
@@ -240,6 +291,9 @@ func (s *memStore) List(ctx context.Context, prefix string) ([]backup.Object, er
 
 func (s *memStore) Delete(ctx context.Context, name string) error {
 	if err := s.admit(ctx, refusesDeletes); err != nil {
+		return err
+	}
+	if err := s.refusal(name, false); err != nil {
 		return err
 	}
 	s.mu.Lock()

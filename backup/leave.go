@@ -172,6 +172,9 @@ func (d *duty) conclude(ctx context.Context, r round) {
 		name := backupName{d.service, r.status.AppliedIndex, r.now}
 		if err := d.backUp(ctx, name); err != nil {
 			d.log.Error("the last backup failed", "error", err)
+			if d.noteUnusable(name.String(), err) {
+				d.writeRecord(ctx, r)
+			}
 			return
 		}
 		d.own.record.Verified = name.String()

@@ -173,7 +173,8 @@ func (r *run) checkIntruders() {
 		}
 		for _, name := range used.stored {
 			// A rehearsal notes that it was refused.
-			if h.root == h || name != kv.Service.Name()+"-history-"+h.id+".json" {
+			isRecord := name == kv.Service.Name()+"-history-"+h.id+".json" || strings.HasPrefix(name, kv.Service.Name()+".history-"+h.id)
+			if h.root == h || !isRecord {
 				r.fail("intruder", "%s has stored %s", h.name, name)
 			}
 		}

@@ -3,6 +3,7 @@ package backup_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -507,6 +508,9 @@ func (r *run) storeFault(f fault) {
 	h := r.current
 	r.pass(2 * time.Hour)
 	r.someWrites() // and so a backup, after which the older ones can expire
+	// Each heartbeat is a new file if the bucket replaces none, and for some minutes after that has changed.
+	record := r.bucket.contents()["kv-history-"+h.id+".json"]
+	makesCopies := r.strict || r.now().Sub(record.stored) > r.heartbeat()+time.Second
 	h.setFault(f)
 	r.write(h, 1)
 	time.Sleep(r.heartbeat() + time.Second)
@@ -515,12 +519,15 @@ func (r *run) storeFault(f fault) {
 	r.write(h, 1)
 	time.Sleep(r.lag())
 	r.checkFailing(h, f)
-	before := len(r.bucket.contents())
+	files := func() []string {
+		return slices.DeleteFunc(r.bucket.names(""), func(name string) bool { return makesCopies && strings.Contains(name, ".history-") })
+	}
+	before := len(files())
 	for range 2 { // an idle cluster, and backups that are due again
 		r.pass(2 * time.Hour)
 		time.Sleep(r.lag())
 	}
-	if after := r.bucket.names(""); len(after) > before+1 {
+	if after := files(); len(after) > before+1 {
 		r.fail("storage", "an idle cluster with a failing store has gone from %d files to %v", before, after)
 	}
 	r.checkDuring(f)

@@ -53,6 +53,8 @@ type run struct {
 	// taken has the steps and situations that any seed has had.
 	taken map[string]bool
 	every time.Duration
+	// strict is true while the bucket refuses to replace some files.
+	strict bool
 	// settled is the time of the bubble before which all writes are promised to be in the location.
 	settled time.Time
 	// reader is the client of the bucket with which the checks restore. It has no faults.
@@ -100,6 +102,7 @@ func (r *run) takeSteps() {
 		}
 		r.random = rand.New(rand.NewPCG(r.seed, uint64(2+i)))
 		r.note("STEP %s", s.name)
+		r.drawPolicy(rand.New(rand.NewPCG(^r.seed, uint64(i))))
 		r.resize(s.members)
 		s.take(r)
 		r.someWrites()
@@ -112,6 +115,15 @@ func (r *run) takeSteps() {
 	}
 	r.t.Logf("seed %d: %d days, %d histories, %d writes, %d restores of which %d differ",
 		r.seed, r.now().Sub(began)/day, len(r.all), r.writes, r.restores, len(r.states))
+}
+
+// drawPolicy decides whether the bucket replaces files during a step. A lock ends before a file leaves the window.
+func (r *run) drawPolicy(random *rand.Rand) {
+	p := pick(random, []policy{{}, {}, {}, {versions: 1}, {versions: 6}, {lock: day}})
+	r.strict = p.lock > 0 || p.versions > 0
+	p.refusal = backup.ErrLocked
+	r.note("the bucket locks files for %v, and limits their versions to %d", p.lock, p.versions)
+	r.bucket.setPolicy(p)
 }
 
 // count notes whether a kind of step or a situation has occurred.

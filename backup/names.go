@@ -2,16 +2,18 @@ package backup
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// A location holds three kinds of files for a service. Other files are never touched.
+// A location holds four kinds of files for a service. Other files are never touched.
 //
 //	SERVICE-INDEX-TIME.qbk            a backup; its header names its cluster
 //	SERVICE-FIRST-LAST-CLUSTER.qlog   a segment of the archived log
 //	SERVICE-history-CLUSTER.json      the record of a history; release v0.2.0 writes none
+//	SERVICE.history-CLUSTER-N.json    a newer copy of a record that could not be replaced
 
 const (
 	backupSuffix  = ".qbk"
@@ -74,6 +76,28 @@ func recordName(service, cluster string) string {
 func parseRecordName(service, name string) (cluster string, ok bool) {
 	cluster = strings.TrimSuffix(strings.TrimPrefix(name, recordPrefix(service)), recordSuffix)
 	return cluster, recordName(service, cluster) == name && isClusterID(cluster)
+}
+
+// recordCopy is the name of a copy of a record. The number rises with each copy, and is at least its Unix time in
+// microseconds. The name counts down, so that a sorted listing begins with the newest copy.
+type recordCopy struct {
+	service, cluster string
+	number           int64
+}
+
+// copyPrefix has a dot, which keeps the many copies out of the listings of the other files.
+func copyPrefix(service string) string { return service + ".history-" }
+
+// String returns the name.
+func (c recordCopy) String() string {
+	return fmt.Sprintf("%s%s-%019d%s", copyPrefix(c.service), c.cluster, math.MaxInt64-c.number, recordSuffix)
+}
+
+func parseRecordCopy(service, name string) (c recordCopy, ok bool) {
+	cluster, digits, _ := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(name, copyPrefix(service)), recordSuffix), "-")
+	countdown, _ := strconv.ParseInt(digits, 10, 64)
+	c = recordCopy{service, cluster, math.MaxInt64 - countdown}
+	return c, c.String() == name && isClusterID(cluster) && countdown > 0
 }
 
 // isClusterID reports whether text can be the id of a cluster, or its beginning. It excludes the copies that file

@@ -53,6 +53,10 @@ type record struct {
 	Holds map[string]hold `json:"holds,omitempty"`
 	// BackupDue is when wrong contents of a member have last become known. A backup from before must not stay the newest.
 	BackupDue time.Time `json:"backup_due,omitzero"`
+	// Damaged has the names of damaged uploads that could not be deleted because they are locked.
+	Damaged []string `json:"damaged,omitempty"`
+	// Supersedes is set only in a stored copy. It is the CRC-32C of the file that could not be replaced.
+	Supersedes uint32 `json:"supersedes,omitempty"`
 }
 
 // checkpoint says that no write after the log entry Index was acknowledged before Time.
@@ -108,23 +112,25 @@ func decodeRecord(text []byte) (*record, error) {
 	return r, json.Unmarshal(file.History, r)
 }
 
-func writeRecord(ctx context.Context, store Store, service string, r *record) error {
+func writeRecord(ctx context.Context, store Store, name string, r *record) error {
 	text, err := r.encode()
 	if err != nil {
 		return err
 	}
-	return store.Put(ctx, recordName(service, r.Cluster), func(w io.Writer) error {
+	return store.Put(ctx, name, func(w io.Writer) error {
 		_, err := w.Write(text)
 		return err
 	})
 }
 
-func readRecord(ctx context.Context, store Store, service, cluster string) (r *record, err error) {
-	err = read(ctx, store, recordName(service, cluster), func(file io.Reader) error {
+// readRecord returns the record in a file, and the checksum of that file even if it is damaged.
+func readRecord(ctx context.Context, store Store, name, cluster string) (r *record, checksum uint32, err error) {
+	err = read(ctx, store, name, func(file io.Reader) error {
 		text, err := io.ReadAll(io.LimitReader(file, recordBytesMax))
 		if err != nil {
 			return err
 		}
+		checksum = crc32.Checksum(text, castagnoli)
 		r, err = decodeRecord(text)
 		if err == nil && r.Cluster != cluster {
 			return errors.New("this is the record of another history")
@@ -132,7 +138,7 @@ func readRecord(ctx context.Context, store Store, service, cluster string) (r *r
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, checksum, err
 	}
-	return r, nil
+	return r, checksum, nil
 }

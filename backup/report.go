@@ -17,12 +17,15 @@ const (
 	backingUp
 	archiving
 	writingRecord
+	findingRecord
 	deleting
+	pruning
 	tasks
 )
 
 var taskNames = [tasks]string{
-	"a request to the location", "reading the location", "a regular backup", "the copy of the log", "writing the record of the history", "deleting old backups",
+	"a request to the location", "reading the location", "a regular backup", "the copy of the log", "writing the record of the history",
+	"reading the record of the history back", "deleting old backups", "deleting old heartbeats",
 }
 
 // reporter keeps the status of a Scheduler, and logs its changes.

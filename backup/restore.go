@@ -100,6 +100,9 @@ func planRestore(ctx context.Context, store Store, service string, at Point) (*r
 		return nil, fmt.Errorf("%w; choose a cluster with --history (serve --restore-history, Point.History):%s", c.damaged[0], describeAll(c.histories))
 	}
 	plan, err := c.plan(at)
+	if missing := c.checkMissing(time.Time{}, 1); missing != nil && errors.Is(err, ErrNoBackups) {
+		return nil, missing // the cluster must not start empty
+	}
 	// A backup that cannot be read may be the right one, and of another history.
 	for _, u := range slices.Backward(c.unreadable) {
 		tooOld := plan != nil && u.name.made.Before(plan.backup.name.made)

@@ -9,27 +9,43 @@ import (
 // started again while production is down.
 const refusalKept = 30 * 24 * time.Hour
 
-// expired returns the names of the files that no moment from cutoff on needs and no hold keeps, in the order in which to
-// delete them. own must be the only current history, and its newest backup must have been read back.
-func (c *catalog) expired(own *history, cutoff time.Time) (names []string) {
+// expired returns the names of the files that no moment from cutoff on needs and no hold keeps: a list for each history,
+// in the order in which to delete them. own must be the only current history, and its newest backup must have been read back.
+func (c *catalog) expired(own *history, cutoff time.Time) (lists [][]string) {
+	held := own.heldFiles()
+	add := func(names []string) {
+		names = slices.DeleteFunc(names, func(name string) bool { return held[name] })
+		if len(names) > 0 {
+			lists = append(lists, names)
+		}
+	}
 	for _, h := range c.histories {
 		if h != own && c.endedBefore(h, cutoff) {
-			names = append(names, h.filesBefore(len(h.backups), h.archived)...)
-			names = append(names, recordName(c.service, h.cluster))
+			add(append(h.filesBefore(len(h.backups), h.archived), recordName(c.service, h.cluster)))
 		} else if base := h.baseAt(cutoff); base >= 0 {
-			names = append(names, h.filesBefore(base, h.backups[base].Index)...)
+			add(h.filesBefore(base, h.backups[base].Index))
 		}
 	}
-	// The owner of an unreadable backup is unknown, but every moment after a later base is restored from that base.
 	if base := own.baseAt(cutoff); base >= 0 {
-		for _, u := range c.unreadable {
-			if u.name.made.Before(own.backups[base].name.made) {
-				names = append(names, u.name.String())
-			}
-		}
+		add(c.straysBefore(own.backups[base]))
 	}
-	held := own.heldFiles()
-	return slices.DeleteFunc(names, func(name string) bool { return held[name] })
+	return lists
+}
+
+// straysBefore returns the names of the unreadable and unusable files from before a backup. The owner of such a backup is
+// unknown, but every moment after a later base is restored from that base.
+func (c *catalog) straysBefore(base storedBackup) []string {
+	names := slices.Concat(c.missing, c.discarded)
+	for _, u := range c.unreadable {
+		names = append(names, u.name.String())
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		if s, ok := parseSegment(c.service, name); ok {
+			return s.cluster != base.Cluster || s.last > base.Index
+		}
+		b, ok := parseBackupName(c.service, name)
+		return !ok || !b.made.Before(base.name.made)
+	})
 }
 
 // baseAt returns the position of the newest backup from before a time, or -1. All later moments are restored from
@@ -56,15 +72,21 @@ func (c *catalog) endedBefore(h *history, t time.Time) bool {
 	})
 }
 
-// filesBefore returns the names of the first count backups, and then of the segments that end at or before an entry.
+// filesBefore returns the names of the first count backups, and of the segments that end at or before an entry. The oldest
+// come first, since their locks end first, and each segment follows all backups that need it.
 func (h *history) filesBefore(count int, index uint64) (names []string) {
-	for _, b := range h.backups[:count] {
-		names = append(names, b.name.String())
-	}
+	backups := h.backups[:count]
 	for _, s := range h.segments {
-		if s.last <= index {
-			names = append(names, s.String())
+		if s.last > index {
+			continue
 		}
+		for ; len(backups) > 0 && backups[0].Index < s.last; backups = backups[1:] {
+			names = append(names, backups[0].name.String())
+		}
+		names = append(names, s.String())
+	}
+	for _, b := range backups {
+		names = append(names, b.name.String())
 	}
 	return names
 }

@@ -18,7 +18,7 @@ func TestExpired_BackupWithAWrongClock(t *testing.T) {
 		stored(1, now.Add(-9*time.Hour), 9*time.Hour), stored(2, now.Add(-8*time.Hour), 8*time.Hour), stored(3, time.Unix(9, 0), time.Hour),
 	}}
 	c := catalog{histories: []*history{own}}
-	if got := c.expired(own, now.Add(-2*time.Hour)); !slices.Equal(got, []string{own.backups[0].name.String()}) {
+	if got := slices.Concat(c.expired(own, now.Add(-2*time.Hour))...); !slices.Equal(got, []string{own.backups[0].name.String()}) {
 		t.Errorf("%v have expired", got)
 	}
 }

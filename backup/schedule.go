@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/node"
 )
 
@@ -29,6 +30,8 @@ const (
 	catalogEvery = 10 * time.Minute
 	// retryAfter is the time after which a failed backup or deletion is tried again.
 	retryAfter = time.Minute
+	// retryMax is the longest pause between requests for a file that is missing or locked.
+	retryMax = 10 * time.Minute
 	// stopWithin bounds the work after the context of Run has ended.
 	stopWithin = 8 * time.Second
 	// locationCharsMax bounds node.BackupStatus.Location to 3 KiB of JSON. The status of a member must fit 64 KiB.
@@ -261,3 +264,15 @@ type timer struct{ at time.Time }
 func (t *timer) set(interval time.Duration) { t.at = time.Now().Add(interval - tick/2) }
 
 func (t *timer) due() bool { return !time.Now().Before(t.at) }
+
+// retry is a timer that counts consecutive failures. The zero value is due.
+type retry struct {
+	timer
+	failures int
+}
+
+// backOff counts a failure, and sets the timer to a pause that doubles from first to longest.
+func (r *retry) backOff(first, longest time.Duration) {
+	r.failures++
+	r.set(backoff.Schedule{Min: first, Max: longest}.After(r.failures))
+}

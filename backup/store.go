@@ -9,6 +9,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"io"
 )
 
@@ -25,6 +26,33 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 	// String names the location in messages. It holds no secret.
 	String() string
+}
+
+// ErrLocked is wrapped by the error of a Store that refuses to replace or delete a file on purpose, as under a retention
+// policy. A Scheduler does not count that as a failure, and deletes the file later.
+var ErrLocked = errors.New("the file is locked")
+
+// SortedStore is a Store that can list the first of many files cheaply. A Store that neither replaces nor deletes files
+// should implement it, because it gets a file for each heartbeat.
+type SortedStore interface {
+	Store
+	// ListFirst is like List, but may omit any files other than the count files whose names sort first.
+	ListFirst(ctx context.Context, prefix string, count int) ([]Object, error)
+}
+
+// listedFirst leaves room for some foreign files before the wanted one.
+const listedFirst = 16
+
+func listFirst(ctx context.Context, store Store, prefix string) ([]Object, error) {
+	if watched, ok := store.(watchedStore); ok {
+		ctx, dog := watched.watch(ctx)
+		defer dog.stop()
+		return listFirst(ctx, watched.Store, prefix)
+	}
+	if sorted, ok := store.(SortedStore); ok {
+		return sorted.ListFirst(ctx, prefix, listedFirst)
+	}
+	return store.List(ctx, prefix)
 }
 
 // Object is a file in a Store.

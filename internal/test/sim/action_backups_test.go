@@ -22,6 +22,18 @@ type backupFiles struct {
 	byName sync.Map
 	// outages counts the faults that make the location fail.
 	outages atomic.Int32
+	// locked, once it is set, is called for each refusal to replace or delete a file.
+	locked atomic.Pointer[func()]
+}
+
+// checkLock returns an error if a file can be neither replaced nor deleted.
+func (f *backupFiles) checkLock(name string) error {
+	refused := f.locked.Load()
+	if _, found := f.byName.Load(name); !found || refused == nil {
+		return nil
+	}
+	(*refused)()
+	return backup.ErrLocked
 }
 
 // backupStore is the access of one process to backupFiles. It ends when the process loses power.
@@ -39,7 +51,7 @@ func (s backupStore) Put(ctx context.Context, name string, write func(io.Writer)
 	var data bytes.Buffer
 	err := write(&data)
 	sleep(ctx, storeLatency)
-	if err := cmp.Or(err, s.failure(ctx)); err != nil {
+	if err := cmp.Or(err, s.failure(ctx), s.files.checkLock(name)); err != nil {
 		return err
 	}
 	s.files.byName.Store(name, data.Bytes())
@@ -64,7 +76,7 @@ func (s backupStore) List(ctx context.Context, prefix string) (objects []backup.
 }
 
 func (s backupStore) Delete(ctx context.Context, name string) error {
-	if err := s.failure(ctx); err != nil {
+	if err := cmp.Or(s.failure(ctx), s.files.checkLock(name)); err != nil {
 		return err
 	}
 	s.files.byName.Delete(name)
@@ -100,6 +112,11 @@ var _ = register(feature{
 			return r.Close()
 		})
 	},
+})
+
+var _ = register(feature{
+	name: "locked-store", class: classSetting, needs: "scheduled-backups",
+	prepare: func(a *actor) { stateOf[backupFiles](a.simulation).locked.Store(new(a.activate)) },
 })
 
 // The outages of a run are shorter than backup.LogRetention, so they excuse no gap.
