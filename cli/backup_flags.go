@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/backup/s3"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
@@ -20,6 +22,7 @@ type backupFlags struct {
 	every    time.Duration
 	keep     lifetime
 	replaces []string
+	bucket   s3.Config
 }
 
 func (f *backupFlags) addTo(cmd *cobra.Command) {
@@ -29,17 +32,22 @@ func (f *backupFlags) addTo(cmd *cobra.Command) {
 	flags.DurationVar(&f.every, "backup-every", time.Hour, "interval between regular backups")
 	flags.Var(&f.keep, "backup-keep", "retention period for point-in-time restore")
 	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this cluster takes over --backup-to")
+	flags.StringVar(&f.bucket.Encryption, "backup-sse", "", "server-side encryption to request from S3: AES256, aws:kms or aws:kms:dsse")
+	flags.StringVar(&f.bucket.KMSKeyID, "backup-sse-kms-key", "", "id, alias or ARN of the KMS key for --backup-sse, which then defaults to aws:kms")
 }
 
 // schedule returns the schedule that the flags describe. Without --backup-to, it has no Store.
 func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
+	if f.bucket != (s3.Config{}) && !strings.HasPrefix(f.to, s3Scheme) {
+		return backup.Schedule{}, usage("--backup-sse and --backup-sse-kms-key need --backup-to s3://BUCKET/PREFIX: only S3 encrypts backups")
+	}
 	if f.to == "" {
 		return backup.Schedule{}, nil
 	}
 	if f.every < time.Second {
 		return backup.Schedule{}, usage("--backup-every is %v: must be at least 1s", f.every)
 	}
-	store, err := openStore(f.to)
+	store, err := openStoreWith(f.to, f.bucket)
 	if err != nil {
 		return backup.Schedule{}, usage("--backup-to: %v", err)
 	}

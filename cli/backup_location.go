@@ -19,9 +19,11 @@ import (
 const s3Scheme = "s3://"
 
 // openStore returns the store at a location, which is s3://bucket/prefix or a directory.
-func openStore(location string) (backup.Store, error) {
+func openStore(location string) (backup.Store, error) { return openStoreWith(location, s3.Config{}) }
+
+func openStoreWith(location string, config s3.Config) (backup.Store, error) {
 	if strings.HasPrefix(location, s3Scheme) {
-		return s3.Open(location)
+		return s3.New(location, config)
 	}
 	if err := checkScheme(location); err != nil {
 		return nil, err

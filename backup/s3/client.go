@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"regexp"
 	"strings"
@@ -37,6 +38,9 @@ type client struct {
 	limit  time.Duration
 	keys   credentials.Value
 	region string
+	// header is added to the request, and If-None-Match if createOnly is set.
+	header     http.Header
+	createOnly bool
 
 	err  error     // of the transport; minio-go would reword it around standIn
 	date time.Time // of the answer, by the clock of the server if it tells
@@ -84,6 +88,10 @@ func (c *client) address(r *http.Request) *http.Request {
 	r = r.Clone(c.ctx)
 	r.URL, r.Host = &u, u.Host
 	r.Header.Set("Accept-Encoding", "identity") // offsets and sizes are those of the object
+	maps.Copy(r.Header, c.header)
+	if c.createOnly {
+		r.Header.Set("If-None-Match", "*")
+	}
 	return c.sign(r)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/base/backoff"
 )
 
@@ -33,6 +34,7 @@ const (
 type request struct {
 	verb, key string        // for the error
 	right     string        // the action that a policy must allow
+	advice    string        // for a denial that may have another cause than the right
 	extra     time.Duration // is added to the stall limits
 
 	failures, stalls int
@@ -70,7 +72,7 @@ func (s *store) backOff(ctx context.Context, r *request, cause error) error {
 	retryable := isRetryable(cause)
 	if answer, ok := errors.AsType[minio.ErrorResponse](cause); ok {
 		retryable = s.adaptTo(answer) || retryable
-		cause = serverError{answer, r.right}
+		cause = serverError{answer, r.right, r.advice}
 	} else if !errors.Is(cause, ctx.Err()) {
 		// Only the text: a missing token file is not a missing backup, and a broken connection is not a truncated one.
 		cause = errors.New(cause.Error())
@@ -114,7 +116,7 @@ func (s *store) adaptTo(answer minio.ErrorResponse) bool {
 func isRetryable(err error) bool {
 	if answer, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		switch answer.Code {
-		case "SlowDown", "InternalError", "RequestTimeout", "OperationAborted", "BadDigest", "IncompleteBody", "XAmzContentSHA256Mismatch":
+		case "SlowDown", "InternalError", "RequestTimeout", "OperationAborted", "ConditionalRequestConflict", "BadDigest", "IncompleteBody", "XAmzContentSHA256Mismatch":
 			return true
 		}
 		status := answer.StatusCode
@@ -134,19 +136,28 @@ type permanent struct{ error }
 type serverError struct {
 	answer minio.ErrorResponse
 	right  string
+	advice string
 }
 
 // Error implements error.
 func (e serverError) Error() string {
 	text := fmt.Sprintf("%s: %s (status %d)", oneLine(e.answer.Code), oneLine(e.answer.Error()), e.answer.StatusCode)
-	if e.answer.Code == "AccessDenied" {
-		text += "; the credentials need the right " + e.right
+	switch {
+	case e.isLock():
+		return text + "; the bucket does not allow this object to be replaced or deleted"
+	case e.answer.Code != "AccessDenied":
+		return text
+	case e.advice != "":
+		return text + "; " + e.advice + "; otherwise the credentials need the right " + e.right
 	}
-	return text
+	return text + "; the credentials need the right " + e.right
 }
 
-// Is makes the error match fs.ErrNotExist or fs.ErrPermission. A missing bucket is not a missing file.
+// Is makes the error match fs.ErrNotExist, fs.ErrPermission or backup.ErrLocked. A missing bucket is not a missing file.
 func (e serverError) Is(target error) bool {
+	if target == backup.ErrLocked {
+		return e.isLock()
+	}
 	return target == fs.ErrNotExist && e.answer.Code == "NoSuchKey" || target == fs.ErrPermission && e.answer.Code == "AccessDenied"
 }
 

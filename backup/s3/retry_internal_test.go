@@ -104,7 +104,11 @@ func TestStore_RefusalsNameTheRightAndKeepOneSocket(t *testing.T) {
 				t.Fatalf("%v is of the wrong kind", err)
 			}
 		}
-		if dials, _ := m.conns(); dials != 1 || m.count(kind) != 5 {
+		requests := 5
+		if kind == "put" {
+			requests *= 2 // without and with If-None-Match
+		}
+		if dials, _ := m.conns(); dials != 1 || m.count(kind) != requests {
 			t.Errorf("5 refusals took %d connections and %d requests", dials, m.count(kind))
 		}
 	})

@@ -13,8 +13,10 @@ import (
 	"net/http"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
@@ -40,6 +42,11 @@ type Config struct {
 	// Transport makes all requests, including requests for credentials. It replaces AWS_CA_BUNDLE and the proxy
 	// variables.
 	Transport http.RoundTripper
+	// Encryption is the server-side encryption that uploads request: AES256, aws:kms or aws:kms:dsse. By default they
+	// request none, and the bucket's default applies.
+	Encryption string
+	// KMSKeyID is the id, alias or ARN of the key. With it, the default of Encryption is aws:kms.
+	KMSKeyID string
 }
 
 // Open returns the store at s3://BUCKET/PREFIX, with the settings of the environment. It makes no request.
@@ -97,6 +104,7 @@ type store struct {
 	settings    *settings
 	credentials credentialCache
 	sweeper     sweeper
+	createOnly  atomic.Bool // whether the last object was stored with If-None-Match
 
 	mu     sync.Mutex // guards region
 	region string     // settings.region, until the server names another region
@@ -107,13 +115,19 @@ func (s *store) String() string { return strings.TrimSuffix(scheme+s.bucket+"/"+
 
 // List implements backup.Store.
 func (s *store) List(ctx context.Context, prefix string) ([]backup.Object, error) {
+	return s.ListFirst(ctx, prefix, 0)
+}
+
+// ListFirst implements backup.SortedStore. It lists all files if count is 0, or if the server does not sort them, as in a
+// directory bucket.
+func (s *store) ListFirst(ctx context.Context, prefix string, count int) ([]backup.Object, error) {
 	var objects []backup.Object
 	var token string
 	for range maxPages {
 		var page minio.ListBucketV2Result
 		r := &request{verb: "list", key: s.prefix + prefix, right: "s3:ListBucket"}
 		err := s.do(ctx, r, func(c *client) (err error) {
-			page, err = c.ListObjectsV2(standIn, r.key, "", token, "/", 0)
+			page, err = c.ListObjectsV2(standIn, r.key, "", token, "/", count)
 			return err
 		})
 		if err != nil {
@@ -125,7 +139,10 @@ func (s *store) List(ctx context.Context, prefix string) ([]backup.Object, error
 				objects = append(objects, backup.Object{Name: name, Size: object.Size})
 			}
 		}
-		if !page.IsTruncated {
+		if count > 0 && !slices.IsSortedFunc(objects, func(a, b backup.Object) int { return strings.Compare(a.Name, b.Name) }) {
+			count = 0
+		}
+		if !page.IsTruncated || count > 0 && len(objects) >= count {
 			return objects, nil
 		}
 		if page.NextContinuationToken == token {
@@ -145,6 +162,7 @@ func (s *store) nameOf(key string) (string, bool) {
 // Delete implements backup.Store.
 func (s *store) Delete(ctx context.Context, name string) error {
 	r := &request{verb: "delete", key: s.prefix + name, right: "s3:DeleteObject"}
+	r.advice = "if nodes are not meant to delete, set a very long --backup-keep (Schedule.Keep)"
 	err := s.do(ctx, r, func(c *client) error {
 		return c.RemoveObject(ctx, standIn, r.key, minio.RemoveObjectOptions{})
 	})

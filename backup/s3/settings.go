@@ -35,6 +35,8 @@ type settings struct {
 	sts       string            // the endpoint that gives out roles; empty for that of Amazon
 	keys      credentials.Value // of Config
 	transport http.RoundTripper
+
+	encryption http.Header // nil for the bucket's default
 }
 
 var regionName = regexp.MustCompile(`^[\w-]+$`)
@@ -62,6 +64,10 @@ func loadSettings(config Config) (*settings, error) {
 	}
 	if s.keys != (credentials.Value{}) && !isComplete(s.keys) {
 		return nil, errors.New("set both Config.AccessKeyID and Config.SecretAccessKey, or no credentials")
+	}
+	s.encryption, err = encryptionHeaders(config)
+	if err != nil {
+		return nil, err
 	}
 	if endpoint := cmp.Or(config.Endpoint, endpointOf("s3")); endpoint != "" {
 		s.endpoint, err = parseEndpoint(endpoint)

@@ -89,7 +89,7 @@ func (u *upload) Write(p []byte) (n int, err error) {
 }
 
 func (u *upload) request() *request {
-	return &request{verb: "write", key: u.store.prefix + u.name, right: "s3:PutObject"}
+	return &request{verb: "write", key: u.store.prefix + u.name, right: "s3:PutObject", advice: u.store.settings.encryptionAdvice()}
 }
 
 // digests returns the checksums of the pending bytes. A bucket with Object Lock requires MD5.
@@ -114,7 +114,8 @@ func (u *upload) finish() error {
 func (u *upload) sendWhole() error {
 	r := u.request()
 	md5Sum, sha256Sum := u.digests()
-	return u.store.do(u.ctx, r, func(c *client) error {
+	return u.commit(r, func(c *client) error {
+		c.header = u.store.settings.encryption
 		_, err := c.PutObject(u.ctx, standIn, r.key, bytes.NewReader(u.pending), int64(len(u.pending)), md5Sum, sha256Sum,
 			minio.PutObjectOptions{DisableContentSha256: true}) // that is, no signature for each chunk
 		return err
@@ -125,6 +126,7 @@ func (u *upload) begin() error {
 	r := u.request()
 	u.mark = rand.Text()
 	return u.store.do(u.ctx, r, func(c *client) (err error) {
+		c.header = u.store.settings.encryption
 		u.id, err = c.NewMultipartUpload(u.ctx, standIn, r.key, minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}})
 		if err == nil && u.id == "" {
 			return errors.New("the server returned no upload id")
@@ -161,7 +163,7 @@ func (u *upload) sendPart() error {
 func (u *upload) complete() error {
 	r := u.request()
 	r.extra = time.Duration(u.sent/firstPartBytes) * assemblyPerPart
-	err := u.store.do(u.ctx, r, func(c *client) error {
+	err := u.commit(r, func(c *client) error {
 		_, err := c.CompleteMultipartUpload(u.ctx, standIn, r.key, u.id, u.parts, minio.PutObjectOptions{})
 		return err
 	})
