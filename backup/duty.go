@@ -47,6 +47,8 @@ type duty struct {
 	archives bool
 	// clusterOffset is how far the clock of the cluster was ahead of this node's in the last confirmed round; nil before that.
 	clusterOffset *time.Duration
+	// agreed is the last time that the clocks of a majority have confirmed, and agreedAt the monotonic clock then.
+	agreed, agreedAt time.Time
 }
 
 func (s *Scheduler) newDuty(n *node.Node, status node.Status, reader *catalogReader) *duty {
@@ -149,6 +151,12 @@ func (d *duty) clockOffset(status node.Status) time.Duration {
 		if m.Voter && m.Reached && m.ClockOffsetMS >= (offset-clockLeadMax).Milliseconds() {
 			agreeing++
 		}
+	}
+	now := platform.Of(d.node).Now().UTC()
+	if agreeing > d.node.Voters()/2 {
+		d.agreed, d.agreedAt = now.Add(offset), time.Now()
+	} else if !d.agreed.IsZero() && now.Add(offset).Sub(d.agreed) <= time.Since(d.agreedAt)+clockLeadMax {
+		return offset // the clock of an idle cluster lags after all wall clocks were set ahead
 	}
 	if agreeing <= d.node.Voters()/2 && d.clusterOffset != nil && offset > *d.clusterOffset+clockLeadMax {
 		return *d.clusterOffset
