@@ -119,7 +119,7 @@ func (d *duty) finishJob(result jobResult) {
 		d.prune.set(pruneAfterHeartbeats * d.atMost(heartbeatEvery))
 	case locked:
 		if d.mayDelete.failures == 0 {
-			d.log.Info("expired backups are locked, and stay until the location allows their deletion", "cause", result.err)
+			d.log.Info("expired backups are locked, and stay until the location allows their deletion", "reason", result.err)
 		}
 		d.mayDelete.backOff(d.atMost(retryAfter), retryMax)
 	case result.task == deleting && result.err != nil:

@@ -42,7 +42,7 @@ func (d *duty) storeRecord(ctx context.Context, r *record) error {
 	}
 	if refusal != nil {
 		if d.mayReplace.failures == 0 {
-			d.log.Info("the record of the history cannot be replaced; storing heartbeats under new names", "cause", refusal)
+			d.log.Info("the record of the history cannot be replaced; storing heartbeats under new names", "reason", refusal)
 		}
 		d.mayReplace.backOff(d.atMost(heartbeatEvery), retryMax)
 	}
