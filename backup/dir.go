@@ -3,26 +3,29 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/quorate/quorate/internal/sys/atomicfile"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
-// Dir returns the Store in a directory, which is created when the first file is stored.
+// Dir returns the Store in a directory, which is created when the first file is stored. Its files are private unless
+// the directory is shared with a group or by an ACL, as docs/BACKUPS.md describes.
 func Dir(path string) Store { return directory(path) }
 
 type directory string
 
 // Put implements Store.
 func (d directory) Put(_ context.Context, name string, write func(io.Writer) error) error {
-	if err := os.MkdirAll(string(d), 0o700); err != nil {
+	if err := platform.MkdirShared(string(d)); err != nil {
 		return err
 	}
 	d.removeAbandoned()
-	return atomicfile.Write(filepath.Join(string(d), name), write)
+	return atomicfile.WriteShared(filepath.Join(string(d), name), write)
 }
 
 // abandonedAfter is the time without a write after which an incomplete file is taken for that of a killed node.
@@ -56,7 +59,11 @@ func isOurs(name string) bool {
 
 // Get implements Store.
 func (d directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(filepath.Join(string(d), name))
+	file, err := os.Open(filepath.Join(string(d), name))
+	if errors.Is(err, os.ErrPermission) {
+		return nil, fmt.Errorf("%w; if nodes use different accounts, share the directory and its existing files with a common group (mode 2770) or by an inherited ACL", err)
+	}
+	return file, err
 }
 
 // List implements Store.

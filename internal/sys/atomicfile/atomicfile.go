@@ -4,8 +4,10 @@ package atomicfile
 import (
 	"errors"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"github.com/quorate/quorate/internal/sys/platform"
 )
@@ -21,7 +23,21 @@ func Write(name string, write func(io.Writer) error) error {
 		return err
 	}
 	platform.MakePrivate(file)
-	err = write(file)
+	return complete(file, name, write)
+}
+
+// WriteShared is Write for a file that the accounts which share its directory can read too: see platform.CreateShared.
+func WriteShared(name string, write func(io.Writer) error) error {
+	file, err := platform.CreateShared(name + PartSuffix + strconv.FormatUint(rand.Uint64(), 10))
+	if err != nil {
+		return err
+	}
+	return complete(file, name, write)
+}
+
+// complete fills a new file, and gives it its final name.
+func complete(file *os.File, name string, write func(io.Writer) error) error {
+	err := write(file)
 	if err == nil {
 		err = file.Sync()
 	}

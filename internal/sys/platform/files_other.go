@@ -20,8 +20,12 @@ func Rename(source, target string) error { return os.Rename(source, target) }
 // MakePrivate lets only its owner use a file, if its file system has modes.
 func MakePrivate(file *os.File) { _ = file.Chmod(privateMode) }
 
-// makePrivate is MakePrivate by name.
-func makePrivate(name string) { _ = os.Chmod(name, privateMode) }
+// restrict is MakePrivate by name. A directory has its mode from the start.
+func restrict(name string, isDir bool) {
+	if !isDir {
+		_ = os.Chmod(name, privateMode)
+	}
+}
 
 // OpenLog opens a private file for appending. It can be renamed while it is open.
 func OpenLog(name string) (*os.File, error) {

@@ -85,13 +85,13 @@ func MakePrivate(file *os.File) {
 	// The handle may not change the ACL, and the name of standard output is no path.
 	path := make([]uint16, windows.MAX_LONG_PATH)
 	if _, err := windows.GetFinalPathNameByHandle(windows.Handle(file.Fd()), &path[0], windows.MAX_LONG_PATH, 0); err == nil {
-		makePrivate(windows.UTF16ToString(path))
+		protect(windows.UTF16ToString(path), privateACL)
 	}
 }
 
-// makePrivate is MakePrivate by name.
-func makePrivate(name string) {
-	descriptor, err := windows.SecurityDescriptorFromString(privateACL)
+// protect gives a file an ACL that inherits nothing.
+func protect(name, sddl string) {
+	descriptor, err := windows.SecurityDescriptorFromString(sddl)
 	if err != nil {
 		return
 	}

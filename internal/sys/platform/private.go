@@ -8,7 +8,7 @@ import (
 )
 
 // privateFS makes files and directories that only the user of this process can read, also in a directory that others
-// can open.
+// can open. On Windows, the accounts that the directory names keep their rights: see restrictedACL.
 type privateFS struct{ vfs.FS }
 
 // Create implements vfs.FS.
@@ -34,7 +34,12 @@ func (p privateFS) Lock(name string) (io.Closer, error) {
 
 // MkdirAll implements vfs.FS.
 func (p privateFS) MkdirAll(dir string, perm os.FileMode) error {
-	return p.FS.MkdirAll(dir, perm&0o700)
+	_, missing := os.Stat(dir)
+	err := p.FS.MkdirAll(dir, perm&0o700)
+	if err == nil && missing != nil {
+		restrict(dir, true)
+	}
+	return err
 }
 
 // Unwrap implements vfs.FS.
@@ -43,6 +48,6 @@ func (p privateFS) Unwrap() vfs.FS { return p.FS }
 // hide makes a file private that was made without an error.
 func hide(name string, err error) {
 	if err == nil {
-		makePrivate(name)
+		restrict(name, false)
 	}
 }
