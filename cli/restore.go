@@ -49,6 +49,7 @@ their existing data. serve --restore performs the same restore on first start.`,
 				return failed("%v", err)
 			}
 			defer file.Close()
+			p.shareWithService(dir)
 			meter := p.showProgress(cmd)
 			info, err := node.Restore(p.service, node.Config{Dir: dir, ArgsBytesMax: limit, Log: slog.New(slog.DiscardHandler)}, meter.Reader("restoring", file))
 			meter.Stop()

@@ -34,7 +34,12 @@ func aloneWait(addr string) time.Duration {
 	return 6 * time.Second
 }
 
-func (p *program) serveCommand() *cobra.Command { return p.serveWith((*serverFlags).run) }
+func (p *program) serveCommand() *cobra.Command {
+	return p.serveWith(func(s *serverFlags, ctx context.Context) error {
+		p.shareWithService(s.config.Dir)
+		return s.run(ctx)
+	})
+}
 
 // serveWith returns the command serve, which ends with a call of run.
 func (p *program) serveWith(run func(*serverFlags, context.Context) error) *cobra.Command {

@@ -11,3 +11,6 @@ func onlyOnWindows() error {
 func (windowsService) install(*program, []string) error          { return onlyOnWindows() }
 func (windowsService) uninstall(context.Context, *program) error { return onlyOnWindows() }
 func (windowsService) run(*program, []string) error              { return onlyOnWindows() }
+
+// shareWithService does nothing: only Windows has services that install has recorded.
+func (*program) shareWithService(string) {}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,9 @@ import (
 
 // stopMax bounds the time that server.Run takes to stop, and that the log takes to be written.
 const stopMax = 30*time.Second + logCloseMax
+
+// stopWait is how long the service manager and uninstall wait for a stop. A machine that shuts down is busy.
+const stopWait = 2 * stopMax
 
 // install creates the service that runs the command line serve. It does not start it.
 func (s windowsService) install(p *program, serve []string) error {
@@ -44,15 +48,23 @@ func (s windowsService) install(p *program, serve []string) error {
 	defer service.Close()
 	// The last action is repeated, and an hour without a failure resets the count.
 	restarts := []mgr.RecoveryAction{{Type: mgr.ServiceRestart, Delay: time.Second}, {Type: mgr.ServiceRestart, Delay: 5 * time.Second}}
-	if err = service.SetRecoveryActions(restarts, uint32(time.Hour/time.Second)); err == nil {
+	err = errors.Join(service.SetRecoveryActions(restarts, uint32(time.Hour/time.Second)), setPreshutdownTimeout(service))
+	if err == nil {
 		_ = eventlog.Remove(s.name) // it is left if sc delete has removed the service
 		err = eventlog.InstallAsEventCreate(s.name, eventlog.Error|eventlog.Warning|eventlog.Info)
 	}
 	if err != nil {
 		return s.failure(errors.Join(err, service.Delete()))
 	}
+	p.warnOfAccess(s.account, s.adoptDataDir(p, serve))
 	_, err = fmt.Fprintf(p.out, "The service %s starts at each boot. To start it now: net start %[1]s\n", s.name)
 	return printed(err)
+}
+
+// setPreshutdownTimeout makes a shutdown of Windows wait for the service. The default is 10 s, whatever the wait hint says.
+func setPreshutdownTimeout(service *mgr.Service) error {
+	info := binary.NativeEndian.AppendUint32(nil, uint32(stopWait.Milliseconds())) // a SERVICE_PRESHUTDOWN_INFO
+	return windows.ChangeServiceConfig2(service.Handle, windows.SERVICE_CONFIG_PRESHUTDOWN_INFO, &info[0])
 }
 
 // uninstall stops the service and deletes it.
@@ -80,7 +92,7 @@ func (s windowsService) uninstall(ctx context.Context, p *program) error {
 
 // stopService stops a service if it runs, and waits for its end.
 func stopService(ctx context.Context, service *mgr.Service) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*stopMax)
+	ctx, cancel := context.WithTimeout(ctx, stopWait)
 	defer cancel()
 	for {
 		status, err := service.Query()
@@ -156,7 +168,7 @@ func (h serviceHandler) Execute(_ []string, requests <-chan svc.ChangeRequest, s
 		case request := <-requests:
 			switch request.Cmd {
 			case svc.Stop, svc.PreShutdown, svc.Shutdown:
-				status <- svc.Status{State: svc.StopPending, WaitHint: uint32(stopMax.Milliseconds())}
+				status <- svc.Status{State: svc.StopPending, CheckPoint: 1, WaitHint: uint32(stopWait.Milliseconds())}
 				stop()
 			case svc.ParamChange:
 				select {

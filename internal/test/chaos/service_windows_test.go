@@ -10,8 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"golang.org/x/sys/windows"
+	"golang.org/x/sys/windows/registry"
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/mgr"
 
@@ -47,6 +49,11 @@ func TestService(t *testing.T) {
 	service, err := manager.OpenService(name)
 	c.must(err)
 	defer service.Close()
+	var timeoutMS, size uint32
+	c.must(windows.QueryServiceConfig2(service.Handle, windows.SERVICE_CONFIG_PRESHUTDOWN_INFO, (*byte)(unsafe.Pointer(&timeoutMS)), 4, &size))
+	if timeoutMS < 60_000 || timeoutMS > 90_000 { // the default is 10 s, and 180 s in Wine
+		t.Errorf("a shutdown waits for %d ms", timeoutMS)
+	}
 	control := func(request svc.Cmd) {
 		t.Helper()
 		_, err := service.Control(request)
@@ -118,4 +125,56 @@ func TestService_Failure_EndsTheProcess(t *testing.T) {
 	if ended, err := process.Wait(); err != nil || ended.ExitCode() != 1 {
 		t.Errorf("the process ended with %v (%v)", ended, err)
 	}
+}
+
+// The account of a service gets what an administrator has served before the installation, and restores or serves after it.
+func TestService_Account_GetsTheData(t *testing.T) {
+	if !*services {
+		t.Skip("runs with -services")
+	}
+	parent := filepath.Join(t.TempDir(), "private") // Wine lets a file inherit rights even if its ACL says not to
+	dir, name := filepath.Join(parent, "data"), fmt.Sprint("quorate-account-", os.Getpid())
+	c := newAlone(t, dir)
+	private, err := windows.SecurityDescriptorFromString("D:P(A;OICI;FA;;;OW)(A;OICI;FA;;;SY)(A;OICI;FA;;;BA)")
+	c.must(err)
+	attributes := windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: private}
+	c.must(windows.CreateDirectory(windows.StringToUTF16Ptr(parent), &attributes))
+	serve := func() {
+		c.start(0)
+		c.count(0, 1)
+		c.run("backup", "state.qbk", "--addr", c.nodes[0].config.RESP)
+		c.stop(0)
+	}
+	expect := func(when, path string, want bool) {
+		t.Helper()
+		descriptor, err := windows.GetNamedSecurityInfo(filepath.Join(dir, path), windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
+		c.must(err)
+		if strings.Contains(descriptor.String(), ";WD)") != want {
+			t.Errorf("%s, %s has the ACL %s", when, path, descriptor)
+		}
+	}
+	serve()
+	expect("at first", ".", false)
+	expect("at first", "node.json", false)
+
+	// Of all grants, Wine keeps only those to Everyone. Windows would refuse that account, so the test edits the registry.
+	c.run("service", "install", "--service-name", name, "serve", "--data-dir", dir)
+	defer c.run("service", "uninstall", "--service-name", name)
+	everyone, err := windows.CreateWellKnownSid(windows.WinWorldSid)
+	c.must(err)
+	account, _, _, err := everyone.LookupAccount("")
+	c.must(err)
+	key, err := registry.OpenKey(registry.LOCAL_MACHINE, `SYSTEM\CurrentControlSet\Services\`+name, registry.SET_VALUE)
+	c.must(err)
+	defer key.Close()
+	c.must(key.SetStringValue("ObjectName", account))
+	c.must(platform.GrantAll(dir, everyone))
+	expect("after a grant", "node.json", true)
+
+	c.must(os.RemoveAll(dir))
+	c.run("restore", "state.qbk", "--data-dir", dir)
+	expect("after a restore", ".", true)
+	c.must(os.RemoveAll(dir))
+	serve()
+	expect("after serve", ".", true)
 }
