@@ -100,14 +100,10 @@ func readRecords(ctx context.Context, store Store, service string) (records map[
 		return nil, nil, err
 	}
 	records = make(map[string]*record)
-	for _, object := range objects {
-		cluster, ok := parseRecordName(service, object.Name)
-		if !ok {
-			continue
-		}
+	for _, cluster := range recordedClusters(service, objects) {
 		var r *record
 		if len(copies) == 0 {
-			r, _, err = readRecord(ctx, store, object.Name, cluster)
+			r, _, err = readOriginal(ctx, store, service, cluster)
 		} else {
 			r, _, err = readNewestRecord(ctx, store, service, cluster)
 		}

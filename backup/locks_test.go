@@ -43,6 +43,9 @@ func TestScheduler_StrictStore(t *testing.T) {
 				if status := c.backups(); status.Failures > 0 {
 					t.Errorf("the status is %+v, and the log:\n%s", status, c.log.String())
 				}
+				if record := s.bucket.contents()["kv-history-"+c.id()+".json"].data; !strings.Contains(string(record), `"state": "current"`) {
+					t.Errorf("an earlier release would read %s", record)
+				}
 				c.version(3)
 				c.stop(c.members...)
 				s.expectVersion(*newest, 3)

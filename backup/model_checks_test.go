@@ -173,7 +173,7 @@ func (r *run) checkIntruders() {
 		}
 		for _, name := range used.stored {
 			// A rehearsal notes that it was refused.
-			isRecord := name == kv.Service.Name()+"-history-"+h.id+".json" || strings.HasPrefix(name, kv.Service.Name()+".history-"+h.id)
+			isRecord := strings.HasPrefix(name, kv.Service.Name()+"-history-"+h.id+".") || strings.HasPrefix(name, kv.Service.Name()+".history-"+h.id)
 			if h.root == h || !isRecord {
 				r.fail("intruder", "%s has stored %s", h.name, name)
 			}

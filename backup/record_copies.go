@@ -29,8 +29,8 @@ const (
 // replacement, so any failure leads to a copy.
 func (d *duty) storeRecord(ctx context.Context, r *record) error {
 	var refusal error
-	if d.mayReplace.due() || d.recorded == "" {
-		refusal = writeRecord(ctx, d.store, recordName(d.service, d.cluster), r)
+	if d.mayReplace.due() || d.recorded != r.State {
+		refusal = writeRecord(ctx, d.store, d.originalName(ctx, r), r)
 		if refusal == nil {
 			d.mayReplace = retry{}
 			return nil
@@ -51,7 +51,7 @@ func (d *duty) storeRecord(ctx context.Context, r *record) error {
 
 // writeCopy stores a record as the newest copy.
 func writeCopy(ctx context.Context, store Store, service string, r record) error {
-	_, checksum, err := readRecord(ctx, store, recordName(service, r.Cluster), r.Cluster)
+	_, checksum, err := readOriginal(ctx, store, service, r.Cluster)
 	if err != nil && !isDamage(err) {
 		return err
 	}
@@ -80,7 +80,7 @@ func newestCopy(ctx context.Context, store Store, service, cluster string) (newe
 
 // readNewestRecord returns the record of a cluster, or the copy that supersedes it together with the name of that copy.
 func readNewestRecord(ctx context.Context, store Store, service, cluster string) (*record, recordCopy, error) {
-	original, checksum, originalErr := readRecord(ctx, store, recordName(service, cluster), cluster)
+	original, checksum, originalErr := readOriginal(ctx, store, service, cluster)
 	if originalErr != nil && !isDamage(originalErr) {
 		return nil, recordCopy{}, originalErr
 	}

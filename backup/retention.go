@@ -21,7 +21,7 @@ func (c *catalog) expired(own *history, cutoff time.Time) (lists [][]string) {
 	}
 	for _, h := range c.histories {
 		if h != own && c.endedBefore(h, cutoff) {
-			add(append(h.filesBefore(len(h.backups), h.archived), recordName(c.service, h.cluster)))
+			add(append(h.filesBefore(len(h.backups), h.archived), provisionalName(c.service, h.cluster), recordName(c.service, h.cluster)))
 		} else if base := h.baseAt(cutoff); base >= 0 {
 			add(h.filesBefore(base, h.backups[base].Index))
 		}
