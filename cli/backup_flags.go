@@ -33,13 +33,13 @@ func (f *backupFlags) addTo(cmd *cobra.Command) {
 	flags.Var(&f.keep, "backup-keep", "retention period for point-in-time restore")
 	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this cluster takes over --backup-to")
 	flags.StringVar(&f.bucket.Encryption, "backup-sse", "", "server-side encryption to request from S3: AES256, aws:kms or aws:kms:dsse")
-	flags.StringVar(&f.bucket.KMSKeyID, "backup-sse-kms-key", "", "id, alias or ARN of the KMS key for --backup-sse, which then defaults to aws:kms")
+	flags.StringVar(&f.bucket.KMSKeyID, "backup-sse-kms-key-id", "", "id, alias or ARN of the KMS key for --backup-sse, which then defaults to aws:kms")
 }
 
 // schedule returns the schedule that the flags describe. Without --backup-to, it has no Store.
 func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
 	if f.bucket != (s3.Config{}) && !strings.HasPrefix(f.to, s3Scheme) {
-		return backup.Schedule{}, usage("--backup-sse and --backup-sse-kms-key need --backup-to s3://BUCKET/PREFIX: only S3 encrypts backups")
+		return backup.Schedule{}, usage("--backup-sse and --backup-sse-kms-key-id need --backup-to s3://BUCKET/PREFIX: only S3 encrypts backups")
 	}
 	if f.to == "" {
 		return backup.Schedule{}, nil

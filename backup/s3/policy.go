@@ -44,7 +44,7 @@ func encryptionHeaders(config Config) (http.Header, error) {
 // encryptionAdvice returns what else may be wrong if an upload is denied. S3 does not say which
 // condition of a policy has failed.
 func (s *settings) encryptionAdvice() string {
-	const names = "--backup-sse and --backup-sse-kms-key (Config.Encryption, Config.KMSKeyID)"
+	const names = "--backup-sse and --backup-sse-kms-key-id (Config.Encryption, Config.KMSKeyID)"
 	switch s.encryption.Get(encryptionHeader) {
 	case "":
 		return "if the bucket's policy requires the header x-amz-server-side-encryption, set " + names

@@ -35,7 +35,7 @@ func TestPut_Encryption(t *testing.T) {
 			}
 			for _, data := range [][]byte{{1}, twoParts} {
 				wantError(t, put(t.Context(), m.store(), "a", data), "x-amz-server-side-encryption", "--backup-sse")
-				wantError(t, put(t.Context(), m.storeAt("s3://bkt/p", Config{KMSKeyID: "other"}), "a", data), "--backup-sse-kms-key", "kms:GenerateDataKey")
+				wantError(t, put(t.Context(), m.storeAt("s3://bkt/p", Config{KMSKeyID: "other"}), "a", data), "--backup-sse-kms-key-id", "kms:GenerateDataKey")
 				s := m.storeAt("s3://bkt/p", config)
 				must(t, put(t.Context(), s, "a", data))
 				must(t, expect(t.Context(), s, "a", data))
