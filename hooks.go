@@ -73,6 +73,9 @@ func init() {
 			RehearsalStep: rehearsalStep,
 			DescribeKey:   describeKey,
 		},
+		Repair: engine.RepairHooks[Service, Tx, View]{
+			Decode: decodeLine, Name: nameRow, Find: findRow, Show: showRow, Convert: convertRow, Store: storeRow,
+		},
 		Legacy: engine.LegacyHooks[Service, Call]{Calls: resolveCalls, WithOutcome: withOutcome, Replayed: replayed},
 	}
 }

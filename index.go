@@ -38,15 +38,13 @@ type indexInfo struct {
 	appendKey func(dst []byte, row decodedRow) []byte
 }
 
-// decodedRow is a *keyAndRow of any types. It prints as its key.
-type decodedRow fmt.Stringer
+// decodedRow is a *keyAndRow of any types.
+type decodedRow any
 
 type keyAndRow[K, V any] struct {
 	key K
 	row V
 }
-
-func (r *keyAndRow[K, V]) String() string { return fmt.Sprintf("%.64q", fmt.Sprint(r.key)) }
 
 // NewIndex returns an index of the rows for which key returns true. Every service that has the
 // table must list the index in Define. The function key must depend only on its arguments; if
@@ -275,7 +273,7 @@ func (x *indexInfo) row(view *View, entry, rowKey []byte) decodedRow {
 func (x *indexInfo) entry(rowKey []byte, row decodedRow) (entry []byte, err *Error) {
 	defer func() {
 		if p := recover(); p != nil {
-			message := fmt.Sprintf("the function of index %q panicked for row %s", x.Name, row)
+			message := fmt.Sprintf("the function of index %q panicked for %s", x.Name, x.table.rowName(rowKey))
 			entry, err = nil, &Error{Code: CodePanicked, Message: message, cause: fmt.Errorf("%s: %v\n%s", message, p, debug.Stack())}
 		}
 	}()
@@ -285,8 +283,8 @@ func (x *indexInfo) entry(rowKey []byte, row decodedRow) (entry []byte, err *Err
 		return nil, nil
 	}
 	if entry = append(entry, rowKey[len(x.table.prefix):]...); len(entry) > KeyBytesMax {
-		return nil, Errorf(CodeTooLarge, "the keys of row %s in index %q and in its table have %d bytes together, over the limit of %d",
-			row, x.Name, len(entry)-len(x.prefix), KeyBytesMax-len(x.prefix))
+		return nil, Errorf(CodeTooLarge, "the keys of %s in index %q and in its table have %d bytes together, over the limit of %d",
+			x.table.rowName(rowKey), x.Name, len(entry)-len(x.prefix), KeyBytesMax-len(x.prefix))
 	}
 	return entry, nil
 }

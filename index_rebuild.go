@@ -63,7 +63,7 @@ func (x *indexInfo) computeEntries(view *View, within keyRange) (found []compute
 	scan := func(deadline time.Time) bool {
 		rows, size := prefixRange(x.table.prefix), 0
 		for rowKey, stored := range view.unexpired(view.state.Scan(rows.start, rows.end)) {
-			entry, err := x.entry(rowKey, x.table.decode(view, rowKey, stored))
+			entry, err := x.scannedEntry(view, rowKey, stored)
 			if err != nil || size > computedBytesMax || time.Until(deadline) < 0 {
 				return false
 			}
@@ -79,6 +79,15 @@ func (x *indexInfo) computeEntries(view *View, within keyRange) (found []compute
 		x.failNotReady(view)
 	}
 	return found
+}
+
+// scannedEntry returns the entry of a row for computeEntries.
+func (x *indexInfo) scannedEntry(view *View, rowKey, stored []byte) (entry []byte, err *Error) {
+	if !view.skipsFailedRows {
+		return x.entry(rowKey, x.table.decode(view, rowKey, stored))
+	}
+	_ = view.attempt(func() { entry, _ = x.entry(rowKey, x.table.decode(view, rowKey, stored)) }) // a failed row has no key
+	return entry, nil
 }
 
 // scanTable is scan for an index that is not ready.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // indexedRow is what the indexes of a table have of one row. Each write to a row is between Tx.beforeWrite and
@@ -60,8 +61,33 @@ func (t *Tx) oldRow(table *tableInfo, rowKey []byte) *indexedRow {
 			return t.olderRow(table, rowKey, stored)
 		}
 	}
+	if t.repairs {
+		return t.repairedRow(table, rowKey)
+	}
 	// A row that is older than an index may be one that cannot have an entry. It must be possible to replace it.
 	row, _ := t.indexedRow(table, rowKey)
+	return row
+}
+
+// repairedRow is oldRow for a row that may be undecodable, or may block the fill of an index. The check of a unique key must
+// then not wait for that fill, which other such rows may block too.
+func (t *Tx) repairedRow(table *tableInfo, rowKey []byte) (row *indexedRow) {
+	var failed *Error
+	err := t.attempt(func() { row, failed = t.indexedRow(table, rowKey) })
+	if err != nil {
+		row = table.unindexedRow(rowKey)
+		for _, x := range table.indexes {
+			t.removeEntry(x.ID, rowKey)
+		}
+	}
+	if err == nil && failed == nil {
+		return row
+	}
+	schema.Touch(t.state, table.name) // ends the backoff of a failing fill
+	t.skipsFailedRows = true
+	if t.at.Scans != nil {
+		t.at.Scans = &index.ScanBudget{TimeMax: t.at.Scans.TimeMax} // the shared budget has given up on this table
+	}
 	return row
 }
 
@@ -134,6 +160,9 @@ func (x *indexInfo) put(tx *Tx, entry, rowKey []byte, expiry logtime.Time) {
 
 // checkUnique ends the transaction unless a row is the only one with its key.
 func (x *indexInfo) checkUnique(tx *Tx, entry, rowKey []byte) {
+	if l := tx.lineageOf(x.table); l != nil && !x.ready(&tx.View) && l.waits(&tx.View) {
+		return // a failed row was replaced, so another rehearsal will compare all keys
+	}
 	tx.awaitWhole(x.table)
 	if x.isTaken(&tx.View, entry, rowKey) { // the user may have no right to know by which row
 		tx.fail(Errorf(CodeConflict, "another row of table %q has the same key in the unique index %q", x.Table, x.Name))
@@ -170,8 +199,7 @@ func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 		return ""
 	}
 	if other := x.duplicate(&tx.View, entry, rowKey); other != nil {
-		stored, _ = tx.get(other)
-		return fmt.Sprintf("%s and %s", x.table.decode(&tx.View, other, stored), row)
+		return fmt.Sprintf("%s and %s", x.table.keyText(other), x.table.keyText(rowKey))
 	}
 	return ""
 }
@@ -180,6 +208,7 @@ func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 func replayIndexed(tx *Tx, replay func(admit func(key []byte) bool) error) error {
 	var rows []*indexedRow
 	seen := make(map[string]bool)
+	tx.repairs = true // the other node has decided whether it may write the rows
 	gate := newReplayGate(tx)
 	err := replay(func(key []byte) bool {
 		name, _, _ := bytes.Cut(key, []byte{0})

@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // After a failed rehearsal, no node of the older release is left to write the waiting tables. This release then deletes
-// their rows, which the older release can read as well. It stores a row only if that lets the migrations begin.
+// their rows, which the older release can read as well. It stores a row only if that lets the migrations begin, or if
+// an administrator replaces a failed row in its old form.
 
 // deleteRow deletes a row of a listed or retired table.
 func (t *Tx) deleteRow(table *tableInfo, rowKey []byte) {
@@ -103,6 +106,46 @@ func (l *lineage) leavesFailedRows(view *View, rowKey []byte, failure *schema.Fa
 	return slices.ContainsFunc(failure.Remaining(view.state), func(row schema.FailedRow) bool { return !bytes.Equal(row.Key, rowKey) })
 }
 
+// isOldForm reports whether a row of a waiting lineage has the table and the version in which the older release stores it.
+func (l *lineage) isOldForm(view *View, table *tableInfo, stored []byte) bool {
+	version, _ := codec.SplitVersion(stored)
+	stage, recorded := schema.StageOf(view.state, table.recordKey)
+	return l.table != nil && stage == schema.Live && version == max(recorded, 1) && (table != l.table || version < table.version)
+}
+
+// replaceFailed replaces a failed row in its old form. The leader then rehearses again, and a rollback remains possible.
+func (l *lineage) replaceFailed(tx *Tx, table *tableInfo, row engine.Row) {
+	failure := tx.failedRehearsal()
+	if failure == nil || !tx.unindex(table, row.Key, failure) {
+		l.await(&tx.View, table.name)
+	}
+	l.admitOldForm(tx, table, row.Key, row.Stored, failure)
+	tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
+	if table == l.table && table.indexes != nil {
+		tx.reindex(table.unindexedRow(row.Key))
+	}
+}
+
+// admitOldForm ends the transaction unless a row replaces a failed row, and can be migrated. It invalidates the indexes
+// that only the older release can update.
+func (l *lineage) admitOldForm(tx *Tx, table *tableInfo, rowKey, stored []byte, failure *schema.Failure) {
+	if !failure.Lists(rowKey) || !l.isOldForm(&tx.View, table, stored) {
+		l.await(&tx.View, table.name)
+	}
+	if table == l.table {
+		table.checkConverted(&tx.View, rowKey, rowKey, table.current(&tx.View, rowKey, stored))
+	} else {
+		newKey, converted := tx.service.retired[table.name].verified(&tx.View, rowKey, stored)
+		l.table.entriesOf(&tx.View, newKey, converted)
+	}
+	for _, id := range index.OfTable(tx.state, table.name) {
+		if !slices.Contains(tx.service.info.Indexes, id) {
+			id.Invalidate(tx.state)
+			schema.Touch(tx.state, id.Table)
+		}
+	}
+}
+
 // unindex removes a row of a waiting table from all its indexes, including those that only the older release has. It
 // reports whether the row exists.
 func (t *Tx) unindex(table *tableInfo, rowKey []byte, failure *schema.Failure) (found bool) {
@@ -157,7 +200,7 @@ func (t *Tx) removeEntry(id index.ID, rowKey []byte) {
 }
 
 // replayGate applies the rules for waiting tables to a transaction that another node has run, possibly with the older
-// release. So no row is stored between a rehearsal and the beginning of its migrations.
+// release. So no untried row is stored between a rehearsal and the beginning of its migrations.
 type replayGate struct {
 	tx *Tx
 	// waiting and failure describe the state before the transaction. waiting has each name of the waiting lineages.
@@ -190,13 +233,14 @@ func (g *replayGate) admit(name string, rowKey []byte) {
 	g.written = append(g.written, rowKey)
 }
 
-// finish ends the transaction if it has stored a row in a table that still waits.
+// finish ends the transaction if it has stored a row in a table that still waits, except as replaceFailed does.
 func (g *replayGate) finish() {
 	for _, rowKey := range g.written {
 		name, _, _ := bytes.Cut(rowKey, []byte{0})
 		l := g.waiting[string(name)]
-		if _, stored := g.tx.state.Get(rowKey); stored && l.waits(&g.tx.View) {
-			l.await(&g.tx.View, string(name))
+		if stored, found := g.tx.state.Get(rowKey); found && l.waits(&g.tx.View) {
+			table, _ := g.tx.service.storedTable(string(name))
+			l.admitOldForm(g.tx, table, rowKey, stored, g.failure)
 		}
 	}
 }

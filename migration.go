@@ -26,7 +26,7 @@ import (
 // release, and other writes wait. Once the migration has begun, the older release is refused.
 //
 // If the rehearsal fails, the status names the row. Rows can then be read and deleted, and the last failed row can
-// be overwritten.
+// be overwritten. Package rows can replace each failed row in its old version.
 func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) Table[K, V] {
 	if convert == nil {
 		panic(migrateUsage)
@@ -154,12 +154,6 @@ func (t *tableInfo) checkConverted(view *View, oldKey, newKey, stored []byte) {
 // rowName names a row in a message.
 func (t *tableInfo) rowName(rowKey []byte) string {
 	return fmt.Sprintf("row %s of table %q", t.keyText(rowKey), t.name)
-}
-
-// keyText returns the key of a row as its type prints it.
-func (t *tableInfo) keyText(rowKey []byte) string {
-	key, _ := codec.KeyOf(t.keyType) // NewTable has checked the type
-	return showKey(key, t.keyType, rowKey[len(t.prefix):])
 }
 
 func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {

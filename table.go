@@ -353,8 +353,8 @@ func (t *table[K, V]) readKey(view *View, rowKey []byte) (key K) {
 	key, r.key = r.key, *new(K)
 	t.release(r)
 	if !ok || len(rest) > 0 {
-		view.fault("key %.64q of table %s is not a %s: it is damaged, or the table had a different key type",
-			rowKey[len(t.prefix):], t.name, reflect.TypeFor[K]())
+		view.fault("key %s of table %s is not a %s: it is damaged, or the table had a different key type",
+			t.keyText(rowKey), t.name, reflect.TypeFor[K]())
 	}
 	return key
 }
@@ -410,8 +410,8 @@ func (t *table[K, V]) readRow(view *View, rowKey, stored []byte) (row V) {
 // mustRead fails if the row under rowKey could not be read.
 func (t *table[K, V]) mustRead(view *View, rowKey []byte, err error) {
 	if err != nil {
-		view.fault("row %.64q of table %s is not a %s: %w; a newer release wrote it, or it is damaged",
-			rowKey[len(t.prefix):], t.name, reflect.TypeFor[V](), err)
+		view.fault("row %s of table %s is not a %s: %w; a newer release wrote it, or it is damaged",
+			t.keyText(rowKey), t.name, reflect.TypeFor[V](), err)
 	}
 }
 

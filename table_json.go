@@ -63,6 +63,8 @@ type lineFields struct {
 
 // jsonTable converts the rows of a table to JSON and back.
 type jsonTable interface {
+	// appendKey appends the field of a key, with a comma before it.
+	appendKey(dst, key []byte, p purpose) []byte
 	// appendLine appends the fields of a row, each with a comma before it.
 	appendLine(dst, key, stored []byte, p purpose) []byte
 	// keyFromJSON and rowFromJSON return what is stored for the JSON of a key or a row.
@@ -144,23 +146,28 @@ func (t *table[K, V]) check(key, stored []byte, sizeLimit int) error {
 	return nil
 }
 
-func (t *table[K, V]) appendLine(dst, key, stored []byte, p purpose) []byte {
+func (t *table[K, V]) appendKey(dst, key []byte, p purpose) []byte {
 	var k K
-	var v V
-	ownKey, ownRow := !gotype.ShownAsStored(reflect.TypeFor[K]()), !gotype.ShownAsStored(reflect.TypeFor[V]())
-	parseKey, parseRow := t.keyFromJSON, t.rowFromJSON
-	if p == forDisplay && ownKey {
+	parseKey := t.keyFromJSON
+	if p == forDisplay && !gotype.ShownAsStored(t.keyType) {
 		parseKey = nil
 	}
+	_, readable := t.key.Read(reflect.ValueOf(&k).Elem(), key)
+	return appendExact(dst, "key", k, readable, key, parseKey)
+}
+
+func (t *table[K, V]) appendLine(dst, key, stored []byte, p purpose) []byte {
+	var v V
+	ownKey, ownRow := !gotype.ShownAsStored(reflect.TypeFor[K]()), !gotype.ShownAsStored(reflect.TypeFor[V]())
+	parseRow := t.rowFromJSON
 	if p == forDisplay && ownRow {
 		parseRow = nil
 	}
 	if p != forDisplay && (ownKey || ownRow) {
 		dst = append(dst, `,"own_json":true`...)
 	}
-	_, readable := t.key.Read(reflect.ValueOf(&k).Elem(), key)
-	dst = appendExact(dst, "key", k, readable, key, parseKey)
-	readable = t.row.Read(new(codec.Reader), stored, reflect.ValueOf(&v).Elem()) == nil
+	dst = t.appendKey(dst, key, p)
+	readable := t.row.Read(new(codec.Reader), stored, reflect.ValueOf(&v).Elem()) == nil
 	if row, ok := any(&v).(engine.TextRow); ok && readable && p == forExport {
 		if text := row.FormatRow(); text != nil {
 			if again, err := parseRow(json.RawMessage(text), true); err == nil && bytes.Equal(again, stored) {
@@ -302,25 +309,32 @@ func tableNames(s *Service) []string {
 	return names
 }
 
-// importRow stores the row in a line of exportRows. It returns engine.ErrExpired instead if the row has expired.
-func importRow(tx *Tx, line []byte) error {
+// splitLine returns the fields of a line. key and row are nil if the line does not have them as JSON.
+func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err error) {
 	given, err := jsonwire.Object(line)
 	if err != nil {
-		return err
+		return fields, nil, nil, err
 	}
 	if given["table"] == nil && (given["value"] != nil || given["then"] != nil) {
-		return errors.New("this is the output of export, which import reads; restore reads the output of backup rows")
+		return fields, nil, nil, errors.New("this is the output of export, which import reads; restore reads the output of backup rows")
 	}
-	var fields lineFields
-	key, row := given["key"], given["row"]
+	key, row = given["key"], given["row"]
 	delete(given, "key")
 	delete(given, "row")
+	delete(given, "note") // showRow adds these two for the reader
+	delete(given, "visible")
 	rest, err := json.Marshal(given)
 	if err == nil {
 		d := json.NewDecoder(bytes.NewReader(rest))
 		d.DisallowUnknownFields()
 		err = d.Decode(&fields)
 	}
+	return fields, key, row, err
+}
+
+// importRow stores the row in a line of exportRows. It returns engine.ErrExpired instead if the row has expired.
+func importRow(tx *Tx, line []byte) error {
+	fields, key, row, err := splitLine(line)
 	if err != nil {
 		return err
 	}
@@ -391,6 +405,16 @@ func parseExpiry(raw json.RawMessage) (time.Time, error) {
 // parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.
 // stored is nil if a migration drops the row.
 func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
+	stateKey, stored, err = t.decodeRow(view.service, fields, key, row)
+	if err == nil && t.version > 1 {
+		stored = t.current(view, stateKey, stored)
+		t.checkConverted(view, stateKey, stateKey, stored)
+	}
+	return stateKey, stored, err
+}
+
+// decodeRow is parseRow, but the row keeps the version of its line.
+func (t *tableInfo) decodeRow(s *Service, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
 	if fields.Version == 0 && t.rowType != nil { // a release without the table exports the version as a part of the row
 		fields.Version, fields.StoredRow = codec.SplitVersion(fields.StoredRow)
 	}
@@ -410,14 +434,12 @@ func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMe
 			return nil, nil, err
 		}
 	}
-	if err := typed.json.check(storedKey, stored, view.service.SizeLimit()); err != nil {
+	if err := typed.json.check(storedKey, stored, s.SizeLimit()); err != nil {
 		return nil, nil, err
 	}
 	stateKey = append([]byte(t.prefix), storedKey...)
 	if t.version > 1 {
 		stored = append(codec.AppendVersion(nil, version), stored...)
-		stored = t.current(view, stateKey, stored)
-		t.checkConverted(view, stateKey, stateKey, stored)
 	}
 	return stateKey, stored, nil
 }

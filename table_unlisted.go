@@ -121,6 +121,10 @@ type storedTable struct{}
 
 var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
 
+func (storedTable) appendKey(dst, key []byte, _ purpose) []byte {
+	return fmt.Appendf(dst, `,"stored_key":%q`, base64.StdEncoding.EncodeToString(key))
+}
+
 func (storedTable) appendLine(dst, key, stored []byte, _ purpose) []byte {
 	encode := base64.StdEncoding.EncodeToString
 	return fmt.Appendf(dst, `,"stored_key":%q,"stored_row":%q`, encode(key), encode(stored))

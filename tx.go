@@ -34,6 +34,8 @@ type View struct {
 	legacyReplay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.
 	migrates bool
+	// skipsFailedRows makes computeEntries ignore the rows that cannot have an entry.
+	skipsFailedRows bool
 
 	// ended is set when the call has returned, and usedLate once a later use has been reported.
 	ended, usedLate bool
@@ -173,6 +175,8 @@ type Tx struct {
 	rand         *rand.Rand // nil until Rand is called
 	// searchedEntries counts the index entries that removeEntry has read.
 	searchedEntries int
+	// repairs allows writes to rows that cannot be decoded: see oldRow.
+	repairs bool
 }
 
 // open implements the hook OpenTx.

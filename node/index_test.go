@@ -350,7 +350,7 @@ func TestIndex_NotReady_CallsWait(t *testing.T) {
 			c.upgrade(i, emailRelease)
 		}
 		c.mustShow(0, "[{city citizens filling 1000}]")
-		c.mustLog(`the function of index \"city\" panicked for row \"1200\"`)
+		c.mustLog(`the function of index \"city\" panicked for row 1200 of table`)
 
 		count, err := emailRelease.Call(Population{"city0"})
 		c.must(err)
@@ -405,7 +405,7 @@ func TestIndex_Fill_DiskIsFull(t *testing.T) {
 			c.upgrade(i, emailRelease)
 		}
 		c.mustShow(0, "[{email citizens filling 0}]")
-		c.mustLog(`the keys of row \"0\" in index \"email\"`)
+		c.mustLog(`the keys of row 0 of table \"citizens\" in index \"email\"`)
 		// The row with that key is not in the index yet.
 		taken := Relocate{ID: 2000, City: "Rome", Email: "7@example.com"}
 		c.mustFail(taken.byCommand(t.Context(), c.nodes[c.leader()]), quorate.CodeUnavailable, "index email is being filled")
@@ -463,7 +463,7 @@ func TestIndex_Fill_Duplicates(t *testing.T) {
 		c.put(0, Relocate{ID: 1400, City: "Rome", Email: "7@example.com"})
 		c.upgrade(0, emailRelease)
 		c.mustShow(0, "[]")
-		c.mustLog(`count=1 rows="\"7\" and \"1400\""`)
+		c.mustLog(`count=1 rows="7 and 1400"`)
 		get := func(view *quorate.View) error { emailCensus.byEmail.Get(view, "7@example.com"); return nil }
 		c.mustFail(c.nodes[0].View(t.Context(), get), quorate.CodeConflict, `rows "7" and "1400"`)
 		c.mustFail(Relocate{ID: 8, City: "Rome", Email: "7@example.com"}.byCommand(t.Context(), c.nodes[0]), quorate.CodeConflict, "unique index")

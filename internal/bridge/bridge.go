@@ -14,6 +14,9 @@ var hooks = engine.Quorate.(*engine.Hooks[
 // Rows has the hooks for exports, indexes and migrations.
 var Rows = hooks.Rows
 
+// Repair has the hooks for package rows.
+var Repair = hooks.Repair
+
 // Legacy has the hooks for package legacy.
 var Legacy = hooks.Legacy
 

@@ -19,6 +19,7 @@ type Hooks[Service, Operation, Part, Call, Tx, View, Reader, Executor any] struc
 	Errors   ErrorHooks
 	Handles  HandleHooks[Service, Tx, View, Reader]
 	Rows     RowHooks[Service, Call, Tx, View]
+	Repair   RepairHooks[Service, Tx, View]
 	Legacy   LegacyHooks[Service, Call]
 }
 
@@ -158,4 +159,21 @@ type RowHooks[Service, Call, Tx, View any] struct {
 	RehearsalStep func(*Service, func(*View)) Call
 	// DescribeKey names a row, or a key that it has claimed in a Rehearsal.
 	DescribeKey func(s *Service, key []byte) string
+}
+
+// RepairHooks read and write single rows for package rows. They fail as the methods of a table do.
+type RepairHooks[Service, Tx, View any] struct {
+	// Decode checks the types in a line of RowHooks.Export, which may lack the row. version applies if the line has none; 0 is the
+	// newest. The error wraps ErrNoRow for a link or a dropped table. If only the row is invalid, the result has its key.
+	Decode func(s *Service, line []byte, version int) (Row, error)
+	// Name names a row in a message.
+	Name func(*Service, Row) string
+	// Find returns the existing row with the key of another. It is converted only if its migration has begun and succeeds.
+	Find func(*View, Row) Row
+	// Show returns the line of an existing row. partial means that the row can be decoded, but its JSON would lose something.
+	Show func(*View, Row) (line []byte, partial bool, err error)
+	// Convert returns where and how a decoded row must be stored now. Stored is nil if a migration drops it.
+	Convert func(*View, Row) Row
+	// Store stores a result of Convert, or deletes the row if Stored is nil.
+	Store func(*Tx, Row) error
 }

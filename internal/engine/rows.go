@@ -1,6 +1,19 @@
 package engine
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
+
+// Row is a row of any table, as the state has it.
+type Row struct {
+	Table string
+	// Key begins with the table, and Stored with the version. Stored is nil for no row.
+	Key, Stored []byte
+	Expiry      time.Time
+	// Indirect is true in a table of bridge.Indirect, and Record for a key of package kv.
+	Indirect, Record bool
+}
 
 // ErrExpired is the result of RowHooks.Import for a valid row whose expiry has passed. The row is not stored.
 var ErrExpired = errors.New("the row has expired")

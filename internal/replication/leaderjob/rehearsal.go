@@ -128,7 +128,7 @@ func (h *rehearser) rehearse(ctx context.Context, tasks []schema.Task) error {
 	case next.Failure.Err() == nil:
 		h.log.Info("rehearsal of the migrations succeeded", "count", next.Done)
 	default:
-		h.log.Error("rehearsal of the migrations failed: delete the rows, deploy a corrected release, or roll back",
+		h.log.Error("rehearsal of the migrations failed: repair or delete the rows, deploy a corrected release, or roll back",
 			"count", len(next.Failure.Rows), "error", next.Detail)
 	}
 	h.last, h.tasks = next, tasks

@@ -17,7 +17,7 @@ import (
 )
 
 // failedRowsMax is after how many failed rows a rehearsal stops. With the longest keys and reasons, the stored failure
-// has under 256 KiB.
+// has under 1 MiB.
 const failedRowsMax = 20
 
 // Rehearsal tries migrations on the rows of the state, in queries. It writes nothing to the state.
@@ -196,8 +196,9 @@ func (r *Rehearsal) fail(row []byte, detail string) {
 	}
 	r.Detail = cmp.Or(r.Detail, detail)
 	reason, _, _ := strings.Cut(detail, "\n")
+	reason = fmt.Sprintf("%.1000s", reason) // first: a repair needs the whole key
 	if name := r.describe(row); !strings.Contains(reason, name) {
 		reason = name + ": " + reason
 	}
-	r.Failure.Rows = append(r.Failure.Rows, schema.FailedRow{Key: row, Reason: strings.ToValidUTF8(fmt.Sprintf("%.1000s", reason), "?")})
+	r.Failure.Rows = append(r.Failure.Rows, schema.FailedRow{Key: row, Reason: strings.ToValidUTF8(reason, "?")})
 }

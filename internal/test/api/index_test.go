@@ -253,8 +253,8 @@ func TestIndex_Put_Refused(t *testing.T) {
 		says string
 	}{
 		{resident{Email: "a"}, quorate.CodeConflict, `same key in the unique index "email"`},
-		{resident{City: "Atlantis"}, quorate.CodePanicked, `index "city" panicked for row "bob": no such city`},
-		{resident{City: strings.Repeat("x", quorate.KeyBytesMax)}, quorate.CodeTooLarge, `row "bob" in index "city"`},
+		{resident{City: "Atlantis"}, quorate.CodePanicked, `index "city" panicked for row "bob" of table "residents": no such city`},
+		{resident{City: strings.Repeat("x", quorate.KeyBytesMax)}, quorate.CodeTooLarge, `row "bob" of table "residents" in index "city"`},
 	} {
 		err := db.Update(t.Context(), func(tx *quorate.Tx) error {
 			defer func() { _ = recover() }()

@@ -191,7 +191,7 @@ func (e NotReady) Error() string {
 		return fmt.Sprintf("rows are being moved to table %s; the status shows the progress, and the leader's log shows whether the move is stuck", e.Table)
 	}
 	if e.Failed {
-		return fmt.Sprintf("the migration of table %s has not begun, because the rehearsal has failed: delete the rows that the status names, deploy a corrected release, or roll back", e.Table)
+		return fmt.Sprintf("the migration of table %s has not begun, because the rehearsal has failed: repair the rows that the status names (rows put, in the type that rows get shows, or rows delete), deploy a corrected release, or roll back", e.Table)
 	}
 	return fmt.Sprintf("the migration of table %s has not begun: that needs this release on every running voter, cluster level 2 (upgrade finish), and a rehearsal on all rows", e.Table)
 }
