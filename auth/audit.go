@@ -113,6 +113,17 @@ func (u *Users) Administer(ctx context.Context, action string) error {
 	return u.change(ctx, func(engine.State, *acl.List) (string, error) { return action, nil })
 }
 
+// Record is Administer for an action that is a transaction. It returns an error unless the user of ctx has +@admin in tx,
+// and adds the action to the audit trail there. Call LogAction after the commit.
+func (u *Users) Record(ctx context.Context, tx *quorate.Tx, action string) error {
+	state, _ := bridge.StateOf(tx)
+	if err := checkAdmin(ctx, acl.Load(state)); err != nil {
+		return err
+	}
+	origin := acl.OriginOf(ctx)
+	return appendEvent(state, Event{Time: tx.Now().UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
+}
+
 // LogAction logs an action of the user of ctx.
 func (u *Users) LogAction(ctx context.Context, action string) {
 	origin := acl.OriginOf(ctx)

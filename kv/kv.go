@@ -57,7 +57,7 @@ import (
 )
 
 // Service is the built-in service.
-var Service = quorate.Define("kv", allTables(), collection.Under(stored), collection.Collector(isRecord, stored), watch,
+var Service = quorate.Define("kv", allTables(), collection.Under(stored), collection.Collector(isRecord, stored), collection.Restorer, watch,
 	quorate.Write[Put]("PUT", "Store a value under a key and return it. With nx or xx, it can fail with a conflict."),
 	quorate.Read[Get]("GET", "Return the value under a key, or the error not_found."),
 	quorate.Write[Delete]("DELETE", "Delete a key and return whether it existed."),

@@ -121,6 +121,11 @@ func Copy(tx *quorate.Tx, value quorate.Value, key string) quorate.Value {
 		Table.Put(tx, rowKey{to, at.Node}, row)
 	}
 	setOwner(tx, to, key)
+	return renumbered(value, to)
+}
+
+// renumbered returns the value of a key whose collection has another number.
+func renumbered(value quorate.Value, to uint64) quorate.Value {
 	roots := value.List()
 	head := roots[0].List()
 	return values.List(append([]quorate.Value{values.List(head[0], values.Uint(to), head[2])}, roots[1:]...)...)

@@ -27,6 +27,7 @@ var layers = [][]string{
 	{"internal/replication"},
 	{"internal/cluster"},
 	{"auth", "lease", "node"},
+	{"rows"},
 	{"backup", "client", "httpapi", "kv", "metrics", "migrate", "respapi"},
 	{"internal/ops", "internal/test/memnet", "kv/redis"},
 	{"quoratetest", "web"},
@@ -109,7 +110,7 @@ func checkCommandLine(files []file) (broken []string) {
 }
 
 // executorOnly is the packages that work with any quorate.Executor.
-var executorOnly = []string{"auth", "client", "httpapi", "kv", "lease", "respapi", "internal/ops/dump", "internal/ops/loadgen"}
+var executorOnly = []string{"auth", "client", "httpapi", "kv", "lease", "respapi", "rows", "internal/ops/dump", "internal/ops/loadgen"}
 
 // partsOfNode is the packages that they must not import, although these are in lower layers.
 var partsOfNode = []string{"internal/storage", "internal/state", "internal/replication", "internal/cluster", "node"}

@@ -1,0 +1,259 @@
+// Package rows lets administrators read, repair and restore single rows of a running cluster, without an operation for it.
+//
+//	editor := rows.New(n, nil)
+//	line, err := editor.Get(ctx, rows.Key{Table: "accounts", Key: []byte(`"ann"`)})
+//
+// Keys and rows are JSON, as in the lines of node.ExportRows. A change is checked against the types of its table, updates
+// the indexes, reaches watchers and waiters, and is added to the audit trail in the same transaction. It runs no operation, so
+// rules between the rows of a service are left to the administrator.
+//
+// The user of the context needs +@admin and the rights for the row, and +@write for a change. The node's own process has all
+// rights. Changes take an id, which may be empty: the same change under the same id takes effect once, as with quorate.UpdateOnce.
+package rows
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
+)
+
+// Editor works on the rows of a cluster through one of its nodes. It is safe for concurrent use.
+type Editor struct {
+	db    quorate.DB
+	users *auth.Users
+}
+
+// New returns an Editor for any node. If users is not nil, its log receives a line for each action.
+func New(db quorate.DB, users *auth.Users) *Editor {
+	if users == nil {
+		users = auth.New(db, auth.Config{})
+	}
+	return &Editor{db, users}
+}
+
+// Key names a row.
+type Key struct {
+	Table string `json:"table"`
+	// Key is the JSON of the key, or {"stored_key":"…"} with its stored bytes in base64.
+	Key json.RawMessage `json:"key,omitempty"`
+}
+
+// Change is the new content of a row.
+type Change struct {
+	// Row is the JSON of the whole row. Omitted fields become zero.
+	Row json.RawMessage `json:"row,omitempty"`
+	// Version is the version of the table whose type Row has. The default is the version that Get shows or, if Row
+	// does not fit that type, the newest version.
+	Version int `json:"version,omitempty"`
+	// Expires is a time in RFC 3339, or "never". By default the row keeps its expiry.
+	Expires string `json:"expires,omitempty"`
+	// Overwrite allows the loss of fields that JSON does not show, and a Row of null.
+	Overwrite bool `json:"overwrite,omitempty"`
+}
+
+// previousBytesMax bounds the line that a change returns, which the cluster caches under its id.
+const previousBytesMax = 256 << 10
+
+// Get returns a row as a line of node.ExportRows, or an error with quorate.CodeNotFound. A row whose migration has not begun,
+// or fails, has its old version. A row that JSON cannot express has stored_row, and a note with the cause.
+func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err error) {
+	at, err := e.locate(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	err = e.db.View(ctx, func(view *quorate.View) (err error) {
+		found := bridge.Repair.Find(view, at)
+		if found.Stored == nil {
+			return e.notFound(at)
+		}
+		line, _, err = bridge.Repair.Show(view, found)
+		return err
+	})
+	if err == nil {
+		e.users.LogAction(ctx, "get "+e.name(at))
+	}
+	return line, err
+}
+
+// Put creates or replaces a row. It returns what Get would have returned before, or nil if there was no row or its line is
+// over 256 KiB. After a failed rehearsal, each failed row can be replaced in its old version.
+func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Change) (previous json.RawMessage, err error) {
+	if len(change.Row) == 0 {
+		return nil, quorate.Errorf(quorate.CodeInvalid, "the row is missing")
+	}
+	if strings.TrimSpace(string(change.Row)) == "null" && !change.Overwrite { // as jq prints for a missing field
+		return nil, quorate.Errorf(quorate.CodeInvalid, "the row is null: use the option overwrite to store a zero row")
+	}
+	return e.change(ctx, stepID(id, key, change), "put", key, func(tx *quorate.Tx, at engine.Row) ([]byte, error) {
+		row, err := e.decodeChange(&tx.View, at, key, change)
+		if err != nil {
+			return nil, err
+		}
+		var line []byte
+		if found := bridge.Repair.Find(&tx.View, row); found.Stored != nil {
+			var partial bool
+			if line, partial, err = bridge.Repair.Show(&tx.View, found); err != nil {
+				return nil, err
+			}
+			if partial && !change.Overwrite {
+				return nil, quorate.Errorf(quorate.CodeInvalid, "%s has content that JSON does not show: use the option overwrite to discard it", e.name(at))
+			}
+			if change.Expires == "" {
+				row.Expiry = found.Expiry
+			}
+		}
+		record, err := openRecord(e.db.Service(), row, nil)
+		if err != nil {
+			return nil, err
+		}
+		return line, store(tx, row, record)
+	})
+}
+
+// decodeChange returns the row to store for a change.
+func (e *Editor) decodeChange(view *quorate.View, at engine.Row, key Key, change Change) (engine.Row, error) {
+	shown := 0
+	if found := bridge.Repair.Find(view, at); found.Stored != nil && found.Table == at.Table {
+		shown, _ = codec.SplitVersion(found.Stored)
+	}
+	row, err := decode(e.db.Service(), key, change, shown)
+	if err != nil {
+		var again error
+		if row, again = decode(e.db.Service(), key, change, 0); again != nil {
+			return row, err
+		}
+	}
+	switch row = bridge.Repair.Convert(view, row); {
+	case row.Stored == nil:
+		return row, quorate.Errorf(quorate.CodeInvalid, "a migration of table %q would drop this row", at.Table)
+	case hasExpired(view, row):
+		return row, quorate.Errorf(quorate.CodeInvalid, "the expiry %.40q has passed", change.Expires)
+	}
+	return row, nil
+}
+
+// Delete deletes a row and returns it as Put does, or returns an error with quorate.CodeNotFound.
+func (e *Editor) Delete(ctx context.Context, id quorate.CallID, key Key) (previous json.RawMessage, err error) {
+	return e.change(ctx, stepID(id, key), "delete", key, func(tx *quorate.Tx, at engine.Row) ([]byte, error) {
+		found := bridge.Repair.Find(&tx.View, at)
+		if found.Stored == nil {
+			return nil, e.notFound(at)
+		}
+		line, _, err := bridge.Repair.Show(&tx.View, found)
+		return line, cmp.Or(err, bridge.Repair.Store(tx, at))
+	})
+}
+
+// change runs a function that writes one row and returns its previous line.
+func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key Key, write func(*quorate.Tx, engine.Row) ([]byte, error)) (json.RawMessage, error) {
+	at, err := e.locate(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	if isManaged(e.db.Service(), at) {
+		return nil, quorate.Errorf(quorate.CodeInvalid, "table %q is internal, and one changed row would corrupt it: use the operations on keys, or lease.break, lease.close and lease.delete", at.Table)
+	}
+	action := verb + " " + e.name(at)
+	previous, err := quorate.UpdateOnce(ctx, e.db, id, func(tx *quorate.Tx) ([]byte, error) {
+		if err := e.users.Record(ctx, tx, action); err != nil {
+			return nil, err
+		}
+		line, err := write(tx, at)
+		if len(line) > previousBytesMax {
+			line = nil
+		}
+		return line, err
+	})
+	if err == nil {
+		e.users.LogAction(ctx, action)
+	}
+	if len(previous) == 0 {
+		return nil, err
+	}
+	return previous, nil
+}
+
+// admit returns an error unless the user of ctx is an administrator now.
+func (e *Editor) admit(ctx context.Context) error {
+	if err := e.users.Refresh(ctx); err != nil {
+		return err
+	}
+	return e.users.CheckAdmin(ctx)
+}
+
+// locate admits the user, and decodes a key.
+func (e *Editor) locate(ctx context.Context, key Key) (engine.Row, error) {
+	if err := e.admit(ctx); err != nil {
+		return engine.Row{}, err
+	}
+	return decode(e.db.Service(), key, Change{}, 0)
+}
+
+// decode is the hook Decode for a key and a change, which may be zero.
+func decode(service *quorate.Service, key Key, change Change, version int) (engine.Row, error) {
+	change.Overwrite = false // the other fields are the same in a line
+	if change.Expires == "never" {
+		change.Expires = ""
+	}
+	line, err := json.Marshal(struct {
+		Key
+		Change
+		OwnJSON bool `json:"own_json"`
+	}{key, change, true})
+	if err != nil {
+		return engine.Row{}, invalid("the key or row is not JSON", errors.Unwrap(err))
+	}
+	row, err := bridge.Repair.Decode(service, line, version)
+	if _, coded := err.(*quorate.Error); err != nil && !coded {
+		return row, invalid(fmt.Sprintf("table %.64q", key.Table), err)
+	}
+	return row, err
+}
+
+func invalid(where string, err error) error {
+	return quorate.Errorf(quorate.CodeInvalid, "%s: %v", where, err)
+}
+
+// name names a row in an error or in the audit trail.
+func (e *Editor) name(row engine.Row) string {
+	name := bridge.Repair.Name(e.db.Service(), row)
+	if short := fmt.Sprintf("%.256s", name); short != name {
+		return fmt.Sprintf("%s… of table %q", short, row.Table)
+	}
+	return name
+}
+
+func (e *Editor) notFound(row engine.Row) error {
+	return quorate.Errorf(quorate.CodeNotFound, "there is no %s", e.name(row))
+}
+
+// isManaged reports whether a row is valid only together with others that the library maintains.
+func isManaged(service *quorate.Service, row engine.Row) bool {
+	return row.Indirect || strings.HasPrefix(row.Table, "lease.") && bridge.HasTable(service, acl.LockTable)
+}
+
+func hasExpired(view *quorate.View, row engine.Row) bool {
+	return !row.Expiry.IsZero() && !row.Expiry.After(view.Now())
+}
+
+// stepID returns the id of one transaction. It includes the request, because UpdateOnce would answer another request
+// under the same id with the first result.
+func stepID(id quorate.CallID, request ...any) quorate.CallID {
+	if id == "" {
+		return ""
+	}
+	digest := sha256.New()
+	_ = json.NewEncoder(digest).Encode(append(request, []byte(id))) // decode refuses a request that is not JSON
+	return quorate.CallID(fmt.Sprintf("rows-%x", digest.Sum(nil)[:16]))
+}
