@@ -112,7 +112,7 @@ func (a *actor) rollOut(f fault) {
 	if d.refused.Load() {
 		a.deploy(r.from, order)
 		d.target.Store(d.base.Load())
-	} else if r.to.Faulty && a.wait(5*time.Second) {
+	} else if r.to.Faulty && !stateOf[faultyRow](a.simulation).repaired.Load() && a.wait(5*time.Second) {
 		a.rollBackFaulty(r)
 	}
 }
@@ -151,6 +151,9 @@ func (a *actor) rollBackFaulty(r rollout) {
 	a.deploy(r.from, leader)
 	rollbackCheck.on(a.simulation, faultyRollout{stuck, a.releases().irreversible.Load()})
 	a.deploy(r.to, leader)
+	if a.plan.has("row-repairs") {
+		a.repairFaultyRow(stuck)
+	}
 }
 
 // hasWrongRelease reports whether a node was refused for a reason that docs/TYPES.md gives: a migration of the next

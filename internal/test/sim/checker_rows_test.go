@@ -27,7 +27,7 @@ func (c putAmount) Apply(tx *quorate.Tx) (bool, error) {
 		r.table.Delete(tx, r.prefix+c.Key)
 		return true, nil
 	}
-	r.table.Put(tx, r.prefix+c.Key, ledgerRow{c.Amount + r.offset, c.Amount % ledgerGroups})
+	r.table.Put(tx, r.prefix+c.Key, ledgerRow{Stored: c.Amount + r.offset, Group: c.Amount % ledgerGroups})
 	if c.Session != 0 {
 		return true, lease.Attach(tx, c.Session, r.table, r.prefix+c.Key)
 	}

@@ -14,7 +14,11 @@ import (
 )
 
 // ledgerRow is a row of the table that releases change. Each migration changes the meaning of Stored.
-type ledgerRow struct{ Stored, Group int64 }
+type ledgerRow struct {
+	Stored, Group int64
+	// Repaired is set by the operator, and lets the row pass a faulty function.
+	Repaired bool
+}
 
 type ledgerTable = quorate.Table[string, ledgerRow]
 
@@ -137,7 +141,7 @@ const faultyKey = "fixed/3"
 
 // convert is the function of a Migrate or Move.
 func (r *release) convert(key string, row ledgerRow, add int64) ledgerRow {
-	if r.broken.Load() && strings.HasSuffix(key, faultyKey) {
+	if r.broken.Load() && strings.HasSuffix(key, faultyKey) && !row.Repaired {
 		panic("a mistake in a migration")
 	}
 	row.Stored += add
