@@ -15,8 +15,9 @@ func (p *program) backupRowsCommand() *cobra.Command {
 		Use:   "rows FILE|PLACE",
 		Short: "Print the rows in a backup as JSON lines",
 		Long: `Print the rows of all tables in a backup to standard output, one JSON line per row.
-You can edit the lines and pass them to restore to create a new cluster. The first line
-contains the users and their password hashes.
+You can edit the lines and pass them to restore to create a new cluster, or to
+rows restore to put rows back into a running one. The first line contains the users and
+their password hashes.
 
 Use - for standard input. PLACE has the same meaning as for restore. The state is unpacked
 into a temporary directory, which you can choose with --temp-dir or TMPDIR.`,

@@ -61,6 +61,7 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/rows"
 )
 
 // Config configures a Server. Executor is required.
@@ -91,6 +92,8 @@ type Config struct {
 	// View reads the rows for GET /v1/tables/{name}, as Node.View does. These routes require +@admin. Without it,
 	// the routes for tables do not exist.
 	View func(ctx context.Context, fn func(*quorate.View) error, options ...quorate.Option) error
+	// Rows, if not nil, serves POST /v1/rows/get, put, delete and restore to administrators.
+	Rows *rows.Editor
 	// Routes holds additional routes, keyed by http.ServeMux pattern, such as "GET /metrics". Like all other
 	// routes they require a login, but they require no particular rights. The context of their requests ends with
 	// Shutdown, and within a second after the login has become invalid.

@@ -285,7 +285,7 @@ func (s *Server) harden(next http.Handler) http.Handler {
 		limited := &struct {
 			request http.Request
 			body    trackedBody
-		}{*r, trackedBody{http.MaxBytesReader(w, r.Body, bodyLimit(s.config.Service)), &s.drain, r}}
+		}{*r, trackedBody{http.MaxBytesReader(w, r.Body, s.bodyLimitOf(r)), &s.drain, r}}
 		limited.request.Body = &limited.body
 		if r.ContentLength < 0 || r.ContentLength > bodyBytesSmall {
 			defer s.discardRest(w, r)()

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/metrics"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/rows"
 )
 
 // newHTTP returns the HTTP API of an instance, with the dashboard and the metrics.
@@ -27,6 +28,7 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 		ContentHash:   n.ContentHash,
 		Backup:        n.Backup,
 		View:          n.View,
+		Rows:          rows.New(n, in.users),
 		Page:          in.dashboard.Page(),
 		Routes:        routes,
 		Ready:         n.Ready,

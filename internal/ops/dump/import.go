@@ -150,7 +150,7 @@ func (im *importer) selectDatabase(line object, text []byte) ([]byte, error) {
 // callsOfLine returns the calls of a line. The error is a *keyError if the line is valid, but beyond a limit.
 func (im *importer) callsOfLine(line object, text []byte) ([]queued, error) {
 	if line.has("table") || line.has("revision") && !line.has("key") {
-		return nil, errors.New("this is the output of backup rows, which restore reads; import reads the output of export")
+		return nil, errors.New("this is the output of backup rows, which restore reads for a new cluster, and rows restore for a running one; import reads the output of export")
 	}
 	if err := checkUnits(line, text); err != nil {
 		return nil, err

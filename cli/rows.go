@@ -1,0 +1,236 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate"
+	repair "github.com/quorate/quorate/rows"
+	"github.com/quorate/quorate/values"
+)
+
+func (p *program) rowsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rows",
+		Short: "Read, repair or restore single rows of any table",
+		Long: `Read, repair or restore single rows of any table, also a row that blocks a migration
+or an index. These commands need +@admin and the HTTP port of a member. Each change
+is added to the audit trail.
+
+KEY and ROW are JSON, as status and backup rows print them. A KEY that is not JSON is
+taken as a string.`,
+		GroupID: groupClient,
+		Args:    noWords,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	get := p.rowCommand(nil, &cobra.Command{
+		Use:     "get TABLE KEY",
+		Short:   "Print a row as a line of JSON",
+		Example: "  " + p.name + " rows get accounts ann",
+	})
+	remove := p.rowCommand(nil, &cobra.Command{Use: "delete TABLE KEY", Short: "Delete a row, and print it"})
+	cmd.AddCommand(get, p.putRowCommand(), remove, p.restoreRowsCommand())
+	return cmd
+}
+
+func (p *program) putRowCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "put TABLE KEY ROW",
+		Short: "Create or replace a row, and print the previous row",
+		Long: `Create or replace a row, and print the previous row. ROW is the field "row" of
+rows get; use - for standard input. Omitted fields become zero.`,
+		Example: "  " + p.shell.call(p.name+" rows put", "accounts", "ann", `{"owner":"Ann","balance":300}`),
+	}
+	change, flags := new(repair.Change), cmd.Flags()
+	flags.IntVar(&change.Version, "version", 0, "version of the table whose type ROW has (default: as rows get shows it, or else the newest)")
+	flags.StringVar(&change.Expires, "expires", "", "time at which the row expires, or never (default: unchanged)")
+	flags.BoolVar(&change.Overwrite, "overwrite", false, "discard the fields that JSON does not show")
+	markAsArguments(flags)
+	return p.rowCommand(change, cmd)
+}
+
+// markAsArguments keeps environment variables from setting the flags so far.
+func markAsArguments(flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) { f.Annotations = map[string][]string{argumentMark: nil} })
+}
+
+// rowCommand completes a command on one row. change is nil unless the command takes a ROW.
+func (p *program) rowCommand(change *repair.Change, cmd *cobra.Command) *cobra.Command {
+	nodes, names := p.newClientFlags(), strings.Fields(cmd.Use)[1:]
+	nodes.addTo(cmd)
+	if cmd.Name() != "get" {
+		nodes.idFlag(cmd)
+	}
+	cmd.RunE = func(cmd *cobra.Command, words []string) error {
+		if len(words) < len(names) {
+			return missing(cmd, names[len(words)])
+		}
+		if len(words) > len(names) {
+			return unexpected(cmd, words[len(names)])
+		}
+		body, err := p.rowRequest(words, change)
+		if err != nil {
+			return err
+		}
+		answer, err := nodes.postRows(cmd.Context(), cmd.Name(), body)
+		if err != nil {
+			return err
+		}
+		var changed struct{ Previous json.RawMessage }
+		if nodes.output.value != outputJSON && json.Unmarshal(answer, &changed) == nil && changed.Previous != nil {
+			answer = changed.Previous
+		}
+		if string(answer) == "null" {
+			return nil
+		}
+		return printed(printJSON(p.out, answer))
+	}
+	return cmd
+}
+
+// rowRequest returns the body of the request for TABLE KEY [ROW].
+func (p *program) rowRequest(words []string, change *repair.Change) ([]byte, error) {
+	key, err := keyJSON(words[1])
+	if err != nil {
+		return nil, err
+	}
+	if change != nil {
+		row := words[2]
+		if row == stdio {
+			var input boundedInput
+			_, err = io.Copy(&input, p.in)
+			if row, err = asText(input.buffer.String(), err); err != nil {
+				return nil, asFailure(err)
+			}
+		}
+		if err := json.Unmarshal([]byte(row), &change.Row); err != nil {
+			return nil, usage("ROW is not JSON: %v", err)
+		}
+	}
+	return json.Marshal(struct {
+		repair.Key
+		*repair.Change
+	}{repair.Key{Table: words[0], Key: key}, change})
+}
+
+// keyJSON returns the JSON of a typed key.
+func keyJSON(word string) (json.RawMessage, error) {
+	switch {
+	case word == "":
+		return nil, usage(`the key is empty; the empty string is "" in JSON`)
+	case json.Valid([]byte(word)) && word == strings.TrimSpace(word):
+		return json.RawMessage(word), nil
+	}
+	return jsonOf(values.Bytes(word)), nil
+}
+
+// boundedInput collects the body of a request.
+type boundedInput struct{ buffer bytes.Buffer }
+
+// Write implements io.Writer.
+func (b *boundedInput) Write(p []byte) (int, error) {
+	if b.buffer.Len()+len(p) > repair.RestoreBytesMax {
+		return 0, usage("the input is over the limit of %d bytes: select fewer rows", repair.RestoreBytesMax)
+	}
+	return b.buffer.Write(p)
+}
+
+func (p *program) restoreRowsCommand() *cobra.Command {
+	nodes := p.newClientFlags()
+	cmd := &cobra.Command{
+		Use:   "restore [FILE]",
+		Short: "Put lines of backup rows back into the running cluster",
+		Long: `Put lines of backup rows or rows get back into the running cluster. Without FILE, or
+with -, it reads standard input. Select rows with --table and --key, which also find
+the elements of a large collection.
+
+A row that exists with other content is kept, and the exit code is 6, unless you pass
+--overwrite. Expired rows, users, locks and sessions are not restored. Once a member
+has begun, --timeout does not end the command.`,
+		Example: "  " + p.name + " backup rows monday.qbk | " + p.name + " rows restore --table kv --key user:7",
+	}
+	cmd.Flags().String("table", "", "only rows of this table; the keys of database 0 are in kv, and of database 3 in kv.3")
+	cmd.Flags().String("key", "", "only the row with this key in --table")
+	overwrite := cmd.Flags().Bool("overwrite", false, "replace rows that exist, although they may be newer")
+	markAsArguments(cmd.Flags())
+	nodes.addTo(cmd)
+	nodes.idFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, words []string) error {
+		if len(words) == 0 {
+			words = []string{stdio}
+		}
+		if err := oneFile(cmd, words); err != nil {
+			return err
+		}
+		lines, err := p.selectLines(cmd.Context(), words[0], cmd.Flag("table"), cmd.Flag("key"))
+		if e, ok := errors.AsType[*quorate.Error](err); ok {
+			return callFailure(e, true)
+		}
+		if err != nil {
+			return asFailure(err)
+		}
+		answer, err := nodes.postRows(cmd.Context(), fmt.Sprint("restore?overwrite=", *overwrite), lines)
+		if err != nil {
+			return err
+		}
+		return p.reportRestoredRows(nodes.output.value, answer)
+	}
+	return cmd
+}
+
+// selectLines reads the lines that the flags select. An empty flag, as from an unset variable, never selects everything.
+func (p *program) selectLines(ctx context.Context, name string, table, key *pflag.Flag) (lines []byte, err error) {
+	only := repair.Key{Table: table.Value.String()}
+	if only.Table == "" && (table.Changed || key.Changed) {
+		return nil, usage("--table is empty or missing")
+	}
+	if key.Changed {
+		if only.Key, err = keyJSON(key.Value.String()); err != nil {
+			return nil, err
+		}
+	}
+	file, err := p.openFile(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	var input boundedInput
+	if table.Changed {
+		err = repair.Select(p.service, only, file, &input)
+	} else {
+		_, err = io.Copy(&input, file)
+	}
+	return input.buffer.Bytes(), err
+}
+
+// reportRestoredRows prints the report of a restore, and returns a failure if a row was kept or none is in place.
+func (p *program) reportRestoredRows(output string, answer []byte) error {
+	var r repair.Report
+	err := json.Unmarshal(answer, &r)
+	if err != nil || output == outputJSON {
+		err = printJSON(p.out, answer)
+	} else {
+		_, err = fmt.Fprintf(p.out, "%d restored, %d unchanged, %d in conflict, %d expired, %d skipped\n", r.Restored, r.Unchanged, r.Conflicts, r.Expired, r.Skipped)
+	}
+	switch {
+	case err != nil:
+		return printed(err)
+	case r.Conflicts > 0:
+		f := failed("rows that exist with other content were kept, such as %s: compare with rows get, and replace them with --overwrite", strings.Join(r.Conflicting, ", "))
+		f.Code, f.exit = quorate.CodeConflict, exitConflict
+		return f
+	case r.Restored+r.Unchanged > 0:
+		return nil
+	case r.Expired > 0:
+		return failed(`nothing was restored: to restore an expired row, change or remove "expires" in its line`)
+	}
+	return failed("nothing was restored: the input has no rows, or only rows of internal or dropped tables")
+}

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/node"
+)
+
+// rowAnswerBytesMax bounds a response with one row, which takes up to six times its size with escapes.
+const rowAnswerBytesMax = 8 * quorate.SizeLimitMax
+
+// rowsPost is a request to a route below /v1/rows/. All attempts have the same id.
+type rowsPost struct {
+	route, id string
+	body      []byte
+	end       time.Time
+}
+
+// postRows sends a request to one member after another, until one answers it or the time is over.
+func (r *clientFlags) postRows(ctx context.Context, route string, body []byte) (answer []byte, err error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	_, status, err := r.readStatus(ctx, r.timeout)
+	if err != nil {
+		return nil, err
+	}
+	members := slices.DeleteFunc(status.Members, func(m node.Member) bool { return !m.Reached || m.HTTP == "" })
+	if len(members) == 0 {
+		return nil, unavailable(false, "no member has an HTTP API")
+	}
+	slices.SortStableFunc(members, func(a, b node.Member) int { return rank(b) - rank(a) }) // the leader first
+	post := rowsPost{route, cmp.Or(r.id, rand.Text()), body, time.Now().Add(r.timeout)}
+	var last *quorate.Error
+	for unknown := false; len(members) > 0; members = members[1:] {
+		if answer, last = r.postTo(ctx, members[0], post); last == nil {
+			return answer, nil
+		}
+		unknown = unknown || last.OutcomeUnknown
+		last.OutcomeUnknown = unknown
+		if last.Code == quorate.CodeUnknownOperation {
+			last.Message = "rows needs a release after v0.3.0: upgrade " + members[0].Name
+			continue
+		}
+		if !isTemporary(last.Code) || !pause(ctx, post.end) {
+			break
+		}
+		members = append(members, members[0])
+	}
+	f := callFailure(last, route != "get")
+	f.Value = nil // a conflict has no current value here
+	if f.mayHaveBeenApplied() && isTemporary(last.Code) {
+		f.Message += "; repeat the command with --id " + parentShell().quote(post.id) + ", under which it takes effect once"
+		f.ID = post.id
+	}
+	return nil, f
+}
+
+// postTo makes one attempt.
+func (r *clientFlags) postTo(ctx context.Context, m node.Member, post rowsPost) ([]byte, *quorate.Error) {
+	lost := func(err error) *quorate.Error {
+		op, ok := errors.AsType[*net.OpError](err)
+		return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: !ok || op.Op != "dial", Message: fmt.Sprintf("%s did not answer: %v", m.Name, err)}
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme(r.tls)+"://"+m.HTTP+"/v1/rows/"+post.route, bytes.NewReader(post.body))
+	if err != nil {
+		return nil, quorate.Errorf(quorate.CodeFailed, "%v", err)
+	}
+	left := min(max(time.Until(post.end), pollInterval), changeTimeoutMax).Round(time.Millisecond)
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Idempotency-Key", post.id)
+	request.Header.Set("Quorate-Timeout", left.String())
+	within := left + time.Second // the node knows why it takes long, and must answer before
+	if strings.HasPrefix(post.route, "restore") {
+		within = 0
+	}
+	response, err := r.sendHTTP(request, within)
+	if err != nil {
+		return nil, lost(err)
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, rowAnswerBytesMax))
+	var refused problem
+	switch {
+	case err != nil:
+		return nil, lost(err)
+	case response.StatusCode == http.StatusOK:
+		return body, nil
+	case json.Unmarshal(body, &refused) != nil || refused.Code == "":
+		return nil, lost(errors.New(response.Status))
+	}
+	return nil, &quorate.Error{Code: refused.Code, Message: refused.Message, OutcomeUnknown: refused.Outcome == retry.Outcome(true)}
+}

@@ -1,0 +1,145 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/types/jsonwire"
+	"github.com/quorate/quorate/rows"
+)
+
+const (
+	rowsPath    = "/v1/rows/"
+	restorePath = rowsPath + "restore"
+)
+
+// rowsRequest is a request to a route of Config.Rows.
+type rowsRequest struct {
+	*http.Request
+	id      quorate.CallID
+	timeout time.Duration
+	memory  *share.Account
+}
+
+// rowsRoute returns the handler of POST /v1/rows/{verb}.
+func (s *Server) rowsRoute(verb string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		request := rowsRequest{
+			Request: r.WithContext(stats.WithSource(r.Context(), stats.Source{API: stats.HTTP})),
+			memory:  s.memory.Account(share.Host(r.RemoteAddr)),
+		}
+		defer request.memory.Close()
+		switch result, err := s.serveRows(w, request, verb); {
+		case err == nil:
+			sendJSON(w, result)
+		case verb == "get":
+			s.fail(w, nil, err)
+		default:
+			sendFailure(w, failureOf(s.config.Log, err))
+		}
+	}
+}
+
+func (s *Server) serveRows(w http.ResponseWriter, r rowsRequest, verb string) (any, error) {
+	id, err := readID(r.Header)
+	if err != nil {
+		return nil, err
+	}
+	r.id = quorate.CallID(session.Unquote(string(id)))
+	if r.timeout, err = readTimeout(r.Header); err != nil {
+		return nil, err
+	}
+	if verb == "restore" {
+		return s.restoreRows(w, r)
+	}
+	return s.editRow(r, verb)
+}
+
+func (s *Server) editRow(r rowsRequest, verb string) (any, error) {
+	var body struct {
+		rows.Key
+		rows.Change
+	}
+	var fields any = &body.Key
+	if verb == "put" {
+		fields = &body
+	}
+	if err := r.decode(fields, bodyLimit(s.config.Service)); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), r.timeout)
+	defer cancel()
+	var previous json.RawMessage
+	var err error
+	switch verb {
+	case "get":
+		return s.config.Rows.Get(ctx, body.Key)
+	case "put":
+		previous, err = s.config.Rows.Put(ctx, r.id, body.Key, body.Change)
+	default:
+		previous, err = s.config.Rows.Delete(ctx, r.id, body.Key)
+	}
+	return map[string]json.RawMessage{"previous": previous}, err
+}
+
+// decode reads the body into a struct. An ignored field or parameter could be meant as a safeguard, so there must be none.
+func (r rowsRequest) decode(into any, limit int64) error {
+	if r.URL.RawQuery != "" {
+		return quorate.Errorf(quorate.CodeInvalid, "%s has no query parameters", r.URL.Path)
+	}
+	text, err := readBody(new(bytes.Buffer), r.Request, limit, r.memory)
+	if err != nil {
+		return err
+	}
+	if _, err = jsonwire.Object(text); err == nil {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.DisallowUnknownFields()
+		err = decoder.Decode(into)
+	}
+	if err != nil {
+		return quorate.Errorf(quorate.CodeInvalid, "the body must be an object with table and key, and for put with row: %v", err)
+	}
+	return nil
+}
+
+// restoreRows has no deadline. The node limits each of its transactions.
+func (s *Server) restoreRows(w http.ResponseWriter, r rowsRequest) (any, error) {
+	options := rows.RestoreOptions{Overwrite: r.URL.RawQuery == "overwrite=true"}
+	if !options.Overwrite && r.URL.RawQuery != "" && r.URL.RawQuery != "overwrite=false" {
+		return nil, quorate.Errorf(quorate.CodeInvalid, "the only parameter of %s is overwrite, true or false", restorePath)
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(s.closing, cancel)()
+	control := http.NewResponseController(w)
+	defer func() { _ = control.SetWriteDeadline(time.Now().Add(responseTimeout)) }() // a server of the user's own may have no deadlines
+	return s.config.Rows.Restore(ctx, r.id, restoreBody{accountedReader{r.Body, r.memory}}, options)
+}
+
+// restoreBody gives the errors of a body their codes.
+type restoreBody struct{ io.Reader }
+
+// Read implements io.Reader.
+func (b restoreBody) Read(p []byte) (int, error) {
+	n, err := b.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		err = bodyError(err)
+	}
+	return n, err
+}
+
+// bodyLimitOf returns the limit of the body of a request.
+func (s *Server) bodyLimitOf(r *http.Request) int64 {
+	if r.URL.Path == restorePath {
+		return rows.RestoreBytesMax
+	}
+	return bodyLimit(s.config.Service)
+}
