@@ -317,7 +317,7 @@ func (s *Service) check(call Call) (*Operation, error) {
 	if err := s.checkShapes(&call); err != nil {
 		return nil, err
 	}
-	if err := checkSize(call.raw.ArgsBytes(), s.SizeLimit(), engine.SizeAdvice); err != nil {
+	if err := checkSize(call.raw.ArgsBytes(), s.SizeLimit(), engine.SizeAdviceFor(s.SizeLimit())); err != nil {
 		return op, err
 	}
 	return op, op.checkArgs(call.raw.Args)

@@ -30,7 +30,7 @@ func (c *Client) SizeLimit(ctx context.Context) (int, error) {
 }
 
 func (cn *conn) checkSize(call *quorate.Call) error {
-	if err := bridge.CheckSize(bridge.Raw(call).ArgsBytes(), cn.cluster.sizeLimit, engine.SizeAdvice); err != nil {
+	if err := bridge.CheckSize(bridge.Raw(call).ArgsBytes(), cn.cluster.sizeLimit, engine.SizeAdviceFor(cn.cluster.sizeLimit)); err != nil {
 		return bridge.WithCause(err, errOverNodeLimit)
 	}
 	return nil

@@ -57,7 +57,11 @@ func bodyError(err error) error {
 }
 
 func bodyTooLarge(limit int64) error {
-	return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes%s", limit, engine.SizeAdvice)
+	advice := ""
+	if limit >= bodyBytesMax { // the limit of upkeep is fixed
+		advice = engine.SizeAdviceFor(int(limit * quorate.ArgsBytesMax / bodyBytesMax))
+	}
+	return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes%s", limit, advice)
 }
 
 // accountedReader takes memory for a body of unknown length as it arrives.

@@ -524,7 +524,7 @@ func TestMulti_BoundsQueue_EmptyArguments(t *testing.T) {
 			}
 		}
 	}
-	c.mustAnswer("SET k v", "-ERR the transaction exceeds the limit of 1048576 bytes, 131072 arguments or 16384 commands"+engine.SizeAdvice)
+	c.mustAnswer("SET k v", "-ERR the transaction exceeds the limit of 1048576 bytes, 131072 arguments or 16384 commands")
 }
 
 func TestMulti_CopiesArguments(t *testing.T) {

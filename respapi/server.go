@@ -126,7 +126,7 @@ func (s *Server) callLimits() resp.Limits {
 	limits.CallBytes += raised
 	limits.BulkBytes += raised
 	limits.BulkBytesLarge, limits.Large = frameBytesMax+raised, isFrame
-	limits.SizeAdvice = engine.SizeAdvice
+	limits.SizeAdvice = engine.SizeAdviceFor(s.config.Service.SizeLimit())
 	return limits
 }
 

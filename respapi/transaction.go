@@ -150,8 +150,12 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		return
 	}
 	if limit := bridge.Scaled(c.server.config.Service, queueBytesMax); q.bytes > limit || q.args > queueArgsMax || len(q.calls) == queueCallsMax {
+		advice := ""
+		if q.args <= queueArgsMax && len(q.calls) < queueCallsMax { // the counts do not grow with the size limit
+			advice = engine.SizeAdviceFor(c.server.config.Service.SizeLimit())
+		}
 		q.broken, q.calls = true, nil
-		c.reply(ErrorReply(errorf("the transaction exceeds the limit of %d bytes, %d arguments or %d commands%s", limit, queueArgsMax, queueCallsMax, engine.SizeAdvice)))
+		c.reply(ErrorReply(errorf("the transaction exceeds the limit of %d bytes, %d arguments or %d commands%s", limit, queueArgsMax, queueCallsMax, advice)))
 		return
 	}
 	if cmd.name == "select" {

@@ -15,6 +15,14 @@ const (
 // SizeAdvice ends the message of a refusal for the size limit.
 const SizeAdvice = "; quorate.SizeLimit, node.Config.ArgsBytesMax or --size-limit can raise the size limit to 8 MiB"
 
+// SizeAdviceFor returns SizeAdvice, or "" if a size limit cannot be raised.
+func SizeAdviceFor(sizeLimit int) string {
+	if sizeLimit >= SizeLimitMax {
+		return ""
+	}
+	return SizeAdvice
+}
+
 // LevelAdvice replaces SizeAdvice if the service has a higher limit than its cluster level allows.
 const LevelAdvice = "; the size limit of the service needs cluster level 3: set it on every member, then run upgrade finish"
 
@@ -31,5 +39,5 @@ func (at *ApplyContext) RowLimit(sizeLimit int) (bytes int, advice string) {
 	if at.Level != 0 && at.Level < level.LargeRows && sizeLimit > level.SizeLimitUsual {
 		return level.SizeLimitUsual + RowFieldsBytes, LevelAdvice
 	}
-	return sizeLimit + RowFieldsBytes, SizeAdvice
+	return sizeLimit + RowFieldsBytes, SizeAdviceFor(sizeLimit)
 }

@@ -236,7 +236,7 @@ func callResult(l *lua.LState) lua.LValue {
 		switch arg := l.Get(i + 1).(type) {
 		case lua.LString:
 			if size += len(arg); size > runOf(l).sizeLimit { // before the copy: all may be the same long string
-				return errorTable(l, fmt.Sprintf("ERR the arguments of a command are over the limit of %d bytes%s", runOf(l).sizeLimit, engine.SizeAdvice))
+				return errorTable(l, fmt.Sprintf("ERR the arguments of a command are over the limit of %d bytes%s", runOf(l).sizeLimit, engine.SizeAdviceFor(runOf(l).sizeLimit)))
 			}
 			args[i] = []byte(arg)
 		case lua.LNumber:
