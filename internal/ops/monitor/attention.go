@@ -10,16 +10,18 @@ import (
 
 // The values of View.Health.
 const (
-	OK       = "ok"       // nothing needs attention
-	Degraded = "degraded" // something does, but the cluster serves
+	OK       = "ok"       // all members serve
+	Degraded = "degraded" // a member does not, is damaged or is catching up
 	Down     = "down"
 )
 
-func health(attention []node.Concern) string {
+// health concerns only the members, because scripts wait for OK before they continue an upgrade.
+func health(s node.Status) string {
+	isImpaired := func(m node.Member) bool { return !Serves(m) || s.RoleOf(m) == "learner" || m.Integrity.Damage != nil }
 	switch {
-	case slices.ContainsFunc(attention, isOutage):
+	case slices.ContainsFunc(s.Attention, isOutage):
 		return Down
-	case len(attention) > 0:
+	case slices.ContainsFunc(s.Members, isImpaired), len(s.Differences()) > 0:
 		return Degraded
 	}
 	return OK
@@ -91,7 +93,7 @@ func canJudge(s node.Status, settled bool, c node.Concern) bool {
 	switch {
 	case c.Kind == "member_unreached" || c.Kind == "no_majority":
 		return true
-	case health(s.Attention) == Down:
+	case health(s) == Down:
 		return false
 	case isOutage(c):
 		return true

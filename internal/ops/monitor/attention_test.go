@@ -20,7 +20,7 @@ func TestMonitor_EachKind_BeginsAndEnds(t *testing.T) {
 		troubled.Attention = []node.Concern{{Kind: kind, Severity: severity, Cause: "cause", Detail: "detail"}}
 		m.Observe(well.Time, well)
 		during, after := m.Observe(well.Time, troubled), m.Observe(well.Time, well)
-		if e := after.Events; during.Health == "ok" || after.Health != "ok" || len(e) != 3 || e[1].Text != "cause: detail" || e[2].Text != "Resolved: cause" {
+		if e := after.Events; during.Health == "degraded" || after.Health != "ok" || len(e) != 3 || e[1].Text != "cause: detail" || e[2].Text != "Resolved: cause" {
 			t.Errorf("%s: the health is %s and then %s, with the events %v", kind, during.Health, after.Health, e)
 		}
 		if during.Health == "down" {

@@ -9,9 +9,22 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// DescribeBackups says in one line which member makes the backups, and how new they are.
-// It returns "" if no member has a schedule.
+// DescribeBackups says in one line which member makes the backups, how new they are, and why there are no newer
+// ones. It returns "" if no member has a schedule.
 func DescribeBackups(b *node.BackupStatus) string {
+	text := describeNewest(b)
+	if b == nil || b.Error == "" {
+		return text
+	}
+	text += "; "
+	if b.Refused {
+		text += "refused: "
+	}
+	return text + strings.ReplaceAll(b.Error, "\n", "; ")
+}
+
+// describeNewest is DescribeBackups without the error.
+func describeNewest(b *node.BackupStatus) string {
 	if b == nil {
 		return ""
 	}

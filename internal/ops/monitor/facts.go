@@ -26,7 +26,7 @@ func factsOf(now time.Time, s node.Status) (facts []Fact) {
 	for _, line := range DescribeJobs(allWork(s)) {
 		add("job", line)
 	}
-	add("backups", cmp.Or(DescribeBackups(s.Backups), "no member has a schedule; see --backup-to"))
+	add("backups", cmp.Or(describeNewest(s.Backups), "no member has a schedule; see --backup-to"))
 	add("window", describeWindow(now, s.Backups))
 	if s.LeaderReason != "" || !s.Time.IsZero() { // release v0.3.0 reports neither
 		add("election", cmp.Or(s.LeaderReason, s.Name+" has seen no change of leader"))

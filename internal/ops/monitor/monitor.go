@@ -49,7 +49,7 @@ type Member struct {
 
 // View is a cluster at one moment, with its history. Its slices are never modified.
 type View struct {
-	// Summary is the state in a sentence, and Health is Status.Attention in a word: OK, Degraded or Down.
+	// Summary is the state in a sentence, and Health the same in a word: OK, Degraded or Down.
 	Summary string `json:"summary"`
 	Health  string `json:"health"`
 	// Backups is the result of DescribeBackups.
@@ -89,7 +89,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 		m.sample(now, status)
 	}
 	m.last = status
-	m.view.Summary, m.view.Health, m.view.Members = status.Describe(), health(status.Attention), nil
+	m.view.Summary, m.view.Health, m.view.Members = status.Describe(), health(status), nil
 	for _, member := range status.Members {
 		shown := Member{member, status.RoleOf(member), m.rates[member.ID]}
 		shown.Calls = node.Calls{}

@@ -117,3 +117,15 @@ func TestMonitor_KeepsOnlyTheNewest(t *testing.T) {
 		t.Errorf("there are %d samples and the events %v", len(view.Samples), view.Events)
 	}
 }
+
+// Scripts read these fields in the output of top.
+func TestMonitor_ReleasedFields(t *testing.T) {
+	status := cluster(1, "n1l", "n2v", "n3v")
+	status.Backups = &node.BackupStatus{Member: "n1", Error: "a\nb", Refused: true}
+	if view := new(monitor.Monitor).Observe(time.Unix(0, 0), status); view.Health != "ok" || view.Backups != "made by n1, none yet; refused: a; b" {
+		t.Errorf("the health is %s, and the backups are %q", view.Health, view.Backups)
+	}
+	if view := new(monitor.Monitor).Observe(time.Unix(0, 0), cluster(1, "n1l", "n2c")); view.Health != "degraded" {
+		t.Errorf("with a learner the health is %s", view.Health)
+	}
+}
