@@ -20,8 +20,12 @@ type logFlags struct {
 	file   string
 }
 
+func logLevels(initial string) choice {
+	return choice{initial, []string{"debug", "info", "warn", "error"}}
+}
+
 func (l *logFlags) addTo(cmd *cobra.Command, level string) {
-	l.level = choice{level, []string{"debug", "info", "warn", "error"}}
+	l.level = logLevels(level)
 	l.format = choice{"auto", []string{"auto", "text", "json"}}
 	cmd.Flags().Var(&l.level, "log-level", "minimum level")
 	cmd.Flags().Var(&l.format, "log-format", "log format; auto is text on a terminal, otherwise JSON")
@@ -39,7 +43,8 @@ const (
 // reader that has stopped, or a disk that hangs, must not hold up raft or a call.
 type nodeLog struct {
 	*slog.Logger
-	path string // empty for standard error
+	level slog.LevelVar
+	path  string // empty for standard error
 	// out is used only by the goroutine.
 	out io.Writer
 	// direct writes to out without the queue, so only the goroutine may use it.
@@ -71,7 +76,8 @@ func (l *logFlags) open(stderr io.Writer) (*nodeLog, error) {
 	levels := map[string]slog.Level{
 		"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
 	}
-	options := &slog.HandlerOptions{Level: levels[l.level.value]}
+	log.level.Set(levels[l.level.value])
+	options := &slog.HandlerOptions{Level: &log.level}
 	text := l.format.value == "text" || l.format.value == "auto" && isTerminal(log.out)
 	newLogger := func(w io.Writer) *slog.Logger {
 		if text {

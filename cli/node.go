@@ -162,6 +162,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	config.LogLevel = &log.level
 	var background sync.WaitGroup
 	defer background.Wait()
 	config.OnStart = func(n *node.Node, addrs map[string]string) {

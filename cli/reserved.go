@@ -13,7 +13,7 @@ const reservedPrefix = "quorate-"
 // addYielding adds the built-in commands that came after release v0.2.0. An operation of the same name
 // keeps its command, so these are added last. A new built-in command belongs here.
 func (p *program) addYielding(root *cobra.Command, kvCommands []*cobra.Command) {
-	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand(), p.prestopCommand(), p.openAPICommand(), p.verifyCommand(), p.rowsCommand()} {
+	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand(), p.prestopCommand(), p.openAPICommand(), p.verifyCommand(), p.rowsCommand(), p.logLevelCommand()} {
 		name := cmd.Name()
 		addReserved(root, cmd)
 		if cmd.Name() != name {

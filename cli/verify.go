@@ -16,9 +16,6 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// verificationBytesMax bounds the response of a verification, which has a few KiB for each member.
-const verificationBytesMax = 4 << 20
-
 func (p *program) verifyCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
@@ -74,7 +71,7 @@ func (r *clientFlags) verify(ctx context.Context) ([]byte, error) {
 		if !m.Reached || m.HTTP == "" {
 			continue
 		}
-		code, answer, err := r.requestVerification(ctx, m)
+		code, answer, err := r.askMember(ctx, m, http.MethodPost, "/v1/integrity/verify", "")
 		switch {
 		case ctx.Err() != nil:
 			return nil, failed("interrupted")
@@ -95,21 +92,6 @@ func (r *clientFlags) verify(ctx context.Context) ([]byte, error) {
 		return nil, failed("verification needs a release after v0.3.0: upgrade %s", strings.Join(outdated, ", "))
 	}
 	return nil, cmp.Or(last, unavailable(false, "no member has an HTTP API"))
-}
-
-// requestVerification returns the HTTP status and the body with which a member answers.
-func (r *clientFlags) requestVerification(ctx context.Context, m node.Member) (code int, body []byte, err error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme(r.tls)+"://"+m.HTTP+"/v1/integrity/verify", nil)
-	if err != nil {
-		return 0, nil, err
-	}
-	response, err := r.sendHTTP(request, 0)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer response.Body.Close()
-	body, err = io.ReadAll(io.LimitReader(response.Body, verificationBytesMax))
-	return response.StatusCode, body, err
 }
 
 // errorText returns the message in the body of an HTTP error.

@@ -16,6 +16,7 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 	n := in.node
 	routes := in.dashboard.Routes()
 	routes["GET /metrics"] = metrics.Handler(s.metricsOf(in))
+	s.addLogLevel(routes, in.users)
 	return httpapi.New(httpapi.Config{
 		Executor:      in.executor,
 		Status:        func(ctx context.Context) any { return n.Status(ctx) },

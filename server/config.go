@@ -28,6 +28,8 @@ type Config struct {
 	Node node.Config
 	// Log receives the log of all parts. Default: Node.Log.
 	Log *slog.Logger
+	// LogLevel is the level of the handler of Log. If it is set, administrators can change it through /v1/log/level.
+	LogLevel *slog.LevelVar
 	// Metrics, if set, is where the node's metrics are registered while Run runs. /metrics serves them whether or
 	// not it is set. Servers that share a registry need a label each: see prometheus.WrapRegistererWith.
 	Metrics prometheus.Registerer

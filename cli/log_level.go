@@ -1,0 +1,122 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/node"
+)
+
+func (p *program) logLevelCommand() *cobra.Command {
+	nodes := p.newClientFlags()
+	cmd := &cobra.Command{
+		Use:   "log-level [LEVEL [MEMBER...]]",
+		Short: "Show or change the log level of running members",
+		Long: `Show the log level of each member, or set it to debug, info, warn or error. Without
+MEMBER, all members change. A restart returns a member to its --log-level.
+
+It needs +@admin and the HTTP ports of the members, but no majority. If a member fails,
+the others still change, and the exit code is 1.`,
+		GroupID: groupClient,
+		RunE: func(cmd *cobra.Command, words []string) error {
+			level := logLevels("")
+			if len(words) > 0 {
+				if err := level.Set(words[0]); err != nil {
+					return usage("the level %q: %v", words[0], err)
+				}
+				words = words[1:]
+			}
+			if err := nodes.check(); err != nil {
+				return err
+			}
+			_, status, err := nodes.readStatus(cmd.Context(), nodes.timeout)
+			if err != nil {
+				return err
+			}
+			members, err := namedMembers(status, words)
+			if err != nil {
+				return err
+			}
+			return p.exchangeLogLevels(cmd.Context(), nodes, members, level.value)
+		},
+	}
+	nodes.addTo(cmd)
+	return cmd
+}
+
+// namedMembers returns the members with the given names, ids or peer addresses, or all members if there are none.
+func namedMembers(status node.Status, names []string) (members []node.Member, err error) {
+	if len(status.Members) == 0 {
+		return nil, unavailable(false, "the node knows no members yet: use /v1/log/level on its HTTP port")
+	}
+	if len(names) == 0 {
+		return status.Members, nil
+	}
+	for _, name := range names {
+		at := slices.IndexFunc(status.Members, func(m node.Member) bool { return name == m.Name || name == m.ID || name == m.Peer })
+		if at < 0 {
+			return nil, failed("there is no member %q", name)
+		}
+		members = append(members, status.Members[at])
+	}
+	return members, nil
+}
+
+// exchangeLogLevels sets the level of each member unless level is empty, and prints their levels.
+func (p *program) exchangeLogLevels(ctx context.Context, nodes *clientFlags, members []node.Member, level string) (err error) {
+	levels := make(map[string]string)
+	var problems []string
+	for _, m := range members {
+		if current, err := nodes.exchangeLogLevel(ctx, m, level); err != nil {
+			problems = append(problems, escape(m.Name)+": "+err.Error())
+		} else {
+			levels[m.Name] = current
+		}
+	}
+	if nodes.output.value == outputTable {
+		table := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
+		for _, name := range slices.Sorted(maps.Keys(levels)) {
+			fmt.Fprintf(table, "%s\t%s\n", escape(name), escape(levels[name]))
+		}
+		err = table.Flush()
+	} else {
+		err = json.NewEncoder(p.out).Encode(levels)
+	}
+	if err == nil && len(problems) > 0 {
+		return failed("%s", strings.Join(problems, "; "))
+	}
+	return printed(err)
+}
+
+func (r *clientFlags) exchangeLogLevel(ctx context.Context, m node.Member, level string) (string, error) {
+	if m.HTTP == "" {
+		return "", errors.New("its HTTP address is unknown")
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	method, body := http.MethodGet, ""
+	if level != "" {
+		method, body = http.MethodPost, fmt.Sprintf(`{"level":%q}`, level)
+	}
+	code, answer, err := r.askMember(ctx, m, method, "/v1/log/level", body)
+	switch {
+	case err != nil:
+		return "", err
+	case code == http.StatusNotFound:
+		return "", errors.New("its program cannot change the log level: restart it with --log-level")
+	case code != http.StatusOK:
+		return "", errors.New(errorText(code, answer))
+	}
+	var result struct{ Value string }
+	err = json.Unmarshal(answer, &result)
+	return result.Value, err
+}
