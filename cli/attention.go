@@ -9,7 +9,7 @@ import (
 )
 
 // printAttention prints what needs attention, after an empty line. It prints nothing if all is well.
-func (p *program) printAttention(w io.Writer, s node.Status) error {
+func (p *program) printAttention(w io.Writer, s node.Status, access string) error {
 	if s.Time.IsZero() { // release v0.3.0 or older
 		s.Attention = s.Concerns()
 	}
@@ -19,18 +19,19 @@ func (p *program) printAttention(w io.Writer, s node.Status) error {
 		if c.Detail != "" {
 			fmt.Fprintf(&text, "  error  %s\n", escape(c.Detail))
 		}
-		fmt.Fprintf(&text, "  next   %s\n", escape(p.ownCommands(c.Next)))
+		fmt.Fprintf(&text, "  next   %s\n", escape(p.ownCommands(c.Next, access)))
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
 }
 
-// ownCommands rewrites the commands in Concern.Next for this program.
-func (p *program) ownCommands(next string) string {
+// ownCommands rewrites the commands in Concern.Next for this program. access is the result of typedAccess: without
+// it, a copied command could reach another cluster.
+func (p *program) ownCommands(next, access string) string {
 	parts := strings.Split(next, "`")
 	for i, part := range parts {
 		if words, ok := strings.CutPrefix(part, "quorate "); ok && i%2 == 1 {
-			parts[i] = p.typed() + strings.TrimSuffix(p.withOwnNames(" "+words+" "), " ")
+			parts[i] = p.typed() + strings.TrimSuffix(p.withOwnNames(" "+words+" "), " ") + access
 		}
 	}
 	return strings.Join(parts, "`")

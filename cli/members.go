@@ -52,7 +52,7 @@ With --wait, the command waits for these conditions until the timeout:
 			if nodes.output.value != outputTable {
 				return printed(json.NewEncoder(p.out).Encode(memberList{status.Members}))
 			}
-			return printed(p.printMembers(p.out, status))
+			return printed(p.printMembers(p.out, status, p.typedAccess(nodes, cmd.Flags())))
 		},
 	}
 	nodes.addTo(cmd)
@@ -300,7 +300,7 @@ func unhealthy(status node.Status) string {
 	return ""
 }
 
-func (p *program) printMembers(w io.Writer, status node.Status) error {
+func (p *program) printMembers(w io.Writer, status node.Status, access string) error {
 	fmt.Fprintf(w, "%s\n\n", escape(status.Describe()))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprint(table, "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT\tVERSION")
@@ -333,7 +333,7 @@ func (p *program) printMembers(w io.Writer, status node.Status) error {
 	if status.Backups != nil {
 		fmt.Fprintf(w, "\nbackups  %s\n", escape(monitor.DescribeBackups(status.Backups)))
 	}
-	return p.printAttention(w, status)
+	return p.printAttention(w, status, access)
 }
 
 // hasSchedule says whether a member has a backup schedule. A follower of release v0.2.0 does not tell.

@@ -48,7 +48,7 @@ A leader election alone does not cause it.`,
 			case outputRaw:
 				_, err = unescaped(p.out).Write(answer)
 			default:
-				err = p.printStatus(p.out, status)
+				err = p.printStatus(p.out, status, p.typedAccess(nodes, cmd.Flags()))
 			}
 			if err == nil && status.Tolerance() < 0 {
 				f := unavailable(false, "%s", status.Describe())
@@ -83,7 +83,7 @@ const majorityPause = time.Second
 // repairsShown is for how long a repair has a line in the status. The JSON has older repairs too.
 const repairsShown = 7 * 24 * time.Hour
 
-func (p *program) printStatus(w io.Writer, s node.Status) error {
+func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	leader := "none"
 	if s.Leader != "" {
@@ -140,7 +140,7 @@ func (p *program) printStatus(w io.Writer, s node.Status) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	return p.printAttention(w, s)
+	return p.printAttention(w, s, access)
 }
 
 // printLabeled prints each line after a label.

@@ -66,7 +66,7 @@ func TestOutput_NamesOfNodes(t *testing.T) {
 	p.out = &out
 	failed("%s", name).print(&out, false)
 	err := errors.Join(
-		p.printStatus(&out, status), p.printMembers(&out, status), p.printUpgrade(status), (&topScreen{program: p, view: view}).print(&out, outputTable, false),
+		p.printStatus(&out, status, ""), p.printMembers(&out, status, ""), p.printUpgrade(status, ""), (&topScreen{program: p, view: view}).print(&out, outputTable, false),
 		printRecovery(&out, node.Recovery{Newest: name, Members: []node.Survivor{{Name: name, Lost: true, Error: name}}}, false),
 		printRows(&out, outputTable, []map[string]string{{"user": name}}, "user"),
 	)

@@ -44,7 +44,7 @@ func TestTopScreen_NoAnswer_HasNoOldFigures(t *testing.T) {
 func TestStatusAndTop_ListJobs(t *testing.T) {
 	screen := troubledScreen("cannot reap")
 	var status strings.Builder
-	if err := screen.program.printStatus(&status, screen.view.Status); err != nil {
+	if err := screen.program.printStatus(&status, screen.view.Status, ""); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"job      index city (filling, 7 done)\n", "job trigger reaper has been failing since 1970-01-01T00:01:00Z\n  error  cannot reap\n"} {

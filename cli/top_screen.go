@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -120,16 +119,9 @@ func (t *topScreen) attentionLines() (lines []screenLine) {
 		if c.Detail != "" {
 			lines = append(lines, labeled(step, "  error", c.Detail))
 		}
-		lines = append(lines, wrapped(step, "  next", t.ownCommands(c.Next)))
+		lines = append(lines, wrapped(step, "  next", t.program.ownCommands(c.Next, t.flags)))
 	}
 	return lines
-}
-
-var adviceCommand = regexp.MustCompile("`quorate [^`]+")
-
-// ownCommands rewrites the commands in Concern.Next for this program and this cluster.
-func (t *topScreen) ownCommands(next string) string {
-	return t.program.ownCommands(adviceCommand.ReplaceAllStringFunc(next, func(command string) string { return command + t.flags }))
 }
 
 func memberLines(members []monitor.Member) (lines []screenLine) {

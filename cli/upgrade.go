@@ -61,7 +61,7 @@ func (p *program) upgradeSubcommand(name, short, more string, run func(context.C
 			if nodes.output.value != outputTable {
 				return printed(json.NewEncoder(p.out).Encode(status.Upgrade()))
 			}
-			err = p.printUpgrade(status)
+			err = p.printUpgrade(status, p.typedAccess(nodes, cmd.Flags()))
 			if silent := status.Upgrade().Silent; err == nil && name == "finish" && len(silent) > 0 {
 				_, err = fmt.Fprintf(p.out, "\n%s may not have recorded the level yet: start only the new release there\n", escape(strings.Join(silent, ", ")))
 			}
@@ -95,7 +95,7 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 	return node.Status{Cluster: status.Cluster, Level: status.Upgrade().LevelMax}, nil
 }
 
-func (p *program) printUpgrade(status node.Status) error {
+func (p *program) printUpgrade(status node.Status, access string) error {
 	fmt.Fprintf(p.out, "%s\n\n", escape(p.withOwnNames(status.Upgrade().Summary)))
 	table := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tLEVEL\tSUPPORTS\tVERSION")
@@ -111,5 +111,5 @@ func (p *program) printUpgrade(status node.Status) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	return p.printAttention(p.out, status)
+	return p.printAttention(p.out, status, access)
 }

@@ -24,7 +24,7 @@ func jobsFailing(s *Status) (all []Concern) {
 		all = append(all, Concern{
 			Cause:  fmt.Sprintf("job %s has been failing since %s", strings.TrimSpace(job.Kind+" "+job.Name), toSeconds(job.FailingSince)),
 			Detail: job.Error,
-			Next:   "The leader keeps retrying. If the error names a row, repair it with `quorate rows`; if the code is wrong, deploy a corrected release.",
+			Next:   "The leader keeps retrying. If the code is wrong, deploy a corrected release. If the error names a row, repair it with `quorate rows put TABLE KEY ROW`.",
 		})
 	}
 	return all
