@@ -194,7 +194,7 @@ const (
 //	status.Error(codes.Code(quorate.GRPCCode(err, request.Id != "")), err.Error())
 //
 // The code is UNAVAILABLE or RESOURCE_EXHAUSTED if and only if the call is retryable. It is UNKNOWN if the call
-// may have taken effect and is not retryable. See docs/ERRORS.md for the full mapping.
+// may have taken effect and is not retryable. See docs/reference/errors.md for the full mapping.
 func GRPCCode(err error, idempotent bool) uint32 {
 	switch {
 	case err == nil:

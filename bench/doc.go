@@ -3,7 +3,7 @@
 //
 //	peers                compares Quorate with etcd, dragonboat and Redis
 //	strain               finds the limits of Quorate: many keys, memory, restarts, overload, waiters, leases, slow links and syncs
-//	counter              the same small service on four systems, for docs/WHEN.md and the scenario footprint
+//	counter              the same small service on four systems, for docs/when.md and the scenario footprint
 //	internal/program     command line, data directory and exit of both programs
 //	internal/cluster     starts and stops the nodes of each system
 //	internal/delay       delays the bytes between nodes, and their syncs

@@ -31,7 +31,7 @@ import (
 	"github.com/quorate/quorate/respapi"
 )
 
-var writeDocs = flag.Bool("write-docs", false, "rewrite the generated parts of docs/CLI.md, CONFIG.md and HTTP.md")
+var writeDocs = flag.Bool("write-docs", false, "rewrite the generated parts of docs/reference/cli.md, CONFIG.md and HTTP.md")
 
 const (
 	regenerate     = "go test ./cli -run Manual -write-docs"
@@ -78,7 +78,7 @@ func checkGenerated(t *testing.T, name, want string) {
 // cell escapes text for a cell of a Markdown table.
 var cell = strings.NewReplacer("|", `\|`, "\n", " ", "<", `\<`, "*", `\*`).Replace
 
-// cliPage is the generated part of docs/CLI.md.
+// cliPage is the generated part of docs/reference/cli.md.
 type cliPage struct {
 	strings.Builder
 	described map[string]bool // flags with their help; most commands share most flags
@@ -129,7 +129,7 @@ func TestManual_CLI(t *testing.T) {
 			}
 		}
 	}
-	checkGenerated(t, "CLI.md", page.String())
+	checkGenerated(t, "reference/cli.md", page.String())
 }
 
 func TestManual_Config(t *testing.T) {
@@ -152,7 +152,7 @@ func TestManual_Config(t *testing.T) {
 		name := strings.TrimSpace("--" + f.Name + " " + kind)
 		fmt.Fprintf(&table, "| `%s` | %s | `%s` | %s |\n", cell(name), value, strings.TrimSuffix(variable, "]"), cell(meaning))
 	})
-	checkGenerated(t, "CONFIG.md", table.String())
+	checkGenerated(t, "reference/config.md", table.String())
 }
 
 func getJSON(t *testing.T, url string, into any) {
@@ -197,7 +197,7 @@ func TestManual_HTTP(t *testing.T) {
 		}
 		fmt.Fprintf(&table, "| `POST /%s` | %s | %s | %s |\n", strings.ToLower(op.Name), kind, strings.Join(fields, ", "), cell(op.Doc))
 	}
-	checkGenerated(t, "HTTP.md", table.String())
+	checkGenerated(t, "reference/http.md", table.String())
 
 	// The error for an unknown route lists the routes that exist.
 	var refusal struct{ Error string }
@@ -206,10 +206,10 @@ func TestManual_HTTP(t *testing.T) {
 	if !slices.Contains(routes, "GET /metrics") {
 		t.Fatalf("found no list of routes in %q", refusal.Error)
 	}
-	page := readPage(t, "HTTP.md")
+	page := readPage(t, "reference/http.md")
 	for _, route := range routes {
 		if !strings.Contains(page, "`"+route+"`") {
-			t.Errorf("docs/HTTP.md lacks the route %s", route)
+			t.Errorf("docs/reference/http.md lacks the route %s", route)
 		}
 	}
 }
@@ -252,11 +252,11 @@ func isCodeType(e ast.Expr) bool {
 }
 
 func TestManual_Errors(t *testing.T) {
-	page := readPage(t, "ERRORS.md")
+	page := readPage(t, "reference/errors.md")
 	for _, code := range codesIn(t, "..") {
 		row := regexp.MustCompile("(?m)^\\| `" + string(code) + "` \\|[^|]+\\| (\\d+) \\| (\\d+) \\| (.*) \\|$").FindStringSubmatch(page)
 		if row == nil {
-			t.Errorf("docs/ERRORS.md has no row for the code %s", code)
+			t.Errorf("docs/reference/errors.md has no row for the code %s", code)
 			continue
 		}
 		err := &quorate.Error{Code: code, Message: "message"}
@@ -267,12 +267,12 @@ func TestManual_Errors(t *testing.T) {
 		}
 		want := []string{strconv.Itoa(httpapi.StatusOf(err)), strconv.Itoa(exitOf(problem{Code: code})), prefix}
 		if !slices.Equal(row[1:], want) {
-			t.Errorf("%s: docs/ERRORS.md says %q, want %q", code, row[1:], want)
+			t.Errorf("%s: docs/reference/errors.md says %q, want %q", code, row[1:], want)
 		}
 	}
 	for _, code := range slices.Concat(codesIn(t, "."), codesIn(t, "../httpapi")) {
 		if !strings.Contains(page, "| `"+string(code)+"` |") {
-			t.Errorf("docs/ERRORS.md has no row for the code %s", code)
+			t.Errorf("docs/reference/errors.md has no row for the code %s", code)
 		}
 	}
 }

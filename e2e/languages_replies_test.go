@@ -56,7 +56,7 @@ func (p ticketClient) startBehind(t *testing.T, proxy *ticketProxy, edits ...edi
 	return p.start(t, proxy.addrs, append(edits, p.setSeconds("TIMEOUT", 2, 60))...)
 }
 
-// TestLanguages_Replies checks what each program of docs/LANGUAGES.md does with each kind of reply. A proxy replaces the replies
+// TestLanguages_Replies checks what each program of docs/build/languages.md does with each kind of reply. A proxy replaces the replies
 // to calls that were applied, so a retry without the first id is certain to take another ticket.
 func TestLanguages_Replies(t *testing.T) {
 	c := startClusterOf(t, buildTickets(t), directly)
@@ -144,10 +144,10 @@ func wantUnknown(t *testing.T, c *cluster, err error) {
 	}
 }
 
-// TestLanguages_RedisPyRecipe calls an operation of examples/tickets with the recipe of docs/REDIS.md, and loses a reply.
+// TestLanguages_RedisPyRecipe calls an operation of examples/tickets with the recipe of docs/reference/redis.md, and loses a reply.
 func TestLanguages_RedisPyRecipe(t *testing.T) {
 	c := startClusterOf(t, buildTickets(t), directly)
-	page, err := os.ReadFile("../docs/REDIS.md")
+	page, err := os.ReadFile("../docs/reference/redis.md")
 	must(t, err)
 	driver, err := os.ReadFile("testdata/retries/take.python")
 	must(t, err)

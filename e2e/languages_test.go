@@ -33,7 +33,7 @@ func takeInGo(t *testing.T, c *cluster, queue string, flags ...string) int64 {
 	return ticket
 }
 
-// TestLanguages_Failover lets each program of docs/LANGUAGES.md take tickets without a pause, while each node in turn is
+// TestLanguages_Failover lets each program of docs/build/languages.md take tickets without a pause, while each node in turn is
 // killed or paused, and while all are down. The program must continue without that node, and get 1, 2, 3 and so on.
 func TestLanguages_Failover(t *testing.T) {
 	tickets := buildTickets(t)

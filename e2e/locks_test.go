@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	_ "github.com/bsm/redislock"         // used by a program of docs/LOCKS.md
+	_ "github.com/bsm/redislock"         // used by a program of docs/reference/redis-locks.md
 	_ "github.com/go-redsync/redsync/v4" // likewise
 
 	"github.com/quorate/quorate/internal/test/procs"
@@ -22,10 +22,10 @@ import (
 // codeBlock matches code in a page.
 var codeBlock = regexp.MustCompile("(?s)\n```(go|python|js)\n(.*?)```")
 
-// TestLocks_Guide runs the programs of docs/LOCKS.md at the same time: first with all nodes, and then
+// TestLocks_Guide runs the programs of docs/reference/redis-locks.md at the same time: first with all nodes, and then
 // without the one that led. Each must get the lock, and a fencing token that no other has.
 func TestLocks_Guide(t *testing.T) {
-	guide, err := os.ReadFile("../docs/LOCKS.md")
+	guide, err := os.ReadFile("../docs/reference/redis-locks.md")
 	must(t, err)
 	c := startCluster(t)
 	text := string(guide)

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// TestRetries_Guide increments keys with the code of docs/REDIS.md, which gives each call an id, while
+// TestRetries_Guide increments keys with the code of docs/reference/redis.md, which gives each call an id, while
 // each node is killed in turn. The libraries retry, and no increment may count twice.
 func TestRetries_Guide(t *testing.T) {
-	page, err := os.ReadFile("../docs/REDIS.md")
+	page, err := os.ReadFile("../docs/reference/redis.md")
 	must(t, err)
 	c := startCluster(t)
 	var stop []func() string

@@ -21,7 +21,7 @@ import (
 // edit replaces text that occurs once in a program.
 type edit struct{ old, new string }
 
-// ticketClient is a program of docs/LANGUAGES.md.
+// ticketClient is a program of docs/build/languages.md.
 type ticketClient struct {
 	name string
 	file string // in examples/tickets/clients

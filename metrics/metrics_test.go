@@ -198,7 +198,7 @@ var (
 	template = regexp.MustCompile(`\{\{ ?(?:\$labels\.)?(\w+) ?\}\}`)
 )
 
-// Each name, label and value in deploy is one that a leader exports, and docs/MONITORING.md has each name.
+// Each name, label and value in deploy is one that a leader exports, and docs/reference/monitoring.md has each name.
 func TestDeploy_UsesWhatIsExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := startCluster(t)[0]
@@ -232,11 +232,11 @@ func TestDeploy_UsesWhatIsExported(t *testing.T) {
 				}
 			}
 		}
-		page := readFile(t, "../docs/MONITORING.md")
+		page := readFile(t, "../docs/reference/monitoring.md")
 		for s := range series {
 			name := regexp.MustCompile(`^quorate_(\w+?)(_bucket|_sum|_count)?\b`).FindStringSubmatch(s)
 			if name != nil && !strings.Contains(page, "`"+name[1]+"`") {
-				t.Fatalf("docs/MONITORING.md lacks %s", name[1])
+				t.Fatalf("docs/reference/monitoring.md lacks %s", name[1])
 			}
 		}
 	})

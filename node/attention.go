@@ -42,7 +42,7 @@ type concernRule struct {
 }
 
 // concernRules returns the one definition of what needs attention, the most urgent kind first. Each kind has an alert in
-// deploy/prometheus, and a row in docs/MONITORING.md.
+// deploy/prometheus, and a row in docs/reference/monitoring.md.
 func concernRules() []concernRule {
 	return []concernRule{
 		{"no_majority", Critical, noMajority},

@@ -14,7 +14,7 @@ import (
 )
 
 // Formats returns the newest version of each format that this program stores and sends, by name, and
-// under "level" the highest cluster level that it supports. docs/FORMATS.md describes each format.
+// under "level" the highest cluster level that it supports. docs/internals/formats.md describes each format.
 func Formats() map[string]int {
 	// implied is the version of a format whose bytes carry none. Its next version needs a new level, or a new
 	// name beside the old one.

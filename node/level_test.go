@@ -233,9 +233,9 @@ func TestLevel_NewerFormat_IsNotCalledDamaged(t *testing.T) {
 	})
 }
 
-// docs/FORMATS.md has a row for each format, with its version at the highest level and a file that exists.
+// docs/internals/formats.md has a row for each format, with its version at the highest level and a file that exists.
 func TestFormats_AreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/FORMATS.md")
+	page, err := os.ReadFile("../docs/internals/formats.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@
 // stop serving. Package server does that for you.
 //
 // The package reads no flags, handles no signals and has no global state: any number of
-// nodes can run in one process. Two of its dependencies do have global state: see docs/EMBEDDING.md.
+// nodes can run in one process. Two of its dependencies do have global state: see docs/build/embedding.md.
 package node
 
 import (

@@ -10,7 +10,7 @@
 //	})
 //
 // The package reads no flags, handles no signals, sets no memory limit and registers nothing globally, so any
-// number of servers can run in one process. Package cli adds those things. See docs/EMBEDDING.md.
+// number of servers can run in one process. Package cli adds those things. See docs/build/embedding.md.
 package server
 
 import (

@@ -6,7 +6,7 @@
 //	hashicorp   a state machine on hashicorp/raft, with raft-boltdb for the log
 //	quorate     Quorate
 //
-// Every node answers POST /add {"name":"hits","n":5} with {"value":12}. The table in docs/WHEN.md
+// Every node answers POST /add {"name":"hits","n":5} with {"value":12}. The table in docs/when.md
 // compares the programs and counts their lines.
 //
 // The last two are separate modules, so that each has only its own dependencies.

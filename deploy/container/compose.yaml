@@ -1,4 +1,4 @@
-# Three nodes on one machine: see docs/INSTALL.md. The image is built from the Dockerfile in this folder.
+# Three nodes on one machine: see docs/operate/install.md. The image is built from the Dockerfile in this folder.
 #
 #   docker run --rm quorate secret > cluster.secret
 #   docker compose up --detach

@@ -1,4 +1,4 @@
-# Scrapes the three nodes of docs/OPERATIONS.md: prometheus --config.file=deploy/prometheus/prometheus.yaml
+# Scrapes the three nodes of docs/operate/cluster.md: prometheus --config.file=deploy/prometheus/prometheus.yaml
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

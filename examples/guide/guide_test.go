@@ -18,7 +18,7 @@ import (
 
 const (
 	root  = "../.."
-	guide = root + "/docs/GUIDE.md"
+	guide = root + "/docs/tutorial.md"
 )
 
 // TestMain lets the test binary act as quorate, too.
@@ -35,26 +35,26 @@ func TestOperations_Transcripts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doctest.RunProgram(t, "quorate", self, root+"/docs/OPERATIONS.md")
+	doctest.RunProgram(t, "quorate", self, root+"/docs/operate/cluster.md")
 }
 
 func TestGuide_Listings(t *testing.T) { doctest.CheckListings(t, root, guide) }
 
 func TestReadme_Listings(t *testing.T) { doctest.CheckListings(t, root, root+"/README.md") }
 
-func TestEmbedding_Listings(t *testing.T) { doctest.CheckListings(t, root, root+"/docs/EMBEDDING.md") }
+func TestEmbedding_Listings(t *testing.T) { doctest.CheckListings(t, root, root+"/docs/build/embedding.md") }
 
 // counters lists the programs in bench/counter in the order of the columns of the table.
 var counters = []string{"etcd", "dragonboat", "hashicorp", "quorate"}
 
 func TestGuide_LineCounts(t *testing.T) {
-	content, err := os.ReadFile(root + "/docs/WHEN.md")
+	content, err := os.ReadFile(root + "/docs/when.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	row := regexp.MustCompile(`(?m)^\| lines of code \|(.*)\|$`).FindStringSubmatch(string(content))
 	if row == nil {
-		t.Fatal("docs/WHEN.md has no table row \"lines of code\"")
+		t.Fatal("docs/when.md has no table row \"lines of code\"")
 	}
 	columns := strings.Split(row[1], "|")
 	if len(columns) != len(counters) {
@@ -63,7 +63,7 @@ func TestGuide_LineCounts(t *testing.T) {
 	for i, name := range counters {
 		want := strconv.Itoa(doctest.CodeLines(t, root+"/bench/counter/"+name+"/main.go"))
 		if got := strings.Trim(columns[i], " *"); got != want {
-			t.Errorf("%s: docs/WHEN.md says %s lines, want %s", name, got, want)
+			t.Errorf("%s: docs/when.md says %s lines, want %s", name, got, want)
 		}
 	}
 }

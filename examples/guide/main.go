@@ -1,4 +1,4 @@
-// Command guide is the ticket service of docs/GUIDE.md.
+// Command guide is the ticket service of docs/tutorial.md.
 package main
 
 import (

@@ -12,7 +12,7 @@ var listing = regexp.MustCompile("(?s)<!-- examples/tickets/(\\S+) -->\n```\\w+\
 
 // The page shows each program in full. The tests in e2e run the files.
 func TestLanguages_PageShowsThePrograms(t *testing.T) {
-	page, err := os.ReadFile("../../docs/LANGUAGES.md")
+	page, err := os.ReadFile("../../docs/build/languages.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestLanguages_PageShowsThePrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		if shown[filepath.ToSlash(file)] != string(program) {
-			t.Errorf("the listing in docs/LANGUAGES.md differs from %s", file)
+			t.Errorf("the listing in docs/build/languages.md differs from %s", file)
 		}
 	}
 }

@@ -3,7 +3,7 @@
 // have no such operation: they are functions of this package, which the operations REDIS and REDIS_RO
 // call.
 //
-// Behavior, replies, error texts and the order of checks match Redis 7.0; docs/REDIS.md lists the
+// Behavior, replies, error texts and the order of checks match Redis 7.0; docs/reference/redis.md lists the
 // differences. A command is one operation and as atomic as in Redis, except KEYS, DBSIZE and
 // FLUSHALL, which need several operations to cover all keys.
 //

@@ -38,7 +38,7 @@ func TestTable_HasAllCommands(t *testing.T) {
 	}
 }
 
-// Replies that differ from those of Redis on purpose; docs/REDIS.md has the reasons. The lines run
+// Replies that differ from those of Redis on purpose; docs/reference/redis.md has the reasons. The lines run
 // one after the other.
 func TestTable_IntendedDifferences(t *testing.T) {
 	on := newOurs(t)

@@ -3,13 +3,13 @@ image: quorate:latest
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# At least 3. New replicas join automatically; to scale down, see docs/INSTALL.md.
+# At least 3. New replicas join automatically; to scale down, see docs/operate/install.md.
 replicas: 3
 
 # How long a voter that is told to stop keeps running while another voter is down or catching up; 0 for no wait.
 stopWaitSeconds: 3600
 
-# A Secret with the key "secret", which you create: see docs/INSTALL.md. Default: the name of the release.
+# A Secret with the key "secret", which you create: see docs/operate/install.md. Default: the name of the release.
 secretName: ""
 
 storage:

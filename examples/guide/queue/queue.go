@@ -1,4 +1,4 @@
-// Package queue is the service of docs/GUIDE.md: people take tickets and are called in order.
+// Package queue is the service of docs/tutorial.md: people take tickets and are called in order.
 package queue
 
 import (

@@ -11,7 +11,7 @@
 //
 // A cluster goes to level 3 only if its service has raised the size limit, so other clusters keep working with release v0.3.0.
 //
-// The level is part of the replicated state (storage.Meta), and a log entry raises it. docs/FORMATS.md lists
+// The level is part of the replicated state (storage.Meta), and a log entry raises it. docs/internals/formats.md lists
 // the formats.
 package level
 

@@ -27,7 +27,7 @@ import (
 // Each step is durable before the next one, and a node continues from there after a crash. All other nodes
 // of the old cluster hear of the lineage as soon as they reach the new one, and stop. A survivor then
 // joins the new cluster by itself. Until that moment, a leader of the old cluster ends the recovery: then
-// the majority is back. docs/decisions/members.md has the reasons.
+// the majority is back. docs/internals/decisions/members.md has the reasons.
 
 // Recovery plans and carries out the recovery of a cluster without a majority.
 type Recovery struct {

@@ -28,7 +28,7 @@ type Quorum interface {
 // witness never counts for other reads, such as those of the leader.
 //
 // A witness counts if it names the term that the leader leads, and is a voter in the newest configuration of the
-// leader, committed or not. docs/decisions/raft.md has the reasons.
+// leader, committed or not. docs/internals/decisions/raft.md has the reasons.
 type Witness struct {
 	Member string
 	// Term is the durable term of the member when it sent the request; 0 if the request names none.

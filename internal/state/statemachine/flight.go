@@ -15,7 +15,7 @@ import (
 
 // An entry is in flight from its execution until it is merged or skipped. The next entry may be executed meanwhile,
 // on the merged state and the write sets in flight, and names the revision and the chain that those will leave. So
-// the entries in flight merge as a prefix. docs/decisions/execution.md has the reasons.
+// the entries in flight merge as a prefix. docs/internals/decisions/execution.md has the reasons.
 
 const (
 	// WindowMax bounds the entries in flight. Readers of a log rely on it to tell which entries were committed, so it

@@ -18,7 +18,7 @@ import (
 )
 
 // Waiters are no calls of a batch. After those, an entry runs the waiters that are new or that its writes have woken,
-// so a waiter is served in the commit that unblocks it. docs/decisions/watch.md has the reasons.
+// so a waiter is served in the commit that unblocks it. docs/internals/decisions/watch.md has the reasons.
 
 const (
 	// wakeDelayMin is how long a waiter sleeps that names a time which has passed.

@@ -1,7 +1,7 @@
 // Package job runs a command and all processes that descend from it, for as long as a lock is held.
 //
 // Run returns only after every process of the job has exited, and kills them all when the hold ends or the calling
-// process dies. Acquiring and renewing the lock is left to the caller. docs/LEASES.md lists what escapes on each system.
+// process dies. Acquiring and renewing the lock is left to the caller. docs/reference/leases.md lists what escapes on each system.
 //
 // On Windows a job is a job object, which a guard terminates at the deadline if the caller is suspended. The guard is
 // another process of the same program, and dies with the caller. On Unix there are two such helpers:

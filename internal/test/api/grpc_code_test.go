@@ -43,10 +43,10 @@ func declaredCodes(t *testing.T) []string {
 	return codes
 }
 
-// documentedCodes returns the other cells of each row in the table of docs/ERRORS.md, by code.
+// documentedCodes returns the other cells of each row in the table of docs/reference/errors.md, by code.
 func documentedCodes(t *testing.T) map[string][]string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/ERRORS.md")
+	page, err := os.ReadFile("../../../docs/reference/errors.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func documentedCodes(t *testing.T) map[string][]string {
 func TestGRPCCode_IsThatOfTheManual(t *testing.T) {
 	rows := documentedCodes(t)
 	if documented, declared := slices.Sorted(maps.Keys(rows)), declaredCodes(t); !slices.Equal(documented, declared) {
-		t.Fatalf("docs/ERRORS.md has the codes\n%q, and the package has\n%q", documented, declared)
+		t.Fatalf("docs/reference/errors.md has the codes\n%q, and the package has\n%q", documented, declared)
 	}
 	yes := map[bool]string{true: "yes", false: "no"}
 	for code, want := range rows {
@@ -73,7 +73,7 @@ func TestGRPCCode_IsThatOfTheManual(t *testing.T) {
 		for _, idempotent := range []bool{false, true} {
 			got := []string{yes[quorate.Retryable(err, idempotent)], grpcNames[quorate.GRPCCode(err, idempotent)]}
 			if !slices.Equal(got, want) {
-				t.Errorf("%s, idempotent %v: got %q, and docs/ERRORS.md says %q", code, idempotent, got, want)
+				t.Errorf("%s, idempotent %v: got %q, and docs/reference/errors.md says %q", code, idempotent, got, want)
 			}
 		}
 	}

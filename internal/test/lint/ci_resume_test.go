@@ -63,7 +63,7 @@ func TestCI_All_RepeatsWhatIsStale(t *testing.T) {
 	m.mustStart(t, every, every, true)
 	m.mustStart(t, all, "", true)
 	for file, want := range map[string]string{
-		"docs/GUIDE.md": "long", "docs/REDIS.md": "long redis", "cli/cli_test.go": "long", "internal/test/sim/a b_test.go": "long sim",
+		"docs/tutorial.md": "long", "docs/reference/redis.md": "long redis", "cli/cli_test.go": "long", "internal/test/sim/a b_test.go": "long sim",
 		"internal/new/new.go": every, "go.sum": every,
 	} {
 		m.edit(t, file, "edit")
@@ -82,7 +82,7 @@ func TestCI_All_RepeatsWhatIsStale(t *testing.T) {
 
 func TestCI_Changed_PageOfTheManual(t *testing.T) {
 	m := newMachine(t)
-	m.edit(t, "docs/GUIDE.md", "edit")
+	m.edit(t, "docs/tutorial.md", "edit")
 	m.mustStart(t, "--dry-run --changed", "manual", true)
 	m.commit(t)
 	m.mustStart(t, "--dry-run --changed", "manual", true)

@@ -11,7 +11,7 @@ import (
 )
 
 // globalState is the packages that register on http.DefaultServeMux or report into a global sink, each with the only
-// packages that may import it in a node or a server. docs/EMBEDDING.md names these, and .ci/host observes their effects.
+// packages that may import it in a node or a server. docs/build/embedding.md names these, and .ci/host observes their effects.
 var globalState = map[string][]string{
 	"expvar":                                 {"github.com/prometheus/client_golang/prometheus"},
 	"net/http/pprof":                         nil,

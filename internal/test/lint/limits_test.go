@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// In docs/LIMITS.md, each number in the column of limits is followed by the name of its constant:
+// In docs/reference/limits.md, each number in the column of limits is followed by the name of its constant:
 //
 //	| row | 1,025 KiB<!-- quorate.RowBytesMax --> | `too_large`: `a row of … bytes is over the limit` |
 var (
@@ -47,13 +47,13 @@ func TestLimits_AreThoseOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "LIMITS.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "reference/limits.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	source := readLimits(files)
 	for _, line := range source.check(string(page)) {
-		t.Error("docs/LIMITS.md:", line)
+		t.Error("docs/reference/limits.md:", line)
 	}
 	for edit, want := range map[[2]string]string{
 		{"1,025 KiB", "1 MiB"}:                   "quorate.RowBytesMax is 1049600",

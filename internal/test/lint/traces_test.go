@@ -24,7 +24,7 @@ func TestArchitecture_TracesNameFunctions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "ARCHITECTURE.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "internals/architecture.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestArchitecture_PathsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "ARCHITECTURE.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "internals/architecture.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

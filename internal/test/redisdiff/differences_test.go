@@ -15,7 +15,7 @@ import (
 // ends there, because the servers have different keys from then on.
 const cameAndWent = "keys that were created and deleted"
 
-// differences are the intended differences from Redis. docs/REDIS.md describes each.
+// differences are the intended differences from Redis. docs/reference/redis.md describes each.
 var differences = []rule{
 	{
 		name: cameAndWent, intended: true, rare: true,

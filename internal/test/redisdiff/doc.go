@@ -13,7 +13,7 @@
 //	go test -tags=long ./internal/test/redisdiff -seed=7 -seeds=1    one sequence again
 //
 // Replies may differ where a named rule allows it. Some rules are for replies without a defined
-// order or with the time of day. The others are intended differences, which docs/REDIS.md
+// order or with the time of day. The others are intended differences, which docs/reference/redis.md
 // describes. An intended difference that a long run does not show is an error, unless it is rare.
 //
 // Expiry times are far away, long past, or waited for, so that the clocks of the servers need not

@@ -102,7 +102,7 @@ func TestCompare_QuorateWithRedis(t *testing.T) {
 }
 
 // manual describes the intended differences.
-const manual = "../../../docs/REDIS.md"
+const manual = "../../../docs/reference/redis.md"
 
 func TestDifferences_AreDocumented(t *testing.T) {
 	text, err := os.ReadFile(manual)

@@ -13,7 +13,7 @@ import (
 
 // rule allows two replies to differ.
 type rule struct {
-	// name is the heading in docs/REDIS.md for an intended difference.
+	// name is the heading in docs/reference/redis.md for an intended difference.
 	name string
 	// why explains the difference.
 	why string

@@ -50,7 +50,7 @@ func (w *simulation) createUser() {
 	w.insist("create a user", func() error { return w.setUser(rules...) })
 }
 
-// The operator follows docs/SECURITY.md: add the new password, update the clients, and remove the old password.
+// The operator follows docs/operate/security.md: add the new password, update the clients, and remove the old password.
 var _ = register(feature{
 	name: "password-rotation", class: classAction,
 	inject: func(a *actor, f fault, _ *machine) {

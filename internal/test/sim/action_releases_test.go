@@ -156,7 +156,7 @@ func (a *actor) rollBackFaulty(r rollout) {
 	}
 }
 
-// hasWrongRelease reports whether a node was refused for a reason that docs/TYPES.md gives: a migration of the next
+// hasWrongRelease reports whether a node was refused for a reason that docs/reference/types.md gives: a migration of the next
 // release has begun, or a declaration is missing. The machine then gets the other release of the rollout.
 func (l *process) hasWrongRelease(err error) bool {
 	w := l.machine.sim

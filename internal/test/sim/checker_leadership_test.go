@@ -24,7 +24,7 @@ var electionsCheck = newCheck(check[electionSeries]{
 	// A few elections follow the fault. After that, leadership may go and return once each time that the wait doubles.
 	holds: func(e electionSeries) bool {
 		firstWait := 30 * e.ElectionTimeout
-		if e.Waiting >= len(e.Leaders)-1 { // calls need both releases, so docs/HEALTH.md gives a wait below their deadline
+		if e.Waiting >= len(e.Leaders)-1 { // calls need both releases, so docs/reference/health.md gives a wait below their deadline
 			firstWait = max(2*e.ElectionTimeout, time.Second)
 		}
 		return float64(len(e.Leaders)) <= 4+2*math.Log2(1+e.During.Seconds()/firstWait.Seconds())
@@ -91,7 +91,7 @@ type priorityReturns struct {
 
 var returnsCheck = newCheck(check[priorityReturns]{
 	name: "priority-returns", promise: 8, rule: "a preferred node that keeps losing leadership waits longer each time",
-	holds: func(e priorityReturns) bool { // docs/HEALTH.md gives 30 election timeouts for the first wait, and 60 for the second
+	holds: func(e priorityReturns) bool { // docs/reference/health.md gives 30 election timeouts for the first wait, and 60 for the second
 		last := len(e.At) - 1
 		return last < 2 || e.At[last]-e.At[last-2] >= 80*e.ElectionTimeout
 	},
@@ -124,7 +124,7 @@ type dueHandover struct {
 	CommitRate float64
 }
 
-// handoverMax is twice the time that docs/HEALTH.md gives for a handover by priority.
+// handoverMax is twice the time that docs/reference/health.md gives for a handover by priority.
 const handoverMax = 20 * time.Second
 
 var handoverCheck = newCheck(check[dueHandover]{

@@ -63,7 +63,7 @@ type bytesStored struct {
 
 var storedCheck = newCheck(check[bytesStored]{
 	name: "bytes-stored", promise: 7, rule: "the disk space of deleted data is freed",
-	// docs/HEALTH.md allows 4 MiB of deleted data to stay. The other workloads store less than 1 MiB.
+	// docs/reference/health.md allows 4 MiB of deleted data to stay. The other workloads store less than 1 MiB.
 	holds: func(e bytesStored) bool { return e.State <= 5 }, sound: bytesStored{State: 1}, broken: bytesStored{State: 20},
 })
 

@@ -70,7 +70,7 @@
 //	go test ./internal/test/sim -run Seeds -ailing                    only plans with a lasting fault
 //	go test ./internal/test/sim -failures=DIR                         where failures leave plan, history, log and drawing
 //
-// docs/TESTING.md has the flags of product plans.
+// docs/internals/testing.md has the flags of product plans.
 //
 // Goroutines cannot be killed, so a node that loses its power is fenced instead: its network is
 // dead, its replies are dropped, and the next node starts from an image of the disk that was taken

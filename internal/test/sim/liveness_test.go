@@ -6,7 +6,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// The bounds of liveness, in election timeouts. docs/TESTING.md has the checks.
+// The bounds of liveness, in election timeouts. docs/internals/testing.md has the checks.
 const (
 	// serveTimeouts is how long after the last change of the faults a healthy majority serves.
 	serveTimeouts = 5

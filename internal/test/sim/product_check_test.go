@@ -4,7 +4,7 @@ package sim_test
 // outside the nodes.
 type check[E any] struct {
 	name string
-	// promise is a number in the list of docs/TESTING.md.
+	// promise is a number in the list of docs/internals/testing.md.
 	promise int
 	// rule says what must hold, and holds decides whether it does.
 	rule  string

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// promiseCount is the number of promises in docs/TESTING.md.
+// promiseCount is the number of promises in docs/internals/testing.md.
 const promiseCount = 11
 
 func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {

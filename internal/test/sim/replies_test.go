@@ -80,7 +80,7 @@ func (o *operation) recordStale(w *simulation, node int, got answer, age time.Du
 
 // justStarted reports whether a leader may not have answered the node yet. Until then, the age of its
 // state counts from the date in its newest entry, and is wrong by as much as the wall clocks of the
-// cluster are (docs/RECOVERY.md).
+// cluster are (docs/operate/recovery.md).
 func (p *machine) justStarted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -134,7 +134,7 @@ func (c *redisClient) compare() error {
 	return err
 }
 
-// call sends commands once. Its error has the outcome that docs/REDIS.md gives for the reply.
+// call sends commands once. Its error has the outcome that docs/reference/redis.md gives for the reply.
 func (c *redisClient) call(commands ...[]string) (resp.Value, error) {
 	if err := c.connect(); err != nil {
 		c.disconnect()

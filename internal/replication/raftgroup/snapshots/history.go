@@ -22,7 +22,7 @@ import (
 //	term             Unix time in seconds. A node with an empty log refuses a term above TermMax, also in
 //	                 release v0.2.0, so the unit cannot be finer. Elections can be faster for a while: see TermWait
 //
-// docs/decisions/backups.md has the reasons.
+// docs/internals/decisions/backups.md has the reasons.
 
 const (
 	// revisionGap separates a state from the next history if the clock does not. It takes 127 days to commit as
