@@ -20,6 +20,7 @@ func (p *program) printAttention(w io.Writer, s node.Status, access string) erro
 			fmt.Fprintf(&text, "  error  %s\n", escape(c.Detail))
 		}
 		fmt.Fprintf(&text, "  next   %s\n", escape(p.ownCommands(c.Next, access)))
+		fmt.Fprintf(&text, "  see    %s\n", escape(c.Manual))
 	}
 	_, err := io.WriteString(w, text.String())
 	return err

@@ -3,6 +3,7 @@ package cli_test
 import (
 	"context"
 	"encoding/json"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,6 +27,11 @@ const (
 	learner = `{"id":"5","name":"n5","peer":"10.0.0.5:7302","reached":true,"role":"follower","lag":9}`
 )
 
+// withoutCommand replaces a quoted command, which begins with the path of the test.
+func withoutCommand(text, words string) string {
+	return regexp.MustCompile("`[^`]+ "+regexp.QuoteMeta(words)+"[^`]*`").ReplaceAllString(text, "COMMAND")
+}
+
 func TestMembers_Output(t *testing.T) {
 	const want = `2 of 3 voters answer, n1 leads, none may fail
 
@@ -35,10 +41,12 @@ n2    2   10.0.0.2:7302  voter    2    now        v1.2.0
 n3    3   10.0.0.3:7302  voter    -    1m30s ago  -
 n4    4   10.0.0.4:7302  standby  0    now        -
 
-connection refused
+warning  connection refused
+  next   Start it, or check the network. If it is permanently lost, add a new node and run COMMAND.
+  see    docs/operate/troubleshooting.md#a-missing-member
 `
 	node := mustServe(t, &fake{reply: done}, withStatus(members(leader, voter, lost, standby)))
-	if got := run(t, "", "members", "--addr", node); got.exit != 0 || got.out != want {
+	if got := run(t, "", "members", "--addr", node); got.exit != 0 || withoutCommand(got.out, "members remove 3 --addr "+node) != want {
 		t.Errorf("exit %d, errors %q, output:\n%s", got.exit, got.log, got.out)
 	}
 	if got := run(t, "", "members", "-o", "json", "--addr", node); got.exit != 0 || !strings.HasPrefix(got.out, `{"members":[{"id":"1",`) {

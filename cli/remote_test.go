@@ -220,10 +220,12 @@ n1  127.0.0.1:1   follower   yes    3     18446744073709551615  0    aa
 n2  127.0.0.1:22  leader     yes    3     90                    1    bb
 n3  127.0.0.1:3   unreached  no     -     -                     -    -
 
-the node at 127.0.0.1:3 is not member n3 of this cluster
+warning  the node at 127.0.0.1:3 is not member n3 of this cluster
+  next   Start it, or check the network. If it is permanently lost, add a new node and run COMMAND.
+  see    docs/operate/troubleshooting.md#a-missing-member
 `
 		node := mustServe(t, &fake{reply: done}, withStatus(answer))
-		if got := run(t, "", "status", "--addr", nobody(t)+","+node); got.exit != 0 || got.out != want {
+		if got := run(t, "", "status", "--addr", nobody(t)+","+node); got.exit != 0 || withoutCommand(got.out, "members remove n3") != want {
 			t.Errorf("exit %d, errors %q, output:\n%s", got.exit, got.log, got.out)
 		}
 		compact := strings.ReplaceAll(answer, "\n", "")

@@ -85,7 +85,7 @@ func TestStatus_Integrity(t *testing.T) {
 		addr := mustServe(t, &fake{reply: done}, withStatus(status))
 		want := fmt.Sprintf("data     files verified at %[1]s, members differed at %[1]s\nrepair   n1 at %[1]s (refilled): rot; the damaged copy is in damaged-1\n\n", ago(time.Hour))
 		const damage = `table k\u000av differs from the majority on n2`
-		listed := fmt.Sprintf("critical n2 has had damage (contents) since %s\n  error  \\u001b[2J\n  next   wait\n\ncritical %s\n", ago(time.Hour), damage)
+		listed := fmt.Sprintf("critical n2 has had damage (contents) since %s\n  error  \\u001b[2J\n  next   wait\n  see    docs/operate/troubleshooting.md#a-damaged-node\n\ncritical %s\n", ago(time.Hour), damage)
 		if got := run(t, "", "status", "--addr", addr); !strings.Contains(got.out, want) || !strings.Contains(got.out, listed) {
 			t.Errorf("status prints\n%s\nwant\n%s\n%s", got.out, want, listed)
 		}

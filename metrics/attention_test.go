@@ -24,6 +24,9 @@ func alertOf(t *testing.T, kind string, severity node.Severity) string {
 
 func TestAttention_EachKindHasAnAlert(t *testing.T) {
 	rules := readFile(t, "../deploy/prometheus/alerts.yaml")
+	if alerts, links := strings.Count(rules, "- alert:"), strings.Count(rules, "troubleshooting.md#"); alerts != links {
+		t.Errorf("%d alerts have %d links to the manual", alerts, links)
+	}
 	for kind, severity := range node.ConcernKinds() {
 		if alert := alertOf(t, kind, severity); !regexp.MustCompile(`alert: ` + alert + `\s+expr: .*kind="` + kind + `"`).MatchString(rules) {
 			t.Errorf("%s does not use the kind %s", alert, kind)

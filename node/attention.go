@@ -32,12 +32,15 @@ type Concern struct {
 	Next  string `json:"next"`
 	// Detail is the underlying error, if there is one.
 	Detail string `json:"detail,omitempty"`
+	// Manual is the section of the manual for this kind, as a path in the repository or in the archive of a release.
+	Manual string `json:"manual"`
 }
 
-// concernRule finds the concerns of one kind. The function leaves their Kind and Severity empty.
+// concernRule finds the concerns of one kind. The function leaves their Kind, Severity and Manual empty.
 type concernRule struct {
 	kind     string
 	severity Severity
+	section  string // in the page on troubleshooting
 	find     func(*Status) []Concern
 }
 
@@ -45,29 +48,29 @@ type concernRule struct {
 // deploy/prometheus, and a row in docs/reference/monitoring.md.
 func concernRules() []concernRule {
 	return []concernRule{
-		{"no_majority", Critical, noMajority},
-		{"no_leader", Critical, noLeader},
-		{"none_serves", Critical, noneServes},
-		{"damage", Critical, eachMember(damaged)},
-		{"members_differ", Critical, membersDiffer},
-		{"disk_full", Critical, eachMember(diskFull)},
-		{"migration_blocked", Critical, migrationsBlocked},
-		{"backup_refused", Critical, ofBackups(backupRefused)},
-		{"backup_log_late", Critical, ofBackups(backupLogLate)},
-		{"member_unreached", Warning, eachMember(unreached)},
-		{"member_not_ready", Warning, eachMember(notReady)},
-		{"member_behind", Warning, eachMember(behind)},
-		{"job_failing", Warning, jobsFailing},
-		{"runaway_calls", Warning, eachMember(runawayCalls)},
-		{"disk_low", Warning, eachMember(diskLow)},
-		{"backup_unattended", Warning, ofBackups(backupUnattended)},
-		{"backup_failing", Warning, ofBackups(backupFailing)},
-		{"backup_late", Warning, ofBackups(backupLate)},
-		{"certificate_expiring", Warning, eachMember(certificatesExpiring)},
-		{"clocks_apart", Warning, eachMember(clockApart)},
-		{"repaired", Warning, eachMember(repaired)},
-		{"migration_waiting", Notice, migrationsWaiting},
-		{"upgrade_due", Notice, upgradeDue},
+		{"no_majority", Critical, "no-leader", noMajority},
+		{"no_leader", Critical, "no-leader", noLeader},
+		{"none_serves", Critical, "no-leader", noneServes},
+		{"damage", Critical, "a-damaged-node", eachMember(damaged)},
+		{"members_differ", Critical, "a-damaged-node", membersDiffer},
+		{"disk_full", Critical, "a-full-disk", eachMember(diskFull)},
+		{"migration_blocked", Critical, "a-stuck-migration", migrationsBlocked},
+		{"backup_refused", Critical, "late-backups", ofBackups(backupRefused)},
+		{"backup_log_late", Critical, "late-backups", ofBackups(backupLogLate)},
+		{"member_unreached", Warning, "a-missing-member", eachMember(unreached)},
+		{"member_not_ready", Warning, "a-missing-member", eachMember(notReady)},
+		{"member_behind", Warning, "a-missing-member", eachMember(behind)},
+		{"job_failing", Warning, "a-failing-job", jobsFailing},
+		{"runaway_calls", Warning, "runaway-calls", eachMember(runawayCalls)},
+		{"disk_low", Warning, "a-full-disk", eachMember(diskLow)},
+		{"backup_unattended", Warning, "late-backups", ofBackups(backupUnattended)},
+		{"backup_failing", Warning, "late-backups", ofBackups(backupFailing)},
+		{"backup_late", Warning, "late-backups", ofBackups(backupLate)},
+		{"certificate_expiring", Warning, "an-expiring-certificate", eachMember(certificatesExpiring)},
+		{"clocks_apart", Warning, "wrong-clocks", eachMember(clockApart)},
+		{"repaired", Warning, "a-damaged-node", eachMember(repaired)},
+		{"migration_waiting", Notice, "a-stuck-migration", migrationsWaiting},
+		{"upgrade_due", Notice, "an-unfinished-upgrade", upgradeDue},
 	}
 }
 
@@ -93,6 +96,7 @@ func (s Status) Concerns() (all []Concern) {
 	for _, rule := range concernRules() {
 		for _, c := range rule.find(&s) {
 			c.Kind, c.Severity = rule.kind, rule.severity
+			c.Manual = "docs/operate/troubleshooting.md#" + rule.section
 			all = append(all, c)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http/httptest"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -81,10 +82,20 @@ func (w *watched) shows(member, text string) {
 	w.t.Helper()
 	w.await(w.kind+" with "+text, func() bool {
 		return slices.ContainsFunc(w.list(), func(c node.Concern) bool {
-			return c.Kind == w.kind && c.Member == member && c.Cause != "" && c.Next != "" && strings.Contains(c.Cause+c.Detail+c.Next, text) &&
+			return c.Kind == w.kind && c.Member == member && c.Cause != "" && c.Next != "" && w.isInManual(c) && strings.Contains(c.Cause+c.Detail+c.Next, text) &&
 				strings.Contains(w.exported(), fmt.Sprintf(`{kind=%q,member=%q,self="%t",severity=%q}`, c.Kind, member, member == "n1", c.Severity))
 		})
 	})
+}
+
+// isInManual reports whether the table of the manual has the same section for a kind as its item.
+func (w *watched) isInManual(c node.Concern) bool {
+	path, anchor, _ := strings.Cut(c.Manual, "#")
+	page, err := os.ReadFile("../" + path)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return regexp.MustCompile(`\(#` + anchor + `\).*\b` + c.Kind + `\b`).Match(page)
 }
 
 func (w *watched) clears() {

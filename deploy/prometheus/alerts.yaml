@@ -10,6 +10,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node can reach a majority of the voters. Start the lost nodes, or see `quorate recover`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#no-leader
 
       - alert: NoLeader
         expr: min by (job) (sum by (job, instance) (quorate_attention{kind="no_leader"} or quorate_attention{kind="no_majority"})) > 0 or max by (job) (up{job=~"quorate.*"}) == 0 or absent(quorate_server_has_leader)
@@ -17,6 +18,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node has a leader, so all calls fail. See `quorate status`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#no-leader
 
       - alert: NoNodeServes
         expr: max by (job) (quorate_attention{kind="none_serves"}) > 0
@@ -24,6 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: There is a leader, but no node can serve. `quorate status` says why.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#no-leader
 
       - alert: DataDamaged
         expr: max by (job, member) (quorate_attention{kind="damage"}) > 0
@@ -31,6 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.member }} has damage that is not repaired yet. `quorate status` shows the next step.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-damaged-node
 
       - alert: MembersDiffer
         expr: max by (job) (quorate_attention{kind="members_differ"}) > 0
@@ -38,6 +42,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The members have different contents in {{ $value }} tables. `quorate status` names the tables and the members.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-damaged-node
 
       - alert: DiskExhausted
         expr: quorate_attention{kind="disk_full", self="true"} > 0
@@ -45,6 +50,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has only its reserve of disk space left. Enlarge the disk, or delete keys.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-full-disk
 
       - alert: MigrationBlocked
         expr: max by (job) (quorate_attention{kind="migration_blocked"}) > 0
@@ -52,6 +58,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A row blocks a migration, and writes to its table wait. `quorate status` names the row.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-stuck-migration
 
       - alert: BackupRefused
         expr: max by (job) (quorate_attention{kind="backup_refused"}) > 0
@@ -59,6 +66,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The backup location belongs to another cluster, or is used by two clusters. `quorate status` says what to do.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups
 
       - alert: BackupLogBehind
         expr: max by (job) (quorate_attention{kind="backup_log_late"}) > 0
@@ -66,6 +74,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The writes of more than ten minutes are not in the archived log. `quorate status` says why.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups
 
       - alert: MemberUnreached
         expr: quorate_attention{kind="member_unreached"} > 0
@@ -73,6 +82,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} cannot reach {{ $labels.member }}. Start it, or check the network.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-missing-member
 
       - alert: NodeNotReady
         expr: quorate_attention{kind="member_not_ready", self="true"} > 0 and on (job) max by (job) (quorate_server_ready) == 1
@@ -80,6 +90,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is running but cannot serve, while other nodes can. `quorate status` on that node says why.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-missing-member
 
       - alert: FollowerBehind
         expr: max by (job, member) (quorate_attention{kind="member_behind"}) > 0
@@ -87,6 +98,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.member }} is more than 10,000 log entries behind. Check its disk and its network.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-missing-member
 
       - alert: JobFailing
         expr: max by (job) (quorate_attention{kind="job_failing"}) > 0
@@ -94,6 +106,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A background job keeps failing. `quorate status` shows its name and its error.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-failing-job
 
       - alert: RunawayCalls
         expr: quorate_attention{kind="runaway_calls", self="true"} > 0
@@ -101,6 +114,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Calls on {{ $labels.instance }} keep running after their time limit. Its log has their stacks, and a restart ends them.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#runaway-calls
 
       - alert: DiskFull
         expr: sum without (kind, severity) (quorate_attention{kind="disk_low", self="true"} or quorate_attention{kind="disk_full", self="true"}) > 0
@@ -108,6 +122,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is low on disk space. Before its disk fills up, the node stops serving, or writes are refused if the majority depends on it.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-full-disk
 
       - alert: NobodyMakesBackups
         expr: max by (job) (quorate_attention{kind="backup_unattended"}) > 0
@@ -115,6 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: No responding member is taking backups. Give each member the flag --backup-to; `quorate members` shows which members have it.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups
 
       - alert: BackupFailing
         expr: max by (job) (quorate_attention{kind="backup_failing"}) > 0
@@ -122,6 +138,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Backups or the archived log cannot be written. `quorate status` shows the error.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups
 
       - alert: BackupOld
         expr: max by (job) (quorate_attention{kind="backup_late"}) > 0
@@ -129,6 +146,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A scheduled backup is overdue. `quorate status` says why.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups
 
       - alert: CertificateExpires
         expr: quorate_attention{kind="certificate_expiring", self="true"} > 0
@@ -136,6 +154,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A certificate of {{ $labels.instance }} expires within a week. `quorate status` says which.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#an-expiring-certificate
 
       - alert: ClocksApart
         expr: max by (job, member) (quorate_attention{kind="clocks_apart"}) > 0
@@ -143,6 +162,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The clock of {{ $labels.member }} differs from the other clocks by more than a second.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#wrong-clocks
 
       - alert: DataRepaired
         expr: quorate_attention{kind="repaired", self="true"} > 0
@@ -150,6 +170,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has repaired damaged data within the last day. Check its disk and its memory; `quorate status` shows the cause.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-damaged-node
 
       - alert: MigrationWaiting
         expr: max by (job) (quorate_attention{kind="migration_waiting"}) > 0
@@ -157,6 +178,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: A migration or an index has been waiting for an hour. `quorate status` shows the next step.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-stuck-migration
 
       - alert: UpgradeDue
         expr: max by (job) (quorate_attention{kind="upgrade_due"}) > 0
@@ -164,6 +186,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: An upgrade has been unfinished for a day. See `quorate upgrade status`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#an-unfinished-upgrade
 
       # What one status cannot show: missing targets, trends, and the size of the cluster.
       - alert: NothingMayFail
@@ -172,6 +195,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster will stop if one more voter fails. See `quorate members`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-missing-member
 
       - alert: NodeDown
         expr: up{job=~"quorate.*"} == 0
@@ -179,6 +203,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} does not respond. If it has stopped itself, for example because its data is damaged and was not repaired, the last line of its log says why.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-missing-member
 
       - alert: TwoClusters
         expr: count by (job) (count by (job, cluster_id) (quorate_build_info{cluster_id!=""})) > 1
@@ -186,6 +211,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The nodes of {{ $labels.job }} are in {{ $value }} different clusters.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#two-clusters
 
       - alert: DiskSlow
         expr: histogram_quantile(0.99, rate(quorate_wal_sync_duration_seconds_bucket[5m])) > 0.1
@@ -193,6 +219,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The p99 disk sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#slow-writes
 
       - alert: LeaderChanges
         expr: increase(quorate_server_leader_changes_seen_total[15m]) > 3
@@ -200,6 +227,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has seen more than three leaders in 15 minutes.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#slow-writes
 
       - alert: OutcomesUnknown
         expr: sum by (job) (rate(quorate_calls_total{api!="peer", outcome="unknown"}[5m])) / sum by (job) (rate(quorate_calls_total{api!="peer"}[5m])) > 0.01
@@ -207,6 +235,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $value | humanizePercentage }} of the calls fail with an unknown outcome.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#slow-writes
 
       - alert: AnswersRemembered
         # The limit is 8,388,608, and one caller may use three quarters of it.
@@ -215,6 +244,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cached replies are close to their limit, so calls with new ids will soon be refused. Callers that use the Go client do not need to set ids.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#refused-calls
 
       - alert: VerificationOverdue
         # The limit grows with the size of the data and with --verify-interval.
@@ -223,6 +253,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has not finished verifying its files for {{ $value | humanizeDuration }}. Its log or `quorate verify` says why.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-damaged-node
 
       - alert: ComparisonOverdue
         # Only a leader waits for a comparison, and only if another member can take part.
@@ -231,6 +262,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The contents of the members have not been compared for {{ $value | humanizeDuration }}. `quorate verify` says why.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-damaged-node
 
       - alert: BackupsSwitchedOff
         # A cluster without a schedule has no backup metrics, so none of the alerts above can fire.
@@ -239,3 +271,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: No member has the flag --backup-to any more. If that is intended, this alert resolves after a day.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups

@@ -4,7 +4,7 @@
 import { ownCommand } from './command.js';
 import { h, keep, write } from './dom.js';
 
-/** @typedef {{ kind: string, severity: string, member?: string, cause: string, detail?: string, next: string }} Concern */
+/** @typedef {{ kind: string, severity: string, member?: string, cause: string, detail?: string, next: string, manual: string }} Concern */
 
 /**
  * withCommands returns the nodes of a text that has commands in backticks.
@@ -13,12 +13,13 @@ import { h, keep, write } from './dom.js';
 const withCommands = (text) => text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? h('code', {}, ownCommand(part)) : part));
 
 /** @param {Concern} concern */
-function item({ kind, severity, next }) {
+function item({ kind, severity, next, manual }) {
   const [cause, detail] = [h('b'), h('p', { class: 'value muted' })];
   return {
     element: h('li', { class: severity, 'data-kind': kind },
       h('span', { class: 'badge' }, severity),
-      h('div', {}, cause, detail, h('p', {}, h('span', { class: 'muted' }, 'Next: '), withCommands(next)))),
+      h('div', {}, cause, detail, h('p', {}, h('span', { class: 'muted' }, 'Next: '), withCommands(next)),
+        h('p', { class: 'muted' }, `See ${manual}`))),
     /** @param {Concern} concern */
     update(concern) {
       write(cause, concern.cause);
