@@ -58,6 +58,7 @@ func TestLimits_AreThoseOfTheManual(t *testing.T) {
 	for edit, want := range map[[2]string]string{
 		{"1,025 KiB", "1 MiB"}:                   "quorate.RowBytesMax is 1049600",
 		{"<!-- quorate.RowBytesMax -->", ""}:     "1,025 KiB has no constant",
+		{"30 KiB", "31 KiB"}:                     "internal/bridge.UpkeepBytesMax is 30720",
 		{"a row of …", "a file of …"}:            `no error has the text "a file of"`,
 		{"| keys of `WATCH`", "keys of `WATCH`"}: "respapi.watchedMax is in an error",
 		{"kv.StringBytesMax", "kv.ScanMax"}:      "kv.ScanMax is listed twice",
@@ -80,6 +81,7 @@ type limitSource struct {
 
 // check finds numbers and errors in a page that differ from the source, and limits that the page lacks.
 func (s limitSource) check(page string) (broken []string) {
+	broken = s.checkNamed(page)
 	listed := make(map[string]bool)
 	for line := range strings.Lines(page) {
 		cells := strings.Split(line, "|")
@@ -87,16 +89,12 @@ func (s limitSource) check(page string) (broken []string) {
 			continue
 		}
 		for _, found := range limitForm.FindAllStringSubmatch(cells[2], -1) {
-			number, _ := strconv.ParseInt(strings.ReplaceAll(found[1], ",", ""), 10, 64)
 			name := found[3]
-			value, known := constant.Int64Val(s.defined.value(name))
 			switch {
-			case !known:
+			case name == "":
 				broken = append(broken, found[0]+" has no constant")
 			case listed[name]:
 				broken = append(broken, name+" is listed twice")
-			case value != number*limitUnits[found[2]]:
-				broken = append(broken, fmt.Sprintf("%s is %d, and not %s %s", name, value, found[1], found[2]))
 			}
 			listed[name] = true
 		}
@@ -114,6 +112,25 @@ func (s limitSource) check(page string) (broken []string) {
 		}
 	}
 	slices.Sort(broken)
+	return broken
+}
+
+// checkNamed compares each number that names a constant with that constant, in tables and in the text.
+func (s limitSource) checkNamed(page string) (broken []string) {
+	for _, found := range limitForm.FindAllStringSubmatch(page, -1) {
+		name := found[3]
+		if name == "" {
+			continue
+		}
+		number, _ := strconv.ParseInt(strings.ReplaceAll(found[1], ",", ""), 10, 64)
+		value, known := constant.Int64Val(s.defined.value(name))
+		switch {
+		case !known:
+			broken = append(broken, found[0]+" has no constant")
+		case value != number*limitUnits[found[2]]:
+			broken = append(broken, fmt.Sprintf("%s is %d, and not %s %s", name, value, found[1], found[2]))
+		}
+	}
 	return broken
 }
 
