@@ -35,7 +35,7 @@ func TestFirstRelease_Examples(t *testing.T) {
 		}
 		return text
 	}
-	fixes := strings.NewReplacer( // from docs/operate/upgrade.md
+	fixes := strings.NewReplacer( // from docs/releases/v0.1.0.md
 		"quoratetest.Local(", "quoratetest.NewLocal(", "quoratetest.Cluster(", "quoratetest.NewCluster(",
 		"quoratetest.NewTx(t)", "quoratetest.NewTx(t, service)", ", quorate.Stale(n, time.Minute)}", "}",
 	)

@@ -50,7 +50,7 @@ func TestTools_Backup_RestoresWhole(t *testing.T) {
 		}
 		for program, want := range map[string]int{binary: level.Usual, old: r.Level} {
 			again := restoredAlone(t, program, file)
-			if program == old && r.Name == "v0.3.0" { // see docs/operate/upgrade.md#older-command-lines
+			if program == old && r.Name == "v0.3.0" { // see docs/releases/v0.3.0.md#the-command-line-of-v030
 				again.mustRun(old, "upgrade", "finish")
 			}
 			again.mustRun(old, "inc", "hits", "--id", "first")

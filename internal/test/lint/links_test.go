@@ -19,8 +19,9 @@ var (
 	headingPattern = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	// punctuationPattern matches what GitHub omits from the anchor of a heading.
 	punctuationPattern = regexp.MustCompile(`[^\pL\pN _-]`)
-	// mentionPattern matches the path of a page in Go source.
+	// mentionPattern matches the path of a page in source code, alerts and other files.
 	mentionPattern = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
+	textTypes      = strings.Fields(".md .go .js .json .yaml .yml .service .sh")
 )
 
 // anchorsOf returns the anchors of a page's headings, as GitHub generates them.
@@ -39,9 +40,9 @@ func anchorsOf(page string) (anchors []string) {
 	return anchors
 }
 
-// linksOf returns the local targets that a Markdown or Go file refers to, as paths from the root.
+// linksOf returns the local targets that a file refers to, as paths from the root.
 func linksOf(name, content string) (targets []string) {
-	if path.Ext(name) == ".go" {
+	if path.Ext(name) != ".md" {
 		return mentionPattern.FindAllString(content, -1)
 	}
 	prose := spanPattern.ReplaceAllString(fencePattern.ReplaceAllString(content, ""), "")
@@ -76,11 +77,11 @@ func deadLinks(t *testing.T, tree fs.FS) (dead []string) {
 			return err
 		case entry.IsDir() && (name == ".git" || name == "dist" || entry.Name() == "node_modules"):
 			return fs.SkipDir
-		case path.Ext(name) != ".md" && path.Ext(name) != ".go":
+		case entry.IsDir() || !slices.Contains(textTypes, path.Ext(name)) && path.Dir(name) != ".ci":
 			return nil
 		}
 		content, err := fs.ReadFile(tree, name)
-		if path.Ext(name) == ".go" && !strings.Contains(string(content), "docs/") {
+		if path.Ext(name) != ".md" && !strings.Contains(string(content), "docs/") {
 			return err
 		}
 		for _, target := range linksOf(name, string(content)) {
@@ -106,25 +107,30 @@ func TestLinks_FindWhatIsPlanted(t *testing.T) {
 	const folder = "docs" // keeps the planted paths out of this file's own links
 	got := deadLinks(t, fstest.MapFS{
 		folder + "/a.md": {Data: []byte("# One `two`, three\n[a](#one-two-three) [b](#gone) [c](../main.go) [d](gone.md) `f[T](x)`\n")},
+		"rules.yaml":     {Data: []byte("runbook_url: https://example.com/" + folder + "/a.md#gone\n")},
 		"main.go":        {Data: []byte("// " + folder + "/a.md#one-two-three, " + folder + "/b.md\n")},
 	})
-	want := []string{folder + "/a.md: " + folder + "/a.md#gone", folder + "/a.md: " + folder + "/gone.md", "main.go: " + folder + "/b.md"}
+	want := []string{folder + "/a.md: " + folder + "/a.md#gone", folder + "/a.md: " + folder + "/gone.md", "main.go: " + folder + "/b.md", "rules.yaml: " + folder + "/a.md#gone"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestReadme_ListsEveryPage(t *testing.T) {
+func TestIndex_ListsEveryPage(t *testing.T) {
+	const index = "docs/README.md"
 	tree := os.DirFS(root)
-	readme, err := fs.ReadFile(tree, "README.md")
+	content, err := fs.ReadFile(tree, index)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages, _ := fs.Glob(tree, "docs/*.md")
-	links := linksOf("README.md", string(readme))
-	for _, page := range pages {
-		if !slices.Contains(links, page) {
-			t.Errorf("README.md does not link to %s", page)
+	current, _, _ := strings.Cut(string(content), "## Former page names")
+	links := append(linksOf(index, current), index)
+	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
+		pages, _ := fs.Glob(tree, pattern)
+		for _, page := range pages {
+			if !slices.Contains(links, page) {
+				t.Errorf("%s does not link to %s", index, page)
+			}
 		}
 	}
 }
