@@ -42,7 +42,11 @@ func TestGuide_Listings(t *testing.T) { doctest.CheckListings(t, root, guide) }
 
 func TestReadme_Listings(t *testing.T) { doctest.CheckListings(t, root, root+"/README.md") }
 
-func TestEmbedding_Listings(t *testing.T) { doctest.CheckListings(t, root, root+"/docs/build/embedding.md") }
+func TestManual_Listings(t *testing.T) {
+	for _, page := range []string{"build/testing.md", "build/changes.md", "build/embedding.md", "reference/protocols.md"} {
+		doctest.CheckListings(t, root, root+"/docs/"+page)
+	}
+}
 
 // counters lists the programs in bench/counter in the order of the columns of the table.
 var counters = []string{"etcd", "dragonboat", "hashicorp", "quorate"}

@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 )
 
-// The service of section 1 is in a package main, which cannot be imported. This is a copy.
+// The first service of the tutorial is in a package main, which cannot be imported. This is a copy.
 
 // Take hands out the next ticket of a queue.
 type Take struct{ Queue string }
@@ -53,7 +53,7 @@ func TestGuide_Transcripts(t *testing.T) {
 	for _, r := range releases {
 		files = append(files, r.file)
 	}
-	doctest.RunReleases(t, service.Name(), guide, files...)
+	doctest.RunPages(t, service.Name(), []string{guide, root + "/docs/build/changes.md"}, files...)
 }
 
 func TestGuide_EachReleaseMayFollowTheLast(t *testing.T) {

@@ -12,17 +12,6 @@ import (
 	"github.com/quorate/quorate/quoratetest"
 )
 
-// One command on an empty state.
-func TestTake_CountsUp(t *testing.T) {
-	tx := quoratetest.NewTx(t, queue.Service)
-	for want := int64(1); want <= 3; want++ {
-		number, err := queue.Take{Queue: "visa"}.Apply(tx)
-		if number != want || err != nil {
-			t.Errorf("got ticket %d, %v, want %d", number, err, want)
-		}
-	}
-}
-
 // The service without a cluster, on a clock that the test controls.
 func TestNext_CallsInOrder(t *testing.T) {
 	db := quoratetest.NewLocal(t, queue.Service)

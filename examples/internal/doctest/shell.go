@@ -73,27 +73,45 @@ const ReleaseVariable = "DOCTEST_RELEASE"
 // commands run that release, and dev is restarted with it on the same data directory.
 func RunReleases(t *testing.T, name, path string, files ...string) {
 	t.Helper()
+	RunPages(t, name, []string{path}, files...)
+}
+
+// RunPages is RunReleases for several pages. Each page continues with the servers and the files of the previous page.
+func RunPages(t *testing.T, name string, paths []string, files ...string) {
+	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, name, self, path, files)
+	run(t, name, self, paths, files)
 }
 
 // RunProgram is Run with a binary of the service.
 func RunProgram(t *testing.T, name, binary, path string) {
 	t.Helper()
-	run(t, name, binary, path, nil)
+	run(t, name, binary, []string{path}, nil)
 }
 
-func run(t *testing.T, name, binary, path string, releases []string) {
+func run(t *testing.T, name, binary string, paths, releases []string) {
 	t.Helper()
 	if runtime.GOOS == "windows" {
 		t.Skip("the transcripts need a Unix shell")
 	}
 	testkit.Program(t, "sh")
-	lines := mustRead(t, path)
 	s := newShell(t, name, binary)
+	for _, path := range paths {
+		releases = s.runPage(path, releases)
+	}
+	if len(releases) > 0 {
+		t.Fatalf("no listing of %s in %s", releases[0], strings.Join(paths, ", "))
+	}
+}
+
+// runPage runs the transcripts of a page, and returns the releases that have not begun yet.
+func (s *shell) runPage(path string, releases []string) []string {
+	t := s.t
+	t.Helper()
+	lines := mustRead(t, path)
 	count, shift := 0, 0
 	for _, b := range blocks(slices.Clone(lines)) {
 		if len(releases) > 0 && b.file == releases[0] {
@@ -114,9 +132,6 @@ func run(t *testing.T, name, binary, path string, releases []string) {
 			t.Errorf("%s:%d: the page says\n%s\nbut the output is\n%s", path, b.first+1, want, have)
 		}
 	}
-	if len(releases) > 0 {
-		t.Fatalf("%s has no listing of %s", path, releases[0])
-	}
 	if count == 0 {
 		t.Fatalf("%s has no transcript", path)
 	}
@@ -125,6 +140,7 @@ func run(t *testing.T, name, binary, path string, releases []string) {
 			t.Fatal(err)
 		}
 	}
+	return releases
 }
 
 // newShell returns a shell with its own PATH, which begins with the programs that the page calls.
@@ -363,11 +379,9 @@ func (srv *server) stop() {
 
 var (
 	revision = regexp.MustCompile(`("revision":|"lag":|"term":|"index":|revision |entry )\d+`)
-	// The guides do not show the deprecated field index of a reply.
-	index  = regexp.MustCompile(`("revision":\d+),"index":\d+`)
-	date   = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
-	number = regexp.MustCompile(`\d{5,}|\d+\.\d+`)
-	spaces = regexp.MustCompile(` +`)
+	date     = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
+	number   = regexp.MustCompile(`\d{5,}|\d+\.\d+`)
+	spaces   = regexp.MustCompile(` +`)
 	// In the output of members, ids are random, and any voter may lead or be a little behind.
 	id     = regexp.MustCompile(`\b[0-9a-f]{16}([0-9a-f]{16})?\b`)
 	leads  = regexp.MustCompile(`\w+ leads`)
@@ -376,8 +390,7 @@ var (
 
 // masked returns the text of a block without values that differ between runs.
 func masked(lines []string) string {
-	text := index.ReplaceAllString(strings.Join(lines, "\n"), "$1")
-	text = revision.ReplaceAllString(text, "${1}0")
+	text := revision.ReplaceAllString(strings.Join(lines, "\n"), "${1}0")
 	text = member.ReplaceAllString(leads.ReplaceAllString(id.ReplaceAllString(text, "#"), "# leads"), "$1# ")
 	text = date.ReplaceAllString(text, "#")
 	return spaces.ReplaceAllString(number.ReplaceAllString(text, "#"), " ")
