@@ -11,54 +11,52 @@
 //
 // The table also has the limits that other packages enforce. A caller is the user who has logged in, or else the
 // client's address (bridge.CallerOf). A fair share is at most three times as much as is still free
-// (share.Fair), so whoever holds most is refused first. The code of an error is overloaded unless the table says
-// otherwise. Limits on the size and duration of a single call are the same for everybody, and not listed.
+// (share.Fair), so whoever holds most is refused first. docs/reference/limits.md says what a caller gets past each limit.
+// Limits on the size and duration of a single call are the same for everybody, and not listed.
 //
-//	resource           counted by        for each    rule                            error
-//	─────────────────  ────────────────  ──────────  ──────────────────────────────  ─────────────────────────────────
-//	calls a second     each node:        user        rate=, with a burst of          user … is over its limit of …
-//	                   rates.go                      one second                      calls a second
-//	lookups of         each node:        user        rate=, apart from its calls     none: the lookup waits for a
-//	refused ids        replica                                                       shared round
-//	stored rows        leader: quota.go  user        bytes=; a command that does     user … stores … bytes
+//	resource           counted by        for each    rule
+//	─────────────────  ────────────────  ──────────  ──────────────────────────────
+//	calls a second     each node:        user        rate=, with a burst of
+//	                   rates.go                      one second
+//	lookups of         each node:        user        rate=, apart from its calls
+//	refused ids        replica
+//	stored rows        leader: quota.go  user        bytes=; a command that does
 //	                                                 not grow the rows passes
-//	time of slow       leader: time.go   caller      1 s in 10 s, while there are    slow calls of this caller have
-//	calls                                            other callers                   blocked others
-//	calls that ran     leader: time.go   caller      no repetition for 1 to 2 min,   such a call of this caller has
-//	out of time                                      while there are other callers   blocked others
-//	cached replies     leader:           caller      fair share of RepliesMax and    the cluster keeps the replies of
-//	                   replies.go                    of the disk, then a few more    … calls with an id
-//	disk space         leader:           caller      without headroom, a fair share  the disk of … is nearly full
-//	                   headroom.go                   of 1/16 of the reserve an hour  (unavailable if room is expected)
-//	waiting calls      leader: batch     caller      fair share of 64 MiB; callers   too many calls are waiting
+//	time of slow       leader: time.go   caller      1 s in 10 s, while there are
+//	calls                                            other callers
+//	calls that ran     leader: time.go   caller      no repetition for 1 to 2 min,
+//	out of time                                      while there are other callers
+//	cached replies     leader:           caller      fair share of RepliesMax and
+//	                   replies.go                    of the disk, then a few more
+//	disk space         leader:           caller      without headroom, a fair share
+//	                   headroom.go                   of 1/16 of the reserve an hour
+//	waiting calls      leader: batch     caller      fair share of 64 MiB; callers
 //	                                                 take turns
-//	blocked calls      leader: waiting   caller      fair share of 64 MiB, at least  too many blocked calls are waiting
+//	blocked calls      leader: waiting   caller      fair share of 64 MiB, at least
 //	                                                 2 KiB for each
-//	waiting Updates    leader: replica   all         64 MiB                          … bytes of transactions are
-//	of followers                                                                     waiting
-//	queries of         each node:        slice       the time of one call, and       the queries before this one took
-//	one slice          statemachine                  80 MiB of replies               more than
-//	long reads and     each node:        all         all processors but one, in      none: the work waits
+//	waiting Updates    leader: replica   all         64 MiB
+//	of followers
+//	queries of         each node:        slice       the time of one call, and
+//	one slice          statemachine                  80 MiB of replies
+//	long reads and     each node:        all         all processors but one, in
 //	pipelines          share.Turns                   turns
-//	pages of watches   each node: feed   all         fewer and larger pages while    none: the page is delayed
+//	pages of watches   each node: feed   all         fewer and larger pages while
 //	                                                 writers are busy
-//	backups            each node: node   all         one at a time                   this node is sending another
-//	                                                                                 backup
-//	connections        httpapi, respapi  address     fair share of                   too many connections are open;
-//	                                                 Budget.Connections              ERR max number of clients reached
-//	memory for calls   httpapi, respapi  address     fair share of Budget.Calls;     your address has its share of the
-//	and replies                                      16 KiB a connection are free    memory
-//	subscriptions      respapi           address     fair share of 96 MiB            your address has its share of the
-//	                                                                                 subscriptions
-//	tracked keys       respapi           address     fair share of a quarter of      a cache is flushed; for prefixes,
-//	                                                 Budget.Calls                    … share of the tracked keys
-//	unread messages,   respapi           connection  8 MiB                           the connection is closed; its
-//	invalidations                                                                    cache is flushed
-//	dashboards         web               address     fair share of 128               too many dashboards are open
-//	failed logins      auth              all         a delay that grows with the     unauthenticated, after the delay
+//	backups            each node: node   all         one at a time
+//	connections        httpapi, respapi  address     fair share of
+//	                                                 Budget.Connections
+//	memory for calls   httpapi, respapi  address     fair share of Budget.Calls;
+//	and replies                                      16 KiB a connection are free
+//	subscriptions      respapi           address     fair share of 96 MiB
+//	tracked keys       respapi           address     fair share of a quarter of
+//	                                                 Budget.Calls
+//	unread messages,   respapi           connection  8 MiB
+//	invalidations
+//	dashboards         web               address     fair share of 128
+//	failed logins      auth              all         a delay that grows with the
 //	                                                 failures under way
-//	peer handshakes    transport         address     fair share of 128               the connection is closed
-//	calls in flight    client            Client      65,536 calls and 64 MiB         the client already has … calls
+//	peer handshakes    transport         address     fair share of 128
+//	calls in flight    client            Client      65,536 calls and 64 MiB
 //
 // # Upkeep
 //
@@ -76,7 +74,7 @@
 //	                   calls: a fair share of 1/32 of the reserve an hour. Triggers are never refused
 //	waiting calls      a share and turns apart from those of the caller's other calls ([QueuedAs])
 //	blocked calls      none is needed: a query that is no longer blocked is answered without waiting
-//	memory for calls   httpapi: fair share of share.UpkeepMemory. respapi: calls of up to 32 KiB and the replies to
+//	memory for calls   httpapi: fair share of Budget.Upkeep. respapi: calls of up to 32 KiB and the replies to
 //	and replies        upkeep are free
 //	calls in flight    1/16 more, and as much again for calls that wait; upkeep overtakes frames that are not sent yet
 //

@@ -20,7 +20,7 @@ var (
 	// punctuationPattern matches what GitHub omits from the anchor of a heading.
 	punctuationPattern = regexp.MustCompile(`[^\pL\pN _-]`)
 	// mentionPattern matches the path of a page in source code, alerts and other files.
-	mentionPattern = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
+	mentionPattern = regexp.MustCompile(`\bdocs/[\w/.-]+\.md(#[\w-]+)?`)
 	textTypes      = strings.Fields(".md .go .js .json .yaml .yml .service .sh")
 )
 

@@ -56,9 +56,8 @@
 // client draws. Each component has a random generator of its own, named after it, so a new
 // component does not change the others. A seed does not decide what raft draws (election timeouts),
 // random ids, or the order of events at one instant, which the Go scheduler chooses; and the next
-// call of a client depends on the replies so far. So a seed repeats its plan, but not its history:
-// of twelve seeds that ran twice, all had the same faults, and eleven had a different number of
-// operations. To reproduce a failure, run the seed many times with -seed=S -seeds=1 -count=50, or
+// call of a client depends on the replies so far. So a seed repeats its plan, but not its history.
+// To reproduce a failure, run the seed many times with -seed=S -seeds=1 -count=50, or
 // read the files that it left.
 //
 //	go test ./internal/test/sim                                       three plans of each kind; more with -tags=long

@@ -1,4 +1,4 @@
-// Package queue is the service of docs/tutorial.md after the migration of section 8.
+// Package queue is the service of docs/tutorial.md after the migration of docs/build/changes.md.
 package queue
 
 import (
