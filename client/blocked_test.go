@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -141,6 +143,38 @@ func TestWait_Ends(t *testing.T) {
 		p.push("item")
 		if item, err := quorate.Ask(t.Context(), p, pile.Peek{Pile: "p"}); item != "item" {
 			t.Errorf("a caller that was gone has taken the item: %v", err)
+		}
+	})
+}
+
+// A router rejects new connections to a machine that has vanished, while the connection of the waiting call stays silent.
+func TestWait_LeavesANodeThatCannotBeDialed(t *testing.T) {
+	inPiles(t, func(t *testing.T, p *piles) {
+		own, other := p.Follower().Name(), p.Leader().Name()
+		var rejected atomic.Value
+		rejected.Store(other + ":7301")
+		dialed := make(chan net.Conn, 100)
+		c, err := client.Open(pile.Service, client.Config{Addrs: []string{own + ":7301", other + ":7301"}, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			if addr == rejected.Load() {
+				return nil, errors.New("no route to host")
+			}
+			conn, err := p.network.Host("c").Dial(ctx, addr)
+			dialed <- conn
+			return conn, err
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer mustClose(t, c)
+		answer := startTake(t.Context(), c)
+		rejected.Store(own + ":7301")
+		p.network.Cut("c", own)
+		defer p.network.Heal("c", own)
+		_ = (<-dialed).Close() // the shared connection
+		p.push("1", "2")
+		pushed := time.Now()
+		if item, err := answer(); item != "1" || time.Since(pushed) > 6*time.Second {
+			t.Errorf("the waiter got %q, %v after %v", item, err, time.Since(pushed))
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 //	the node                              the client
 //	reaches the revision of the rival     stays
 //	stays behind, or does not answer      moves to the rival
+//	cannot be dialed for waitingMargin    moves to the rival
 //	says that it cannot serve             moves if calls wait and the rival still serves; the node itself ends its watches
 //
 // To move, the client closes its connections to the node. Their calls are sent again as after any lost connection.
@@ -57,6 +58,8 @@ type check struct {
 	rivalServes bool
 	// last is the last answer of the node.
 	last progress
+	// dialsFailSince is the first of the consecutive questions for which the node could not be dialed, or zero.
+	dialsFailSince time.Time
 
 	// The fields below are guarded by mu of the Client.
 
@@ -176,9 +179,10 @@ func (c *Client) rivalIsBetter(k *check, round comparison) bool {
 	defer cancel()
 	for {
 		own, err := c.askProgress(waiting, k.node, round.cluster)
+		gone := k.noteDial(err)
 		if err != nil {
-			// A refused connection says nothing about those that are open.
-			return k.ctx.Err() == nil && (waiting.Err() != nil || errors.Is(err, errNoAnswer))
+			// A node that refuses a connection, for example at its limit, may still serve those that are open.
+			return k.ctx.Err() == nil && (gone || waiting.Err() != nil || errors.Is(err, errNoAnswer))
 		}
 		k.last = own
 		behind := own.server != "" && own.revision < theirs.revision
@@ -189,6 +193,19 @@ func (c *Client) rivalIsBetter(k *check, round comparison) bool {
 			return k.ctx.Err() == nil && (behind || c.rivalStillServes(k, round))
 		}
 	}
+}
+
+// noteDial takes the error of a question, and reports whether the node is gone. A node that shuts down answers its waiting
+// calls immediately, but the open connections of a machine that has vanished stay silent.
+func (k *check) noteDial(err error) (gone bool) {
+	if _, failed := errors.AsType[dialError](err); !failed {
+		k.dialsFailSince = time.Time{}
+		return false
+	}
+	if k.dialsFailSince.IsZero() {
+		k.dialsFailSince = time.Now()
+	}
+	return time.Since(k.dialsFailSince) >= waitingMargin
 }
 
 // rivalStillServes asks the rival again. When a commit is slow, the leader says so before its followers do.

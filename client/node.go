@@ -129,7 +129,7 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 	defer cancel()
 	plain, err := c.config.Dial(ctx, n.addr)
 	if err != nil {
-		return nil, err
+		return nil, dialError{err}
 	}
 	stop := context.AfterFunc(ctx, func() { _ = plain.Close() })
 	defer stop()
@@ -151,6 +151,12 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 	made.monitor = monitor
 	return made, nil
 }
+
+// dialError is an error of Config.Dial, as opposed to a refusal by a node.
+type dialError struct{ error }
+
+// Unwrap returns the error.
+func (e dialError) Unwrap() error { return e.error }
 
 // tlsFor returns a configuration that names the server, by its address if need be.
 func tlsFor(config *tls.Config, addr string) *tls.Config {
