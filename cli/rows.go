@@ -91,6 +91,9 @@ func (p *program) rowCommand(change *repair.Change, cmd *cobra.Command) *cobra.C
 		if string(answer) == "null" {
 			return nil
 		}
+		if changed.Previous != nil && nodes.output.value == outputTable {
+			fmt.Fprintln(p.log, "done; the previous row was:")
+		}
 		return printed(printJSON(p.out, answer))
 	}
 	return cmd
