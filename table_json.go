@@ -228,15 +228,11 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 			}
 		}
 		var err error
-		switch {
-		case retired == nil:
-			line, err = t.appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
-		case retired.lineage.table != nil:
-			line, err = retired.appendMoved(line[:0], view, stateKey, stored, form)
-		default:
-			if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
-				continue // a part of the table is deleted already
-			}
+		if retired == nil || retired.lineage.table != nil {
+			line, err = t.appendExported(line[:0], view, retired, stateKey, stored, form)
+		} else if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
+			continue // a part of the table is deleted already
+		} else {
 			line, err = untypedTable(t.name).appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
 		}
 		if err != nil {
@@ -250,6 +246,24 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 		}
 	}
 	return nil
+}
+
+// appendExported appends a row as it will be after all migrations. A row that they fail on keeps its table and its version,
+// so that it can be corrected, and does not withhold the other rows of a backup.
+func (t *tableInfo) appendExported(dst []byte, view *View, retired *route, stateKey, stored []byte, p purpose) (line []byte, err error) {
+	expiry := view.expiry(stateKey)
+	failed := view.attempt(func() {
+		if retired == nil {
+			line, err = t.appendRow(dst, view, stateKey, stored, expiry, p)
+		} else {
+			line, err = retired.appendMoved(dst, view, stateKey, stored, p)
+		}
+	})
+	if failed == nil || t.rowType == nil {
+		return line, cmp.Or(failed, err)
+	}
+	t, stored, _ = t.readable(stored)
+	return t.appendRow(dst, view, stateKey, stored, expiry, p)
 }
 
 // storedTable returns the table that converts the rows under a name, and the declaration that retires it, if any.

@@ -250,3 +250,34 @@ func TestExportRows_Users(t *testing.T) {
 		}
 	}
 }
+
+// A backup from the time of a blocked migration must still yield its other rows.
+func TestExportRows_RowThatFailsItsMigration(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := &watched{cluster: newCluster(t, 3)}
+		defer w.close()
+		w.startWith(nil, oldTags)
+		w.update(func(tx *quorate.Tx) {
+			oldTags.Put(tx, "ann", "")
+			oldTags.Put(tx, "bob", "red")
+		})
+		backup := w.mustBackup(0)
+		for name, step := range map[string]quorate.Part{
+			"an error": newTags,
+			"a panic":  quorate.Migrate(oldTags, func(_, tag string) int { return 9 / len(tag) }),
+			"a move":   quorate.Move(oldTags, quorate.NewTable[string, int]("sizes"), func(key, tag string) (string, int) { return key, 9 / len(tag) }, nil),
+		} {
+			service := quorate.Define("kv", kv.Service, step)
+			rows := exportRows(t, service, backup)
+			if !strings.Contains(rows, `{"table":"tags","key":"ann","row":""}`) || !strings.Contains(rows, `"key":"bob","row":3}`) {
+				t.Errorf("after %s the rows are\n%s", name, rows)
+			}
+			if err := node.ExportRows(service, onDisk(vfs.NewMem()), strings.NewReader(rows), new(bytes.Buffer)); err == nil {
+				t.Errorf("after %s the failed row is imported", name)
+			}
+			if corrected := exportRows(t, service, []byte(strings.Replace(rows, `"row":""`, `"row":"tan"`, 1))); !strings.Contains(corrected, `"key":"ann","row":3}`) {
+				t.Errorf("after %s the corrected rows are\n%s", name, corrected)
+			}
+		}
+	})
+}
