@@ -15,8 +15,8 @@ import (
 const (
 	// behindEntries is more than the log of a leader usually has since its snapshot.
 	behindEntries = 10_000
-	// lowDiskBytes is the free space that a member should have beyond the size of its state. A snapshot from another member
-	// is stored beside the state that it replaces.
+	// lowDiskBytes is the free space that a member should have beyond the size of its state, unless that is more than half of
+	// its disk. A snapshot from another member is stored beside the state that it replaces.
 	lowDiskBytes      = 1e9
 	certificateNotice = 7 * 24 * time.Hour
 	clocksApartMax    = time.Second
@@ -157,12 +157,13 @@ func diskFull(_ *Status, m *Member) []Concern {
 
 func diskLow(_ *Status, m *Member) []Concern {
 	u := m.Usage
-	if u == (Usage{}) || u.DiskFull || u.FreeBytes < 0 || u.FreeBytes >= u.StateBytes+lowDiskBytes {
+	wanted := u.StateBytes + min(lowDiskBytes, u.DiskBytes/2)
+	if u.DiskBytes == 0 || u.DiskFull || u.FreeBytes >= wanted {
 		return nil
 	}
 	return []Concern{{
 		Cause: fmt.Sprintf("the disk of %s is low on space: %s are free", m.Name, notation.FormatBytes(u.FreeBytes)),
-		Next:  fmt.Sprintf("Enlarge the disk, or delete keys or other programs' files, until %s are free.", notation.FormatBytes(u.StateBytes+lowDiskBytes)),
+		Next:  fmt.Sprintf("Enlarge the disk, or delete keys or other programs' files, until %s are free.", notation.FormatBytes(wanted)),
 	}}
 }
 

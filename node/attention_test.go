@@ -358,3 +358,35 @@ func TestStatus_Redacted(t *testing.T) {
 		t.Errorf("the original has changed to %s", after)
 	}
 }
+
+func TestAttention_SmallDisk_IsLowWhenHalfFull(t *testing.T) {
+	for free, want := range map[int64]int{111e6: 0, 109e6: 1} {
+		usage := node.Usage{DiskBytes: 200e6, StateBytes: 10e6, FreeBytes: free}
+		if got := (node.Status{Members: []node.Member{{Voter: true, Reached: true, Role: node.Leader, Usage: usage}}}).Concerns(); len(got) != want {
+			t.Errorf("with %d free bytes the list is %v", free, got)
+		}
+	}
+}
+
+func TestAttention_MemberThatMissedAMigration_ReportsNoWait(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := &watched{cluster: newCluster(t, 3)}
+		defer w.close()
+		w.startWith(nil, oldTags)
+		w.update(func(tx *quorate.Tx) { oldTags.Put(tx, "ann", "red") })
+		w.converged()
+		w.stop(2)
+		next := quorate.Define("kv", kv.Service, newTags)
+		w.upgrade(1, next)
+		w.upgrade(0, next)
+		w.await("the migration ends", func() bool { return len(w.nodes[1].Status(t.Context()).Migrations) == 0 })
+		w.isolate(2)
+		w.start(2)
+		behind := w.nodes[2].Status(t.Context())
+		w.heal()
+		w.ready()
+		if lists := fmt.Sprint(behind.Attention, w.list()); len(behind.Migrations) == 0 || strings.Contains(lists, "migration_waiting") {
+			t.Errorf("with the migrations %v, the lists are %s", behind.Migrations, lists)
+		}
+	})
+}

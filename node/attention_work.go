@@ -56,7 +56,7 @@ func migrationsWaiting(s *Status) (all []Concern) {
 		}
 	}
 	for _, m := range s.Migrations {
-		waits[m.Table] = m.Phase == "waiting" && !m.isBlocked()
+		waits[m.Table] = m.Phase == "waiting" && !m.isBlocked() && (s.NotReady == "" || waits[m.Table])
 	}
 	for _, table := range slices.Sorted(maps.Keys(waits)) {
 		if waits[table] {

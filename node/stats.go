@@ -46,6 +46,8 @@ type Usage struct {
 	StateBytes int64 `json:"state_bytes"`
 	LogBytes   int64 `json:"log_bytes"`
 	FreeBytes  int64 `json:"free_bytes"`
+	// DiskBytes is the size of that disk; 0 if it is unknown.
+	DiskBytes int64 `json:"disk_bytes,omitempty"`
 	// DiskFull is true if only the reserve is free, so that the state of the member cannot grow.
 	DiskFull bool `json:"disk_full,omitempty"`
 	// Blocked counts the calls that wait for a change, such as BLPOP or a queued lock. They all wait on the leader.

@@ -189,7 +189,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	s := n.own()
 	s.Members, s.IfLostForGood = n.Members(), n.peers.RecoveryAdvice()
 	s.Indexes, s.Migrations = unreadyIndexes(n.replica), unfinishedMigrations(n.replica)
-	n.waiting.note(s.Migrations)
+	if s.NotReady == "" { // a node that catches up has an outdated state
+		n.waiting.note(s.Migrations)
+	}
 	replies := make([]statusReply, len(s.Members))
 	var asking sync.WaitGroup
 	for i := range s.Members {

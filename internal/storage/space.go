@@ -64,6 +64,8 @@ type Headroom struct {
 	Total, Replies, Sessions int64
 	// Reserve is the part of the reserve that does not depend on the state.
 	Reserve int64
+	// Disk is the size of the disk.
+	Disk int64
 	// Free is the free space of the disk once the memtables are flushed, and State the size of the state then.
 	Free, State int64
 	// Tight is set if space should be reclaimed, Reclaiming if there will be more room soon,
@@ -127,7 +129,7 @@ func (s *Store) headroom() (Headroom, error) {
 		return Headroom{}, err
 	}
 	total := int64(disk.TotalBytes)
-	headroom := Headroom{Replies: total/repliesShare - int64(replies), Sessions: total/repliesShare - int64(sessions), Reserve: DiskReserve(disk)}
+	headroom := Headroom{Replies: total/repliesShare - int64(replies), Sessions: total/repliesShare - int64(sessions), Reserve: DiskReserve(disk), Disk: total}
 	unflushed := int64(0)
 	for _, m := range s.current.Load().memtables {
 		unflushed += int64(m.Bytes())

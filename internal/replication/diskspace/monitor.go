@@ -164,13 +164,13 @@ func (s *Monitor) HasSpace(id transport.NodeID) bool {
 	return false
 }
 
-// Free returns the free space of this node at the last measurement, or -1, and whether the state has no room to grow there.
-func (s *Monitor) Free() (bytes int64, full bool) {
+// Free returns the last measurement of this node's disk: its free space or -1, its size, and whether the state cannot grow there.
+func (s *Monitor) Free() (free, size int64, full bool) {
 	own := s.own.Load()
 	if own == nil {
-		return -1, false
+		return -1, 0, false
 	}
-	return max(own.Free, 0), own.Total < spaceStep
+	return max(own.Free, 0), own.Disk, own.Total < spaceStep
 }
 
 // Run measures the free space until ctx ends.

@@ -107,10 +107,10 @@ func (r *Replica) Measure() stats.Snapshot {
 
 // Usage is as in package node.
 type Usage struct {
-	StateBytes, LogBytes, FreeBytes int64
-	DiskFull                        bool
-	Blocked, Watchers               int
-	Runaways                        int64
+	StateBytes, LogBytes, FreeBytes, DiskBytes int64
+	DiskFull                                   bool
+	Blocked, Watchers                          int
+	Runaways                                   int64
 }
 
 // Usage returns the figures for a status. Unlike Measure, it never waits for the disk.
@@ -122,7 +122,7 @@ func (r *Replica) Usage() Usage {
 	}
 	if run, err := r.running(); err == nil {
 		u.Watchers = run.feed.Waiting()
-		u.FreeBytes, u.DiskFull = run.proposer.space.Free()
+		u.FreeBytes, u.DiskBytes, u.DiskFull = run.proposer.space.Free()
 	}
 	return u
 }
