@@ -52,7 +52,7 @@ rows get; use - for standard input. Omitted fields become zero.`,
 	change, flags := new(repair.Change), cmd.Flags()
 	flags.IntVar(&change.Version, "version", 0, "version of the table whose type ROW has (default: as rows get shows it, or else the newest)")
 	flags.StringVar(&change.Expires, "expires", "", "time at which the row expires, or never (default: unchanged)")
-	flags.BoolVar(&change.Overwrite, "overwrite", false, "discard the fields that JSON does not show")
+	flags.BoolVar(&change.Overwrite, "overwrite", false, "replace a row that cannot be printed whole")
 	markAsArguments(flags)
 	return p.rowCommand(change, cmd)
 }

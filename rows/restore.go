@@ -36,7 +36,7 @@ type Report struct {
 	Restored int `json:"restored"`
 	// Unchanged rows exist with the same content, and keep their current expiry.
 	Unchanged int `json:"unchanged"`
-	// Conflicts exist with other content, which is kept. Conflicting names the first ten.
+	// Conflicts exist with other content or an earlier expiry, and are kept. Conflicting names the first ten.
 	Conflicts   int      `json:"conflicts"`
 	Conflicting []string `json:"conflicting"`
 	// Expired rows have an expiry that has passed.
@@ -214,10 +214,11 @@ func (e *Editor) judge(view *quorate.View, row engine.Row, record extension.Reco
 	case options.Overwrite:
 		return nil
 	}
-	switch live := bridge.Repair.Find(view, row).Stored; {
-	case live == nil:
+	switch live := bridge.Repair.Find(view, row); {
+	case live.Stored == nil:
 		return nil
-	case record == nil && bytes.Equal(live, row.Stored), record != nil && record.Equals(view, live):
+	case !live.Expiry.IsZero() && (row.Expiry.IsZero() || live.Expiry.Before(row.Expiry)): // a mistaken expiry would still delete it
+	case record == nil && bytes.Equal(live.Stored, row.Stored), record != nil && record.Equals(view, live.Stored):
 		return &Report{Unchanged: 1}
 	}
 	return &Report{Conflicts: 1, Conflicting: []string{e.name(row)}}

@@ -155,3 +155,27 @@ func TestRestore_NewLeaderCollectsTheParts(t *testing.T) {
 		f.contains(f.call("REDIS_RO", `{"args":["LINDEX","k","99"]}`), "xxx")
 	})
 }
+
+func TestRestore_EarlierExpiryIsAConflict(t *testing.T) {
+	onEachRole(t, redis.Service, func(f fixture) {
+		f.fill(1, "'SET','k','v'")
+		lines := f.export()
+		f.fill(1, "'EXPIRE','k',100")
+		f.contains(f.restore(lines, false), "Conflicts:1")
+		f.contains(f.restore(lines, true), "Restored:1")
+		f.contains(f.restore(lines, false), "Unchanged:1")
+	})
+}
+
+func TestPut_RowThatCannotBeReturned_NeedsOverwrite(t *testing.T) {
+	onEachRole(t, redis.Service, func(f fixture) {
+		key, change := keyOf("kv.3", `"k"`), rows.Change{Row: []byte(`{"value":1}`)}
+		for command, count := range map[string]int{"'RPUSH','k',i": 150, "'SET','k',string.rep('x',300000)": 1} {
+			f.fill(count, command)
+			f.contains(errorOf(f.editor().Put(f.Context(), "", key, change)), "the option overwrite")
+			previous, err := f.editor().Delete(f.Context(), "", key)
+			f.must(err)
+			f.contains(string(previous), `"note":`)
+		}
+	})
+}

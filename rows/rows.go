@@ -24,6 +24,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 )
@@ -58,7 +59,7 @@ type Change struct {
 	Version int `json:"version,omitempty"`
 	// Expires is a time in RFC 3339, or "never". By default the row keeps its expiry.
 	Expires string `json:"expires,omitempty"`
-	// Overwrite allows the loss of fields that JSON does not show, and a Row of null.
+	// Overwrite allows the loss of content that Put cannot return, and a Row of null.
 	Overwrite bool `json:"overwrite,omitempty"`
 }
 
@@ -77,7 +78,7 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 		if found.Stored == nil {
 			return e.notFound(at)
 		}
-		line, _, err = bridge.Repair.Show(view, found)
+		line, _, err = e.show(view, found)
 		return err
 	})
 	if err == nil {
@@ -86,8 +87,17 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 	return line, err
 }
 
-// Put creates or replaces a row. It returns what Get would have returned before, or nil if there was no row or its line is
-// over 256 KiB. After a failed rehearsal, each failed row can be replaced in its old version.
+// show is the hook Show, and also counts a collection whose elements are in other rows as partial.
+func (e *Editor) show(view *quorate.View, found engine.Row) (line []byte, partial bool, err error) {
+	line, partial, err = bridge.Repair.Show(view, found)
+	if _, parts := openRecord(e.db.Service(), found, nil); err == nil && errors.Is(parts, extension.ErrNoParts) {
+		return append(line[:len(line)-1], `,"note":"this line lacks the elements of the collection, so it cannot be restored"}`...), true, nil
+	}
+	return line, partial, err
+}
+
+// Put creates or replaces a row. It returns what Get would have returned before: nil if there was no row, and only a note if
+// its line is over 256 KiB. After a failed rehearsal, each failed row can be replaced in its old version.
 func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Change) (previous json.RawMessage, err error) {
 	if len(change.Row) == 0 {
 		return nil, quorate.Errorf(quorate.CodeInvalid, "the row is missing")
@@ -103,11 +113,14 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 		var line []byte
 		if found := bridge.Repair.Find(&tx.View, row); found.Stored != nil {
 			var partial bool
-			if line, partial, err = bridge.Repair.Show(&tx.View, found); err != nil {
+			if line, partial, err = e.show(&tx.View, found); err != nil {
 				return nil, err
 			}
 			if partial && !change.Overwrite {
 				return nil, quorate.Errorf(quorate.CodeInvalid, "%s has content that JSON does not show: use the option overwrite to discard it", e.name(at))
+			}
+			if len(line) > previousBytesMax && !change.Overwrite {
+				return nil, quorate.Errorf(quorate.CodeInvalid, "%s is too large to be returned: save it with rows get, and use the option overwrite", e.name(at))
 			}
 			if change.Expires == "" {
 				row.Expiry = found.Expiry
@@ -150,7 +163,7 @@ func (e *Editor) Delete(ctx context.Context, id quorate.CallID, key Key) (previo
 		if found.Stored == nil {
 			return nil, e.notFound(at)
 		}
-		line, _, err := bridge.Repair.Show(&tx.View, found)
+		line, _, err := e.show(&tx.View, found)
 		return line, cmp.Or(err, bridge.Repair.Store(tx, at))
 	})
 }
@@ -171,7 +184,7 @@ func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key
 		}
 		line, err := write(tx, at)
 		if len(line) > previousBytesMax {
-			line = nil
+			line = []byte(`{"note":"the row was over 256 KiB, and is not shown"}`)
 		}
 		return line, err
 	})
@@ -222,7 +235,7 @@ func decode(service *quorate.Service, key Key, change Change, version int) (engi
 }
 
 func invalid(where string, err error) error {
-	return quorate.Errorf(quorate.CodeInvalid, "%s: %v", where, err)
+	return quorate.Errorf(quorate.CodeInvalid, "%s: %w", where, err)
 }
 
 // name names a row in an error or in the audit trail.

@@ -1,9 +1,14 @@
 package extension
 
 import (
+	"errors"
+
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/engine"
 )
+
+// ErrNoParts is wrapped by the error of RecordRestorer.Open if parts of the record are missing.
+var ErrNoParts = errors.New("the elements of this large collection are missing")
 
 // RecordRestorer is an extension that prepares exported records of package kv for a live cluster. A record holds a
 // revision, and may own parts: rows of an indirect table.

@@ -54,8 +54,8 @@ type restored struct {
 
 var (
 	errMalformed = errors.New("the value is neither a string, an integer nor an intact collection")
-	errNoParts   = fmt.Errorf("the elements of this large collection are in lines of table %q, which are missing: "+
-		"pass the whole output of backup rows to rows restore, with --table and --key", tableName)
+	errNoParts   = fmt.Errorf("%w: they are in lines of table %q, so "+
+		"pass the whole output of backup rows to rows restore, with --table and --key", extension.ErrNoParts, tableName)
 )
 
 // Open implements extension.RecordRestorer.
