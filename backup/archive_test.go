@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// The new leader has joined with a snapshot, and the only member with the entries before it answers after 400 ms.
+// The new leader has joined with a snapshot, and the only member with the entries before it answers after 820 ms.
 func TestArchive_NoGapBecauseOfASlowMember(t *testing.T) {
 	testkit.Long(t)
 	inSite(t, func(s *site) {
@@ -27,7 +27,7 @@ func TestArchive_NoGapBecauseOfASlowMember(t *testing.T) {
 			c.version(1)
 		}
 		first := c.add()
-		c.net.Delay(old.name, first.name, func() time.Duration { return 400 * time.Millisecond })
+		c.net.Delay(old.name, first.name, func() time.Duration { return 820 * time.Millisecond })
 		c.start(first, c.add())
 		c.makeLeader(first)
 		c.version(2)

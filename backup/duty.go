@@ -41,6 +41,9 @@ type duty struct {
 	// The retries are due when a backup, a segment or a deletion may begin, the record may be replaced, and a missing
 	// record may cause the catalog to be read again.
 	mayBackUp, mayArchive, mayDelete, mayReplace, maySeekRecord retry
+	// upToDate names the last backup that was found to have all writes, at upToDateAt.
+	upToDate   string
+	upToDateAt time.Time
 	// standsInFor is the id of the last leader without a schedule.
 	standsInFor string
 	// archives is true if the last attempt to archive the log succeeded.

@@ -128,15 +128,29 @@ func (h *history) windowStart(first storedBackup) time.Time {
 	return from.UTC()
 }
 
-// oldest returns the start of the first window of a history and of the histories that it has replaced, or the zero time.
-func (c *catalog) oldest(own *history) (oldest time.Time) {
+// oldest returns the start of the last window of a history, or the zero time. If that is its only window, the last windows of
+// the histories that it has replaced count too.
+func (c *catalog) oldest(own *history) time.Time {
+	oldest, gapless := own.lastWindowStart()
 	for _, h := range c.histories {
-		if len(h.backups) == 0 || h != own && !own.replaces(h) {
+		if !gapless || len(h.backups) == 0 || !own.replaces(h) {
 			continue
 		}
-		if from := h.windowStart(h.backups[0]); oldest.IsZero() || from.Before(oldest) {
+		if from, _ := h.lastWindowStart(); oldest.IsZero() || from.Before(oldest) {
 			oldest = from
 		}
 	}
 	return oldest
+}
+
+// lastWindowStart returns the start of the last window, and whether there is no other window.
+func (h *history) lastWindowStart() (from time.Time, only bool) {
+	only = true
+	var reached uint64
+	for i, b := range h.backups {
+		if i == 0 || b.Index > reached {
+			from, only, reached = h.windowStart(b), i == 0, h.spanAfter(b).last
+		}
+	}
+	return from, only
 }

@@ -70,9 +70,12 @@ func (d *duty) needsBase() bool {
 
 // noteBackup sets node.BackupStatus.Last from the newest backup, which was read back.
 func (d *duty) noteBackup(r round, newest storedBackup) {
-	last := newest.MadeAt
 	if !d.isOutdated(newest, r) {
-		last = r.now
+		d.upToDate, d.upToDateAt = newest.name.String(), r.now
+	}
+	last := newest.MadeAt
+	if d.upToDate == newest.name.String() { // the first write after a quiet night does not make the backup late
+		last = d.upToDateAt
 	}
 	d.update(func(b *node.BackupStatus) { b.Last = last })
 }

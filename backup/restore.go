@@ -103,6 +103,12 @@ func planRestore(ctx context.Context, store Store, service string, at Point) (*r
 	if missing := c.checkMissing(time.Time{}, 1); missing != nil && errors.Is(err, ErrNoBackups) {
 		return nil, missing // the cluster must not start empty
 	}
+	for _, h := range c.histories {
+		if errors.Is(err, ErrNoBackups) && h.record != nil && h.record.Verified != "" {
+			err = fmt.Errorf("the backup %.200q is gone, although its record remains: put it back, and check the lifecycle rules of the location; "+
+				"to start without data, move %s away", h.record.Verified, recordName(service, h.cluster))
+		}
+	}
 	// A backup that cannot be read may be the right one, and of another history.
 	for _, u := range slices.Backward(c.unreadable) {
 		tooOld := plan != nil && u.name.made.Before(plan.backup.name.made)

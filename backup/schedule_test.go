@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +61,63 @@ func TestScheduler_Status_Window(t *testing.T) {
 	})
 }
 
+func TestScheduler_Status_WindowBeginsAfterAGap(t *testing.T) {
+	testkit.Long(t)
+	inSite(t, func(s *site) {
+		c := s.launchOne(backup.Schedule{Every: 10 * time.Second, Keep: time.Hour}, nil)
+		for c.leader().status().FirstIndex <= 10 { // until the node cannot fill the gap
+			c.put("filler", "x")
+			time.Sleep(backup.LogRetention / 20)
+		}
+		s.deleteAll(".qlog")
+		c.stop(c.members...)
+		c.start(c.members...)
+		time.Sleep(time.Minute)
+		histories, err := backup.Histories(s.context(), s.bucket.client(), "kv")
+		s.must("list the histories", err)
+		if windows := histories[0].Windows; len(windows) < 2 || !c.backups().Oldest.Equal(windows[len(windows)-1].From) {
+			t.Errorf("the status is %+v with the windows %+v", c.backups(), windows)
+		}
+	})
+}
+
+func (s *site) deleteAll(suffix string) {
+	for _, name := range s.bucket.names(suffix) {
+		s.must("delete a file", s.bucket.client().Delete(s.context(), name))
+	}
+}
+
+func TestScheduler_Status_FirstWriteAfterAQuietTime(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(backup.Schedule{Every: time.Hour, Keep: time.Hour}, nil)
+		time.Sleep(time.Minute)
+		before := c.backups().Last
+		c.version(1)
+		time.Sleep(30 * time.Second)
+		if after := c.backups().Last; s.now().Sub(before) > time.Minute || after.Before(before) || s.now().Sub(after) < 20*time.Second {
+			t.Errorf("at %v the backup was last up to date at %v, and before the write at %v", s.now(), after, before)
+		}
+	})
+}
+
+// With ErrNoBackups, a new cluster would start without data.
+func TestOpenAt_BackupsDeletedByALifecycleRule(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(backup.Schedule{Every: 10 * time.Second, Keep: time.Hour}, nil)
+		c.version(1)
+		time.Sleep(30 * time.Second)
+		c.stop(c.members...)
+		s.deleteAll(".qbk")
+		if _, err := s.stateAt(*newest); err == nil || errors.Is(err, backup.ErrNoBackups) {
+			t.Errorf("with the record: %v", err)
+		}
+		s.deleteAll(".json")
+		if _, err := s.stateAt(*newest); !errors.Is(err, backup.ErrNoBackups) {
+			t.Errorf("without the record: %v", err)
+		}
+	})
+}
+
 // The links are too slow for a status, but the leader still has its majority.
 func TestScheduler_Retention_OneWrongClockOnSlowLinks(t *testing.T) {
 	inSite(t, func(s *site) {
@@ -71,11 +129,15 @@ func TestScheduler_Retention_OneWrongClockOnSlowLinks(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		for _, from := range c.members {
 			for _, to := range without(c.members, from) {
-				c.net.Delay(from.name, to.name, func() time.Duration { return 160 * time.Millisecond })
+				c.net.Delay(from.name, to.name, func() time.Duration { return 410 * time.Millisecond })
 			}
 		}
-		c.leader().ahead.Store(int64(48 * time.Hour))
+		leader := c.leader()
+		leader.ahead.Store(int64(48 * time.Hour))
 		time.Sleep(30 * time.Second)
+		if status := leader.node.Status(s.context()); status.Role != "leader" || status.Tolerance() >= 0 {
+			t.Errorf("the node is a %s, and says: %s", status.Role, status.Summary)
+		}
 		s.expectVersion(beforeMistake, 1)
 	})
 }

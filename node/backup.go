@@ -52,7 +52,7 @@ type BackupStatus struct {
 	Refused bool `json:"refused,omitempty"`
 	// Location names the directory or bucket of the backups. It has no credentials, and at most 512 characters.
 	Location string `json:"location,omitempty"`
-	// Oldest is the start of the backup window: the earliest moment that can be restored, which may belong to a
+	// Oldest is the start of the backup window: the first moment after the last gap in the archived log. It may belong to a
 	// cluster that this cluster has replaced. It is zero if none is known.
 	Oldest time.Time `json:"oldest,omitzero"`
 	// EveryMS is the interval of the schedule, in milliseconds.
