@@ -109,8 +109,9 @@ func (s *Status) since(t time.Time) time.Duration { return s.Time.Add(s.ClockOff
 // withheld replaces an error in a redacted status.
 const withheld = "only a user with +@admin sees this error"
 
-// Redacted returns the status for a user who is no administrator. It lacks the location of the backups, and the errors of
-// jobs and migrations and the causes of damage, which may quote keys and rows.
+// Redacted returns the status for a user who is no administrator. It lacks the errors of jobs and migrations and the causes
+// of damage, which may quote keys and rows, and BackupStatus.Location. It keeps BackupStatus.Error, which monitors without
+// rights rely on, although that may name the location.
 func (s Status) Redacted() Status {
 	s.Jobs, s.Migrations, s.Members = slices.Clone(s.Jobs), slices.Clone(s.Migrations), slices.Clone(s.Members)
 	for i := range s.Jobs {

@@ -76,6 +76,11 @@ type Status struct {
 	// raise it now. Upgrade has the details.
 	Level     int  `json:"level,omitempty"`
 	FinishDue bool `json:"finish_due,omitempty"`
+	// Time is the wall clock of this node, and UptimeMS the milliseconds since its start.
+	Time     time.Time `json:"time,omitzero"`
+	UptimeMS int64     `json:"uptime_ms,omitempty"`
+	// Attention lists what needs an operator's attention, the most urgent first.
+	Attention []Concern `json:"attention,omitempty"`
 	// Members lists all members, including this node.
 	Members []Member `json:"members"`
 	// Backups is the result of Config.Backups on the member that makes the backups: the leader if it has
@@ -91,11 +96,6 @@ type Status struct {
 	Jobs []JobStatus `json:"jobs,omitempty"`
 	// Integrity is the result of Node.Integrity.
 	Integrity Integrity `json:"integrity,omitzero"`
-	// Time is the wall clock of this node, and UptimeMS the milliseconds since its start.
-	Time     time.Time `json:"time,omitzero"`
-	UptimeMS int64     `json:"uptime_ms,omitempty"`
-	// Attention lists what needs an operator's attention, the most urgent first.
-	Attention []Concern `json:"attention,omitempty"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
 }
