@@ -71,6 +71,9 @@ func runTool(t *testing.T, tool, nodes string, script []toolLine) (results []too
 		}
 		var out, log strings.Builder
 		cmd := exec.CommandContext(testkit.Context(t), tool, words...)
+		if at := slices.Index(cmd.Args, "<"); at >= 0 {
+			cmd.Args, cmd.Stdin = cmd.Args[:at], strings.NewReader(cmd.Args[at+1])
+		}
 		cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &out, &log
 		cmd.Env = []string{"QUORATE_ADDR=" + first.RESP, "QUORATE_TIMEOUT=" + testkit.Timeout.String()}
 		if err := cmd.Run(); cmd.ProcessState == nil {
