@@ -111,7 +111,7 @@ func checkCall(call *quorate.Call) error {
 	case len(bridge.Raw(call).Args) > callargs.CountMax:
 		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(bridge.Raw(call).Args), callargs.CountMax)
 	}
-	return bridge.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.SizeLimitMax, "")
+	return bridge.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.SizeLimitMax, engine.SizeAdviceFor(quorate.SizeLimitMax))
 }
 
 // refuse answers n calls with one error.

@@ -15,10 +15,10 @@ const (
 // SizeAdvice ends the message of a refusal for the size limit.
 const SizeAdvice = "; quorate.SizeLimit, node.Config.ArgsBytesMax or --size-limit can raise the size limit to 8 MiB"
 
-// SizeAdviceFor returns SizeAdvice, or "" if a size limit cannot be raised.
+// SizeAdviceFor returns SizeAdvice, unless a size limit cannot be raised.
 func SizeAdviceFor(sizeLimit int) string {
 	if sizeLimit >= SizeLimitMax {
-		return ""
+		return "; quorate.SizeLimit, node.Config.ArgsBytesMax and --size-limit allow no more"
 	}
 	return SizeAdvice
 }
