@@ -168,17 +168,16 @@ func whileCutOff(i int, member, text string) func(*watched) {
 	}
 }
 
-// withWrongContents damages node 2. Its link is slow, so that the repair takes a while.
-func withWrongContents(member, text string) func(*watched) {
-	return func(w *watched) {
-		w.startWith(func(_ int, config *node.Config) { config.VerifyInterval = verifyInterval })
-		w.putValue("doc", []byte(document))
-		w.converged()
-		w.spread(50 * time.Millisecond)
-		w.flip(2, "101")
-		w.shows(member, text)
-		w.aDayAfterTheRepair()
-	}
+// withWrongContents damages node 2, and returns when it has stopped for that. It may repair itself after its next start.
+func (w *watched) withWrongContents() {
+	noRepair := true
+	w.startWith(func(_ int, config *node.Config) { config.VerifyInterval, config.NoRepair = verifyInterval, noRepair })
+	w.putValue("doc", []byte(document))
+	w.converged()
+	w.flip(2, "101")
+	w.await("the node stops", func() bool { return w.nodes[2].Err() != nil })
+	_ = w.nodes[2].Close(w.t.Context()) // it returns that error
+	noRepair = false
 }
 
 // conditions has a function for each kind of item. It causes the condition, finds the item, and removes the cause.
@@ -210,10 +209,21 @@ var conditions = map[string]func(*watched){
 		w.shows("n2", "entries behind")
 		w.leaveFree(2, 90e9)
 	},
-	"disk_low":       withFreeBytes(900e6, "until 1.0 GB are free"),
-	"disk_full":      withFreeBytes(100e6, "nearly full"),
-	"damage":         withWrongContents("n2", "(contents)"),
-	"members_differ": withWrongContents("", "table kv differs from the majority on n2"),
+	"disk_low":  withFreeBytes(900e6, "until 1.0 GB are free"),
+	"disk_full": withFreeBytes(100e6, "nearly full"),
+	"damage": func(w *watched) {
+		w.withWrongContents()
+		w.spread(100 * time.Millisecond) // a repair takes several round trips, and a status takes one
+		w.start(2)
+		w.shows("n2", "(contents)")
+		w.aDayAfterTheRepair()
+	},
+	"members_differ": func(w *watched) {
+		w.withWrongContents()
+		w.shows("", "table kv differs from the majority on n2")
+		w.start(2)
+		w.aDayAfterTheRepair()
+	},
 	"repaired": func(w *watched) {
 		w.startWith(nil)
 		memdisk.Overwrite(w.t, w.disks[2], "data", "node.json")

@@ -25,6 +25,7 @@ func addReader(t *testing.T, s running) {
 	t.Helper()
 	s.ready(t)
 	expect(t, s, request("POST", "/v1/acl", `{"args":["SETUSER","reader","on",">word","+@read","~public:*"]}`), 200, "")
+	time.Sleep(time.Second) // until a follower knows the user
 }
 
 func TestLogLevel_NeedsAnAdministratorButNoMajority(t *testing.T) {

@@ -3,6 +3,7 @@ package codec_test
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"fmt"
 	"math"
 	"math/big"
@@ -148,7 +149,8 @@ func mustRefuseKeys[K any](t *testing.T, keys ...string) {
 	for _, key := range keys {
 		view := bridge.NewView(nil, inmem.State{"t\x00" + key: {Value: "\x01"}}, engine.ApplyContext{})
 		got, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
-		want := fmt.Sprintf("quorate: key %q of table t is not a %s: it is damaged, or the table had a different key type", key, reflect.TypeFor[K]())
+		want := fmt.Sprintf(`quorate: key {"stored_key":%q} of table t is not a %s: it is damaged, or the table had a different key type`,
+			base64.StdEncoding.EncodeToString([]byte(key)), reflect.TypeFor[K]())
 		if refusal != want {
 			t.Errorf("%q is read as %v: %s, want %s", key, got, refusal, want)
 		}
