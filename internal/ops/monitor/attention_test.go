@@ -42,7 +42,7 @@ func TestMonitor_LastingCondition_IsOneEvent(t *testing.T) {
 	} {
 		now := time.Unix(int64(i), 0)
 		if n3 := &s.Members[2]; n3.Reached {
-			n3.Usage.FreeBytes = int64(100 - i)
+			n3.Usage = node.Usage{FreeBytes: int64(100 - i), DiskBytes: 1000}
 			n3.Integrity.Damage = &node.Damage{Kind: "contents"}
 		}
 		if s.Leader != "" {

@@ -64,7 +64,7 @@ func (a rowAdmin) change() {
 			a.lengths[name] = 0
 		}
 	case 2:
-		change := rows.Change{Row: []byte(`{"list":["x"]}`)}
+		change := rows.Change{Row: []byte(`{"list":["x"]}`), Overwrite: true} // the list may be large
 		if previous, err := edit(a.actor, func(e *rows.Editor) (json.RawMessage, error) { return e.Put(a.ctx, id, key, change) }); err == nil {
 			a.expect("put "+name, previous != nil, exists)
 			a.lengths[name] = 1
