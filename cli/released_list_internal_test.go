@@ -352,6 +352,7 @@ func (l *surface) route(addr, line string, withFields bool) {
 	if !withFields {
 		return
 	}
+	delete(answer, "attention") // it depends on the free space of this machine; the lines "json status" have its fields
 	for name, value := range answer {
 		l.add("route %s: field %s", line, name)
 		elements, _ := value.([]any)
