@@ -48,5 +48,5 @@ func (o *observation) mustCatchUp(l *process) bool {
 		return false
 	}
 	s, both := o.statuses[l], machineSet(1<<l.machine.index|1<<o.leader.machine.index)
-	return s.Leader == o.leader.id && s.LastIndex < o.statuses[o.leader].LastIndex && o.isConnected(both) && (o.full|o.stalled)&both == 0
+	return s.Leader == o.leader.id && s.LastIndex < o.statuses[o.leader].LastIndex && o.isConnected(both) && (o.full|o.stalled|o.unsourced)&both == 0
 }

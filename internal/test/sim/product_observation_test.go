@@ -24,6 +24,8 @@ type observation struct {
 	leader   *process
 	term     uint64
 	statuses map[*process]node.Status
+	// unsourced is the result of withoutSoundSource. These followers are neither able nor healthy.
+	unsourced machineSet
 }
 
 // calm returns for how long the cluster has been calm.
@@ -71,6 +73,9 @@ func (w *simulation) nextObservation(last *observation, statuses map[*process]no
 	if o.term != last.term {
 		w.logEvent("n%d leads term %d", o.leader.machine.index, o.term)
 	}
+	o.unsourced = w.withoutSoundSource(o)
+	o.able &^= o.unsourced
+	o.healthy &^= o.unsourced
 	isDisturbed := o.disturbed >= last.now
 	isBusy := w.linksAreBusy(o.now - last.now)
 	switch {
@@ -85,6 +90,22 @@ func (w *simulation) nextObservation(last *observation, statuses map[*process]no
 		o.calmSince = o.now
 	}
 	return o
+}
+
+// withoutSoundSource returns the followers that need a snapshot which their leader must not send: it is suspect, and a member
+// is missing from the comparison that would decide. See docs/reference/integrity.md#without-a-sound-majority.
+func (w *simulation) withoutSoundSource(o *observation) (followers machineSet) {
+	leader, others := o.statuses[o.leader], o.condition
+	others.damaged, others.slowest = 0, 0
+	if d := leader.Integrity.Damage; d == nil || d.Kind != "suspected" || w.isFaultless(others) {
+		return 0
+	}
+	for l, s := range o.statuses {
+		if s.LastIndex+1 < leader.FirstIndex {
+			followers |= 1 << l.machine.index
+		}
+	}
+	return followers
 }
 
 // isFaultless reports whether all nodes run and reach each other, and have no fault other than a full disk.
