@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 )
@@ -106,9 +107,10 @@ func TestTopScreen_FitsAnyTerminal(t *testing.T) {
 }
 
 func TestQuoteVisibly_InBash(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
-		t.Skip("bash is not installed")
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows quotes the arguments of bash differently")
 	}
+	testkit.Program(t, "bash")
 	random := rand.New(rand.NewPCG(1, 1))
 	command, want := "printf %s,", ""
 	for range 100 {
