@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -66,6 +68,14 @@ func (w *watched) startWith(change func(int, *node.Config), parts ...quorate.Par
 
 func (w *watched) leaveFree(i int, bytes uint64) {
 	w.disks[i].(*vfs.MemFS).TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 100e9, AvailBytes: bytes})
+}
+
+func (w *watched) limitWrites(bytesMax int) {
+	for from := range w.nodes {
+		for to := range w.nodes {
+			w.net.LimitWrites(host(from), host(to), bytesMax)
+		}
+	}
 }
 
 func (w *watched) list() []node.Concern { return w.nodes[1].Status(w.t.Context()).Attention }
@@ -188,16 +198,23 @@ var conditions = map[string]func(*watched){
 	"member_not_ready": whileCutOff(1, "n1", "n1 cannot serve"),
 	"none_serves": func(w *watched) {
 		w.startWith(nil)
-		for i := range w.nodes { // heartbeats and statuses pass, but no log entry does
-			w.net.LimitWrites(host(0), host(i), 8<<10)
+		w.limitWrites(8 << 10) // heartbeats and statuses pass, but the large entry does not
+		ctx, cancel := context.WithCancel(w.t.Context())
+		defer cancel()
+		// A leader may hand over before its followers learn that it is stuck. Then its successor gets such an entry.
+		for _, n := range w.nodes {
+			go func() {
+				for backoff.Sleep(ctx, 100*time.Millisecond) {
+					if s := n.Status(ctx); s.Leader == s.ID {
+						attempt, cancel := context.WithTimeout(ctx, time.Second)
+						_, _ = quorate.Do(attempt, n, kv.Put{Key: "large", Value: values.Bytes(make([]byte, 64<<10))})
+						cancel()
+					}
+				}
+			}()
 		}
-		go func() {
-			_, _ = quorate.Do(w.t.Context(), w.nodes[0], kv.Put{Key: "large", Value: values.Bytes(make([]byte, 64<<10))})
-		}()
 		w.shows("", "no member can serve")
-		for i := range w.nodes {
-			w.net.LimitWrites(host(0), host(i), 0)
-		}
+		w.limitWrites(0)
 	},
 	"member_behind": func(w *watched) {
 		w.startWith(nil)
