@@ -348,6 +348,21 @@ func TestAttention_EachKind_AppearsAndClears(t *testing.T) {
 	}
 }
 
+func TestAttention_OddNodeStops_ItsDifferenceStays(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := &watched{cluster: newCluster(t, 3)}
+		defer w.close()
+		w.withWrongContents()
+		for range 10 { // the comparisons of the leader and of the odd node end in either order
+			if got := fmt.Sprint(w.nodes[1].Status(t.Context()).Differences()); got != "[table kv differs from the majority on n2]" {
+				t.Errorf("the differences are %s", got)
+			}
+			time.Sleep(verifyInterval / 20)
+		}
+		w.nodes[2] = nil // it is closed
+	})
+}
+
 func TestAttention_DistantMembers_AreReached(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := &watched{cluster: newCluster(t, 3)}

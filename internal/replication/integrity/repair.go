@@ -121,8 +121,13 @@ func (m *Monitor) repair(known knownDamage) bool {
 		return false
 	}
 
+	// The next comparison leaves this node out, and replaces the one that has found its difference.
+	var lasting []Difference
+	if refusal != "" && kind == Contents {
+		lasting = []Difference{{known.state.Table, []transport.NodeID{m.parts.Self}}}
+	}
 	// A member may have damage that it does not know, and a copy of its state would give that damage a second vote.
-	c, err := m.compareThoroughly()
+	c, err := m.compareThoroughly(lasting...)
 	agreeing := intersection(sound, c.Agreeing)
 	expendable := err == nil && hasSoundMajority(votersOf(members), agreeing)
 	m.mu.Lock()
@@ -163,9 +168,10 @@ const (
 
 var errResting = errors.New("the members were compared a moment ago")
 
-// compareThoroughly compares all contents without pauses, unless this node has just done so.
-func (m *Monitor) compareThoroughly() (Comparison, error) {
-	return m.compareRested(Comparison{Period: Period{Began: m.now()}}, &m.refills.compareAt)
+// compareThoroughly compares all contents without pauses, unless this node has just done so. The result includes the
+// known differences.
+func (m *Monitor) compareThoroughly(known ...Difference) (Comparison, error) {
+	return m.compareRested(Comparison{Period: Period{Began: m.now()}, Differences: known}, &m.refills.compareAt)
 }
 
 // compareRested makes a comparison without pauses, unless it is earlier than a time, which it then advances. m.mu guards
