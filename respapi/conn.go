@@ -174,7 +174,13 @@ func (c *conn) refuseLarge(large *resp.TooLargeError) {
 	} else if err == nil {
 		err = errorf("%s", large.Text)
 	}
-	_ = c.out.respond(func() { c.reject(cmd, err) }) // the next write returns the error too
+	_ = c.out.respond(func() { // the next write returns the error too
+		if reply, found := c.recallLarge(large); found {
+			c.reply(reply)
+		} else {
+			c.reject(cmd, err)
+		}
+	})
 	c.replyMode.callDone()
 }
 

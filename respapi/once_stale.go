@@ -78,6 +78,18 @@ func (c *conn) unwrap(with *callOptions, args [][]byte) (*command, error) {
 	return cmd, nil
 }
 
+// leadingID returns the id among the options in front of a command that may write, or "".
+func leadingID(args [][]byte) quorate.CallID {
+	if len(args) > 3 && isWord(args[0], "QUORATE") && isWord(args[1], "WAIT") {
+		args = args[3:]
+	}
+	var with callOptions
+	if len(args) < 2 || !isWord(args[0], "ONCE") || with.parse(args) != nil {
+		return ""
+	}
+	return with.id
+}
+
 // isOption reports whether the command is an option of the command after it.
 func (cmd *command) isOption() bool {
 	return cmd.name == "once" || cmd.name == "stale" || cmd.name == "quorate|wait"

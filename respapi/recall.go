@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // A command with ONCE that this server refuses may be the retry of one that another release has applied. So it
@@ -73,6 +74,19 @@ func (c *conn) recallUnknown(id quorate.CallID, args [][]byte, err error) (resp.
 	call := guessCall(string(args[0]), args[1:], err)
 	bridge.Raw(&call).Database = c.database
 	reply, found := c.recall(call, id)
+	return Answer(reply), found
+}
+
+// recallLarge returns the reply to a skipped command after ONCE, which a node with a higher size limit may have applied.
+// It returns false if it is no such command, or was never applied.
+func (c *conn) recallLarge(large *resp.TooLargeError) (resp.Value, bool) {
+	if large.Text == "" || !c.authenticated || c.upkeepOnly || c.queue != nil || c.out.subscribed {
+		return resp.Value{}, false
+	}
+	c.work = c.server.turns.Work()
+	defer c.work.Pause()
+	defer c.replies.Clear()
+	reply, found := c.recall(guessCall(string(large.Name), args.NoGuess(), errorf("%s", large.Text)), leadingID(large.Head))
 	return Answer(reply), found
 }
 

@@ -153,6 +153,31 @@ func TestSizeLimit_RetryThroughANodeWithALowerLimit(t *testing.T) {
 		retry := request("POST", "/v1/file.save", `{"text":"`+strings.Repeat(`\u0001`, 2<<20)+`"}`)
 		retry.Header.Set("Idempotency-Key", "applied")
 		expect(t, follower, retry, 413, `"outcome":"unknown"`)
+
+		third := large.Text[:900<<10]
+		for i, form := range []struct {
+			words string
+			more  []string
+		}{
+			{"ONCE id SET k", []string{large.Text}},
+			{"once id FILE.SAVE", []string{large.Text}},
+			{"ONCE id MSET", []string{"a", third, "b", third}},
+			{"ONCE id MSET", []string{"a", third, "b", third, "c", third, "d", third}},
+			{"QUORATE WAIT 100 ONCE id FILE.SAVE", []string{large.Text}},
+			{"ONCE id QUORATE WAIT 100 FILE.SAVE", []string{large.Text}},
+		} {
+			id := strings.Repeat(strconv.Itoa(i), quorate.CallIDBytesMax)
+			args := append(strings.Fields(strings.Replace(form.words, "id", id, 1)), form.more...)
+			if reply := follower.redis(args[0], args[1:]...); !reply.IsError() || strings.HasPrefix(reply.Text(), "UNKNOWN") {
+				t.Errorf("%s with a new id gets %.200s", form.words, reply.Text())
+			}
+			if reply := leader.redis(args[0], args[1:]...); reply.IsError() {
+				t.Fatalf("%s within the limit gets %s", form.words, reply.Text())
+			}
+			if reply := follower.redis(args[0], args[1:]...); reply.IsError() && !strings.HasPrefix(reply.Text(), "UNKNOWN") {
+				t.Errorf("the retry of %s gets %s", form.words, reply.Text())
+			}
+		}
 	})
 }
 

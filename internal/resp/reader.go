@@ -257,7 +257,7 @@ func (r *Reader) endLength() error {
 		return err
 	}
 	if r.refused != nil && r.call.arguments > 0 && !r.dropping {
-		r.refused.Name, r.dropping = r.name(), true
+		r.refused.Name, r.refused.Head, r.dropping = r.name(), r.head(), true
 	}
 	r.call.bytes += int(n)
 	r.part, r.missing = partBulk, int(n)+len("\r\n")
@@ -300,6 +300,22 @@ func (r *Reader) name() []byte {
 	from.number()
 	n := min(int(from.number()), nameBytesMax+1)
 	return from.appendTo(make([]byte, 0, n), n)
+}
+
+// head returns TooLargeError.Head for the call that is arriving.
+func (r *Reader) head() (head Call) {
+	const argumentsMax, bytesMax = 8, 256 // enough for the options in front of a command
+	from := r.buffer.from(r.buffer.mark)
+	from.number()
+	for range min(r.call.arguments, argumentsMax) {
+		n := int(from.number())
+		if n > bytesMax {
+			break
+		}
+		head = append(head, from.appendTo(nil, n))
+		from.skip(len("\r\n"))
+	}
+	return head
 }
 
 // endInline checks a complete line.

@@ -67,6 +67,8 @@ var ErrForeign = errors.New("the other side speaks HTTP")
 type TooLargeError struct {
 	// Name is the name of the command, cut one byte after 64.
 	Name []byte
+	// Head has the first few arguments, with the name, as far as they are short and precede the skipped part.
+	Head Call
 	// Text says which limit it is. It is empty if Limits.Memory has no room, as it may have later.
 	Text string
 }
