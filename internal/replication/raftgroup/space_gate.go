@@ -49,6 +49,8 @@ type SpaceGate struct {
 	// snapshot does not fit.
 	refusedBytes    int64
 	refusedSnapshot bool
+	// overflowed is true if the last snapshot has filled the disk, although it was expected to fit.
+	overflowed bool
 	// lastIndex is the end of the log at the previous append.
 	lastIndex uint64
 	// received is true from the end of a snapshot until the next Set, which then sets the other two: before
@@ -69,7 +71,8 @@ func (r *SpaceGate) Set(a Allowance) (full bool) {
 	if r.fitsEntries(r.refusedBytes) {
 		r.refusedBytes = 0
 	}
-	if r.fitsSnapshot() {
+	// A snapshot that was refused only because it came too soon after another one shows no lack of room.
+	if r.fitsSnapshot() || a.Spare > 0 && !r.overflowed {
 		r.refusedSnapshot = false
 	}
 	if !r.full() {
@@ -133,7 +136,7 @@ func (r *SpaceGate) receiveSnapshot(store *snapshots.Store, body io.Reader, inst
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.received, r.refusedSnapshot, r.refusedBytes = r.limited, full, 0
+	r.received, r.overflowed, r.refusedSnapshot, r.refusedBytes = r.limited, full, full, 0
 	r.Changed()
 	if full {
 		return nil, errNoSpace // the leader compares the text
