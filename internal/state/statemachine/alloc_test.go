@@ -6,6 +6,7 @@ package statemachine_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
@@ -16,6 +17,10 @@ import (
 // Calls allocate next to nothing: an entry has a few chunks of memory for all of them. Only INC has
 // an argument that is a pointer, which is allocated.
 func TestMachine_Execute_Allocations(t *testing.T) {
+	synctest.Test(t, countAllocations) // in real time, a slow lookup would start the read-ahead, which allocates
+}
+
+func countAllocations(t *testing.T) {
 	const calls = 500
 	for name, c := range map[string]struct {
 		call     func(i int) quorate.Call
