@@ -31,6 +31,8 @@ const (
 	checkInsPerTimeout = 2
 	// contactTimeouts is for how many election timeouts a check-in counts. One that is lost changes nothing.
 	contactTimeouts = 2
+	// failedReadsMax is how many reads in a row may fail on a healthy leader.
+	failedReadsMax = 1
 )
 
 // The reasons why a node cannot serve.
@@ -38,8 +40,9 @@ var (
 	// ErrNoLeader is the error of a node that knows no leader.
 	ErrNoLeader      = errors.New("there is no leader")
 	errNotCaughtUp   = errors.New("the state of the node has not caught up")
-	errLeaderWaits   = errors.New("the leader is not committing")
+	errLeaderWaits   = errors.New("the leader is not committing, or cannot confirm reads")
 	errNotCommitting = errors.New("this node leads, but its log entries are not being committed")
+	errNotConfirmed  = errors.New("this node leads, but no majority confirms its reads")
 )
 
 // Health returns nil if a call through this node would succeed, as far as the group is concerned.
@@ -65,7 +68,7 @@ func (g *Group) unfit() error {
 	return cmp.Or(g.CheckState(), g.Aside.Err())
 }
 
-// leaderHealth returns nil if this node leads and commits.
+// leaderHealth returns nil if this node leads, commits and confirms reads.
 func (g *Group) leaderHealth() error {
 	if _, err := g.LeaderTerm(); err != nil {
 		return err
@@ -76,7 +79,20 @@ func (g *Group) leaderHealth() error {
 	if g.monitor.waitingChecks.Load() >= stall.HangTimeouts*stall.ChecksPerTimeout {
 		return errNotCommitting
 	}
+	if g.monitor.failedReads.Load() > failedReadsMax {
+		return errNotConfirmed
+	}
 	return g.Stall.Err()
+}
+
+// NoteRead is called regularly with whether this node can read. Entries and confirmations use different connections, so a
+// leader may commit while all of its reads fail.
+func (g *Group) NoteRead(succeeds bool) {
+	if succeeds || g.isCongested() || g.unfit() != nil { // these causes have their own handling
+		g.monitor.failedReads.Store(0)
+	} else {
+		g.monitor.failedReads.Add(1)
+	}
 }
 
 // Aside is a reason for which a node stands aside: it is not healthy, is not chosen as a successor, and hands over

@@ -20,6 +20,8 @@ type leaderMonitor struct {
 	group *Group
 	// waitingChecks is how many checks in a row have found the same entry waiting to be merged, and not in transit.
 	waitingChecks atomic.Int32
+	// failedReads is how many reads in a row have failed while this node has led; see Group.NoteRead.
+	failedReads atomic.Int32
 	// degradation is the result of the last check; nil if there is none.
 	degradation atomic.Pointer[degradation]
 	saturation  saturation
@@ -70,6 +72,7 @@ func (m *leaderMonitor) check(explained time.Duration) {
 	i := g.current.Load()
 	if i == nil || i.raft.State() != raft.Leader {
 		m.waitingChecks.Store(0)
+		m.failedReads.Store(0)
 		m.degradation.Store(nil)
 		m.saturation.restart(0)
 		return
@@ -99,7 +102,7 @@ func (m *leaderMonitor) check(explained time.Duration) {
 func (m *leaderMonitor) linkDelay(i *instance, explained time.Duration) time.Duration {
 	g := m.group
 	timeout := g.config.ElectionTimeout
-	congested := time.Since(g.config.RPC.transport.LastCongestion()) < timeout
+	congested := g.isCongested()
 	delays := []time.Duration{0} // this node
 	for _, f := range i.transport.followers.of(g.OtherVoters()) {
 		delays = append(delays, f.linkDelay(time.Since(m.since), timeout, congested))
@@ -115,6 +118,11 @@ func (m *leaderMonitor) linkDelay(i *instance, explained time.Duration) time.Dur
 		return 0
 	}
 	return delay
+}
+
+// isCongested reports whether the small messages of this node may be queued behind its large ones.
+func (g *Group) isCongested() bool {
+	return time.Since(g.config.RPC.transport.LastCongestion()) < g.config.ElectionTimeout
 }
 
 // stuck returns for how long the next entry has been waiting to be merged, without getting closer to a majority.

@@ -103,14 +103,12 @@ const (
 )
 
 // keepConfirmed keeps the age of the state known until ctx ends, so that stale reads go on, also on a node
-// that has served none, when the majority is lost.
+// that has served none, when the majority is lost. Its results are part of a leader's health.
 func (r *reader) keepConfirmed(ctx context.Context) {
 	for {
 		select {
 		case <-cadence.After(confirmInterval):
-			if !r.age.isAtMost(confirmAge) {
-				_ = r.refresh(ctx) // it is tried again
-			}
+			r.group.NoteRead(r.age.isAtMost(confirmAge) || r.refresh(ctx) == nil)
 		case <-ctx.Done():
 			return
 		}
