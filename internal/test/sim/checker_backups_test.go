@@ -66,6 +66,7 @@ var _ = register(feature{
 	observe: func(w *simulation) func(*observation) {
 		points, last := stateOf[restorePoints](w), restorePoint{At: formingTime}
 		return func(o *observation) {
+			stateOf[displacedEntries](w).observe(o)
 			if s := o.statuses[o.leader]; s.AppliedIndex > last.Index && o.now > last.At+time.Second && !w.resting.Load() {
 				last = restorePoint{o.now, s.AppliedIndex, s.Revision, w.releases().forRestore()}
 				points.mu.Lock()
@@ -107,6 +108,10 @@ func (w *simulation) openAt(point restorePoint) (*backup.Reader, error) {
 func (w *simulation) checkPoint(point restorePoint) bool {
 	state := restoredState{Source: fmt.Sprintf("index %d, at %v", point.Index, point.At), Least: point.Revision, Most: point.Revision}
 	r, err := w.openAt(point)
+	if stateOf[displacedEntries](w).explain(err) {
+		w.logEvent("full disks have left a gap before %s", state.Source)
+		return false
+	}
 	if err != nil {
 		state.Err = err
 		return restoreCheck.on(w, state)
