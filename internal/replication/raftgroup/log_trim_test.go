@@ -38,12 +38,12 @@ func TestGroup_QuietLogShrinks(t *testing.T) {
 	})
 }
 
-// To learn the age of an entry, the node reads all of it, which may be megabytes.
-func TestGroup_QuietLogIsNotReadAgain(t *testing.T) {
+// A snapshot and a quiet log need the age of entries, which may have megabytes.
+func TestGroup_LogIsNotReadForItsAge(t *testing.T) {
 	const logBytes = 64 << 10
 	var reads atomic.Int64
 	inClusterOf(t, 1, func(_ int, config *raftgroup.Config, options *wal.Options) {
-		config.LogBytes, config.LogRetention = logBytes, time.Hour
+		config.SnapshotEntries, config.TrailingEntries, config.LogBytes, config.LogRetention = 10, 1, logBytes, time.Hour
 		config.RetainedBytesMax = func() int64 { return 1 << 30 }
 		options.CacheBytes = 1
 		options.FS = errorfs.Wrap(options.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -57,12 +57,10 @@ func TestGroup_QuietLogIsNotReadAgain(t *testing.T) {
 			c.mustAdd(0, 10)
 		}
 		reads.Store(0)
-		time.Sleep(30 * time.Second)
-		first := reads.Swap(0)
-		time.Sleep(time.Minute)
+		time.Sleep(55 * time.Second)
 		const byRaft = 6 // it reads the oldest entry every 10 s, for a metric (log.go: emitLogStoreMetrics)
-		if first <= byRaft || reads.Load() > byRaft {
-			t.Errorf("the log was read %d times at first, and %d times in the next minute", first, reads.Load())
+		if got, snapshot := reads.Load(), c.nodes[0].group.Status().SnapshotIndex; got == 0 || got > byRaft || snapshot == 0 {
+			t.Errorf("the log was read %d times, with a snapshot at %d", got, snapshot)
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
-	"math"
 	"sort"
 	"time"
 
@@ -99,23 +98,6 @@ type quietLog struct {
 	last    uint64
 	// old was the newest entry past its retention at the last attempt.
 	old uint64
-	// times caches the times of entries by index, because to read a time means to read the whole entry. The time of an
-	// entry that was replaced can only cause an early attempt.
-	times map[uint64]int64
-}
-
-// quietTimesMax bounds quietLog.times. One search reads at most 64 entries.
-const quietTimesMax = 1024
-
-// timeOf is entryTime with the cache.
-func (q *quietLog) timeOf(config *Config, index uint64) int64 {
-	if q.times == nil || len(q.times) >= quietTimesMax {
-		q.times = make(map[uint64]int64)
-	}
-	if _, cached := q.times[index]; !cached {
-		q.times[index] = entryTime(config, index)
-	}
-	return q.times[index]
 }
 
 // shouldShrink reports whether the log is quiet, and has more bytes past their retention than the state has. A member
@@ -130,7 +112,7 @@ func (q *quietLog) shouldShrink(config *Config) bool {
 	if q.old == q.last || log.Bytes() < least || log.BytesAfter(before) > config.LogBytes/quietGrowthShare {
 		return false
 	}
-	old := searchOld(config, q.last, q.timeOf)
+	old := limitToOld(config, q.last)
 	if old == q.old || log.Bytes()-log.BytesAfter(old) < least {
 		return false
 	}
@@ -169,22 +151,7 @@ func trailingEntries(config *Config, keptBytes int64) uint64 {
 
 // limitToOld returns up to which entry, at most to, all are older than Config.LogRetention. Those that do
 // not fit Config.RetainedBytesMax count as old.
-func limitToOld(config *Config, to uint64) uint64 { return searchOld(config, to, entryTime) }
-
-// unreadableTime is the time of an entry that cannot be read. Such an entry never counts as old.
-const unreadableTime = math.MaxInt64
-
-// entryTime returns the time of an entry, in nanoseconds since 1970.
-func entryTime(config *Config, index uint64) int64 {
-	e, err := config.WAL.Entry(index)
-	if err != nil {
-		return unreadableTime
-	}
-	return e.Time
-}
-
-// searchOld is limitToOld with a function for the times of entries.
-func searchOld(config *Config, to uint64, timeOf func(*Config, uint64) int64) uint64 {
+func limitToOld(config *Config, to uint64) uint64 {
 	log := config.WAL
 	first := log.FirstIndex()
 	if config.LogRetention <= 0 || to < first {
@@ -193,8 +160,8 @@ func searchOld(config *Config, to uint64, timeOf func(*Config, uint64) int64) ui
 	since, most := time.Now().Add(-config.LogRetention).UnixNano(), config.RetainedBytesMax()
 	old := sort.Search(int(to-first+1), func(i int) bool {
 		index := first + uint64(i)
-		at := timeOf(config, index)
-		return at == unreadableTime || at >= since && log.BytesAfter(index-1) <= most
+		e, found := log.Summary(index)
+		return !found || e.TimeMax >= since && log.BytesAfter(index-1) <= most
 	})
 	return first + uint64(old) - 1
 }

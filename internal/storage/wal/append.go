@@ -144,7 +144,7 @@ func (l *Log) publish(entries []Entry, offset int64, gap bool, p *pending) {
 	for _, e := range entries {
 		size := entryBytes(e)
 		// No arguments for the message: they would cost two allocations for each entry.
-		next := l.index.add(e.Index, e.Term, e.Kind, entryPos{l.stream.segment, uint32(offset), uint32(size)})
+		next := l.index.add(e.Index, e.Term, e.Kind, e.Time, entryPos{l.stream.segment, uint32(offset), uint32(size)})
 		invariant.Must(next, "an entry follows the last one")
 		l.cache.add(e)
 		offset += size

@@ -1,6 +1,9 @@
 package wal
 
-import "sort"
+import (
+	"sort"
+	"time"
+)
 
 // entryPos is the position of the record of an entry.
 type entryPos struct {
@@ -15,14 +18,22 @@ type index struct {
 	positions []entryPos
 	// bytes is the sum of the lengths in positions.
 	bytes int64
-	// runs has the terms and kinds of all entries, in order. The first run may begin before first.
+	// runs has the terms, kinds and times of all entries, in order. The first run may begin before first.
 	runs []run
 }
 
-// run is a series of entries with one term and kind. It ends where the next run begins.
+// run is a series of entries with one term and kind, whose times are in one second. It ends where the next run begins.
 type run struct {
 	first, term uint64
 	kind        uint8
+	// latest is the latest time of the entries that were added.
+	latest int64
+}
+
+// isContinuedBy reports whether two runs can be one.
+func (r run) isContinuedBy(next run) bool {
+	const second = int64(time.Second)
+	return r.term == next.term && r.kind == next.kind && r.latest/second == next.latest/second
 }
 
 // runsUpTo returns how many runs begin at or before the entry at i.
@@ -67,14 +78,17 @@ func (x *index) oldestNeeded(anchor *segment) *segment {
 }
 
 // add adds the entry at i. It returns false if i is not the next index.
-func (x *index) add(i, term uint64, kind uint8, s entryPos) bool {
+func (x *index) add(i, term uint64, kind uint8, at int64, s entryPos) bool {
 	if x.empty() {
 		x.first, x.runs = i, nil
 	} else if i != x.lastIndex()+1 {
 		return false
 	}
-	if n := len(x.runs); n == 0 || x.runs[n-1].term != term || x.runs[n-1].kind != kind {
-		x.runs = append(x.runs, run{i, term, kind})
+	next := run{i, term, kind, at}
+	if n := len(x.runs); n > 0 && x.runs[n-1].isContinuedBy(next) {
+		x.runs[n-1].latest = max(x.runs[n-1].latest, at)
+	} else {
+		x.runs = append(x.runs, next)
 	}
 	x.positions = append(x.positions, s)
 	x.bytes += int64(s.length)

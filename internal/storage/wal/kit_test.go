@@ -117,6 +117,8 @@ func read(l *wal.Log) (state, error) {
 		}
 		if got, ok := l.Summary(i); !ok || got.Term != e.Term || got.Kind != e.Kind || got.Bytes < len(e.Data) {
 			return s, fmt.Errorf("entry %d has term %d and kind %d, but the summary %+v", i, e.Term, e.Kind, got)
+		} else if got.TimeMax < e.Time || got.TimeMax/1e9 != e.Time/1e9 {
+			return s, fmt.Errorf("entry %d has the time %d, but the summary %+v", i, e.Time, got)
 		}
 		s.entries = append(s.entries, e)
 	}

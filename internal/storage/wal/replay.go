@@ -218,7 +218,7 @@ func (p *replay) apply(s *segment, r recordAt) error {
 	first, last := p.index.firstIndex(), p.index.lastIndex()
 	switch r.kind {
 	case recordEntry:
-		sound = p.index.add(r.index, r.term, r.entryKind, entryPos{s, uint32(r.offset), uint32(r.size())})
+		sound = p.index.add(r.index, r.term, r.entryKind, r.time, entryPos{s, uint32(r.offset), uint32(r.size())})
 		p.end = r.index
 	case recordTruncateBack:
 		p.end = r.index

@@ -242,6 +242,8 @@ func (l *Log) lock(mu chan struct{}) error {
 type Summary struct {
 	Term uint64
 	Kind uint8
+	// TimeMax is the Time of the entry, or that of a later one in the same second.
+	TimeMax int64
 	// Bytes is the size of the entry on disk.
 	Bytes int
 	// Cached is true if the whole entry is in memory.
@@ -258,7 +260,7 @@ func (l *Log) Summary(index uint64) (Summary, bool) {
 	}
 	run := l.index.runs[l.index.runsUpTo(index)-1]
 	_, cached := l.cache.entry(index)
-	return Summary{Term: run.term, Kind: run.kind, Bytes: int(position.length), Cached: cached}, true
+	return Summary{Term: run.term, Kind: run.kind, TimeMax: run.latest, Bytes: int(position.length), Cached: cached}, true
 }
 
 // Entry reads the entry at index, or returns ErrNotFound. For a damaged entry it returns
