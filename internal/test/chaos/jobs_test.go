@@ -82,8 +82,9 @@ func runJobProcess(journal string, args []string) error {
 		}
 	}
 	fmt.Println("started")
+	line := fmt.Sprintf("%31s\n", token) // no line crosses a page, where concurrent appends under Wine could tear it
 	for end := time.Now().Add(spread(random, 5*time.Millisecond, jobWorkMax)); ; time.Sleep(5 * time.Millisecond) {
-		if _, err := file.WriteString(token + "\n"); err != nil || time.Now().After(end) {
+		if _, err := file.WriteString(line); err != nil || time.Now().After(end) {
 			return err
 		}
 	}
