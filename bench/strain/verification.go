@@ -111,7 +111,7 @@ func (v *verifications) compareIdle(ctx context.Context, name string) error {
 		if _, err := v.restart(ctx, mode); err != nil {
 			return err
 		}
-		if err := sleep(ctx, v.warmup); err != nil {
+		if err := v.settle(ctx); err != nil { // a restart can start a compaction, in either mode
 			return err
 		}
 		pids, began := v.cluster.PIDs(), time.Now()
