@@ -2,8 +2,8 @@
 // test that must find each of them.
 //
 // A bug is a file in the folder bugs, with a description, the lines it changes, and the test run
-// that must fail. It is applied to a single build with the -overlay flag of the go command, so
-// neither the source nor any binary contains a switch for it.
+// that must fail. It is applied to the build of that test with the -overlay flag of the go command,
+// so neither the source nor the product contains a switch for it.
 //
 //	One sentence that describes the bug.
 //	run: ./internal/storage/wal -run ^TestLog_PowerFailureAtAnyOperation$ -count=1
@@ -22,7 +22,6 @@
 package mutation
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -52,11 +51,11 @@ type Edit struct {
 
 // Load reads a bug.
 func Load(path string) (Bug, error) {
-	content, err := os.ReadFile(path)
+	content, err := readText(path)
 	if err != nil {
 		return Bug{}, err
 	}
-	bug, err := parse(strings.ReplaceAll(string(content), "\r\n", "\n"))
+	bug, err := parse(content)
 	if err != nil {
 		return Bug{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -121,11 +120,11 @@ func (b Bug) Overlay(root string) (map[string]string, error) {
 	files := make(map[string]string)
 	for _, e := range b.Edits {
 		if _, ok := files[e.File]; !ok {
-			content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(e.File)))
+			content, err := readText(filepath.Join(root, filepath.FromSlash(e.File)))
 			if err != nil {
 				return nil, err
 			}
-			files[e.File] = strings.ReplaceAll(string(content), "\r\n", "\n")
+			files[e.File] = content
 		}
 		if n := strings.Count(files[e.File], e.Old); n != 1 {
 			return nil, fmt.Errorf("%s contains these lines %d times, not once:\n%s", e.File, n, e.Old)
@@ -135,29 +134,8 @@ func (b Bug) Overlay(root string) (map[string]string, error) {
 	return files, nil
 }
 
-// Plant writes the changed files to dir and returns the path of a file for the -overlay flag. It
-// does not touch the source.
-func (b Bug) Plant(root, dir string) (overlay string, err error) {
-	files, err := b.Overlay(root)
-	if err != nil {
-		return "", err
-	}
-	root, err = filepath.Abs(root)
-	if err != nil {
-		return "", err
-	}
-	replace := make(map[string]string)
-	for file, content := range files {
-		planted := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
-		if err := os.WriteFile(planted, []byte(content), 0o600); err != nil {
-			return "", err
-		}
-		replace[filepath.Join(root, filepath.FromSlash(file))] = planted
-	}
-	content, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		return "", err
-	}
-	overlay = filepath.Join(dir, "overlay.json")
-	return overlay, os.WriteFile(overlay, content, 0o600)
+// readText reads a file that git may have checked out with the line endings of Windows.
+func readText(path string) (string, error) {
+	content, err := os.ReadFile(path)
+	return strings.ReplaceAll(string(content), "\r\n", "\n"), err
 }

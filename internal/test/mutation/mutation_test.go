@@ -94,7 +94,7 @@ func testsIn(t *testing.T, folder string) (names []string) {
 // testNames matches the tests in a file.
 var testNames = regexp.MustCompile(`\nfunc (Test\w+)\(t \*testing\.T\)`)
 
-// TestBugs_AreFound applies each bug to a build of its own.
+// TestBugs_AreFound runs the test of each bug, in a binary in which only that bug is active.
 func TestBugs_AreFound(t *testing.T) {
 	if *plant == "" {
 		t.Skip("takes minutes: run it with -plant=.")
@@ -103,18 +103,19 @@ func TestBugs_AreFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := 0
-	for _, bug := range load(t) {
-		if chosen.MatchString(bug.Name) {
-			found++
-			t.Run(bug.Name, func(t *testing.T) {
-				t.Parallel()
-				find(t, bug)
-			})
-		}
+	bugs := slices.DeleteFunc(load(t), func(bug mutation.Bug) bool { return !chosen.MatchString(bug.Name) })
+	if len(bugs) == 0 {
+		t.Fatalf("no bug matches %s", *plant)
 	}
-	if found == 0 {
-		t.Errorf("no bug matches %s", *plant)
+	flags, err := mutation.Plant(module, root, t.TempDir(), bugs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, bug := range bugs {
+		t.Run(bug.Name, func(t *testing.T) {
+			t.Parallel()
+			find(t, bug, flags[i])
+		})
 	}
 }
 
@@ -125,13 +126,9 @@ var (
 )
 
 // find runs the test of a bug once. A test that finds its bug only in some runs must be made deterministic.
-func find(t *testing.T, bug mutation.Bug) {
-	overlay, err := bug.Plant(root, t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+func find(t *testing.T, bug mutation.Bug, buildFlags []string) {
 	// The flags of the bug come last, and override these.
-	args := append([]string{"test", "-overlay=" + overlay, "-tags=long", "-vet=off", "-timeout=20m"}, bug.Run...)
+	args := slices.Concat([]string{"test", "-tags=long", "-vet=off", "-timeout=20m"}, buildFlags, bug.Run)
 	command := exec.CommandContext(t.Context(), "go", args...)
 	command.Dir = root
 	output, err := command.CombinedOutput()

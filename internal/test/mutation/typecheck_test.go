@@ -45,7 +45,7 @@ func TestChecker_FindsMistakes(t *testing.T) {
 	for want, bug := range map[string]mutation.Bug{
 		"undefined: part":             edit(call, "\t\tedits, err := parseSection(part)\n"),
 		"declared and not used: left": edit(call, call+"\t\tleft := 1\n"),
-		`"encoding/json" imported`:    edit("json.Marshal(map[string]any{\"Replace\": replace})\n", "[]byte(nil), error(nil)\n"),
+		`"os" imported`:               edit("os.ReadFile(path)\n", "[]byte(nil), error(nil)\n"),
 		"not enough arguments":        edit("func parseSection(section string) (", "func parseSection(section string, n int) ("),
 		"expected operand":            edit(call, "\t\tedits, err := ,\n"),
 	} {
