@@ -32,8 +32,8 @@ const seedsSmall, seedsFull = 3, 20
 // seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs as many.
 const seedsMany = 100
 
-// slowSeeds take ten times as long as others, and minutes under the race detector. Only the full size without it runs them.
-var slowSeeds = []uint64{2, 13}
+// slowSeeds take ten times as long as others, and minutes under the race detector. Only larger runs without it have them.
+var slowSeeds = []uint64{2, 13, 22}
 
 // seedQueue returns seeds until it is time to stop.
 type seedQueue struct {
