@@ -199,7 +199,7 @@ func (c *catalog) complete(ctx context.Context, h *history) {
 	h.established = admitted && (len(h.backups) > 0 || hadBackup && (len(c.unreadable) > 0 || c.partial))
 	if h.archived > h.record.checkpoint().Index {
 		last := slices.MaxFunc(h.segments, func(a, b segment) int { return cmp.Compare(a.last, b.last) })
-		h.lastWrite, _ = lastWrite(ctx, c.store, last) // a restore that needs the segment reports the error
+		h.lastWrite, _ = lastWrite(ctx, c.store, last, h.segments...) // a restore that needs the segment reports the error
 	}
 }
 

@@ -71,7 +71,7 @@ func (h *history) yieldEntries(ctx context.Context, store Store, since Point, yi
 	if base, ok := h.backupBefore(since); ok && !all {
 		from = max(from, base.Index+1)
 	}
-	log := replay{store: store}
+	log := replay{store: store, segments: h.segments}
 	for _, segment := range h.segments {
 		if segment.last < from || segment.last <= log.last {
 			continue

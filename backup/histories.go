@@ -104,7 +104,7 @@ func (c *catalog) windows(ctx context.Context, h *history) (windows []Window, er
 			w.To = latest(w.To, h.completeUntil(rest[0], log))
 		}
 		for _, s := range slices.Backward(log.segments) {
-			written, err := lastWrite(ctx, c.store, s)
+			written, err := lastWrite(ctx, c.store, s, h.segments...)
 			if err != nil {
 				return windows, err
 			}

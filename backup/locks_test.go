@@ -3,6 +3,7 @@ package backup_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -123,6 +124,69 @@ func TestScheduler_DamagedUploadIsLocked(t *testing.T) {
 			})
 		})
 	}
+}
+
+// While heartbeats are damaged too, nothing tells a restore to skip the damaged segments. Each retry begins at an earlier
+// entry, and must not hide the sound segment that has this entry.
+func TestScheduler_AllUploadsAreDamagedAndLocked(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.bucket.setPolicy(policy{lock: week, refusal: backup.ErrLocked})
+		c := s.launchOne(backup.Schedule{Every: time.Hour, Keep: week}, nil)
+		sound, _ := c.version(1)
+		time.Sleep(2 * time.Minute)
+		c.setFault(damagesUploads)
+		c.version(2)
+		time.Sleep(2 * time.Minute)
+		state, err := s.stateAt(*newest)
+		if advisedIndex(err) == 0 {
+			t.Fatalf("the restore gives %v, %v; want an error that names the damaged entry", state, err)
+		}
+		s.expectVersion(backup.Point{Index: advisedIndex(err)}, 1)
+		var listed []uint64
+		for e, err := range backup.Entries(t.Context(), s.bucket.client(), "kv", sound) {
+			if err == nil {
+				listed = append(listed, e.Index)
+			}
+		}
+		if !slices.Equal(listed, []uint64{sound.Index}) {
+			t.Errorf("the log lists the entries %v, want %d", listed, sound.Index)
+		}
+		c.setFault(healthy)
+		time.Sleep(2 * time.Minute)
+		s.expectVersion(*newest, 2)
+	})
+}
+
+func TestRestore_DamagedSegmentOverlapsSoundOnes(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(backup.Schedule{Every: time.Hour, Keep: week}, nil)
+		archived()
+		var byIndex, byTime [3]backup.Point
+		for i := range byIndex {
+			byIndex[i], byTime[i] = c.version(i + 1)
+			archived()
+		}
+		id, store := c.id(), s.bucket.client()
+		c.crash(c.members...)
+		for last := byIndex[0].Index; last <= byIndex[2].Index; last++ {
+			for first := uint64(1); first < last; first++ {
+				name := fmt.Sprintf("kv-%020d-%020d-%s.qlog", first, last, id)
+				c.must("store an empty segment", store.Put(t.Context(), name, func(io.Writer) error { return nil }))
+				s.expectVersion(byIndex[1], 1)
+				s.expectVersion(byTime[2], 2)
+				s.expectVersion(*newest, 3)
+				_, err := backup.Histories(t.Context(), store, "kv")
+				c.must("list the histories", err)
+			}
+		}
+	})
+}
+
+// advisedIndex returns the value of --until in the error for a damaged segment, or 0 for any other error.
+func advisedIndex(err error) (index uint64) {
+	_, advice, _ := strings.Cut(fmt.Sprint(err), "to restore the state before it, use --until ")
+	_, _ = fmt.Sscan(advice, &index) // without advice, it stays 0
+	return index
 }
 
 func TestScheduler_MissingFiles(t *testing.T) {

@@ -66,11 +66,40 @@ type replay struct {
 	store Store
 	// last is the last entry that was read, and revision the revision of the state after it.
 	last, revision uint64
+	// segments is history.segments, in which read looks for the entries of a damaged segment. It is nil to verify a file.
+	segments []segment
 }
 
 // read calls visit with the new entries of a segment until it returns false, and reports whether it never did.
 // The time is zero for an entry without effect.
+//
+// Segments may overlap, so damage is an error only from the first entry that no sound segment has.
 func (r *replay) read(ctx context.Context, name segment, visit func(e entry.Archived, written time.Time) bool) (more bool, err error) {
+	more, err = r.readFile(ctx, name, visit)
+	if !isDamage(err) {
+		return more, err
+	}
+	damage := err
+	for _, other := range r.segments {
+		next := max(r.last+1, name.first)
+		if other == name || next > name.last || next < other.first || next > other.last {
+			continue
+		}
+		more, err = r.readFile(ctx, other, visit)
+		if isDamage(err) {
+			damage = err
+		} else if err != nil || !more {
+			return more, err
+		}
+	}
+	if r.last < name.last {
+		return true, damage
+	}
+	return true, nil
+}
+
+// readFile is read without the other segments.
+func (r *replay) readFile(ctx context.Context, name segment, visit func(e entry.Archived, written time.Time) bool) (more bool, err error) {
 	more = true
 	err = read(ctx, r.store, name.String(), func(file io.Reader) error {
 		unpacked, err := zstd.NewReader(file, zstd.WithDecoderConcurrency(1))
@@ -112,10 +141,11 @@ func (r *replay) advance(e entry.Archived) (written time.Time, err error) {
 		if h.Term == e.Term { // an entry of an earlier term may name a state that was never committed
 			before = max(before, h.Base)
 		}
-		_, r.revision, err = statemachine.Forwarded(statemachine.Entry(e), before)
+		_, after, err := statemachine.Forwarded(statemachine.Entry(e), before)
 		if err != nil {
 			return written, err
 		}
+		r.revision = after
 		if r.revision != before && !h.NoOp {
 			written = h.Time.Date(h.Offset)
 		}
@@ -124,9 +154,9 @@ func (r *replay) advance(e entry.Archived) (written time.Time, err error) {
 	return written, nil
 }
 
-// lastWrite returns the time of the last write in a segment; zero if it has none.
-func lastWrite(ctx context.Context, store Store, name segment) (last time.Time, err error) {
-	log := replay{store: store}
+// lastWrite returns the time of the last write in a segment; zero if it has none. others is replay.segments.
+func lastWrite(ctx context.Context, store Store, name segment, others ...segment) (last time.Time, err error) {
+	log := replay{store: store, segments: others}
 	_, err = log.read(ctx, name, func(_ entry.Archived, written time.Time) bool {
 		last = latest(last, written)
 		return true

@@ -82,6 +82,8 @@ type restorePlan struct {
 	at     Point
 	backup storedBackup
 	log    span
+	// segments has all segments of the history, also those that log does not need unless a file is damaged.
+	segments []segment
 	// short is the error if no entry in the log reaches the point; nil if the point is the end of the log then.
 	short error
 	// option is the flag that a user needs beside --until to stay in the history; empty if it is the only one.
@@ -141,7 +143,7 @@ func (c *catalog) plan(at Point) (*restorePlan, error) {
 		oldest := h.backups[0]
 		return nil, fmt.Errorf("there is no backup from before %s: the oldest one is of entry %d, written at %s, in cluster %s", at, oldest.Index, formatTime(oldest.written()), h.cluster)
 	}
-	p := &restorePlan{at: at, backup: base, log: h.spanAfter(base)}
+	p := &restorePlan{at: at, backup: base, log: h.spanAfter(base), segments: h.segments}
 	if len(c.histories) > 1 {
 		p.option = " --history " + h.cluster
 	}
@@ -177,7 +179,7 @@ func (p *restorePlan) missing(last uint64) error {
 
 // writeLog writes the entries between the backup and the point.
 func (p *restorePlan) writeLog(ctx context.Context, store Store, to io.Writer) error {
-	log := replay{store: store, last: p.backup.Index, revision: p.backup.Revision}
+	log := replay{store: store, last: p.backup.Index, revision: p.backup.Revision, segments: p.segments}
 	var encoded []byte
 	var writeErr error
 	for _, segment := range p.log.segments {
