@@ -149,6 +149,9 @@ func (d *duty) storeSegment(ctx context.Context, name segment) error {
 	if d.noteUnusable(name.String(), err) {
 		d.mayArchive.backOff(d.atMost(heartbeatEvery), archiveEvery) // well within LogRetention
 	} else if err == nil {
+		if d.mayArchive.failures > 0 && d.mayBackUp.failures > 0 {
+			d.mayBackUp = retry{} // uploads work again, and after a gap nothing new is restorable until the next backup
+		}
 		d.mayArchive = retry{}
 		delete(d.reader.missing, name.String())
 	}

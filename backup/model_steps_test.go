@@ -527,10 +527,18 @@ func (r *run) storeFault(f fault) {
 		r.pass(2 * time.Hour)
 		time.Sleep(r.lag())
 	}
-	if after := files(); len(after) > before+1 {
+	allowed, keepsDamage := 1, r.locks && f == damagesUploads
+	if keepsDamage {
+		allowed += 16 // the damaged files that a heartbeat can list
+	}
+	if after := files(); len(after) > before+allowed {
 		r.fail("storage", "an idle cluster with a failing store has gone from %d files to %v", before, after)
 	}
 	r.checkDuring(f)
+	if keepsDamage { // each attempt leaves a file, so attempts are up to a minute apart
+		h.setFault(healthy)
+		time.Sleep(time.Minute)
+	}
 	r.heal(h)
 }
 
@@ -545,6 +553,12 @@ func (r *run) checkDuring(f fault) {
 		want := r.expect(at)
 		want.promised = want.promised && at.History != "" && at.Time.IsZero()
 		got, err := r.restored(r.reader, at)
+		namesDamage := advisedIndex(err) > 0 || err != nil && strings.Contains(err.Error(), "if it is damaged")
+		if namesDamage && r.locks && want.promised && at.Index == 0 {
+			// A damaged upload can neither be deleted nor be listed in a heartbeat. A restore of the newest state must
+			// not drop its writes silently. All promised writes must still be restorable by their index.
+			got, err = r.restored(r.reader, backup.Point{History: at.History, Index: r.current.firstUnsafeEntry()})
+		}
 		r.judge(at, want, got, err)
 	}
 }

@@ -42,6 +42,19 @@ func TestModel(t *testing.T) {
 	}
 }
 
+// Few seeds of TestModel have these two faults together. They last longer than the log is kept.
+func TestModel_LockedBucketDamagesUploads(t *testing.T) {
+	testkit.Sequential(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRun(t, 1, make(map[string]bool))
+		r.every = time.Hour
+		r.found()
+		r.setPolicy(policy{lock: day})
+		r.storeFault(damagesUploads)
+		r.someWrites()
+	})
+}
+
 // run is one seed of TestModel.
 type run struct {
 	*site
@@ -53,8 +66,8 @@ type run struct {
 	// taken has the steps and situations that any seed has had.
 	taken map[string]bool
 	every time.Duration
-	// strict is true while the bucket refuses to replace some files.
-	strict bool
+	// strict is true while the bucket refuses to replace some files, and locks while it also refuses to delete them.
+	strict, locks bool
 	// settled is the time of the bubble before which all writes are promised to be in the location.
 	settled time.Time
 	// reader is the client of the bucket with which the checks restore. It has no faults.
@@ -119,8 +132,12 @@ func (r *run) takeSteps() {
 
 // drawPolicy decides whether the bucket replaces files during a step. A lock ends before a file leaves the window.
 func (r *run) drawPolicy(random *rand.Rand) {
-	p := pick(random, []policy{{}, {}, {}, {versions: 1}, {versions: 6}, {lock: day}})
-	r.strict = p.lock > 0 || p.versions > 0
+	r.setPolicy(pick(random, []policy{{}, {}, {}, {versions: 1}, {versions: 6}, {lock: day}}))
+}
+
+func (r *run) setPolicy(p policy) {
+	r.locks = p.lock > 0
+	r.strict = r.locks || p.versions > 0
 	p.refusal = backup.ErrLocked
 	r.note("the bucket locks files for %v, and limits their versions to %d", p.lock, p.versions)
 	r.bucket.setPolicy(p)
