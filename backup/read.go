@@ -154,7 +154,8 @@ func (r *replay) advance(e entry.Archived) (written time.Time, err error) {
 	return written, nil
 }
 
-// lastWrite returns the time of the last write in a segment; zero if it has none. others is replay.segments.
+// lastWrite returns the time of the last write in a segment; zero if it has none. If the segment is damaged, lastWrite
+// looks for its entries in others.
 func lastWrite(ctx context.Context, store Store, name segment, others ...segment) (last time.Time, err error) {
 	log := replay{store: store, segments: others}
 	_, err = log.read(ctx, name, func(_ entry.Archived, written time.Time) bool {

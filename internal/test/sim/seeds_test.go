@@ -32,7 +32,7 @@ const seedsSmall, seedsFull = 3, 20
 // seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs as many.
 const seedsMany = 100
 
-// slowSeeds take ten times as long as others, and minutes under the race detector. Only larger runs without it have them.
+// slowSeeds take ten times as long as others. The small size and the race detector skip them.
 var slowSeeds = []uint64{2, 13, 22}
 
 // seedQueue returns seeds until it is time to stop.
