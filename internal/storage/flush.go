@@ -76,6 +76,7 @@ func (s *Store) flushMemtable(m *flushable) error {
 	s.newlyDeletedBytes.Add(m.deleted.estimate(s))
 	batch, err := s.pebbleBatch(m)
 	if err == nil {
+		s.bufferedBytes.Add(int64(batch.Len() - batchHeaderBytes))
 		err = batch.Commit(pebble.NoSync)
 	}
 	if err != nil {
@@ -91,6 +92,12 @@ func (s *Store) flushMemtable(m *flushable) error {
 	s.updateBacklog()
 	defer close(m.flushed)
 	return errors.Join(before.unref(), batch.Close())
+}
+
+// noteTablesWritten is called by Pebble after each of its flushes, one at a time. InputBytes may exceed the batches, since it
+// includes the index of Pebble's memtable.
+func (s *Store) noteTablesWritten(info pebble.FlushInfo) {
+	s.bufferedBytes.Add(-min(int64(info.InputBytes), s.bufferedBytes.Load()))
 }
 
 const (

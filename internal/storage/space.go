@@ -138,9 +138,11 @@ func (s *Store) headroom() (Headroom, error) {
 	}
 	// After the memtables: one that is flushed meanwhile counts twice, and not never. Pebble has memtables of
 	// its own.
+	buffered := s.bufferedBytes.Load()
 	metrics := s.db.Metrics()
 	s.tableBytes.Store(int64(metrics.Total().TablesSize))
-	headroom.Free, headroom.State = int64(disk.AvailBytes)-unflushed, int64(metrics.Total().TablesSize)+unflushed
+	headroom.Free = int64(disk.AvailBytes) - unflushed - buffered
+	headroom.State = int64(metrics.Total().TablesSize) + unflushed + buffered
 	unflushed += int64(metrics.MemTable.Size)
 	tables := int64(metrics.Total().TablesSize) + unflushed
 	reserve := headroom.Reserve + min(tables, compactionBytesMax)

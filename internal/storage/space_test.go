@@ -64,6 +64,31 @@ func TestStore_Headroom(t *testing.T) {
 	}
 }
 
+// Data passes through the store's memtables and Pebble's on its way to a table.
+func TestStore_Headroom_CountsDataInPebblesMemtable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const valueBytes = 256 << 10
+		fs := vfs.NewMem()
+		fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 96 * mib, AvailBytes: 90 * mib})
+		o := options(fs)
+		o.MemtableBytes = mib
+		s, err := storage.Open(o)
+		must(t, err)
+		defer mustClose(t, s)
+		for i := int64(1); i <= 40; i++ {
+			must(t, commit(s, storage.Meta{Index: uint64(i), Term: 1}, func(b *storage.Batch) {
+				b.Set(storage.Data, fmt.Append(nil, i), noise(valueBytes))
+			}))
+			synctest.Wait()
+			headroom, err := s.Headroom()
+			must(t, err)
+			if excess := headroom.State - i*valueBytes; excess < -valueBytes/2 || excess > valueBytes/2 {
+				t.Fatalf("after %d bytes were written, the state has %d", i*valueBytes, headroom.State)
+			}
+		}
+	})
+}
+
 // noise returns bytes that cannot be compressed.
 func noise(size int) []byte {
 	b := make([]byte, size)

@@ -212,6 +212,8 @@ type Store struct {
 	reclaimed writeCounts
 	// newlyDeletedBytes estimates the deleted data that flushes have left in Pebble since the last Reclaim or ReclaimAll.
 	newlyDeletedBytes atomic.Int64
+	// bufferedBytes estimates the batches that Pebble has not written to tables yet. Its metrics show only allocated memory.
+	bufferedBytes atomic.Int64
 	// tableBytes is the size of the tables at the last call of Headroom.
 	tableBytes atomic.Int64
 	// obsolete caches the result of measureTables.
@@ -373,6 +375,7 @@ func pebbleOptions(o Options, s *Store) *pebble.Options {
 		Logger:                      logger{o.Log, fail},
 		EventListener: &pebble.EventListener{
 			BackgroundError: s.failInBackground,
+			FlushEnd:        s.noteTablesWritten,
 			// The reader that found the damage gets an error too, and fails the store if it needs the data.
 			DataCorruption: func(info pebble.DataCorruptionInfo) { s.Distrust(corruptionError(info)) },
 		},
