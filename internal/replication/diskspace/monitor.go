@@ -85,6 +85,8 @@ type Monitor struct {
 	own atomic.Pointer[storage.Headroom]
 	// terms is what a leader, which may be this node, has last decided about this node.
 	terms atomic.Pointer[spaceTerms]
+	// reportedState is the size of the state in the last report to a leader.
+	reportedState atomic.Int64
 	// oldData names old data that could not be deleted, for errors; "" if there is none.
 	oldData atomic.Pointer[string]
 	// plan is the newest plan of this node as the leader; nil if it does not lead.
@@ -303,12 +305,12 @@ func (s *Monitor) report(own storage.Headroom) spaceReport {
 
 // allowance returns what this node can store under its terms.
 func (s *Monitor) allowance(own storage.Headroom) raftgroup.Allowance {
-	terms, step := s.terms.Load(), resumeStep(own.Reserve)
+	terms := s.terms.Load()
 	a := raftgroup.Allowance{
-		Aside: terms.Aside, Share: own.Total - terms.Floor, Step: step,
+		Aside: terms.Aside, Share: own.Total - terms.Floor, Step: resumeStep(own.Reserve),
 		Disk:    (own.Free - s.config.Platform.SegmentBytes) / 2, // an entry is written to the log and to the state
 		Keep:    min(own.Reserve/2, snapshotKeepMax),
-		Shrinks: terms.State > 0 && terms.State < own.State-step && (terms.Needed || own.With(terms.State) > terms.Resume),
+		Shrinks: terms.snapshotGivesRoom(own),
 	}
 	if terms.Needed {
 		a.Share = unlimitedSpace

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage"
 )
 
 // spacePatience is how long the leader waits for the report of a member, beyond two round trips.
@@ -31,6 +32,15 @@ type spaceTerms struct {
 	Resume int64 `json:"resume"`
 	// State is the size of the leader's state; 0 if it is unknown.
 	State int64 `json:"state"`
+	// ownState is not sent. It is the size of the member's state in its previous report, which is as old as State.
+	ownState int64
+}
+
+// snapshotGivesRoom reports whether a member would have room with the leader's state, because data was deleted. Terms are up to
+// two surveys old, so a member that has stored entries since then has more than State even without any deletion.
+func (t *spaceTerms) snapshotGivesRoom(own storage.Headroom) bool {
+	smaller := t.State > 0 && t.State < min(own.State, t.ownState)-resumeStep(own.Reserve)
+	return smaller && (t.Needed || own.With(t.State) > t.Resume)
 }
 
 // spaceReport is the reply to MethodSpace, as JSON. The first four fields are as in storage.Headroom.
@@ -158,6 +168,7 @@ func (r spaceServer) reportSpace(terms *spaceTerms, reply func([]byte, error), e
 		return
 	}
 	if terms != nil && !s.group.IsLeader() {
+		terms.ownState = s.reportedState.Load()
 		s.terms.Store(terms)
 	}
 	accepted := r.calls.Run(func(context.Context) {
@@ -169,6 +180,7 @@ func (r spaceServer) reportSpace(terms *spaceTerms, reply func([]byte, error), e
 		case err != nil:
 			reply(nil, err)
 		default:
+			s.reportedState.Store(own.State)
 			reply(encode(s.report(own)))
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/memnet"
 )
 
@@ -56,4 +57,24 @@ func TestSpace_DistantMembers(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestSpaceTerms_SnapshotGivesRoom(t *testing.T) {
+	// Sizes are in MiB. The leader's is from the time of then.
+	for name, tt := range map[string]struct {
+		leader, then, now, free int64
+		needed, want            bool
+	}{
+		"data was deleted":             {leader: 1, then: 5, now: 5, free: 12, want: true},
+		"both states have grown":       {leader: 1, then: 1, now: 5, free: 12},
+		"a snapshot has arrived":       {leader: 1, then: 5, now: 1, free: 16},
+		"the leader tells no size":     {leader: 0, then: 5, now: 5, free: 12},
+		"too little was deleted":       {leader: 3, then: 5, now: 5, free: 8},
+		"too little, but it is needed": {leader: 3, then: 5, now: 5, free: 8, needed: true, want: true},
+	} {
+		terms := spaceTerms{Needed: tt.needed, Resume: spaceStep, State: tt.leader << 20, ownState: tt.then << 20}
+		if got := terms.snapshotGivesRoom(storage.Headroom{State: tt.now << 20, Free: tt.free << 20, Reserve: 8 << 20}); got != tt.want {
+			t.Errorf("%s: %v, want %v", name, got, tt.want)
+		}
+	}
 }
