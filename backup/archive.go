@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/node"
 )
 
@@ -49,6 +51,11 @@ func (d *duty) nextEntry() uint64 {
 // archive stores the applied entries that the location lacks, and notes how far the archived log is complete.
 func (d *duty) archive(ctx context.Context, r round) error {
 	next := d.nextEntry()
+	if suspect := d.own.suspect; suspect != nil && d.verifySegment(ctx, *suspect) != nil {
+		d.own.remove(*suspect)
+		next = min(d.nextEntry(), suspect.first)
+	}
+	d.own.suspect = nil
 	name := segment{d.service, max(next, firstAvailable(r.status)), r.status.AppliedIndex, d.cluster}
 	if name.first > next && d.slowMemberHas(ctx, r.status, next) {
 		name.first = next
@@ -57,13 +64,9 @@ func (d *duty) archive(ctx context.Context, r round) error {
 		if name.first > next && !knowsMembers(r.status) {
 			return fmt.Errorf("this node lacks log entry %d, and does not know yet which members have it", next)
 		}
-		for slices.Contains(d.own.record.Damaged, name.String()) && name.first > max(firstAvailable(r.status), 1) {
-			name.first-- // the name is taken, and segments may overlap
-		}
-		if err := d.storeSegment(ctx, name); err != nil {
+		if err := d.storeSegment(ctx, name, r.status); err != nil {
 			return err
 		}
-		d.own.add(name, 0)
 		if name.first > next && d.own.established {
 			d.log.Warn("the archived log has a gap, because no member that answers has the entries", "index", next, "count", name.first-next)
 		}
@@ -82,11 +85,10 @@ func (d *duty) fillGaps(ctx context.Context, status node.Status) {
 	next := max(d.own.backups[0].Index+1, firstAvailable(status))
 	for _, stored := range slices.Clone(d.own.segments) {
 		if gap := (segment{d.service, next, stored.first - 1, d.cluster}); gap.first <= gap.last && gap.last <= status.AppliedIndex {
-			if err := d.storeSegment(ctx, gap); err != nil {
+			if err := d.storeSegment(ctx, gap, status); err != nil {
 				d.log.Warn("a gap in the archived log could not be filled", "index", gap.first, "error", err)
 				return
 			}
-			d.own.add(gap, 0)
 			d.log.Info("a gap in the archived log was filled", "index", gap.first, "count", stored.first-gap.first)
 		}
 		next = max(next, stored.last+1)
@@ -132,9 +134,36 @@ func (d *duty) slowMemberHas(ctx context.Context, status node.Status, index uint
 	return d.node.ArchiveLog(ctx, io.Discard, index, index) == nil
 }
 
-// storeSegment stores a segment and reads it back.
-func (d *duty) storeSegment(ctx context.Context, name segment) error {
-	err := putOnce(ctx, d.store, name.String(), func(w io.Writer) error {
+// freeName returns a name without a marker for a segment that has at least the wanted entries. Segments may overlap.
+func (d *duty) freeName(ctx context.Context, wanted segment, status node.Status) (segment, error) {
+	name := wanted
+	for d.catalog.hasMarker(name.String()) {
+		if name.first > max(firstAvailable(status), 1) {
+			name.first--
+		} else {
+			name.first = wanted.first
+			name.last++
+		}
+	}
+	if name.last <= status.AppliedIndex {
+		return name, nil
+	}
+	// An idle cluster has used up all names. An empty transaction with an id adds a log entry, for its cached reply.
+	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
+	defer cancel()
+	if _, err := quorate.UpdateOnce(ctx, d.node, quorate.CallID(rand.Text()), func(*quorate.Tx) (bool, error) { return true, nil }); err != nil {
+		return name, fmt.Errorf("%s is damaged, and another name needs a new log entry: %w", wanted, err)
+	}
+	return name, nil
+}
+
+// storeSegment stores the entries of a segment, reads them back, and adds them to the history.
+func (d *duty) storeSegment(ctx context.Context, wanted segment, status node.Status) error {
+	name, err := d.freeName(ctx, wanted, status)
+	if err != nil {
+		return err
+	}
+	err = putOnce(ctx, d.store, name.String(), func(w io.Writer) error {
 		packed, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return err
@@ -144,8 +173,18 @@ func (d *duty) storeSegment(ctx context.Context, name segment) error {
 	if err != nil {
 		return err
 	}
-	_, err = lastWrite(ctx, d.store, name)
-	err = discardIfDamaged(ctx, d.store, name.String(), err)
+	if err := d.verifySegment(ctx, name); err != nil {
+		return err
+	}
+	d.own.add(name, 0)
+	return nil
+}
+
+// verifySegment reads a segment back, and discards it if it is damaged.
+func (d *duty) verifySegment(ctx context.Context, name segment) error {
+	_, err := lastWrite(ctx, d.store, name)
+	// Unlike a backup, the log cannot wait until a failed deletion works.
+	err = discardIfDamaged(ctx, d.store, name.String(), err, func(error) bool { return true })
 	if d.noteUnusable(name.String(), err) {
 		d.mayArchive.backOff(d.atMost(heartbeatEvery), archiveEvery) // well within LogRetention
 	} else if err == nil {

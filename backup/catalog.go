@@ -27,9 +27,10 @@ type catalog struct {
 	unreadable []unreadableBackup
 	// damaged has the errors of the damaged records. Their histories count as having no record.
 	damaged []error
-	// missing and discarded have the names of the unusable files: those that the store does not find, and those in
-	// record.Damaged.
-	missing, discarded []string
+	// missing has the names of the listed files that the store does not find.
+	missing []string
+	// marked has the names of the files that have a marker. The value is false if only the marker is left.
+	marked map[string]bool
 	// partial is true if older backups were left out.
 	partial bool
 }
@@ -49,8 +50,6 @@ type catalogReader struct {
 	headers map[string]storedBackup // by name
 	// missing has the listed files that the store did not find, and when to request each again.
 	missing map[string]retry
-	// damaged is record.Damaged of this member, which may not be stored yet.
-	damaged []string
 }
 
 // read is readCatalog, but leaves out all backups before the newest few.
@@ -146,6 +145,14 @@ func (h *history) add(s segment, size int64) {
 	h.bytes += size
 }
 
+func (h *history) remove(unusable segment) {
+	h.segments = slices.DeleteFunc(h.segments, func(s segment) bool { return s == unusable })
+	h.archived = 0
+	for _, s := range h.segments {
+		h.archived = max(h.archived, s.last)
+	}
+}
+
 // addBackups reads the headers of backups, and adds each backup to its history.
 func (r *catalogReader) addBackups(ctx context.Context, c *catalog, backups []storedBackup, few int) {
 	slices.SortFunc(backups, func(a, b storedBackup) int {
@@ -199,7 +206,10 @@ func (c *catalog) complete(ctx context.Context, h *history) {
 	h.established = admitted && (len(h.backups) > 0 || hadBackup && (len(c.unreadable) > 0 || c.partial))
 	if h.archived > h.record.checkpoint().Index {
 		last := slices.MaxFunc(h.segments, func(a, b segment) int { return cmp.Compare(a.last, b.last) })
-		h.lastWrite, _ = lastWrite(ctx, c.store, last, h.segments...) // a restore that needs the segment reports the error
+		var err error
+		if h.lastWrite, err = lastWrite(ctx, c.store, last, h.segments...); err != nil {
+			h.suspect = &last // a restore that needs the segment reports the error
+		}
 	}
 }
 

@@ -52,7 +52,7 @@ func (d directory) removeAbandoned() {
 
 // isOurs reports whether a name is of a kind that a Scheduler stores.
 func isOurs(name string) bool {
-	suffix := filepath.Ext(name)
+	suffix := filepath.Ext(strings.TrimSuffix(name, markerSuffix))
 	isRecord := strings.Contains(name, recordPrefix("")) || strings.Contains(name, copyPrefix(""))
 	return suffix == backupSuffix || suffix == segmentSuffix || suffix == recordSuffix && isRecord
 }

@@ -202,8 +202,6 @@ func (d *duty) refresh(ctx context.Context, now time.Time) error {
 	case own.record == nil:
 		own.record = c.firstRecord(own, now)
 	}
-	own.record.Damaged = slices.DeleteFunc(own.record.Damaged, func(name string) bool { return !slices.Contains(c.discarded, name) })
-	d.reader.damaged = slices.Clone(own.record.Damaged)
 	d.catalog = c
 	d.own = own
 	if own.established && c.checkNewest(own) == nil {

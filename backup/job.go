@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -31,12 +32,12 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 		d.report(backingUp, err)
 		return
 	}
-	newest := d.own.newest()
+	newest, locks := d.own.newest(), d.locks()
 	if len(d.own.backups) > 0 {
 		if newest.name.String() != d.own.record.Verified {
 			if d.mayBackUp.due() {
 				d.run(ctx, jobResult{task: backingUp, backup: newest.name}, func(ctx context.Context) error {
-					_, err := d.readBack(ctx, newest.name)
+					_, err := d.readBack(ctx, newest.name, locks)
 					return err
 				})
 			}
@@ -59,7 +60,7 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 		name := backupName{d.service, r.status.AppliedIndex, r.now}
 		d.mayBackUp.set(d.atMost(heartbeatEvery))
 		d.scan = logScan{base: r.status.AppliedIndex, last: r.status.AppliedIndex}
-		d.run(ctx, jobResult{task: backingUp, backup: name}, func(ctx context.Context) error { return d.backUp(ctx, name) })
+		d.run(ctx, jobResult{task: backingUp, backup: name}, func(ctx context.Context) error { return d.backUp(ctx, name, locks) })
 	}
 }
 
@@ -130,6 +131,8 @@ func (d *duty) finishJob(result jobResult) {
 	case result.task == deleting:
 		d.mayDelete.failures = 0
 		d.mayDelete.set(tick) // a backup that is due goes first
+	case errors.Is(result.err, errMarked): // in the long run, damaged backups take no more space than sound ones
+		d.mayBackUp.backOff(d.atMost(retryAfter), max(retryMax, d.schedule.Every))
 	case d.noteUnusable(result.backup.String(), result.err):
 		d.mayBackUp.backOff(d.atMost(retryAfter), retryMax)
 	case result.err != nil:
@@ -153,26 +156,26 @@ func (d *duty) cancelJob() {
 }
 
 // backUp stores a backup and reads it back.
-func (d *duty) backUp(ctx context.Context, name backupName) error {
+func (d *duty) backUp(ctx context.Context, name backupName, locks locks) error {
 	began := time.Now()
 	if err := putOnce(ctx, d.store, name.String(), func(w io.Writer) error { return d.node.Backup(ctx, w) }); err != nil {
 		return err
 	}
-	info, err := d.readBack(ctx, name)
+	info, err := d.readBack(ctx, name, locks)
 	if err == nil {
 		d.log.Info("a regular backup was made", "file", name.String(), "revision", info.Revision, "took", time.Since(began).Round(time.Millisecond).String())
 	}
 	return err
 }
 
-// readBack verifies a backup, and deletes it if it is damaged. A backup that the store does not deliver stays, and no
+// readBack verifies a backup, and discards it if it is damaged. A backup that the store does not deliver stays, and no
 // other is made until it does.
-func (d *duty) readBack(ctx context.Context, name backupName) (info node.BackupInfo, err error) {
+func (d *duty) readBack(ctx context.Context, name backupName, locks locks) (info node.BackupInfo, err error) {
 	err = read(ctx, d.store, name.String(), func(file io.Reader) (err error) {
 		info, err = node.VerifyBackup(file)
 		return err
 	})
-	err = discardIfDamaged(ctx, d.store, name.String(), err)
+	err = discardIfDamaged(ctx, d.store, name.String(), err, locks.caused)
 	if err != nil {
 		return info, fmt.Errorf("read back %w", err)
 	}

@@ -170,11 +170,8 @@ func (d *duty) conclude(ctx context.Context, r round) {
 	}
 	if r.confirmed && (waiting || d.needsBase()) && (d.writeRecord(ctx, r) || d.own.established) {
 		name := backupName{d.service, r.status.AppliedIndex, r.now}
-		if err := d.backUp(ctx, name); err != nil {
+		if err := d.backUp(ctx, name, d.locks()); err != nil {
 			d.log.Error("the last backup failed", "error", err)
-			if d.noteUnusable(name.String(), err) {
-				d.writeRecord(ctx, r)
-			}
 			return
 		}
 		d.own.record.Verified = name.String()

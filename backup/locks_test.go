@@ -111,12 +111,7 @@ func TestScheduler_DamagedUploadIsLocked(t *testing.T) {
 				c.version(1)
 				before, _ := c.version(2)
 				store := c.stores[0]
-				store.setAfterPut(func(name string) {
-					if f := s.bucket.contents()[name]; strings.HasSuffix(name, suffix) {
-						store.setAfterPut(nil)
-						clear(f.data[len(f.data)-12:])
-					}
-				})
+				s.damageUploads(c.leader(), suffix, func() { store.setAfterPut(nil) })
 				time.Sleep(10 * time.Second)
 				c.expectRightful()
 				s.expectVersion(before, 1)
@@ -126,9 +121,9 @@ func TestScheduler_DamagedUploadIsLocked(t *testing.T) {
 	}
 }
 
-// While heartbeats are damaged too, nothing tells a restore to skip the damaged segments. Each retry begins at an earlier
-// entry, and must not hide the sound segment that has this entry.
-func TestScheduler_AllUploadsAreDamagedAndLocked(t *testing.T) {
+// Without their markers, nothing tells a restore to skip the damaged segments. Each retry begins at an earlier entry, and
+// must not hide the sound segment that has this entry.
+func TestScheduler_DamagedUploadsLoseTheirMarkers(t *testing.T) {
 	inSite(t, func(s *site) {
 		s.bucket.setPolicy(policy{lock: week, refusal: backup.ErrLocked})
 		c := s.launchOne(backup.Schedule{Every: time.Hour, Keep: week}, nil)
@@ -137,6 +132,9 @@ func TestScheduler_AllUploadsAreDamagedAndLocked(t *testing.T) {
 		c.setFault(damagesUploads)
 		c.version(2)
 		time.Sleep(2 * time.Minute)
+		for _, marker := range s.bucket.names(".damaged") {
+			s.bucket.replace(marker, nil)
+		}
 		state, err := s.stateAt(*newest)
 		if advisedIndex(err) == 0 {
 			t.Fatalf("the restore gives %v, %v; want an error that names the damaged entry", state, err)

@@ -529,7 +529,7 @@ func (r *run) storeFault(f fault) {
 	}
 	allowed, keepsDamage := 1, r.locks && f == damagesUploads
 	if keepsDamage {
-		allowed += 16 // the damaged files that a heartbeat can list
+		allowed += 16 // eight attempts, each with its marker
 	}
 	if after := files(); len(after) > before+allowed {
 		r.fail("storage", "an idle cluster with a failing store has gone from %d files to %v", before, after)
@@ -553,12 +553,6 @@ func (r *run) checkDuring(f fault) {
 		want := r.expect(at)
 		want.promised = want.promised && at.History != "" && at.Time.IsZero()
 		got, err := r.restored(r.reader, at)
-		namesDamage := advisedIndex(err) > 0 || err != nil && strings.Contains(err.Error(), "if it is damaged")
-		if namesDamage && r.locks && want.promised && at.Index == 0 {
-			// A damaged upload can neither be deleted nor be listed in a heartbeat. A restore of the newest state must
-			// not drop its writes silently. All promised writes must still be restorable by their index.
-			got, err = r.restored(r.reader, backup.Point{History: at.History, Index: r.current.firstUnsafeEntry()})
-		}
 		r.judge(at, want, got, err)
 	}
 }

@@ -52,6 +52,14 @@ func TestModel_LockedBucketDamagesUploads(t *testing.T) {
 		r.setPolicy(policy{lock: day})
 		r.storeFault(damagesUploads)
 		r.someWrites()
+		r.pass(2 * time.Hour)
+		r.current.setFault(damagesUploads)
+		for range 9 {
+			r.write(r.current, 3)
+			time.Sleep(time.Minute)
+		}
+		r.heal(r.current)
+		r.someWrites()
 	})
 }
 

@@ -8,17 +8,19 @@ import (
 	"time"
 )
 
-// A location holds four kinds of files for a service. Other files are never touched.
+// A location holds five kinds of files for a service. Other files are never touched.
 //
 //	SERVICE-INDEX-TIME.qbk            a backup; its header names its cluster
 //	SERVICE-FIRST-LAST-CLUSTER.qlog   a segment of the archived log
 //	SERVICE-history-CLUSTER.json      the record of a history; release v0.2.0 writes none
 //	SERVICE.history-CLUSTER-N.json    a newer copy of a record that could not be replaced
+//	NAME.damaged                      a marker: the backup or segment NAME is a damaged upload
 
 const (
 	backupSuffix  = ".qbk"
 	segmentSuffix = ".qlog"
 	recordSuffix  = ".json"
+	markerSuffix  = ".damaged"
 	nameTime      = "20060102T150405Z"
 )
 

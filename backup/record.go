@@ -53,8 +53,6 @@ type record struct {
 	Holds map[string]hold `json:"holds,omitempty"`
 	// BackupDue is when wrong contents of a member have last become known. A backup from before must not stay the newest.
 	BackupDue time.Time `json:"backup_due,omitzero"`
-	// Damaged has the names of damaged uploads that could not be deleted because they are locked.
-	Damaged []string `json:"damaged,omitempty"`
 	// Supersedes is set only in a stored copy. It is the CRC-32C of the file that could not be replaced.
 	Supersedes uint32 `json:"supersedes,omitempty"`
 }

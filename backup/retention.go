@@ -2,6 +2,7 @@ package backup
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -33,15 +34,23 @@ func (c *catalog) expired(own *history, cutoff time.Time) (lists [][]string) {
 }
 
 // straysBefore returns the names of the unreadable and unusable files from before a backup. The owner of such a backup is
-// unknown, but every moment after a later base is restored from that base.
+// unknown, but every moment after a later base is restored from that base. The unusable segments of a deleted history count too.
 func (c *catalog) straysBefore(base storedBackup) []string {
-	names := slices.Concat(c.missing, c.discarded)
+	names := slices.Clone(c.missing)
+	for name, listed := range c.marked {
+		if !listed { // a marker must outlast its file
+			name += markerSuffix
+		}
+		names = append(names, name)
+	}
 	for _, u := range c.unreadable {
 		names = append(names, u.name.String())
 	}
+	slices.Sort(names) // roughly the order in which their locks end
 	return slices.DeleteFunc(names, func(name string) bool {
+		name = strings.TrimSuffix(name, markerSuffix)
 		if s, ok := parseSegment(c.service, name); ok {
-			return s.cluster != base.Cluster || s.last > base.Index
+			return c.find(s.cluster) != nil && (s.cluster != base.Cluster || s.last > base.Index)
 		}
 		b, ok := parseBackupName(c.service, name)
 		return !ok || !b.made.Before(base.name.made)

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A listed backup or segment is unusable if the store says that it does not exist, or if it is a damaged upload that a
-// lock keeps. It then belongs to no history, so the member on duty stores its contents again.
+// A listed backup or segment is unusable if the store says that it does not exist, or if it has a marker: it is a damaged
+// upload that could not be deleted. It then belongs to no history, so the member on duty stores its contents again.
 
 const (
 	// missingBackupsMax is the number of missing backups in a row after which no other is made.
@@ -20,8 +20,8 @@ const (
 	// missingSegmentRetryMax is the longest pause between requests for a missing segment. Nothing waits for such a
 	// segment, and there may be one for each minute.
 	missingSegmentRetryMax = 24 * time.Hour
-	// damagedMax bounds record.Damaged, and thus the space that a store with failing uploads takes.
-	damagedMax = 16
+	// markerText is for people. Only the name of a marker counts, so it also works while all uploads are damaged.
+	markerText = "The upload of this name is damaged and could not be deleted. Quorate ignores it while this file exists.\n"
 )
 
 // noteMissing notes that the store has not found a file, and delays the next request for it.
@@ -38,17 +38,19 @@ func (r *catalogReader) noteMissing(name string) {
 	r.missing[name] = next
 }
 
-// withoutUnusable removes the unusable files from a listing, and notes them in the catalog, which must have its records.
+// withoutUnusable removes the unusable files from a listing, and notes them in the catalog.
 func (r *catalogReader) withoutUnusable(ctx context.Context, c *catalog, objects []Object) []Object {
-	damaged := slices.Clone(r.damaged)
-	for _, h := range c.histories {
-		damaged = append(damaged, h.record.Damaged...)
+	c.marked = make(map[string]bool)
+	for _, object := range objects {
+		if name, ok := strings.CutSuffix(object.Name, markerSuffix); ok {
+			c.marked[name] = false
+		}
 	}
 	missing := r.missing
 	r.missing = make(map[string]retry) // without the files that are no longer listed
 	return slices.DeleteFunc(objects, func(object Object) bool {
-		if slices.Contains(damaged, object.Name) {
-			c.discarded = append(c.discarded, object.Name)
+		if c.hasMarker(object.Name) {
+			c.marked[object.Name] = true
 			return true
 		}
 		next, wasMissing := missing[object.Name]
@@ -63,6 +65,11 @@ func (r *catalogReader) withoutUnusable(ctx context.Context, c *catalog, objects
 		c.missing = append(c.missing, object.Name)
 		return true
 	})
+}
+
+func (c *catalog) hasMarker(name string) bool {
+	_, ok := c.marked[name]
+	return ok
 }
 
 func exists(ctx context.Context, store Store, name string) bool {
@@ -84,30 +91,41 @@ func (c *catalog) checkMissing(since time.Time, count int) error {
 
 // noteUnusable takes the error of a file that was stored and read back, and reports whether the file is unusable.
 func (d *duty) noteUnusable(name string, err error) bool {
-	switch record := d.own.record; {
+	switch {
 	case errors.Is(err, errNotStored):
 		d.reader.noteMissing(name)
-	case isDamage(err) && d.locks().caused(err):
-		if len(record.Damaged) < damagedMax && !slices.Contains(record.Damaged, name) {
-			record.Damaged = append(record.Damaged, name)
-		}
-		d.reader.damaged = slices.Clone(record.Damaged)
+	case errors.Is(err, errMarked):
+		d.catalog.marked[name] = true
 	default:
 		return false
 	}
 	return true
 }
 
-var errNotStored = errors.New("the location has accepted the file, but does not find it: check the server and any proxy or cache")
+var (
+	errNotStored = errors.New("the location has accepted the file, but does not find it: check the server and any proxy or cache")
+	errMarked    = errors.New("it cannot be deleted, and was marked as damaged")
+)
 
-// discardIfDamaged takes the error of reading a file back, and deletes the file if it is damaged. It returns the error
-// for noteUnusable.
-func discardIfDamaged(ctx context.Context, store Store, name string, err error) error {
-	switch {
-	case isDamage(err):
-		return errors.Join(err, store.Delete(ctx, name))
-	case errors.Is(err, fs.ErrNotExist):
+// discardIfDamaged takes the error of reading a file back, and deletes the file if it is damaged. If that fails with an error
+// that mayMark accepts, it stores a marker instead. It returns the error for noteUnusable.
+func discardIfDamaged(ctx context.Context, store Store, name string, err error, mayMark func(error) bool) error {
+	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w; %w", err, errNotStored)
 	}
-	return err
+	if !isDamage(err) {
+		return err
+	}
+	deleteErr := store.Delete(ctx, name)
+	if deleteErr == nil || !mayMark(deleteErr) {
+		return errors.Join(err, deleteErr)
+	}
+	markErr := putOnce(ctx, store, name+markerSuffix, func(w io.Writer) error {
+		_, err := io.WriteString(w, markerText)
+		return err
+	})
+	if markErr != nil {
+		return errors.Join(err, deleteErr, markErr)
+	}
+	return fmt.Errorf("%w; %w", err, errMarked)
 }

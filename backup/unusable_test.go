@@ -1,0 +1,164 @@
+package backup_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+var lockedForADay = policy{lock: day, refusal: backup.ErrLocked}
+
+// damageUploads damages each file with a suffix that a member stores, and then calls after.
+func (s *site) damageUploads(m *member, suffix string, after func()) {
+	m.store.setAfterPut(func(name string) {
+		if data := s.bucket.contents()[name].data; strings.HasSuffix(name, suffix) {
+			clear(data[len(data)-12:])
+			after()
+		}
+	})
+}
+
+// The heartbeats and the markers are damaged too.
+func TestScheduler_DamagedUploads_LongFault(t *testing.T) {
+	testkit.Long(t)
+	for name, eachMinute := range map[string]func(c *cluster){
+		"idle": func(*cluster) {}, // the attempts outnumber the log entries, which name the segments
+		"writes": func(c *cluster) {
+			for range 3 {
+				c.version(2)
+			}
+		},
+		"crashes": func(c *cluster) {
+			c.crash(c.members...)
+			c.launch(c.members[0])
+			c.setFault(damagesUploads)
+			c.start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				s.bucket.setPolicy(lockedForADay)
+				c := s.launchOne(backup.Schedule{Keep: time.Hour}, nil)
+				c.version(1)
+				archived()
+				c.setFault(damagesUploads)
+				c.version(2)
+				for range 20 {
+					eachMinute(c)
+					archived()
+				}
+				s.expectVersion(*newest, 1)
+				c.setFault(healthy)
+				time.Sleep(90 * time.Second)
+				c.expectRightful()
+				s.expectVersion(*newest, 2)
+
+				markers := s.bucket.names(".damaged")
+				if len(markers) < 20 {
+					t.Errorf("the markers are %v", markers)
+				}
+				for range 2 {
+					s.skip(2 * day)
+					c.version(3)
+					archived()
+				}
+				for _, name := range s.bucket.names("") {
+					if slices.Contains(markers, name) || slices.Contains(markers, name+".damaged") {
+						t.Errorf("%s has outlasted its lock and the window", name)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Only large files are damaged, as by a broken multipart upload.
+func TestScheduler_DamagedUploads_OnlyBackups(t *testing.T) {
+	testkit.Long(t)
+	inSite(t, func(s *site) {
+		const every = 20 * time.Minute
+		s.bucket.setPolicy(lockedForADay)
+		c := s.launchOne(backup.Schedule{Every: every}, nil)
+		s.damageUploads(c.leader(), ".qbk", func() {})
+		c.version(1)
+		s.skip(every)
+		time.Sleep(every)
+		before := len(s.bucket.names(".qbk"))
+		time.Sleep(2 * every)
+		if added := len(s.bucket.names(".qbk")) - before; added != 2 {
+			t.Errorf("two intervals have added %d backups", added)
+		}
+		s.expectVersion(*newest, 1)
+		c.leader().store.setAfterPut(nil)
+		time.Sleep(every)
+		c.expectRightful()
+	})
+}
+
+// The segment is listed, but its writer could not read it back or discard it.
+func TestScheduler_DamagedUploads_InterruptedVerification(t *testing.T) {
+	for name, tt := range map[string]struct {
+		policy policy
+		fault  fault
+		crash  bool
+	}{
+		"crash":          {fault: fails, crash: true},
+		"crash, locked":  {policy: lockedForADay, fault: fails, crash: true},
+		"lost answer":    {fault: losesAnswers},
+		"refused read":   {fault: refusesReads},
+		"refused delete": {fault: refusesDeletes},
+		"refused marker": {policy: lockedForADay, fault: refusesWrites},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(s *site) {
+				s.bucket.setPolicy(tt.policy)
+				c := s.launchOne(hourly, nil)
+				c.version(1)
+				store, damaged := c.leader().store, make(chan struct{})
+				s.damageUploads(c.leader(), ".qlog", func() {
+					store.setAfterPut(nil)
+					store.setFault(tt.fault)
+					close(damaged)
+				})
+				<-damaged
+				before, _ := c.version(2)
+				if tt.crash {
+					c.crash(c.members...)
+					c.start(c.members...)
+				}
+				c.setFault(healthy)
+				archived()
+				c.expectRightful()
+				s.expectVersion(before, 1)
+				s.expectVersion(*newest, 2)
+			})
+		})
+	}
+}
+
+// The exact name of the gap is taken by the first attempt to fill it.
+func TestScheduler_DamagedUploads_InAGap(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(hourly, nil)
+		c.version(1)
+		archived()
+		segments := s.bucket.names(".qlog")
+		before, _ := c.version(2)
+		c.stop(c.members...)
+		lost := segments[len(segments)-1]
+		s.bucket.replace(lost, nil)
+		s.bucket.setPolicy(lockedForADay)
+		c.launch(c.members[0])
+		s.damageUploads(c.members[0], lost, func() {})
+		c.start()
+		archived()
+		if markers := s.bucket.names(".damaged"); !slices.Equal(markers, []string{lost + ".damaged"}) {
+			t.Errorf("the markers are %v, want one for %s", markers, lost)
+		}
+		s.expectVersion(before, 1)
+	})
+}
