@@ -22,6 +22,8 @@ type backupFiles struct {
 	byName sync.Map
 	// outages counts the faults that make the location fail.
 	outages atomic.Int32
+	// damaging counts the faults that cut each upload short, and damaged the uploads that they have cut.
+	damaging, damaged atomic.Int32
 	// locked, once it is set, is called for each refusal to replace or delete a file.
 	locked atomic.Pointer[func()]
 }
@@ -53,6 +55,10 @@ func (s backupStore) Put(ctx context.Context, name string, write func(io.Writer)
 	sleep(ctx, storeLatency)
 	if err := cmp.Or(err, s.failure(ctx), s.files.checkLock(name)); err != nil {
 		return err
+	}
+	if s.files.damaging.Load() > 0 {
+		s.files.damaged.Add(1)
+		data.Truncate(data.Len() / 2)
 	}
 	s.files.byName.Store(name, data.Bytes())
 	return nil
@@ -128,5 +134,20 @@ var _ = register(feature{
 		defer outages.Add(-1)
 		a.activate()
 		a.wait(min(f.For, 20*time.Second))
+	},
+})
+
+// Like an outage, it excuses no gap.
+var _ = register(feature{
+	name: "damaged-uploads", class: classFault, needs: "scheduled-backups",
+	inject: func(a *actor, f fault, _ *machine) {
+		files := stateOf[backupFiles](a.simulation)
+		before := files.damaged.Load()
+		files.damaging.Add(1)
+		defer files.damaging.Add(-1)
+		a.wait(min(f.For, 20*time.Second))
+		if files.damaged.Load() > before {
+			a.activate()
+		}
 	},
 })
