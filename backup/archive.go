@@ -51,11 +51,6 @@ func (d *duty) nextEntry() uint64 {
 // archive stores the applied entries that the location lacks, and notes how far the archived log is complete.
 func (d *duty) archive(ctx context.Context, r round) error {
 	next := d.nextEntry()
-	if suspect := d.own.suspect; suspect != nil && d.verifySegment(ctx, *suspect) != nil {
-		d.own.remove(*suspect)
-		next = min(d.nextEntry(), suspect.first)
-	}
-	d.own.suspect = nil
 	name := segment{d.service, max(next, firstAvailable(r.status)), r.status.AppliedIndex, d.cluster}
 	if name.first > next && d.slowMemberHas(ctx, r.status, next) {
 		name.first = next
@@ -185,6 +180,9 @@ func (d *duty) verifySegment(ctx context.Context, name segment) error {
 	_, err := lastWrite(ctx, d.store, name)
 	// Unlike a backup, the log cannot wait until a failed deletion works.
 	err = discardIfDamaged(ctx, d.store, name.String(), err, func(error) bool { return true })
+	if err == nil && exists(ctx, d.store, name.String()+markerSuffix) {
+		err = fmt.Errorf("%s: an upload by another member was damaged; %w", name, errMarked)
+	}
 	if d.noteUnusable(name.String(), err) {
 		d.mayArchive.backOff(d.atMost(heartbeatEvery), archiveEvery) // well within LogRetention
 	} else if err == nil {

@@ -145,14 +145,6 @@ func (h *history) add(s segment, size int64) {
 	h.bytes += size
 }
 
-func (h *history) remove(unusable segment) {
-	h.segments = slices.DeleteFunc(h.segments, func(s segment) bool { return s == unusable })
-	h.archived = 0
-	for _, s := range h.segments {
-		h.archived = max(h.archived, s.last)
-	}
-}
-
 // addBackups reads the headers of backups, and adds each backup to its history.
 func (r *catalogReader) addBackups(ctx context.Context, c *catalog, backups []storedBackup, few int) {
 	slices.SortFunc(backups, func(a, b storedBackup) int {
@@ -206,10 +198,7 @@ func (c *catalog) complete(ctx context.Context, h *history) {
 	h.established = admitted && (len(h.backups) > 0 || hadBackup && (len(c.unreadable) > 0 || c.partial))
 	if h.archived > h.record.checkpoint().Index {
 		last := slices.MaxFunc(h.segments, func(a, b segment) int { return cmp.Compare(a.last, b.last) })
-		var err error
-		if h.lastWrite, err = lastWrite(ctx, c.store, last, h.segments...); err != nil {
-			h.suspect = &last // a restore that needs the segment reports the error
-		}
+		h.lastWrite, _ = lastWrite(ctx, c.store, last, h.segments...) // a restore that needs the segment reports the error
 	}
 }
 

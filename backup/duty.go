@@ -31,6 +31,10 @@ type duty struct {
 	// the cluster in it. Its record is this member's, and may be newer than the stored one.
 	catalog *catalog
 	own     *history
+	// unverified has the segments of own that this member has yet to read, the next one first.
+	unverified []segment
+	// uploaded is the last backup that this member has tried to store.
+	uploaded backupName
 	// recorded is the state of the stored record; empty if there is none.
 	recorded State
 	job      job
@@ -80,6 +84,7 @@ func (d *duty) step(ctx context.Context) {
 	d.update(func(b *node.BackupStatus) { b.Oldest = d.catalog.oldest(d.own) })
 	admitted := d.own.record.State == Current
 	if admitted {
+		d.verifyNext(ctx, r, 0)
 		d.archiveIfDue(ctx, r)
 		d.fillGaps(ctx, r.status)
 	} else {
@@ -135,7 +140,7 @@ func (d *duty) survey(ctx context.Context, r *round) (ok bool) {
 	}
 	// One wrong clock among three must neither delete the window nor vouch for a time that has not come.
 	r.now = r.now.Add(d.clockOffset(r.status))
-	err := d.refresh(ctx, r.now)
+	err := d.refresh(ctx, *r)
 	d.report(readingLocation, err)
 	r.catalog = d.catalog
 	r.own = d.own
@@ -178,7 +183,7 @@ func (d *duty) judge(r round) *refusal {
 }
 
 // refresh brings the catalog up to date. Usually the records suffice, since every other writer changes its record.
-func (d *duty) refresh(ctx context.Context, now time.Time) error {
+func (d *duty) refresh(ctx context.Context, r round) error {
 	if !d.reread.due() {
 		if ok, err := d.refreshRecords(ctx); ok || err != nil {
 			return err
@@ -200,8 +205,9 @@ func (d *duty) refresh(ctx context.Context, now time.Time) error {
 	case d.own != nil && (d.own.record.State == Current || own.record == nil && !own.established):
 		own.record = d.own.record
 	case own.record == nil:
-		own.record = c.firstRecord(own, now)
+		own.record = c.firstRecord(own, r.now)
 	}
+	d.noteUnverified(own, r.status)
 	d.catalog = c
 	d.own = own
 	if own.established && c.checkNewest(own) == nil {

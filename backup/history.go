@@ -21,8 +21,6 @@ type history struct {
 	established bool
 	// lastWrite is the time of the last write in the last segment, if the record does not cover that segment.
 	lastWrite time.Time
-	// suspect is that segment if it could not be read. Its writer may have failed before reading it back.
-	suspect *segment
 }
 
 // storedBackup is a backup and its header.

@@ -33,16 +33,16 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 		return
 	}
 	newest, locks := d.own.newest(), d.locks()
-	if len(d.own.backups) > 0 {
-		if newest.name.String() != d.own.record.Verified {
-			if d.mayBackUp.due() {
-				d.run(ctx, jobResult{task: backingUp, backup: newest.name}, func(ctx context.Context) error {
-					_, err := d.readBack(ctx, newest.name, locks)
-					return err
-				})
-			}
-			return
+	if name, ok := d.unverifiedBackup(); ok {
+		if d.mayBackUp.due() {
+			d.run(ctx, jobResult{task: backingUp, backup: name}, func(ctx context.Context) error {
+				_, err := d.readBack(ctx, name, locks)
+				return err
+			})
 		}
+		return
+	}
+	if len(d.own.backups) > 0 {
 		d.noteBackup(r, newest)
 		if sole && d.mayDelete.due() && d.startDeletion(ctx, r.now.Add(-d.schedule.Keep)) {
 			return
@@ -58,10 +58,23 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 		d.report(backingUp, nil) // another member may have made it
 	} else if d.mayBackUp.due() {
 		name := backupName{d.service, r.status.AppliedIndex, r.now}
+		d.uploaded = name
 		d.mayBackUp.set(d.atMost(heartbeatEvery))
 		d.scan = logScan{base: r.status.AppliedIndex, last: r.status.AppliedIndex}
 		d.run(ctx, jobResult{task: backingUp, backup: name}, func(ctx context.Context) error { return d.backUp(ctx, name, locks) })
 	}
+}
+
+// unverifiedBackup returns a backup that must be read back before another one is made. A backup with a damaged header belongs
+// to no history, so only its writer may discard it.
+func (d *duty) unverifiedBackup() (backupName, bool) {
+	for _, u := range d.catalog.unreadable {
+		if isDamage(u.err) && u.name.String() == d.uploaded.String() {
+			return u.name, true
+		}
+	}
+	name := d.own.newest().name
+	return name, len(d.own.backups) > 0 && name.String() != d.own.record.Verified
 }
 
 // needsBase reports whether no backup leads to the end of the archived log.

@@ -152,6 +152,7 @@ func (d *duty) archiveRest(ctx context.Context, r round) bool {
 	if d.own.record.State != Current {
 		return false
 	}
+	d.verifyNext(ctx, r, d.own.record.checkpoint().Index)
 	err := d.archive(ctx, r)
 	if err != nil {
 		d.log.Error("the rest of the log could not be archived", "error", err)

@@ -3,7 +3,6 @@ package backup_test
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -168,8 +167,7 @@ func TestRestore_DamagedSegmentOverlapsSoundOnes(t *testing.T) {
 		c.crash(c.members...)
 		for last := byIndex[0].Index; last <= byIndex[2].Index; last++ {
 			for first := uint64(1); first < last; first++ {
-				name := fmt.Sprintf("kv-%020d-%020d-%s.qlog", first, last, id)
-				c.must("store an empty segment", store.Put(t.Context(), name, func(io.Writer) error { return nil }))
+				s.storeEmpty(fmt.Sprintf("kv-%020d-%020d-%s.qlog", first, last, id))
 				s.expectVersion(byIndex[1], 1)
 				s.expectVersion(byTime[2], 2)
 				s.expectVersion(*newest, 3)

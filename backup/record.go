@@ -51,7 +51,8 @@ type record struct {
 	Replaces map[string]mark `json:"replaces,omitempty"`
 	// Holds has the damage for which retention keeps older files, by the id of the member.
 	Holds map[string]hold `json:"holds,omitempty"`
-	// BackupDue is when wrong contents of a member have last become known. A backup from before must not stay the newest.
+	// BackupDue is when wrong contents of a member, or a segment beyond repair, have last become known. A backup from before must
+	// not stay the newest.
 	BackupDue time.Time `json:"backup_due,omitzero"`
 	// Supersedes is set only in a stored copy. It is the CRC-32C of the file that could not be replaced.
 	Supersedes uint32 `json:"supersedes,omitempty"`

@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -140,25 +141,99 @@ func TestScheduler_DamagedUploads_InterruptedVerification(t *testing.T) {
 	}
 }
 
-// The exact name of the gap is taken by the first attempt to fill it.
+// The first attempt to fill a gap takes its exact name. With a crash, it is never read back by its writer.
 func TestScheduler_DamagedUploads_InAGap(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		inSite(t, func(s *site) {
+			c := s.launchOne(hourly, nil)
+			c.version(1)
+			archived()
+			lost := slices.Max(s.bucket.names(".qlog"))
+			before, _ := c.version(2)
+			c.stop(c.members...)
+			s.bucket.replace(lost, nil)
+			if crashes {
+				s.storeEmpty(lost)
+			}
+			s.bucket.setPolicy(lockedForADay)
+			c.launch(c.members[0])
+			s.damageUploads(c.members[0], lost, func() {})
+			c.start()
+			archived()
+			if markers := s.bucket.names(".damaged"); !slices.Equal(markers, []string{lost + ".damaged"}) {
+				t.Errorf("the markers are %v, want one for %s", markers, lost)
+			}
+			s.expectVersion(before, 1)
+		})
+	}
+}
+
+func (s *site) storeEmpty(name string) {
+	s.must("store "+name, s.bucket.client().Put(s.context(), name, func(io.Writer) error { return nil }))
+}
+
+// A member that stops has marked the name that the leader uses next, in a bucket that replaces files but deletes none.
+func TestScheduler_DamagedUploads_MarkerOfAnotherMember(t *testing.T) {
 	inSite(t, func(s *site) {
 		c := s.launchOne(hourly, nil)
 		c.version(1)
-		archived()
-		segments := s.bucket.names(".qlog")
-		before, _ := c.version(2)
-		c.stop(c.members...)
-		lost := segments[len(segments)-1]
-		s.bucket.replace(lost, nil)
-		s.bucket.setPolicy(lockedForADay)
-		c.launch(c.members[0])
-		s.damageUploads(c.members[0], lost, func() {})
-		c.start()
-		archived()
-		if markers := s.bucket.names(".damaged"); !slices.Equal(markers, []string{lost + ".damaged"}) {
-			t.Errorf("the markers are %v, want one for %s", markers, lost)
+		store := c.leader().store
+		store.setAfterPut(func(name string) {
+			if strings.HasSuffix(name, ".qlog") {
+				store.setAfterPut(nil)
+				s.storeEmpty(name + ".damaged")
+			}
+		})
+		time.Sleep(2 * time.Minute)
+		s.expectVersion(*newest, 1)
+	})
+}
+
+// The store fails after the upload, for longer than the log is kept. The members have all later entries.
+func TestScheduler_DamagedUploads_BeyondRepair(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(hourly, nil)
+		m := c.leader()
+		time.Sleep(10 * time.Second)
+		// After a segment, the next one has a whole minute of writes. So the members' log will begin within it.
+		for before := len(s.bucket.names(".qlog")); len(s.bucket.names(".qlog")) == before; {
+			c.version(1)
 		}
-		s.expectVersion(before, 1)
+		first, _ := c.version(1)
+		s.damageUploads(m, ".qlog", func() { m.store.setFault(fails) })
+		for m.status().FirstIndex <= first.Index {
+			c.version(1)
+		}
+		damaged := slices.Max(s.bucket.names(".qlog"))
+		m.store.setAfterPut(nil)
+		m.store.setFault(healthy)
+		archived()
+		s.expectVersion(*newest, 1)
+		if !slices.Contains(s.bucket.names(".qlog"), damaged) || strings.Contains(c.log.String(), "has a gap") {
+			t.Errorf("%s should stay, and no gap should follow it:\n%s", damaged, c.log.String())
+		}
+	})
+}
+
+func TestScheduler_DamagedUploads_HeaderOfAnUndeletableBackup(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.launchOne(everySecond, nil)
+		store, before := c.leader().store, len(s.bucket.names(".qbk"))
+		store.setFault(refusesDeletes)
+		store.setAfterPut(func(name string) {
+			if strings.HasSuffix(name, ".qbk") {
+				clear(s.bucket.contents()[name].data)
+			}
+		})
+		c.version(1)
+		time.Sleep(20 * time.Second)
+		if added := len(s.bucket.names(".qbk")) - before; added != 1 {
+			t.Errorf("%d damaged backups were stored, want 1", added)
+		}
+		store.setAfterPut(nil)
+		store.setFault(healthy)
+		time.Sleep(5 * time.Second)
+		c.expectRightful()
+		s.expectVersion(*newest, 1)
 	})
 }
