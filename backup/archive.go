@@ -180,8 +180,8 @@ func (d *duty) verifySegment(ctx context.Context, name segment) error {
 	_, err := lastWrite(ctx, d.store, name)
 	// Unlike a backup, the log cannot wait until a failed deletion works.
 	err = discardIfDamaged(ctx, d.store, name.String(), err, func(error) bool { return true })
-	if err == nil && exists(ctx, d.store, name.String()+markerSuffix) {
-		err = fmt.Errorf("%s: an upload by another member was damaged; %w", name, errMarked)
+	if err == nil {
+		err = checkUnmarked(ctx, d.store, name.String())
 	}
 	if d.noteUnusable(name.String(), err) {
 		d.mayArchive.backOff(d.atMost(heartbeatEvery), archiveEvery) // well within LogRetention

@@ -131,7 +131,7 @@ func TestScheduler_DamagedUploadsLoseTheirMarkers(t *testing.T) {
 		c.setFault(damagesUploads)
 		c.version(2)
 		time.Sleep(2 * time.Minute)
-		for _, marker := range s.bucket.names(".damaged") {
+		for _, marker := range s.bucket.names(".damaged-upload") {
 			s.bucket.replace(marker, nil)
 		}
 		state, err := s.stateAt(*newest)

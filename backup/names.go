@@ -14,13 +14,13 @@ import (
 //	SERVICE-FIRST-LAST-CLUSTER.qlog   a segment of the archived log
 //	SERVICE-history-CLUSTER.json      the record of a history; release v0.2.0 writes none
 //	SERVICE.history-CLUSTER-N.json    a newer copy of a record that could not be replaced
-//	NAME.damaged                      a marker: the backup or segment NAME is a damaged upload
+//	NAME.damaged-upload               a marker: the backup or segment NAME is a damaged upload
 
 const (
 	backupSuffix  = ".qbk"
 	segmentSuffix = ".qlog"
 	recordSuffix  = ".json"
-	markerSuffix  = ".damaged"
+	markerSuffix  = ".damaged-upload" // a person may rename a file to NAME.damaged
 	nameTime      = "20060102T150405Z"
 )
 

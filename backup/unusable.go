@@ -72,6 +72,15 @@ func (c *catalog) hasMarker(name string) bool {
 	return ok
 }
 
+// checkUnmarked returns an error if a sound upload has a marker, because another member has failed with the same name.
+func checkUnmarked(ctx context.Context, store Store, name string) error {
+	objects, err := store.List(ctx, name+markerSuffix)
+	if slices.ContainsFunc(objects, func(o Object) bool { return o.Name == name+markerSuffix }) {
+		return fmt.Errorf("%s: an upload by another member was damaged; %w", name, errMarked)
+	}
+	return err
+}
+
 func exists(ctx context.Context, store Store, name string) bool {
 	return read(ctx, store, name, func(io.Reader) error { return nil }) == nil
 }

@@ -58,7 +58,7 @@ func TestScheduler_DamagedUploads_LongFault(t *testing.T) {
 				c.expectRightful()
 				s.expectVersion(*newest, 2)
 
-				markers := s.bucket.names(".damaged")
+				markers := s.bucket.names(".damaged-upload")
 				if len(markers) < 20 {
 					t.Errorf("the markers are %v", markers)
 				}
@@ -68,7 +68,7 @@ func TestScheduler_DamagedUploads_LongFault(t *testing.T) {
 					archived()
 				}
 				for _, name := range s.bucket.names("") {
-					if slices.Contains(markers, name) || slices.Contains(markers, name+".damaged") {
+					if slices.Contains(markers, name) || slices.Contains(markers, name+".damaged-upload") {
 						t.Errorf("%s has outlasted its lock and the window", name)
 					}
 				}
@@ -160,7 +160,7 @@ func TestScheduler_DamagedUploads_InAGap(t *testing.T) {
 			s.damageUploads(c.members[0], lost, func() {})
 			c.start()
 			archived()
-			if markers := s.bucket.names(".damaged"); !slices.Equal(markers, []string{lost + ".damaged"}) {
+			if markers := s.bucket.names(".damaged-upload"); !slices.Equal(markers, []string{lost + ".damaged-upload"}) {
 				t.Errorf("the markers are %v, want one for %s", markers, lost)
 			}
 			s.expectVersion(before, 1)
@@ -181,7 +181,7 @@ func TestScheduler_DamagedUploads_MarkerOfAnotherMember(t *testing.T) {
 		store.setAfterPut(func(name string) {
 			if strings.HasSuffix(name, ".qlog") {
 				store.setAfterPut(nil)
-				s.storeEmpty(name + ".damaged")
+				s.storeEmpty(name + ".damaged-upload")
 			}
 		})
 		time.Sleep(2 * time.Minute)
