@@ -28,8 +28,8 @@ func (c *cluster) read(i int) (int64, error) {
 //
 // raft's VerifyLeader counts every response that arrives after the call, even if it was sent long
 // before. A leader that was paused finds such responses in its sockets. Here, they are delayed in
-// the network while another node is elected and acknowledges a write. No node is left that could
-// send a new response.
+// the network while another node is elected and acknowledges a write. No new request of the old
+// leader reaches a node.
 //
 // A round of package readindex sends a request of its own after the read has arrived, and counts
 // only the responses to that.
@@ -50,9 +50,7 @@ func TestRead_NotConfirmedByEarlierResponses(t *testing.T) {
 		c.cut(old)
 		lead := c.leader(old)
 		sum := c.mustAdd(lead, 1)
-		// One follower stops while its responses are still in the network.
-		gone := 3 - lead
-		c.stop(gone)
+		follower := 3 - lead
 
 		var reader sync.WaitGroup
 		reader.Go(func() {
@@ -66,10 +64,10 @@ func TestRead_NotConfirmedByEarlierResponses(t *testing.T) {
 		if !c.nodes[old].group.IsLeader() {
 			t.Error("the old leader has stepped down, so this test proves nothing")
 		}
-		c.net.Heal(host(old), host(gone)) // the delayed responses arrive
+		// The delayed responses arrive. Their connection must stay open, or raft may drop them unread.
+		c.net.HealOneWay(host(follower), host(old))
 		reader.Wait()
 		c.heal(old)
-		c.start(gone)
 		c.converge(sum)
 	})
 }
