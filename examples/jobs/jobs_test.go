@@ -130,22 +130,24 @@ func TestJobs_UnderFaults(t *testing.T) {
 		for i := range count {
 			list = append(list, jobs.New{Queue: "q", Kind: fmt.Sprint(i)})
 		}
-		enqueue(t, c, list...)
+		ids := enqueue(t, c, list...)
 		var (
 			workers sync.WaitGroup
 			mu      sync.Mutex
 			done    = make(map[int64]int)
 		)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
 		for range 8 {
 			workers.Go(func() {
-				for {
+				for ctx.Err() == nil {
 					mu.Lock()
 					left := count - len(done)
 					mu.Unlock()
 					if left == 0 {
 						return
 					}
-					work(t.Context(), c, func(id int64) {
+					work(ctx, c, func(id int64) {
 						mu.Lock()
 						defer mu.Unlock()
 						done[id]++
@@ -161,9 +163,9 @@ func TestJobs_UnderFaults(t *testing.T) {
 			c.Start(old)
 		}
 		workers.Wait()
-		for id, times := range done {
-			if times != 1 {
-				t.Errorf("job %d was completed %d times", id, times)
+		for _, id := range ids {
+			if done[id] != 1 {
+				t.Errorf("job %d was completed %d times", id, done[id])
 			}
 		}
 		if left, err := quorate.Ask(t.Context(), c, jobs.Stats{Queue: "q"}); err != nil || left != (jobs.Summary{}) {
@@ -172,8 +174,8 @@ func TestJobs_UnderFaults(t *testing.T) {
 	})
 }
 
-// work claims jobs and completes them. It ignores errors: the leases expire, and the jobs are
-// retried.
+// work claims jobs and completes them. If the answer to a claim is lost, the leases expire, and the
+// jobs are retried.
 func work(ctx context.Context, db quorate.Executor, done func(id int64)) {
 	time.Sleep(20 * time.Millisecond)
 	claimed, err := quorate.Do(ctx, db, jobs.Claim{Queue: "q", Limit: 3, Lease: 2 * time.Second}, quorate.Wait(5*time.Second))
@@ -181,8 +183,19 @@ func work(ctx context.Context, db quorate.Executor, done func(id int64)) {
 		return
 	}
 	for _, job := range claimed {
-		if _, err := quorate.Do(ctx, db, jobs.Complete{ID: job.ID, Token: job.Token}); err == nil {
+		if complete(ctx, db, job) == nil {
 			done(job.ID)
+		}
+	}
+}
+
+// complete retries under one id. The answer may be lost with a node, and a completed job is never claimed again.
+func complete(ctx context.Context, db quorate.Executor, job jobs.Job) error {
+	once := quorate.Once(quorate.CallID(fmt.Sprint("complete ", job.ID, job.Token)))
+	for {
+		_, err := quorate.Do(ctx, db, jobs.Complete{ID: job.ID, Token: job.Token}, once)
+		if !quorate.Retryable(err, true) || ctx.Err() != nil {
+			return err
 		}
 	}
 }
