@@ -308,6 +308,10 @@ func (c *client) finish(o *operation) {
 			break
 		}
 		c.think()
+		// A command that is always abandoned is a fault: each attempt blocks the leader again.
+		if o.Takes >= c.sim.plan.CallTimeout && c.sim.faultsDone.Err() != nil {
+			break
+		}
 		c.attempt(c.pickNode(), []*operation{o})
 	}
 	c.ring.update(o)

@@ -151,6 +151,33 @@ func TestRemoval_WhileAnotherVoterIsDown(t *testing.T) {
 	}
 }
 
+// Few random plans end their faults while several commands that exceed the call timeout have an unknown outcome.
+func TestRecovery_AfterAbandonedCommands(t *testing.T) {
+	testkit.Long(t)
+	p := quietPlan(5 * time.Second)
+	p.Load.IDs = 100
+	r := runPlanWith(t, p, func(w *simulation) {
+		w.faults.Go(func() {
+			w.sleep(p.Safety - time.Second)
+			for range 4 {
+				c := w.clients.client()
+				o := c.draw()
+				o.Takes = commandTimeMax
+				o.call = callOf(o)
+				c.begin(o)
+				o.recordUnknown(w, 0)
+				c.calls.Go(func() { c.finish(o) })
+			}
+		})
+	})
+	if len(r.sim.findings) > 0 {
+		t.Error(r.sim.findings)
+	}
+	if events := r.sim.events.String(); !strings.Contains(events, "call abandoned") {
+		t.Errorf("no command was abandoned:\n%s", events)
+	}
+}
+
 // In most random plans, other faults keep the standby from taking the voter's place.
 func TestStandby_ReplacesAVoterThatIsAway(t *testing.T) {
 	testkit.Long(t)
