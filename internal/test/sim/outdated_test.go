@@ -3,6 +3,7 @@ package sim_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -142,20 +143,9 @@ func readJSON(fs vfs.FS, path string, into any) bool {
 // reason when all faults are over, if not before. It returns then.
 func (p *machine) outdated(image *vfs.MemFS) {
 	w := p.sim
-	d := newDisk(image, source(w.plan.Seed, "outdated"))
-	d.onSync = func(m walRecord) {
-		if m.kind == recordEntry {
-			w.fail("outdated", "n%d has an older image of its disk and stores %v", p.index, m.logEntry)
-		}
-	}
-	had := votesOn(image)
-	d.onVote = func(v vote) {
-		if slices.Contains(had, v) {
-			return // each start writes the last vote again
-		}
-		w.fail("outdated", "n%d has an older image of its disk and votes in term %d for %s", p.index, v.term, v.candidate)
-	}
-	d.onBadWrite = func(error) {}
+	d := newOutdatedDisk(image, w.plan, func(action string) {
+		w.fail("outdated", "n%d has an older image of its disk and %s", p.index, action)
+	})
 	h := w.net.Host(host(p.index))
 	n, err := node.Start(p.program(), w.config(p, d, h))
 	if err != nil {
@@ -176,6 +166,26 @@ func (p *machine) outdated(image *vfs.MemFS) {
 	}
 	n.Close(canceled())
 	h.PowerOff()
+}
+
+// newOutdatedDisk returns a disk that reports each new entry and vote. It ignores those in the image,
+// because each start writes the last batch and the last vote again.
+func newOutdatedDisk(image *vfs.MemFS, p plan, report func(action string)) *disk {
+	oldEntries, _ := readLog(copyOf(image), p.SegmentBytes) // after an error, all entries count as new
+	oldVotes := votesOn(image)
+	d := newDisk(image, source(p.Seed, "outdated"))
+	d.onSync = func(m walRecord) {
+		if m.kind == recordEntry && !slices.ContainsFunc(oldEntries, m.same) {
+			report(fmt.Sprint("stores ", m.logEntry))
+		}
+	}
+	d.onVote = func(v vote) {
+		if !slices.Contains(oldVotes, v) {
+			report(fmt.Sprintf("votes in term %d for %s", v.term, v.candidate))
+		}
+	}
+	d.onBadWrite = func(error) {}
+	return d
 }
 
 // removedMax is how long a node may continue after its data directory was removed.

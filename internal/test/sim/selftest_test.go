@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -188,6 +189,25 @@ func TestLinearizable(t *testing.T) {
 	} {
 		if _, wrong, _ := linearizable(c.all); (wrong == "") != c.fine {
 			t.Errorf("%s: %q", c.name, wrong)
+		}
+	}
+}
+
+func TestOutdatedDisk_ReportsOnlyWhatIsNew(t *testing.T) {
+	p, image := plan{SegmentBytes: 4 << 10}, vfs.NewCrashableMem()
+	for n := uint64(1); n <= 2; n++ {
+		var got []string
+		d := newOutdatedDisk(image, p, func(action string) { got = append(got, action) })
+		log, err := wal.Open(wal.Options{FS: d, Dir: logDir, Group: 1, SegmentBytes: p.SegmentBytes})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = errors.Join(log.Append([]wal.Entry{{Index: n, Term: n}}), log.SaveVote(wal.Vote{Term: n, VotedTerm: n, Candidate: []byte("a")}))
+		image = copyOf(image)     // before Close, so the last batch has the entry
+		got = slices.Compact(got) // the file has two copies of the vote
+		want := []string{fmt.Sprint("stores ", newRecord(n, n, 0, nil, nil)), fmt.Sprintf("votes in term %d for a", n)}
+		if err = errors.Join(err, log.Close()); err != nil || !slices.Equal(got, want) {
+			t.Errorf("start %d: got %q, %v, want %q", n, got, err, want)
 		}
 	}
 }
