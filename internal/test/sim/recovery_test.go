@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -27,10 +28,10 @@ func (w *simulation) loseMajority() {
 	dice.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	left := 1 + dice.IntN((len(all)-1)/2)
 	writes := w.startWriters(all)
-	w.sleep(time.Duration(dice.Int64N(int64(2 * time.Second))))
+	writes.runFor(w.ctx, time.Duration(dice.Int64N(int64(2*time.Second))))
 	for i, p := range all {
 		if i == left && dice.IntN(2) == 0 { // meanwhile the others acknowledge what the survivors lack
-			w.sleep(time.Duration(dice.Int64N(int64(3 * w.plan.ElectionTimeout))))
+			writes.runFor(w.ctx, time.Duration(dice.Int64N(int64(3*w.plan.ElectionTimeout))))
 		}
 		p.exclusive(func() { p.crash(p.running(), dice.IntN(101)) })
 	}
@@ -123,6 +124,8 @@ type write struct {
 type writers struct {
 	quit  context.CancelFunc
 	tasks sync.WaitGroup
+	// paced is set while each write is followed by writerPause.
+	paced atomic.Bool
 
 	// mu guards acknowledged.
 	mu           sync.Mutex
@@ -146,10 +149,24 @@ func (w *simulation) startWriters(machines []*machine) *writers {
 					all.acknowledged = append(all.acknowledged, write{token, replies[0].Revision, time.Now()})
 					all.mu.Unlock()
 				}
+				if all.paced.Load() {
+					sleep(ctx, writerPause)
+				}
 			}
 		})
 	}
 	return all
+}
+
+// writerPause bounds the real time of a run. Fast links carry tens of thousands of writes in a virtual second.
+const writerPause = 10 * time.Millisecond
+
+// runFor lets the writers work with pauses, and then briefly without. So writes are in flight when it returns.
+func (a *writers) runFor(ctx context.Context, length time.Duration) {
+	a.paced.Store(true)
+	sleep(ctx, length)
+	a.paced.Store(false)
+	sleep(ctx, 2*writerPause)
 }
 
 func (a *writers) stop() []write {

@@ -32,9 +32,6 @@ const seedsSmall, seedsFull = 3, 20
 // seedsMany is how many seeds from 1 on have every kind of fault. The step sim runs as many.
 const seedsMany = 100
 
-// slowSeeds take ten times as long as others. The small size and the race detector skip them.
-var slowSeeds = []uint64{2, 13, 22}
-
 // seedQueue returns seeds until it is time to stop.
 type seedQueue struct {
 	mu     sync.Mutex
@@ -104,8 +101,7 @@ func (s *seedQueue) drain(t *testing.T, run func(t *testing.T, seed uint64)) {
 
 func TestSeeds(t *testing.T) {
 	queue := newSeedQueue(t, testkit.Size(seedsSmall, seedsFull))
-	quick := seeds.Count() == 0 && seeds.Duration() == 0 && (queue.left == seedsSmall || testkit.Racing())
-	queue.skip = func(seed uint64) bool { return quick && slices.Contains(slowSeeds, seed) || !isSelected(newPlan(seed)) }
+	queue.skip = func(seed uint64) bool { return !isSelected(newPlan(seed)) }
 	began, total := time.Now(), newStats()
 	queue.drain(t, func(t *testing.T, seed uint64) {
 		slow := time.AfterFunc(slowSeed, func() { fmt.Printf("seed %d is still running after %v\n", seed, slowSeed) })
