@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // In one plan of three the members change: machines join, are removed and come back, move, and are
@@ -127,6 +128,9 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 	ctx, cancel := context.WithTimeout(w.faultsDone, removeMax)
 	defer cancel()
 	err := through.node.RemoveMember(ctx, l.id)
+	if through.ended.Load() { // the last voter can still commit on the disk that a power failure has replaced
+		err = retry.Unknown("the node has stopped before its answer")
+	}
 	w.logEvent("n%d (%s) is removed through n%d, dead %v, stays away %v: %v", p.index, l.id, through.machine.index, dead, stays, err)
 	if err != nil && !quorate.OutcomeUnknown(err) {
 		w.mu.Lock()
