@@ -128,8 +128,8 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 	ctx, cancel := context.WithTimeout(w.faultsDone, removeMax)
 	defer cancel()
 	err := through.node.RemoveMember(ctx, l.id)
-	if through.ended.Load() { // the last voter can still commit on the disk that a power failure has replaced
-		err = retry.Unknown("the node has stopped before its answer")
+	if through.ended.Load() && !through.closing.Load() { // the last voter can still commit on the disk that a power failure has replaced
+		err = retry.Unknown("the node has lost power before its answer")
 	}
 	w.logEvent("n%d (%s) is removed through n%d, dead %v, stays away %v: %v", p.index, l.id, through.machine.index, dead, stays, err)
 	if err != nil && !quorate.OutcomeUnknown(err) {
