@@ -21,8 +21,10 @@ func (p *machine) inspect(d *disk, image *vfs.MemFS) {
 		p.sim.fail("restart", "the log on the disk of n%d cannot be opened: %v", p.index, err)
 		return
 	}
+	var previous logEntry
 	for i, r := range found {
-		found[i] = p.sim.meet(p, d, r)
+		found[i] = p.sim.meet(p, d, previous, r)
+		previous = found[i]
 	}
 	covered, err := snapshotIndex(copied)
 	if err != nil {

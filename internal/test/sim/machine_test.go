@@ -333,7 +333,8 @@ func (p *machine) closeNode(wait time.Duration) {
 func (p *machine) synced(d *disk, m walRecord) {
 	w := p.sim
 	if m.kind == recordEntry {
-		m.logEntry = w.meet(p, d, m.logEntry)
+		previous, _, _ := p.currentJournal().at(m.index - 1)
+		m.logEntry = w.meet(p, d, previous, m.logEntry)
 	}
 	removed, covered := p.currentJournal().apply(m, func() uint64 {
 		covered, err := snapshotIndex(p.asWritten(d.mem.CrashClone(vfs.CrashCloneCfg{})))
@@ -353,9 +354,12 @@ func (p *machine) synced(d *disk, m walRecord) {
 }
 
 // meet compares an entry with the first one that was seen with its index and term. It returns that,
-// so that all share its bytes.
-func (w *simulation) meet(p *machine, d *disk, r logEntry) logEntry {
+// so that all share its bytes. previous is zero for the first entry on a disk.
+func (w *simulation) meet(p *machine, d *disk, previous, r logEntry) logEntry {
 	w.mu.Lock()
+	if previous.index > 0 {
+		w.previous[position{r.index, r.term}] = previous
+	}
 	was, known := w.entries[position{r.index, r.term}]
 	if !known {
 		w.entries[position{r.index, r.term}] = r

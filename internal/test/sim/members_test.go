@@ -230,25 +230,10 @@ func (w *simulation) wasRemoved(id string) bool {
 	return !newest.has(id) && slices.ContainsFunc(w.configurations, func(c configuration) bool { return c.index < newest.index && c.has(id) })
 }
 
-// addUnobservedConfigurations completes w.committed, which lacks the entries that all nodes have truncated between two
-// observations. An entry is committed if a later one of its term is.
-func (w *simulation) addUnobservedConfigurations() {
-	last := make(map[uint64]uint64) // by term
-	for _, r := range w.committed {
-		last[r.term] = max(last[r.term], r.index)
-	}
-	for _, c := range w.configurations {
-		if _, seen := w.committed[c.index]; !seen && c.index < last[c.term] {
-			w.committed[c.index] = c.logEntry
-		}
-	}
-}
-
 // checkMembership checks all committed configurations: a node that was removed never returns or
 // leads, and the machines with a vote become fewer only if a person wants it, or if others are about to
 // get one. A removal that was answered not_applied never takes effect. It is called after the run.
 func (w *simulation) checkMembership() {
-	w.addUnobservedConfigurations()
 	var before configuration
 	removed := make(map[string]uint64) // the term of the removal, of nodes that had a vote
 	had := make(map[string]bool)       // who had a vote
@@ -485,10 +470,6 @@ func TestSimulation_CheckMembership(t *testing.T) {
 			}
 			data := append([]byte("\x81\xa7Servers"), 0x90|byte(len(voters)+1))
 			w.committed[uint64(i)] = newRecord(uint64(i), 1, configurationKind, append(data, servers.String()...), nil)
-		}
-		if len(tt.voters) > 2 { // no observation has seen the second one as committed
-			w.configurations = []configuration{{logEntry: w.committed[1]}}
-			delete(w.committed, 1)
 		}
 		if w.checkMembership(); (len(w.findings) == 0) != tt.fine {
 			t.Errorf("%s: %v", tt.name, w.findings)

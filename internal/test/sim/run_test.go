@@ -49,6 +49,7 @@ func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 	w.checking.Store(true)
 	all := w.history.operations()
 	w.stats.countOperations(all)
+	w.completeCommitted()
 	w.stats.skipped = w.checkMerges()
 	w.checkBases()
 	w.checkEffects()

@@ -114,6 +114,8 @@ type simulation struct {
 	// reported as committed.
 	entries   map[position]logEntry
 	committed map[uint64]logEntry
+	// previous holds, for an entry, the one before it in the same log.
+	previous map[position]logEntry
 	// transactions holds entries by the revisions that they create. After a leader was deposed
 	// there may be several.
 	transactions map[uint64][]logEntry
@@ -150,6 +152,7 @@ func newSimulation(t *testing.T, p plan) *simulation {
 		leaders: make(map[uint64]string), revisions: make(map[uint64]uint64), hashes: make(map[uint64]string),
 		disks: make(map[string]*diskState), requested: make(map[string]bool), changing: make(chan struct{}, 1),
 		entries: make(map[position]logEntry), committed: make(map[uint64]logEntry), transactions: make(map[uint64][]logEntry),
+		previous: make(map[position]logEntry),
 	}
 	for i := range p.machines() {
 		w.machines = append(w.machines, newPlace(w, i))
