@@ -167,6 +167,23 @@ func (t *raftTransport) dispatchVote(in *incoming, command any, done func(respon
 	return nil
 }
 
+// askForPreVote ignores a voter whose round trip exceeds the election timeout. A leader that needs such a voter steps down
+// before its first commit (raft.go: checkLeaderLease), so electing it would only delay the other candidates.
+func (t *raftTransport) askForPreVote(id raft.ServerID, body []byte) ([]byte, error) {
+	began := time.Now()
+	answer, err := t.callVoter(id, transport.MethodPreVote, body)
+	if err == nil && time.Since(began) > t.config.ElectionTimeout {
+		err = t.ping(id) // the cause may also be the voter's disk, or a new connection
+	}
+	return answer, err
+}
+
+// ping fails unless a member answers within an election timeout. The answer does not wait for its disk.
+func (t *raftTransport) ping(id raft.ServerID) error {
+	_, err := t.callControl(id, transport.MethodConfirm, wire.EncodeTerm(0))
+	return err
+}
+
 // askForVote repeats a request that fails while the election lasts. Otherwise a slow voter would extend an election in
 // which a voter that has just started takes no part.
 func (t *raftTransport) askForVote(id raft.ServerID, term uint64, body []byte) ([]byte, error) {
@@ -187,8 +204,7 @@ func (t *raftTransport) campaigns(term uint64) bool {
 func (t *raftTransport) callVoter(id raft.ServerID, method transport.Method, body []byte) ([]byte, error) {
 	began, timeout, term := time.Now(), t.config.ElectionTimeout, t.stable.term.Load()
 	ctx, stop := t.while(timeout/2, func(call context.Context) bool {
-		_, err := t.callControl(id, transport.MethodConfirm, wire.EncodeTerm(0))
-		waits := err == nil && call.Err() == nil && t.stable.term.Load() == term && time.Since(began) < voteTimeouts*timeout
+		waits := t.ping(id) == nil && call.Err() == nil && t.stable.term.Load() == term && time.Since(began) < voteTimeouts*timeout
 		if waits && method == transport.MethodVote { // a pre-vote stores nothing, so the next round loses no work
 			t.election.restartTimer()
 		}

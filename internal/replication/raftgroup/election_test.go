@@ -56,6 +56,27 @@ func (a *ailing) mustReplaceLeader(loss string, limit time.Duration) {
 	a.t.Fatalf("no leader after %v\n%s", limit, a.status())
 }
 
+// A leader could not keep its lease over these links. Its election would only delay a majority with faster ones.
+func TestElection_NeedsRoundTripsWithinTheTimeout(t *testing.T) {
+	for _, delay := range []time.Duration{520 * time.Millisecond, 700 * time.Millisecond} {
+		t.Run(delay.String(), func(t *testing.T) {
+			inAiling(t, 3, electionTimeout, nil, func(t *testing.T, a *ailing) {
+				_, term := a.newest()
+				a.cut(2)
+				a.slowLinks(0, delay)
+				time.Sleep(30 * electionTimeout)
+				for i, n := range a.nodes {
+					if now := n.group.Status().Term; now != term {
+						t.Fatalf("a useless election: the term of node %d went from %d to %d", i, term, now)
+					}
+				}
+				a.slowLinks(0, electionTimeout/10)
+				a.leader()
+			})
+		})
+	}
+}
+
 // The vote file has two copies, so two syncs are the least.
 func TestElection_StoresTermAndVoteTogether(t *testing.T) {
 	var syncs [3]atomic.Int32

@@ -438,7 +438,7 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, r
 		return errVoting
 	}
 	t.election.fitTimer() // raft may store its own vote next
-	answer, err := t.callVoter(id, transport.MethodPreVote, wire.EncodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
+	answer, err := t.askForPreVote(id, wire.EncodeVote(req.Term, req.LastLogIndex, req.LastLogTerm, false))
 	if err != nil {
 		return err
 	}
