@@ -12,12 +12,16 @@ import (
 // at an append (resendTime) and the longest pause before the next one, 10 s (replication.go: replicateTo).
 const holdTimeout = 30 * time.Second
 
+// followTimeout replaces holdTimeout once the member has caught up.
+const followTimeout = time.Second
+
 // logHolds keeps the entries in the log that follow a snapshot which is sent to a member.
 //
 // The leader goes on to take snapshots meanwhile. If the log were truncated after each of them as
 // usual, the entries after the sent one would be missing when it has arrived, and the member would
 // need another snapshot: under load, forever. So a member holds the log from the moment when its
-// snapshot is sent until it has caught up.
+// snapshot is sent until it has caught up, and then for as long as it follows. With few trailing entries, a slightly
+// slower member would otherwise need the next snapshot immediately.
 //
 // Other nodes do not hold their logs for it. After a change of leadership, the member may need one
 // more snapshot.
@@ -36,8 +40,10 @@ type logHold struct {
 	// last is the index of the last entry that the member has. It and all later ones stay in the
 	// log: an append names the term of the entry before the new ones.
 	last uint64
-	// expires is zero while the snapshot is being sent.
-	expires time.Time
+	// answered is when the member last accepted an append or the snapshot. It is zero while the snapshot is being sent.
+	answered time.Time
+	// caughtUp is true once the log was truncated without a limit for this member.
+	caughtUp bool
 }
 
 func newLogHolds(log *slog.Logger, bytesMax func() int64, lastProgress func(raft.ServerID) time.Time) *logHolds {
@@ -56,7 +62,7 @@ func (h *logHolds) advance(id raft.ServerID, last uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if hold, ok := h.members[id]; ok && last >= hold.last { // otherwise a late answer from before the snapshot
-		h.members[id] = logHold{last: last, expires: time.Now().Add(holdTimeout)}
+		h.members[id] = logHold{last: last, answered: time.Now(), caughtUp: hold.caughtUp}
 	}
 }
 
@@ -65,7 +71,7 @@ func (h *logHolds) receiving(id raft.ServerID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	hold, ok := h.members[id]
-	return ok && hold.expires.IsZero()
+	return ok && hold.answered.IsZero()
 }
 
 // release ends the hold of a member.
@@ -76,18 +82,19 @@ func (h *logHolds) release(id raft.ServerID) {
 }
 
 // limit returns up to which entry the log may be truncated, at most to. It releases the members
-// that have caught up or have stopped, and if the log is too large, all others too.
+// that have stopped, and if the log is too large, all that need those entries.
 func (h *logHolds) limit(to uint64, logBytes int64) uint64 {
 	tooLarge := h.bytesMax != nil && logBytes > h.bytesMax() // before the lock, because it asks the disk
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	limit := to
 	for id, hold := range h.members {
-		receiving := hold.expires.IsZero()
 		switch {
-		case !receiving && (hold.last > to || time.Now().After(hold.expires) && time.Since(h.lastProgress(id)) > holdTimeout):
+		case h.hasStopped(id, hold):
 			delete(h.members, id)
 		case hold.last > to: // it needs none of these entries
+			hold.caughtUp = !hold.answered.IsZero()
+			h.members[id] = hold
 		case tooLarge:
 			h.log.Warn("truncating the log before a member has caught up: clients write faster than it receives the state, which is sent again",
 				"member", id, "bytes", logBytes)
@@ -97,4 +104,13 @@ func (h *logHolds) limit(to uint64, logBytes int64) uint64 {
 		}
 	}
 	return limit
+}
+
+// hasStopped reports whether a member that has received its snapshot no longer receives entries.
+func (h *logHolds) hasStopped(id raft.ServerID, hold logHold) bool {
+	timeout := holdTimeout
+	if hold.caughtUp {
+		timeout = followTimeout
+	}
+	return !hold.answered.IsZero() && min(time.Since(hold.answered), time.Since(h.lastProgress(id))) > timeout
 }

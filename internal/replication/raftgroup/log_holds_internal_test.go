@@ -43,6 +43,9 @@ func TestLogHolds_Limit(t *testing.T) {
 		h.begin("b", 100)
 		h.advance("b", 201)
 		want("the member has caught up", 200, 200)
-		want("the member has caught up before", 300, 300)
+		h.advance("b", 298)
+		want("the member is slightly behind again", 300, 297)
+		time.Sleep(followTimeout + 1)
+		want("the member has caught up, and then stopped", 300, 300)
 	})
 }

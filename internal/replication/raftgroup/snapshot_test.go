@@ -182,6 +182,29 @@ func TestGroup_Snapshot_LogIsHeldForItsReceiver(t *testing.T) {
 	})
 }
 
+func TestGroup_Snapshot_IsSentOnceToAMemberThatLagsRepeatedly(t *testing.T) {
+	testkit.Long(t)
+	inClusterOf(t, 3, func(_ int, config *raftgroup.Config, _ *wal.Options) {
+		config.SnapshotEntries, config.TrailingEntries = 50, 10
+	}, func(t *testing.T, c *cluster) {
+		lead := c.leader()
+		lagging := c.dropFromLog(lead)
+		stop := c.write(lead)
+		c.start(lagging)
+		for range 3 {
+			c.delay(lagging, 0)
+			time.Sleep(1400 * time.Millisecond)
+			c.delay(lagging, 200*time.Millisecond)
+			time.Sleep(600 * time.Millisecond)
+		}
+		stop()
+		c.converge(-1)
+		if n := c.installed(lagging); n != 1 {
+			t.Errorf("%d snapshots were installed, want 1", n)
+		}
+	})
+}
+
 // A member that is too slow for the writes does not fill the disk of the leader. It gets the state
 // once the writes stop.
 func TestGroup_Snapshot_HeldLogIsLimited(t *testing.T) {
