@@ -143,6 +143,7 @@ func edit[R any](a *actor, change func(*rows.Editor) (R, error)) (result R, err 
 		if isAnswer := err == nil || code == quorate.CodeNotFound || code == quorate.CodeFailed; !uncertain || isAnswer && !fenced {
 			return result, err
 		}
+		a.logEvent("%s repeats an edit after n%d has answered: %v", a.name, l.machine.index, err)
 	}
 	return result, a.ctx.Err()
 }
