@@ -115,6 +115,39 @@ func TestUpdateOnce_Conflict_LeavesTheIDFree(t *testing.T) {
 	})
 }
 
+// The deadline passes while the call is queued, and while it waits for its turn in an entry. The calls ahead of it are
+// brief, because a slow one would end the entry.
+func TestUpdateOnce_DeadlineBeforeTheRun_LeavesTheIDFree(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startBank(t, 3, 1, 0)
+		defer c.close()
+		leader := c.nodes[c.leader()]
+		for i, timeout := range []time.Duration{100 * time.Microsecond, 300 * time.Microsecond} {
+			time.Sleep(100 * time.Millisecond)
+			var ahead sync.WaitGroup
+			for range 2 {
+				ahead.Go(func() {
+					if err := leader.Update(t.Context(), func(*quorate.Tx) error { time.Sleep(200 * time.Microsecond); return nil }); err != nil {
+						t.Error(err)
+					}
+				})
+				time.Sleep(10 * time.Microsecond)
+			}
+			id := quorate.CallID(timeout.String())
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			_, err := quorate.UpdateOnce(ctx, leader, id, deposit)
+			cancel()
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("within %v: got %v, want the deadline", timeout, err)
+			}
+			ahead.Wait()
+			if got, err := quorate.UpdateOnce(t.Context(), leader, id, deposit); got != int64(i+1) || err != nil {
+				t.Errorf("after %v, the retry got %d, %v; want %d", timeout, got, err, i+1)
+			}
+		}
+	})
+}
+
 func TestUpdateOnce_LostReply_IsUnknownUntilItIsRetried(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startBank(t, 3, 1, 0)

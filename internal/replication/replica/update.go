@@ -130,7 +130,7 @@ func (u *update) runHere(ctx context.Context) {
 }
 
 // errNotRun is the error of a function whose caller gave up before the function could run.
-var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the function could run")
+var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "%w", uncached("the deadline passed before the function could run"))
 
 // runOnLeader runs the function on this node, which leads: on the goroutine of the caller, in its turn
 // among the commands of a batch.

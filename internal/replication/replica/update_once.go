@@ -137,12 +137,12 @@ func readRun(run []byte) (answer quorate.Reply, transaction []byte, err error) {
 }
 
 // errRunAgain is the reply to a run whose reads are out of date.
-var errRunAgain = quorate.Errorf(quorate.CodeUnavailable, "%w", outdatedRun{})
+var errRunAgain = quorate.Errorf(quorate.CodeUnavailable, "%w", uncached(keptChanging))
 
-// outdatedRun is the cause of errRunAgain.
-type outdatedRun struct{}
+// uncached is the cause of an error that is not the function's own answer.
+type uncached string
 
-func (outdatedRun) Error() string { return keptChanging }
+func (e uncached) Error() string { return string(e) }
 
 // Awaited tells the state machine not to cache the reply, so that the id stays free: see index.Awaited.
-func (outdatedRun) Awaited() {}
+func (uncached) Awaited() {}
