@@ -20,7 +20,7 @@ func (w *simulation) completeCommitted() {
 	}
 }
 
-// This is figure 8 of the Raft paper. The last entry of term 2 is committed in term 4, and replaces one of term 3.
+// As in figure 8 of the Raft paper, an entry of term 2 is committed in term 4, and replaces one of term 3.
 func TestSimulation_CompleteCommitted(t *testing.T) {
 	w := newSimulation(t, plan{})
 	for _, terms := range [][]uint64{{1, 2, 4, 4, 4}, {1, 3}, {1, 2, 2}} {
