@@ -23,14 +23,19 @@ import (
 // commits, and a state that keeps up. So each follower checks in with its leader:
 //
 //	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy, 2 its state is distrusted, 4 unusable,
-//	          8 its previous check-in got no answer)
+//	          8 its previous check-in or ping got no answer)
 //	answer    u8 1 | commit index u64 | flags u8 (1 serves)
+//
+// Forwarded calls have their own connection, which a lost large message can block. So the follower pings it too.
 
 const (
 	// checkInsPerTimeout is how often a healthy follower checks in within an election timeout.
 	checkInsPerTimeout = 2
 	// contactTimeouts is for how many election timeouts a check-in counts. One that is lost changes nothing.
 	contactTimeouts = 2
+	// blockedTimeouts is for how many election timeouts forwarded calls count as blocked after their blocked connection has
+	// ended. The next connection works until the large call is retried, and then takes time to be found blocked.
+	blockedTimeouts = 4
 	// failedReadsMax is how many reads in a row may fail on a healthy leader.
 	failedReadsMax = 1
 )
@@ -40,6 +45,7 @@ var (
 	// ErrNoLeader is the error of a node that knows no leader.
 	ErrNoLeader      = errors.New("there is no leader")
 	errNotCaughtUp   = errors.New("the state of the node has not caught up")
+	errCallsBlocked  = errors.New("the connection on which this node forwards calls to the leader is blocked; its path may lose large packets")
 	errLeaderWaits   = errors.New("the leader is not committing, or cannot confirm reads")
 	errNotCommitting = errors.New("this node leads, but its log entries are not being committed")
 	errNotConfirmed  = errors.New("this node leads, but no majority confirms its reads")
@@ -120,10 +126,17 @@ type contact struct {
 	answered time.Time
 	serves   bool
 	failure  error
+	// pingWaited is how long a ping on the connection for calls had been unanswered at the last check-in. blocked is when
+	// that was last too long, and zero if the same connection has answered since.
+	pingWaited time.Duration
+	blocked    time.Time
+	// term is the last one in which the state was compared with a commit index, and termJoined the first such time.
+	term       uint64
+	termJoined time.Time
 	// goal is a commit index that a leader named at goalSet; 0 before the first.
 	goal    uint64
 	goalSet time.Time
-	// keepsUp is true from when the state reaches a goal within an election timeout until it misses one by stall.HangTimeouts.
+	// keepsUp is true from when the state reaches a goal within an election timeout until it misses one by toleratedLag.
 	keepsUp bool
 }
 
@@ -137,6 +150,8 @@ func (c *contact) health(leader transport.Member, timeout time.Duration) error {
 		return fmt.Errorf("this node hears from the leader, but cannot reach it at %s: %w", leader.Addr, c.failure)
 	case silent:
 		return fmt.Errorf("the leader at %s has not answered this node yet", leader.Addr)
+	case c.isBlocked(timeout):
+		return errCallsBlocked
 	case !c.serves:
 		return errLeaderWaits
 	case !c.keepsUp:
@@ -145,12 +160,30 @@ func (c *contact) health(leader transport.Member, timeout time.Duration) error {
 	return nil
 }
 
+// isBlocked reports whether forwarded calls are blocked. The caller holds mu.
+func (c *contact) isBlocked(timeout time.Duration) bool {
+	return time.Since(c.blocked) <= blockedTimeouts*timeout
+}
+
+// notePing takes the result of a ping on the connection for calls. A delay that also failed a check-in is not counted twice.
+func (c *contact) notePing(answered bool, waited, timeout time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case answered && c.pingWaited > 0:
+		c.blocked = time.Time{}
+	case waited >= timeout && c.failure == nil:
+		c.blocked = time.Now()
+	}
+	c.pingWaited = waited
+}
+
 // note takes the result of a check-in.
 func (c *contact) note(leader transport.NodeID, serves bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leader != leader {
-		c.leader, c.answered = leader, time.Time{}
+		c.leader, c.answered, c.blocked = leader, time.Time{}, time.Time{}
 	}
 	c.failure = err
 	if err == nil {
@@ -158,28 +191,39 @@ func (c *contact) note(leader transport.NodeID, serves bool, err error) {
 	}
 }
 
-// isUnanswered reports whether the last check-in was with a leader, and has failed.
-func (c *contact) isUnanswered(leader transport.NodeID) bool {
+// isUnanswered reports whether the last check-in was with a leader, and it or its ping has got no answer. The leader reacts
+// only if that lasts.
+func (c *contact) isUnanswered(leader transport.NodeID, timeout time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.leader == leader && c.failure != nil
+	return c.leader == leader && (c.failure != nil || c.pingWaited > 0 || c.isBlocked(timeout))
 }
 
-// compare takes the commit index of a leader that serves, and the index that the state reflects.
-func (c *contact) compare(commit, applied uint64, timeout time.Duration) {
+// compare takes the commit index of a leader that serves in a term, and the index that the state reflects.
+func (c *contact) compare(term, commit, applied uint64, timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.term != term {
+		c.term, c.termJoined = term, time.Now()
+	}
 	waited := time.Since(c.goalSet)
+	tolerated := c.keepsUp && waited <= c.toleratedLag(timeout)
 	switch {
 	case applied >= commit:
 		c.keepsUp = true
 	case applied >= c.goal:
-		c.keepsUp = c.goal > 0 && (waited <= timeout || c.keepsUp && waited <= stall.HangTimeouts*timeout)
+		c.keepsUp = c.goal > 0 && (waited <= timeout || tolerated)
 	default:
-		c.keepsUp = c.keepsUp && waited <= stall.HangTimeouts*timeout
+		c.keepsUp = tolerated
 		return
 	}
 	c.goal, c.goalSet = commit, time.Now()
+}
+
+// toleratedLag returns how late the state may reach the goal. The limit is lower early in a term: the link to the new leader
+// is untried, and calls may already have waited for the previous leader. The caller holds mu.
+func (c *contact) toleratedLag(timeout time.Duration) time.Duration {
+	return min(max(c.goalSet.Sub(c.termJoined), contactTimeouts*timeout), stall.HangTimeouts*timeout)
 }
 
 // keepContact checks in with each leader until the group closes. A node that cannot serve tries again sooner.
@@ -213,16 +257,19 @@ type checkIn struct {
 	priority  int64
 	healthy   bool
 	condition leaderpolicy.Condition
-	// unanswered is true if the answer to its previous check-in has not arrived in time.
+	// unanswered is true if the answer to its previous check-in or ping has not arrived in time.
 	unanswered bool
 }
 
 // checkIn checks in once. It does not wait for the answer after changed is closed.
 func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan struct{}) {
-	ctx, cancel := context.WithTimeout(g.ctx, g.config.ElectionTimeout)
+	timeout := g.config.ElectionTimeout
+	ctx, cancel := context.WithTimeout(g.ctx, timeout)
 	defer cancel()
+	answered, waited := g.config.RPC.transport.Ping(leader, transport.Calls)
+	g.contact.notePing(answered, waited, timeout)
 	own := g.condition()
-	request := wire.Encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
+	request := wire.Encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID, timeout))
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.Body)
 	var commit uint64
 	var serves bool
@@ -235,7 +282,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 		err = d.End()
 	}
 	if err == nil && serves && commit > 0 {
-		g.contact.compare(commit, g.appliedOrCovered(), g.config.ElectionTimeout)
+		g.contact.compare(g.Term.Index(), commit, g.appliedOrCovered(), timeout)
 	}
 	// Last, or a node that returns after an absence would be healthy for a moment with its old state.
 	g.contact.note(leader.ID, serves, err)

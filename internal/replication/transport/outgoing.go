@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -46,6 +47,13 @@ type outgoing struct {
 	ready chan struct{}
 	// retired is when new calls began to use another connection. Only the writer uses it.
 	retired time.Time
+	// pinged is when Transport.Ping last sent a ping; zero if never.
+	pinged moment
+	// advanced is true if a pong has arrived since then, or the answer to a newer call than any answered before. The answer to an
+	// older call, which has waited on the other side, does not show that frames still get there.
+	advanced atomic.Bool
+	// newestAnswered is the highest id of an answer. Only the reader uses it.
+	newestAnswered uint64
 
 	// mu guards the fields below. writer.mu may be locked while it is held.
 	mu sync.Mutex
@@ -115,10 +123,15 @@ func (o *outgoing) handle(f frame) error {
 	switch f.form {
 	case formPong:
 		o.writer.notePing(f)
+		o.advanced.Store(true)
 		return nil
 	case formAnswer, formFailure:
 	default:
 		return fmt.Errorf("%w: form %d from an acceptor", errMalformed, f.form)
+	}
+	if f.id > o.newestAnswered {
+		o.newestAnswered = f.id
+		o.advanced.Store(true)
 	}
 	o.mu.Lock()
 	done := o.outstanding[f.id]

@@ -65,6 +65,24 @@ func (t *Transport) LastProgress(to Member, class Class) time.Time {
 // LastCongestion returns when a slow frame last advanced on any connection. Other frames then queue on the link.
 func (t *Transport) LastCongestion() time.Time { return t.counters.congested.get() }
 
+// Ping sends a ping on the connection of a class to a member, unless the previous one is unanswered. It does not wait, and
+// returns the result of the previous ping: that it was answered, or else how long it has waited. Progress of the frames before
+// the ping counts as an answer. Both results are zero without a connection, and for the first ping of a connection.
+func (t *Transport) Ping(to Member, class Class) (answered bool, waited time.Duration) {
+	o := t.established(route{to, class})
+	if o == nil {
+		return false, 0
+	}
+	previous := o.pinged.get()
+	answered = o.advanced.Swap(false) || o.writer.progress.get().After(previous)
+	if !answered && !previous.IsZero() {
+		return false, time.Since(previous)
+	}
+	o.pinged.setNow()
+	_ = o.writer.ping() // it fails only on a connection that has ended
+	return !previous.IsZero(), 0
+}
+
 // Disconnect closes the connection of a class to a member, if there is one. Its queued frames are dropped, and its
 // outstanding calls fail.
 func (t *Transport) Disconnect(to Member, class Class) {
