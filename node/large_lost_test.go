@@ -122,3 +122,30 @@ func TestFollower_ThatGetsNoEntriesFromANewLeader_IsSoonNotReady(t *testing.T) {
 		}
 	})
 }
+
+func TestPriority_IsNotPostponedByFailingSnapshots(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.change = func(i int, config *node.Config) {
+			config.Name, config.SnapshotEntries, config.TrailingEntries = host(i), 10, 5
+			config.LeaderPriority = []int{0, 1, 0}[i]
+		}
+		for i := range c.nodes {
+			c.start(i)
+		}
+		defer c.close()
+		c.ready()
+		c.makeLeader(1)
+		c.makeLeader(0) // node 1 now waits for its cooldown
+		c.net.LimitWrites(host(0), host(2), mtuBytes)
+		defer c.keepPuttingLarge(0)()
+		time.Sleep(25 * time.Second)
+		if leader := c.leader(); leader != 0 {
+			t.Fatalf("node %d leads during the cooldown", leader)
+		}
+		time.Sleep(15 * time.Second)
+		if leader := c.leader(); leader != 1 {
+			t.Errorf("node %d leads, want node 1", leader)
+		}
+	})
+}

@@ -55,7 +55,8 @@ type Situation struct {
 	Priority  int64
 	Condition Condition
 	Voters    []Voter
-	// Snapshotting is true while the leader sends a snapshot, which a handover would cancel.
+	// Snapshotting is true while the leader sends a snapshot, which a handover would cancel. An attempt after a failed one does
+	// not count, since the attempts may never end.
 	Snapshotting bool
 	// Claims are in any order. ReasonPriority and ReasonDamaged need none.
 	Claims []Claim

@@ -30,6 +30,8 @@ type follower struct {
 	// that append invalid, so that sending it again is no progress.
 	failedTerm uint64
 	rejects    bool
+	// snapshotFailedTerm is the term in which a snapshot has broken off since then; 0 if none has.
+	snapshotFailedTerm uint64
 	// checkedIn is when the member last checked in, and report what it said. answered is when it last said that the
 	// answers arrive.
 	checkedIn, answered time.Time
@@ -45,7 +47,7 @@ func (f *follower) noteStored(term, last uint64) {
 		f.advanced = f.accepted
 	}
 	f.stored, f.storedTerm = last, term
-	f.failedTerm, f.rejects = 0, false
+	f.failedTerm, f.rejects, f.snapshotFailedTerm = 0, false, 0
 }
 
 // get returns what is known of a member, without its address.
