@@ -101,7 +101,8 @@ func (w *simulation) injectAilment(f fault, p *machine, dice *rand.Rand) {
 			}
 		})
 	case largeLost:
-		w.impairFor(f, w.cutLinks(isolate, p.index, dice), func(from, to string, on bool) {
+		directions := []kind{isolate, oneWay}[f.Dice%2]
+		w.impairFor(f, w.cutLinks(directions, p.index, dice), func(from, to string, on bool) {
 			if on {
 				w.net.LimitWrites(from, to, packetBytesMax)
 			} else {

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/node"
@@ -23,6 +24,8 @@ const (
 	priorityTimeouts = 18
 	// cooldownTimeouts is how long a preferred node may wait after it has lost leadership, with the time to notice that.
 	cooldownTimeouts = 30 + 4
+	// observeTimeouts is how long a new leader observes a preferred node, with the time to hand over.
+	observeTimeouts = 10 + 2
 )
 
 const (
@@ -30,6 +33,8 @@ const (
 	callSteps = 4
 	// pausesMax is for the pauses that do not shrink with the election timeout, such as between retries.
 	pausesMax = time.Second
+	// lostSnapshotTime is when a snapshot that gets nowhere has failed: after 10 s of silence, found by the next ping.
+	lostSnapshotTime = 12 * time.Second
 )
 
 // period is a time in which the faults do not change. Only sampleNodes uses it.
@@ -43,10 +48,11 @@ type period struct {
 	misleading, waitingSince [machinesMax]time.Duration
 	// unready is for how long each node has said that it is not ready, although it must be.
 	unready [machinesMax]time.Duration
-	// leader is the node that was seen to lead the newest term, and elected holds those that took over in this period.
-	leader  *process
-	term    uint64
-	elected machineSet
+	// leader is the node that was seen to lead the newest term, from electedAt. elected holds those that took over in this period.
+	leader    *process
+	term      uint64
+	electedAt time.Duration
+	elected   machineSet
 }
 
 // disturb notes an event that may keep any call waiting for d, and is no part of a condition.
@@ -63,7 +69,7 @@ func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
 	w.disturbedMu.Unlock()
 	p := &w.period
 	if c := w.condition(); c != p.condition || disturbed > p.began {
-		*p = period{condition: c, must: c.mustServe(), began: w.now(), leader: p.leader, term: p.term}
+		*p = period{condition: c, must: c.mustServe(), began: w.now(), leader: p.leader, term: p.term, electedAt: p.electedAt}
 	}
 	if w.plan.Ailing && p.must == 0 {
 		w.servingSince.Store(int64(w.now())) // a leader may confirm reads, and yet commit nothing
@@ -166,17 +172,31 @@ func (w *simulation) checkElection(l *process, term uint64) {
 	case w.plan.Ailing && p.must != 0 && p.elected.has(i):
 		w.fail("stable", "n%d is elected again in term %d, although no fault has begun or ended since %v", i, term, p.began)
 	}
-	p.leader, p.term = l, term
+	p.leader, p.term, p.electedAt = l, term, w.now()
 	p.elected |= 1 << i
+}
+
+// preferredBy returns the time from which the priority of a machine must have taken effect.
+func (w *simulation) preferredBy(m *machine) time.Duration {
+	p := &w.period
+	due := p.began + p.campaigning + w.bound(priorityTimeouts)
+	if m.led > 0 {
+		cooled := m.led + w.bound(cooldownTimeouts)
+		due = max(due, cooled)
+		if p.electedAt <= cooled { // a node with a lower priority may have taken over meanwhile
+			due = max(due, p.electedAt+w.bound(observeTimeouts))
+		}
+	}
+	if slices.Contains(w.plan.Kinds, largeLost) && p.must != p.voters {
+		due += lostSnapshotTime // the leader waits for one attempt
+	}
+	return due
 }
 
 // checkPreferred checks that a node of a healthy majority has no higher priority than the leader.
 func (w *simulation) checkPreferred(l *process) {
 	p, priorities := &w.period, w.plan.Priorities
-	if priorities == nil || p.leader == nil || w.now()-p.began <= p.campaigning+w.bound(priorityTimeouts) {
-		return
-	}
-	if led := l.machine.led; led > 0 && w.now()-led <= w.bound(cooldownTimeouts) {
+	if priorities == nil || p.leader == nil || w.now() <= w.preferredBy(l.machine) {
 		return
 	}
 	if i, leader := l.machine.index, p.leader.machine.index; priorities[i] > priorities[leader] {

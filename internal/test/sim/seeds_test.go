@@ -195,3 +195,26 @@ func TestStandby_ReplacesAVoterThatIsAway(t *testing.T) {
 		})
 	}
 }
+
+// Few random plans have a leader that loses large packets, hands over, and then catches up once before its entries are lost.
+func TestHonesty_WhileLargePacketsAreLost(t *testing.T) {
+	testkit.Long(t)
+	const outbound, inbound = 1, 3
+	for name, dice := range map[string]uint64{"both directions": 13886893982670036352, "to the leader": inbound, "from the leader": outbound} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlan(1626347619)
+			last := &p.Faults[len(p.Faults)-1]
+			if last.Kind != largeLost || last.Aim != "leader" {
+				t.Fatalf("the plan ends with the fault %v", last)
+			}
+			last.Dice = dice
+			p.Safety = 16 * time.Second
+			for i := range p.Faults {
+				p.Faults[i].For = 9 * time.Second
+			}
+			if r := runPlan(t, p); len(r.sim.findings) > 0 {
+				t.Error(r.sim.findings)
+			}
+		})
+	}
+}
