@@ -3,8 +3,10 @@ package node_test
 import (
 	"context"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,11 +20,16 @@ import (
 
 const mtuBytes = 1400
 
-// inLossyCluster runs a test on three ready nodes, of which node 0 leads.
-func inLossyCluster(t *testing.T, test func(t *testing.T, c *cluster)) {
+// inLossyCluster runs a test on three ready nodes, of which node 0 leads. change may be nil.
+func inLossyCluster(t *testing.T, change func(c *cluster, i int, config *node.Config), test func(t *testing.T, c *cluster)) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		c.change = func(i int, config *node.Config) { config.Name = host(i) }
+		c.change = func(i int, config *node.Config) {
+			config.Name = host(i)
+			if change != nil {
+				change(c, i, config)
+			}
+		}
 		for i := range c.nodes {
 			c.start(i)
 		}
@@ -71,48 +78,52 @@ func (c *cluster) readyWithin(i int, period time.Duration) (ready time.Duration)
 	return ready
 }
 
-// The follower receives all entries, and its check-ins are answered.
-func TestFollower_WhoseForwardedCallsAreLost_IsNotReady(t *testing.T) {
-	inLossyCluster(t, func(t *testing.T, c *cluster) {
-		c.net.LimitWrites(host(1), host(0), mtuBytes)
-		defer c.keepPuttingLarge(1)()
-		time.Sleep(2500 * time.Millisecond)
-		if err := c.nodes[1].Health(); err == nil || !strings.Contains(err.Error(), "forwards") {
-			t.Errorf("the health of a follower whose calls are lost is %v", err)
-		}
-		// The connection is replaced twice meanwhile.
-		if ready := c.readyWithin(1, 25*time.Second); ready > 0 {
-			t.Errorf("the follower was ready for %v while its calls were lost", ready)
-		}
-		if leader := c.leader(); leader != 0 {
-			t.Errorf("node %d leads because of the path of one follower", leader)
-		}
-		c.net.LimitWrites(host(1), host(0), 0)
-		time.Sleep(time.Second)
-		if err := c.nodes[1].Health(); err != nil {
-			t.Errorf("after the fault: %v", err)
-		}
-	})
-}
-
-// The leader commits its own calls.
-func TestLeader_ThatLosesForwardedCalls_IsReplaced(t *testing.T) {
-	inLossyCluster(t, func(t *testing.T, c *cluster) {
-		c.net.LimitWrites(host(1), host(0), mtuBytes)
-		c.net.LimitWrites(host(2), host(0), mtuBytes)
-		defer c.keepPuttingLarge(1, 2)()
-		time.Sleep(4 * time.Second)
-		for i := 1; i <= 2; i++ {
-			if err := c.putLarge(t.Context(), i); err != nil {
-				t.Errorf("a large write through node %d: %v", i, err)
+// The followers receive all entries, and their check-ins are answered. As leaders, they would commit nothing.
+func TestFollowers_WhoseForwardedCallsAreLost_AreNotReady(t *testing.T) {
+	// A TLS handshake is larger than the MTU too.
+	for name, losesHandshakes := range map[string]bool{"calls": false, "calls and handshakes": true} {
+		t.Run(name, func(t *testing.T) {
+			var dialsHang atomic.Bool
+			change := func(c *cluster, i int, config *node.Config) {
+				config.Dial = func(ctx context.Context, to string) (net.Conn, error) {
+					for i != 0 && dialsHang.Load() && ctx.Err() == nil {
+						time.Sleep(10 * time.Millisecond)
+					}
+					return c.net.Host(host(i)).Dial(ctx, to)
+				}
 			}
-		}
-	})
+			inLossyCluster(t, change, func(t *testing.T, c *cluster) {
+				limit := func(bytes int) {
+					c.net.LimitWrites(host(1), host(0), bytes)
+					c.net.LimitWrites(host(2), host(0), bytes)
+					dialsHang.Store(losesHandshakes && bytes > 0)
+				}
+				limit(mtuBytes)
+				defer c.keepPuttingLarge(1, 2)()
+				time.Sleep(2500 * time.Millisecond)
+				if err := c.nodes[1].Health(); err == nil || !strings.Contains(err.Error(), "forwards") {
+					t.Errorf("the health of a follower whose calls are lost is %v", err)
+				}
+				// The connection is replaced at least twice meanwhile.
+				if ready := c.readyWithin(1, 25*time.Second); ready > 0 {
+					t.Errorf("the follower was ready for %v while its calls were lost", ready)
+				}
+				if err := c.putLarge(t.Context(), 0); err != nil || c.leader() != 0 {
+					t.Errorf("node %d leads, and a write through node 0 returns %v", c.leader(), err)
+				}
+				limit(0)
+				time.Sleep(5 * time.Second)
+				if err := c.nodes[1].Health(); err != nil {
+					t.Errorf("after the fault: %v", err)
+				}
+			})
+		})
+	}
 }
 
 // The calls of the follower may have waited for the previous leader too, so the two delays must not add up.
 func TestFollower_ThatGetsNoEntriesFromANewLeader_IsSoonNotReady(t *testing.T) {
-	inLossyCluster(t, func(t *testing.T, c *cluster) {
+	inLossyCluster(t, nil, func(t *testing.T, c *cluster) {
 		c.net.LimitWrites(host(1), host(2), mtuBytes)
 		c.makeLeader(1)
 		c.ready()
@@ -124,17 +135,11 @@ func TestFollower_ThatGetsNoEntriesFromANewLeader_IsSoonNotReady(t *testing.T) {
 }
 
 func TestPriority_IsNotPostponedByFailingSnapshots(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.change = func(i int, config *node.Config) {
-			config.Name, config.SnapshotEntries, config.TrailingEntries = host(i), 10, 5
-			config.LeaderPriority = []int{0, 1, 0}[i]
-		}
-		for i := range c.nodes {
-			c.start(i)
-		}
-		defer c.close()
-		c.ready()
+	change := func(_ *cluster, i int, config *node.Config) {
+		config.SnapshotEntries, config.TrailingEntries = 10, 5
+		config.LeaderPriority = []int{0, 1, 0}[i]
+	}
+	inLossyCluster(t, change, func(t *testing.T, c *cluster) {
 		c.makeLeader(1)
 		c.makeLeader(0) // node 1 now waits for its cooldown
 		c.net.LimitWrites(host(0), host(2), mtuBytes)
@@ -143,7 +148,7 @@ func TestPriority_IsNotPostponedByFailingSnapshots(t *testing.T) {
 		if leader := c.leader(); leader != 0 {
 			t.Fatalf("node %d leads during the cooldown", leader)
 		}
-		time.Sleep(15 * time.Second)
+		time.Sleep(25 * time.Second) // the first attempt may begin just before the cooldown ends
 		if leader := c.leader(); leader != 1 {
 			t.Errorf("node %d leads, want node 1", leader)
 		}

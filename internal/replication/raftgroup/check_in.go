@@ -21,10 +21,11 @@ import (
 // commits, and a state that keeps up. So each follower checks in with its leader:
 //
 //	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy, 2 its state is distrusted, 4 unusable,
-//	          8 its previous check-in or ping got no answer)
+//	          8 its previous check-in got no answer)
 //	answer    u8 1 | commit index u64 | flags u8 (1 serves)
 //
-// Forwarded calls have their own connection, which a lost large message can block. So the follower pings it too.
+// Forwarded calls have their own connection, which a lost large message can block. So the follower pings it too. The
+// leader does not learn the result: it cannot tell whose path is at fault, and a successor with that path would commit nothing.
 
 const (
 	// checkInsPerTimeout is how often a healthy follower checks in within an election timeout.
@@ -34,6 +35,8 @@ const (
 	// blockedTimeouts is for how many election timeouts forwarded calls count as blocked after their blocked connection has
 	// ended. The next connection works until the large call is retried, and then takes time to be found blocked.
 	blockedTimeouts = 4
+	// dialRoundTrips is how many round trips a ping may wait for a new connection: TCP, TLS and the handshake.
+	dialRoundTrips = 4
 )
 
 // contact is what a follower has learned from its check-ins.
@@ -41,11 +44,12 @@ type contact struct {
 	// mu guards the fields below.
 	mu sync.Mutex
 	// leader is the last one that was asked. It last answered at answered, which is zero if it has not, and said
-	// whether it serves. failure is the error of the last check-in.
-	leader   transport.NodeID
-	answered time.Time
-	serves   bool
-	failure  error
+	// whether it serves. failure is the error of the last check-in, and roundTrip its duration.
+	leader    transport.NodeID
+	answered  time.Time
+	serves    bool
+	failure   error
+	roundTrip time.Duration
 	// pingWaited is how long a ping on the connection for calls had been unanswered at the last check-in. blocked is when
 	// that was last too long, and zero if the same connection has answered since.
 	pingWaited time.Duration
@@ -56,8 +60,9 @@ type contact struct {
 	// goal is a commit index that a leader named at goalSet; 0 before the first.
 	goal    uint64
 	goalSet time.Time
-	// keepsUp is true from when the state reaches a goal within an election timeout until it misses one by toleratedLag.
-	keepsUp bool
+	// keepsUp is true from when the state reaches a goal within an election timeout until it misses one by stall.HangTimeouts.
+	// overdue is true while the state misses the goal by more than toleratedLag.
+	keepsUp, overdue bool
 }
 
 // health returns why a follower of a leader cannot serve, or nil.
@@ -70,19 +75,14 @@ func (c *contact) health(leader transport.Member, timeout time.Duration) error {
 		return fmt.Errorf("this node hears from the leader, but cannot reach it at %s: %w", leader.Addr, c.failure)
 	case silent:
 		return fmt.Errorf("the leader at %s has not answered this node yet", leader.Addr)
-	case c.isBlocked(timeout):
+	case time.Since(c.blocked) <= blockedTimeouts*timeout:
 		return errCallsBlocked
 	case !c.serves:
 		return errLeaderWaits
-	case !c.keepsUp:
+	case !c.keepsUp || c.overdue:
 		return errNotCaughtUp
 	}
 	return nil
-}
-
-// isBlocked reports whether forwarded calls are blocked. The caller holds mu.
-func (c *contact) isBlocked(timeout time.Duration) bool {
-	return time.Since(c.blocked) <= blockedTimeouts*timeout
 }
 
 // notePing takes the result of a ping on the connection for calls. A delay that also failed a check-in is not counted twice.
@@ -92,31 +92,30 @@ func (c *contact) notePing(answered bool, waited, timeout time.Duration) {
 	switch {
 	case answered && c.pingWaited > 0:
 		c.blocked = time.Time{}
-	case waited >= timeout && c.failure == nil:
+	case waited >= timeout+dialRoundTrips*c.roundTrip && c.failure == nil:
 		c.blocked = time.Now()
 	}
 	c.pingWaited = waited
 }
 
 // note takes the result of a check-in.
-func (c *contact) note(leader transport.NodeID, serves bool, err error) {
+func (c *contact) note(leader transport.NodeID, serves bool, roundTrip time.Duration, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leader != leader {
 		c.leader, c.answered, c.blocked = leader, time.Time{}, time.Time{}
 	}
-	c.failure = err
+	c.failure, c.roundTrip = err, roundTrip
 	if err == nil {
 		c.answered, c.serves = time.Now(), serves
 	}
 }
 
-// isUnanswered reports whether the last check-in was with a leader, and it or its ping has got no answer. The leader reacts
-// only if that lasts.
-func (c *contact) isUnanswered(leader transport.NodeID, timeout time.Duration) bool {
+// isUnanswered reports whether the last check-in was with a leader, and has failed.
+func (c *contact) isUnanswered(leader transport.NodeID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.leader == leader && (c.failure != nil || c.pingWaited > 0 || c.isBlocked(timeout))
+	return c.leader == leader && c.failure != nil
 }
 
 // compare takes the commit index of a leader that serves in a term, and the index that the state reflects.
@@ -127,23 +126,23 @@ func (c *contact) compare(term, commit, applied uint64, timeout time.Duration) {
 		c.term, c.termJoined = term, time.Now()
 	}
 	waited := time.Since(c.goalSet)
-	tolerated := c.keepsUp && waited <= c.toleratedLag(timeout)
+	c.overdue = applied < min(commit, c.goal) && waited > c.toleratedLag(timeout)
 	switch {
 	case applied >= commit:
 		c.keepsUp = true
 	case applied >= c.goal:
-		c.keepsUp = c.goal > 0 && (waited <= timeout || tolerated)
+		c.keepsUp = c.goal > 0 && (waited <= timeout || c.keepsUp && waited <= stall.HangTimeouts*timeout)
 	default:
-		c.keepsUp = tolerated
+		c.keepsUp = c.keepsUp && waited <= stall.HangTimeouts*timeout
 		return
 	}
 	c.goal, c.goalSet = commit, time.Now()
 }
 
-// toleratedLag returns how late the state may reach the goal. The limit is lower early in a term: the link to the new leader
-// is untried, and calls may already have waited for the previous leader. The caller holds mu.
+// toleratedLag returns a limit that is lower than stall.HangTimeouts early in a term: the link to the new leader is untried, and
+// calls may already have waited for the previous leader. The caller holds mu.
 func (c *contact) toleratedLag(timeout time.Duration) time.Duration {
-	return min(max(c.goalSet.Sub(c.termJoined), contactTimeouts*timeout), stall.HangTimeouts*timeout)
+	return max(c.goalSet.Sub(c.termJoined), contactTimeouts*timeout)
 }
 
 // keepContact checks in with each leader until the group closes. A node that cannot serve tries again sooner.
@@ -177,7 +176,7 @@ type checkIn struct {
 	priority  int64
 	healthy   bool
 	condition leaderpolicy.Condition
-	// unanswered is true if the answer to its previous check-in or ping has not arrived in time.
+	// unanswered is true if the answer to its previous check-in has not arrived in time.
 	unanswered bool
 }
 
@@ -189,7 +188,8 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	answered, waited := g.config.RPC.transport.Ping(leader, transport.Calls)
 	g.contact.notePing(answered, waited, timeout)
 	own := g.condition()
-	request := wire.Encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID, timeout))
+	request := wire.Encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
+	sent := time.Now()
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.Body)
 	var commit uint64
 	var serves bool
@@ -205,7 +205,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 		g.contact.compare(g.Term.Index(), commit, g.appliedOrCovered(), timeout)
 	}
 	// Last, or a node that returns after an absence would be healthy for a moment with its old state.
-	g.contact.note(leader.ID, serves, err)
+	g.contact.note(leader.ID, serves, time.Since(sent), err)
 }
 
 // handleCheckIn answers a follower. It returns no error, which the follower would take for that of an older release.

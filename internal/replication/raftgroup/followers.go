@@ -30,7 +30,7 @@ type follower struct {
 	// that append invalid, so that sending it again is no progress.
 	failedTerm uint64
 	rejects    bool
-	// snapshotFailedTerm is the term in which a snapshot has broken off since then; 0 if none has.
+	// snapshotFailedTerm is the term in which a snapshot has failed since then, although heartbeats were answered; 0 if none has.
 	snapshotFailedTerm uint64
 	// checkedIn is when the member last checked in, and report what it said. answered is when it last said that the
 	// answers arrive.

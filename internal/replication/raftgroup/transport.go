@@ -469,9 +469,11 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	} else {
 		t.config.Counters.Snapshots.Failed.Add(1)
 		t.holds.release(id) // the next attempt sends the newest snapshot
-		if !errors.Is(err, transport.ErrUnsent) {
-			t.followers.update(transport.NodeID(id), func(f *follower) { f.snapshotFailedTerm = req.Term })
-		}
+		t.followers.update(transport.NodeID(id), func(f *follower) {
+			if time.Since(f.heartbeat) < contactTimeouts*t.config.ElectionTimeout {
+				f.snapshotFailedTerm = req.Term
+			}
+		})
 	}
 	if err != nil {
 		if reader, ok := data.(io.Closer); ok {

@@ -67,9 +67,12 @@ func (t *Transport) LastCongestion() time.Time { return t.counters.congested.get
 
 // Ping sends a ping on the connection of a class to a member, unless the previous one is unanswered. It does not wait, and
 // returns the result of the previous ping: that it was answered, or else how long it has waited. Progress of the frames before
-// the ping counts as an answer. Both results are zero without a connection, and for the first ping of a connection.
+// the ping counts as an answer. Both results are zero for the first ping of a connection, which may still be dialing, and
+// if there is no connection.
 func (t *Transport) Ping(to Member, class Class) (answered bool, waited time.Duration) {
-	o := t.established(route{to, class})
+	t.mu.Lock()
+	o := t.outgoing[route{to, class}]
+	t.mu.Unlock()
 	if o == nil {
 		return false, 0
 	}

@@ -41,6 +41,9 @@ func newAilingPlan(r *rand.Rand, p plan, number uint64) plan {
 		}
 		// The preferred node leads before the fault, and has time to return after it.
 		f.At, f.For, p.Safety = f.At+priorityTimeouts*p.ElectionTimeout, f.For+6*time.Second, (priorityTimeouts+1)*p.ElectionTimeout
+		if k == largeLost {
+			f.For += lostSnapshotTime
+		}
 	} else {
 		p.Safety = 8 * time.Second
 	}
@@ -101,8 +104,11 @@ func (w *simulation) injectAilment(f fault, p *machine, dice *rand.Rand) {
 			}
 		})
 	case largeLost:
-		directions := []kind{isolate, oneWay}[f.Dice%2]
-		w.impairFor(f, w.cutLinks(directions, p.index, dice), func(from, to string, on bool) {
+		ways := w.cutLinks(isolate, p.index, dice)
+		if f.Dice%2 == 1 {
+			ways = w.linksFrom(p.index)
+		}
+		w.impairFor(f, ways, func(from, to string, on bool) {
 			if on {
 				w.net.LimitWrites(from, to, packetBytesMax)
 			} else {

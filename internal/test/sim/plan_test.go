@@ -148,7 +148,7 @@ const (
 	allLinksSlow   kind = "all-links-slow" // all messages take equally long
 	packetsLost    kind = "packets-lost"   // as oneWay, and lasting
 	firewall       kind = "firewall"       // one node cannot dial, or cannot be dialed
-	largeLost      kind = "large-lost"     // the links of one node lose large messages only, in one direction or both
+	largeLost      kind = "large-lost"     // the links of one node lose large messages only, perhaps just those that it sends
 	refusedEntry   kind = "refused-entry"  // entries are damaged, and followers refuse them
 	higherTerm     kind = "higher-term"    // the target of a transfer dies and returns, and then another node dies
 	lostWindow     kind = "lost-window"    // a leader does not learn the outcome of several entries in flight

@@ -199,8 +199,7 @@ func TestStandby_ReplacesAVoterThatIsAway(t *testing.T) {
 // Few random plans have a leader that loses large packets, hands over, and then catches up once before its entries are lost.
 func TestHonesty_WhileLargePacketsAreLost(t *testing.T) {
 	testkit.Long(t)
-	const outbound, inbound = 1, 3
-	for name, dice := range map[string]uint64{"both directions": 13886893982670036352, "to the leader": inbound, "from the leader": outbound} {
+	for name, dice := range map[string]uint64{"both directions": 13886893982670036352, "from the leader": 1} {
 		t.Run(name, func(t *testing.T) {
 			p := newPlan(1626347619)
 			last := &p.Faults[len(p.Faults)-1]
