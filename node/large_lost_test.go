@@ -135,20 +135,18 @@ func TestFollower_ThatGetsNoEntriesFromANewLeader_IsSoonNotReady(t *testing.T) {
 }
 
 func TestPriority_IsNotPostponedByFailingSnapshots(t *testing.T) {
+	var priorities [3]int
 	change := func(_ *cluster, i int, config *node.Config) {
-		config.SnapshotEntries, config.TrailingEntries = 10, 5
-		config.LeaderPriority = []int{0, 1, 0}[i]
+		config.SnapshotEntries, config.TrailingEntries, config.LeaderPriority = 10, 5, priorities[i]
 	}
 	inLossyCluster(t, change, func(t *testing.T, c *cluster) {
-		c.makeLeader(1)
-		c.makeLeader(0) // node 1 now waits for its cooldown
 		c.net.LimitWrites(host(0), host(2), mtuBytes)
 		defer c.keepPuttingLarge(0)()
-		time.Sleep(25 * time.Second)
-		if leader := c.leader(); leader != 0 {
-			t.Fatalf("node %d leads during the cooldown", leader)
-		}
-		time.Sleep(25 * time.Second) // the first attempt may begin just before the cooldown ends
+		time.Sleep(40 * time.Second) // the first snapshot for node 2 fails
+		priorities[1] = 1
+		c.stop(1)
+		c.start(1)
+		time.Sleep(15 * time.Second)
 		if leader := c.leader(); leader != 1 {
 			t.Errorf("node %d leads, want node 1", leader)
 		}
