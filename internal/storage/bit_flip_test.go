@@ -7,6 +7,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,6 +90,47 @@ func (w *witness) judge(fs vfs.FS) (outcome, error) {
 		return older, fmt.Errorf("the state is at %d", m.Index)
 	}
 	return harmless, nil
+}
+
+// Pebble stops reading its manifest at the first invalid record. What it opens then must accept the missing entries again.
+func TestOpen_AfterDamageToTheManifest_CatchesUpOrRefuses(t *testing.T) {
+	mem := vfs.NewMem()
+	entries := randomEntries(seeded(1), 1, 40, 60)
+	var want uint64
+	// The second run begins a new manifest, whose first record lists the table of the first run.
+	for part := range slices.Chunk(entries, len(entries)/2) {
+		s := mustOpen(t, mem)
+		must(t, apply(s, part))
+		must(t, s.Flush())
+		want = mustHash(t, s)
+		mustClose(t, s)
+	}
+	all, manifest := files(t, mem), ""
+	for name := range all {
+		if strings.HasPrefix(name, "MANIFEST-") {
+			manifest = max(manifest, name)
+		}
+	}
+	intact := all[manifest]
+	for at := 0; at < len(intact); at += testkit.Size(5, 1, 1) {
+		flipped := bytes.Clone(intact)
+		flipped[at] ^= 1
+		for damage, content := range map[string][]byte{"a flipped bit": flipped, "the end of the file": intact[:at]} {
+			all[manifest] = content
+			s, err := storage.Open(options(diskOf(t, all)))
+			if errors.Is(err, storage.ErrDamaged) {
+				continue
+			}
+			must(t, err)
+			must(t, apply(s, slices.DeleteFunc(slices.Clone(entries), func(e effects) bool { return e.index <= s.Meta().Index })))
+			must(t, s.Flush())
+			must(t, s.ReclaimAll(t.Context()))
+			if mustHash(t, s) != want {
+				t.Errorf("with %s at byte %d, the state has wrong contents", damage, at)
+			}
+			mustClose(t, s)
+		}
+	}
 }
 
 // TestOpen_AfterAnyFlippedBit flips bits of every file of a small state. An older state is

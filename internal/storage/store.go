@@ -278,6 +278,9 @@ func Open(o Options) (*Store, error) {
 		return nil, openError(o.Dir, err)
 	}
 	m, err := loadMeta(s.db)
+	if err == nil {
+		err = s.checkSequence()
+	}
 	if err == nil && m == (Meta{}) {
 		err = s.checkEmpty()
 	}

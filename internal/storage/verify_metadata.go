@@ -50,6 +50,26 @@ func (s *Store) VerifyMetadata() (rewritten []string, err error) {
 	return append(rewritten, manifest.path), nil
 }
 
+// checkSequence returns an error if Pebble, which has just opened, would reuse the sequence numbers of its tables.
+//
+// Pebble takes an invalid record for the end of its manifest, which usually gives an older state. But the first record lists
+// the tables, and only the second has the last sequence number (version_set.go: createManifest). Without the second, the
+// rows of those tables are invisible at first, later replace newer rows, and make a compaction panic.
+func (s *Store) checkSequence() error {
+	snapshot := s.db.NewSnapshot() // Pebble shows its next sequence number only in this way
+	next := s.db.Metrics().Snapshots.EarliestSeqNum
+	levels, err := s.db.SSTables()
+	if err := errors.Join(err, snapshot.Close()); err != nil {
+		return err
+	}
+	for _, table := range slices.Concat(levels...) {
+		if table.LargestSeqNum >= next {
+			return fmt.Errorf("%w: the manifest has lost records: it ends before the writes of table %s", ErrDamaged, table.FileNum)
+		}
+	}
+	return nil
+}
+
 // replaceFile replaces a file atomically and durably.
 func (s *Store) replaceFile(c fileCopy) error {
 	draft := s.fs.PathJoin(s.dir, "temporary.000000"+draftSuffix)
