@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strings"
@@ -329,4 +330,29 @@ func TestWatch_BusyWriters_GoFirst(t *testing.T) {
 			running.Wait()
 		})
 	}
+}
+
+func TestWatch_ReadsALargeEntryOnceInEachStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		withNode(t, func(n *node) {
+			n.write(put("small", "value"))
+			before := n.revision()
+			large := make([]byte, 300<<10)
+			_, _ = rand.NewChaCha8([32]byte{}).Read(large) // it cannot be compressed
+			n.write(put("large", string(large)))
+			n.write(put("small", "newer"))
+			n.restart()
+			all, stop := watch(t, n, before)
+			defer stop()
+			if c := <-all; c.Reset || len(c.Rows) == 0 || c.Rows[0].Key != "large" {
+				t.Fatalf("the watch does not begin with the large row: reset %v, %d rows", c.Reset, len(c.Rows))
+			}
+			synctest.Wait()
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			if reads := n.readBytes / len(large); reads == 0 || reads > n.steps {
+				t.Errorf("the large entry was read %d times in %d steps", reads, n.steps)
+			}
+		})
+	})
 }

@@ -45,6 +45,8 @@ type node struct {
 	first   uint64
 	reads   int // of entries
 	steps   int
+	// readBytes is the size of the entries that were read.
+	readBytes int
 }
 
 // withNode runs f with a node whose leader has begun its term.
@@ -137,6 +139,7 @@ func (n *node) Entry(_ context.Context, index uint64) (statemachine.Entry, error
 	if n.reads++; index < n.first {
 		return statemachine.Entry{}, feed.ErrGone
 	}
+	n.readBytes += len(n.entries[index-1].Data)
 	return n.entries[index-1], nil
 }
 

@@ -124,17 +124,17 @@ func (b *block) add(h *entry.Header, writes []byte) error {
 // blocks reads blocks from the log, and keeps the newest.
 type blocks struct {
 	machine  *statemachine.Machine
-	log      Log
 	bytesMax int
 	// lock guards the fields below. It is held while the log is read, so that watchers at the same revision
 	// read it once, and all of them together with one processor.
 	lock   chan struct{}
-	cached []*block // in the order in which they were read
+	log    recentLog // keeps entries only while the lock is held
+	cached []*block  // in the order in which they were read
 	bytes  int
 }
 
 func newBlocks(machine *statemachine.Machine, log Log, bytesMax int) *blocks {
-	return &blocks{machine: machine, log: log, bytesMax: bytesMax, lock: make(chan struct{}, 1)}
+	return &blocks{machine: machine, log: recentLog{Log: log}, bytesMax: bytesMax, lock: make(chan struct{}, 1)}
 }
 
 // after returns a block with the first entry after a revision, which is less than that of the state. It
@@ -154,6 +154,7 @@ func (bs *blocks) after(ctx context.Context, revision uint64) (b *block, read bo
 			at = b.end
 		}
 	}
+	defer bs.log.forget()
 	state := bs.machine.Position()
 	if at.Revision == 0 {
 		if at, err = bs.seek(ctx, revision, state); err != nil {
