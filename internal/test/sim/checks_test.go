@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/node"
 )
 
@@ -216,13 +217,27 @@ func (w *simulation) checkReleases() {
 	began := w.now()
 	for _, p := range w.survivors() {
 		for w.ctx.Err() == nil && w.plan.mixed() && p.program() == service && !p.isOut() && !w.runsNewRelease(p) {
-			if w.now()-began > releaseTransferMax {
-				w.fail("progress", "%v after the last fault n%d gets no answer to operations of its release: %+v", releaseTransferMax, p.index, w.statuses())
+			if w.now()-began > releaseTransferMax && w.now()-began > recoverMax+w.passedOverFor(p) {
+				w.fail("progress", "%v after the last fault n%d gets no answer to operations of its release: %+v", w.now()-began, p.index, w.statuses())
 				return
 			}
 			w.sleep(20 * time.Millisecond)
 		}
 	}
+}
+
+// passedOverFor returns for how long a machine is not chosen as the leader, because it was replaced for being slow. It
+// returns 0 if that has never happened.
+func (w *simulation) passedOverFor(p *machine) time.Duration {
+	handovers := 0
+	for _, reason := range []leaderpolicy.Reason{leaderpolicy.ReasonSlowLinks, leaderpolicy.ReasonSlowDisk, leaderpolicy.ReasonNotCommitting} {
+		handovers += w.countEvents(w.now(), fmt.Sprintf("n%d: handing over leadership reason=%s", p.index, reason))
+	}
+	if handovers == 0 {
+		return 0
+	}
+	const cooldownMin, doublingsMax = 30, 5 // docs/reference/health.md
+	return cooldownMin * w.plan.ElectionTimeout << min(handovers-1, doublingsMax)
 }
 
 // runsNewRelease reports whether an operation of the newer release is answered through a machine.
