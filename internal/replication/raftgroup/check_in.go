@@ -25,7 +25,7 @@ import (
 //	answer    u8 1 | commit index u64 | flags u8 (1 serves)
 //
 // Forwarded calls have their own connection, which a lost large message can block. So the follower pings it too. The
-// leader does not learn the result: it cannot tell whose path is at fault, and a successor with that path would commit nothing.
+// result causes no handover: the leader cannot tell whose path is at fault, and a successor with that path would commit nothing.
 
 const (
 	// checkInsPerTimeout is how often a healthy follower checks in within an election timeout.
