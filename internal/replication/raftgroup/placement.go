@@ -66,15 +66,12 @@ func newPlacement(g *Group) *placement {
 	return &placement{group: g, woken: make(chan struct{}, 1), requests: make(chan transferRequest), suggested: make(map[suggestion]time.Time)}
 }
 
-// Suggest gives a reason why a member should lead instead of this node, or any voter if to names none. It returns immediately.
+// Suggest gives a reason why a voter should lead instead of this node, or any voter if to is empty. It returns immediately.
 // The caller repeats it for as long as the reason lasts.
 func (g *Group) Suggest(reason leaderpolicy.Reason, to transport.NodeID) {
 	term, err := g.LeaderTerm()
 	if err != nil {
 		return
-	}
-	if !isVoter(g.servers(), to) {
-		to = "" // a voter may have the same release as that standby
 	}
 	p := g.placement
 	p.mu.Lock()

@@ -16,7 +16,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/inflight"
-	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -261,7 +260,7 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 	supported, older := run.supported(calls)
 	if older != nil {
 		// Last, so that the sender learns from the reply which operation is new before it leads.
-		defer run.group.Suggest(leaderpolicy.ReasonUnknownOperation, from.ID)
+		defer run.suggestSuccessor(from.ID, calls[supported])
 	}
 	valid, invalid := check(s.service, s.machine.Guard().Validate(s.service, calls[:supported]), nil)
 	replies := invalid.Merge(route(run.router, ctx, valid))

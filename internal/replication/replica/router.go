@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,8 @@ type router struct {
 	tags atomic.Uint64
 	// untraced is the last leader that did not accept traces.
 	untraced legacyLeader
+	// askedVoters has the id of each voter that suggestSuccessor is asking, or has asked within askAgainAfter.
+	askedVoters sync.Map
 }
 
 // route executes queries on the state of this node, and all other calls on the leader.
@@ -128,8 +131,7 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 // node that supports them: it gets the leadership.
 func (r *router) supported(calls []quorate.Call) (int, error) {
 	for i := range calls {
-		op, ok := bridge.Lookup(r.service, &calls[i])
-		if raw := bridge.Raw(&calls[i]); raw.Refusal != nil || ok && !bridge.Signature(op).Newer(raw.Args) {
+		if bridge.Raw(&calls[i]).Refusal != nil || knowsCall(r.service, &calls[i]) {
 			continue
 		}
 		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet", bridge.QualifiedName(&calls[i]))

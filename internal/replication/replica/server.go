@@ -39,6 +39,7 @@ func (s *server) register(port *transport.Transport) {
 	port.Handle(transport.Calls, transport.MethodWaitTraced, s.serveWait)
 	port.Handle(transport.Calls, transport.MethodWithdraw, s.serveWithdraw)
 	port.Handle(transport.Calls, transport.MethodSettle, s.serveSettle)
+	port.Handle(transport.Calls, transport.MethodKnowsCall, s.serveKnowsCall)
 	port.Handle(transport.Control, transport.MethodReadIndexInTerm, s.serveReadIndexInTerm)
 	port.Handle(transport.Calls, transport.MethodExecute, s.serveExecute)
 	port.Handle(transport.Control, transport.MethodReadIndex, s.serveReadIndex)

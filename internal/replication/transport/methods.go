@@ -42,6 +42,7 @@ const (
 	MethodUpdateOnce      Method = 40
 	MethodExecuteTraced   Method = 56 // MethodExecuteShaped whose calls may have traces
 	MethodWaitTraced      Method = 57 // the same for MethodWait
+	MethodKnowsCall       Method = 58
 )
 
 // The methods of the other parts of a replica.

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/replication/leaderpolicy"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// The request of MethodKnowsCall is entry.AppendCalls of one call, which is not executed. The reply is empty if the member's
+// release of the service knows the operation and all its arguments, and otherwise an error.
+
+// askAgainAfter is the pause between two such requests to a voter. It is shorter than the time for which a suggestion counts.
+const askAgainAfter = 500 * time.Millisecond
+
+// suggestSuccessor suggests the voters that know a forwarded call which this leader does not know. It returns immediately.
+//
+// A standby cannot lead, so for its calls the voters are asked. A wrong guess would cost an election and double the cooldown.
+func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
+	if !r.group.IsLeader() {
+		return
+	}
+	if slices.Contains(r.group.Voters(), string(sender)) {
+		r.group.Suggest(leaderpolicy.ReasonUnknownOperation, sender)
+		return
+	}
+	encode := sync.OnceValue(func() []byte { return entry.AppendCalls(nil, []quorate.Call{call}) })
+	for _, voter := range r.group.OtherVoters() {
+		if _, asked := r.askedVoters.LoadOrStore(voter.ID, true); asked {
+			continue
+		}
+		request := encode()
+		r.calls.RunUntilClosing(func(ctx context.Context) {
+			defer r.askedVoters.Delete(voter.ID)
+			if mayKnowCall(ctx, r.port, voter, request) {
+				r.group.Suggest(leaderpolicy.ReasonUnknownOperation, voter.ID)
+			}
+			backoff.Sleep(ctx, askAgainAfter)
+		})
+	}
+}
+
+// mayKnowCall reports whether a voter knows a call, or cannot tell because it runs Quorate v0.3.0 or older. The transport ends
+// the request if the voter is silent.
+func mayKnowCall(ctx context.Context, port *transport.Transport, voter transport.Member, request []byte) bool {
+	_, err := port.Call(ctx, voter, transport.Calls, transport.MethodKnowsCall, request)
+	return err == nil || transport.IsNotServed(err, transport.Calls, transport.MethodKnowsCall)
+}
+
+func (s *server) serveKnowsCall(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+	calls, _, err := entry.ReadCalls(body)
+	if err == nil && (len(calls) != 1 || !knowsCall(s.service, &calls[0])) {
+		err = errors.New("this release of the service does not know the call")
+	}
+	reply(nil, err)
+}
+
+// knowsCall reports whether a service has the operation of a call, and all its arguments.
+func knowsCall(service *quorate.Service, call *quorate.Call) bool {
+	op, ok := bridge.Lookup(service, call)
+	return ok && !bridge.Signature(op).Newer(bridge.Raw(call).Args)
+}
