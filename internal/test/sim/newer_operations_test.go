@@ -3,10 +3,14 @@ package sim_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // releaseTransferMax is how long it may take until a node with the newer release leads: that reason
@@ -15,17 +19,65 @@ const releaseTransferMax = recoverMax + 10*time.Second
 
 // checkReleases checks that every node with the newer release gets its new operations answered,
 // even if others stay with the older release: a leader that does not know them transfers
-// leadership.
+// leadership. A standby cannot lead, so a rollout that has reached no voter continues with one voter.
 func (w *simulation) checkReleases() {
 	began := w.now()
 	for _, p := range w.survivors() {
 		for w.ctx.Err() == nil && w.plan.mixed() && p.program() == service && !p.isOut() && !w.runsNewRelease(p) {
-			if w.now()-began > releaseTransferMax && w.now()-began > recoverMax+w.passedOverFor(p) {
-				w.fail("progress", "%v after the last fault n%d gets no answer to operations of its release: %+v", w.now()-began, p.index, w.statuses())
+			successors := w.successorsFor(p)
+			if len(successors) == 0 {
+				c, _ := w.newestConfiguration()
+				w.machineOf(c.voters[0]).upgrade()
+				began = w.now()
+			}
+			waited := w.now() - began
+			isDue := func(successor *machine) bool { return waited > recoverMax+w.passedOverFor(successor) }
+			if waited > releaseTransferMax && slices.ContainsFunc(successors, isDue) {
+				w.fail("progress", "%v after the last fault n%d gets no answer to operations of its release: %+v", waited, p.index, w.statuses())
 				return
 			}
 			w.sleep(20 * time.Millisecond)
 		}
+	}
+}
+
+// successorsFor returns the machines that may get the leadership for the calls of an upgraded machine: that machine if it
+// votes, and otherwise all upgraded voters.
+func (w *simulation) successorsFor(caller *machine) (upgraded []*machine) {
+	c, _ := w.newestConfiguration()
+	for _, id := range c.voters {
+		p := w.machineOf(id)
+		if p == caller {
+			return []*machine{p}
+		}
+		if p.program() == service {
+			upgraded = append(upgraded, p)
+		}
+	}
+	return upgraded
+}
+
+func (w *simulation) machineOf(id string) *machine {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.machines[w.disks[id].machine]
+}
+
+// checkSuccessor checks that a handover for an unknown operation goes to the newer release. It gets each record that a node
+// logs. Only in core plans does no machine return to the older release.
+func (w *simulation) checkSuccessor(r slog.Record) {
+	if w.plan.Product != nil || r.Message != "handing over leadership" {
+		return
+	}
+	attributes := make(map[string]string)
+	for a := range r.Attrs {
+		attributes[a.Key] = a.Value.String()
+	}
+	if attributes["reason"] != leaderpolicy.ReasonUnknownOperation.String() {
+		return
+	}
+	if p := w.machineOf(attributes["member"]); p.program() != service {
+		w.fail("successor", "n%d gets the leadership for an operation that it does not know either", p.index)
 	}
 }
 
@@ -53,4 +105,25 @@ func (w *simulation) runsNewRelease(p *machine) bool {
 	defer cancel()
 	_, err := quorate.Do(ctx, l.node, heldCommand{Key: "missing"})
 	return err == nil
+}
+
+// In few random plans, only a standby has the newer release.
+func TestNewerOperations_ThroughAStandby(t *testing.T) {
+	testkit.Long(t)
+	p := quietPlan(10 * time.Second)
+	p.Nodes, p.Clocks, p.Members, p.ReplaceAfter = 4, make([]clockPlan, 4), true, time.Minute
+	p.Upgrades = []upgrade{{0, -1}, {1, -1}, {2, -1}, {3, -1}}
+	w := runPlanWith(t, p, func(w *simulation) {
+		w.faults.Go(func() {
+			w.sleep(2 * time.Second)
+			c, _ := w.newestConfiguration()
+			w.machineOf(c.learners[0]).upgrade()
+		})
+	}).sim
+	if len(w.findings) > 0 {
+		t.Error(w.findings)
+	}
+	if upgrades := w.countEvents(w.now(), " is upgraded"); upgrades != 2 {
+		t.Errorf("%d machines were upgraded, want the standby and one voter:\n%s", upgrades, w.events.String())
+	}
 }
