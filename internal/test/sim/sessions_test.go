@@ -4,11 +4,15 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/lease"
 )
 
@@ -157,11 +161,7 @@ func (c *lockClients) abandonSessions(random *rand.Rand) {
 // awaitExpiry waits until the entry of a session is deleted, and checks when that was.
 func (c *lockClients) awaitExpiry(k *sessionLink, key string) {
 	w := c.sim
-	for {
-		_, err := quorate.Ask(c.late, k, entryDeleted{key}, quorate.Wait(k.ttl+time.Second))
-		if err == nil {
-			break
-		}
+	for !c.awaitDeletion(k, key) {
 		if c.late.Err() != nil {
 			c.failLate("session-late", "a session that was renewed at %v has not expired", k.renewed)
 			return
@@ -181,6 +181,30 @@ func (c *lockClients) awaitExpiry(k *sessionLink, key string) {
 	}
 }
 
+// awaitDeletion makes one attempt to wait until an entry is deleted, and reports whether it is.
+//
+// Only the call timeout ends a query whose read hangs, and a plan with that fault has a call timeout of hours. In such a plan
+// the link moves to the next node after the time that an attempt takes with the default call timeout.
+func (c *lockClients) awaitDeletion(k *sessionLink, key string) bool {
+	wait, turn := k.ttl+time.Second, k.turn.Load()
+	ask := func() bool {
+		_, err := quorate.Ask(c.late, k, entryDeleted{key}, quorate.Wait(wait))
+		return err == nil
+	}
+	if !slices.Contains(c.sim.plan.Kinds, hungReads) {
+		return ask()
+	}
+	answer := make(chan bool, 1)
+	c.calls.Go(func() { answer <- ask() })
+	select {
+	case deleted := <-answer:
+		return deleted
+	case <-time.After(wait + engine.ReplyWaitMin):
+		k.turn.CompareAndSwap(turn, turn+1)
+		return false
+	}
+}
+
 // entryDeleted is blocked while an entry of package lease exists.
 type entryDeleted struct{ Key string }
 
@@ -189,4 +213,38 @@ func (e entryDeleted) Read(view *quorate.View) (bool, error) {
 		return false, quorate.Blocked(nil)
 	}
 	return true, nil
+}
+
+// In few random plans, the expiry of a session is awaited through the node whose reads hang.
+func TestExpiry_AwaitedThroughAHungNode(t *testing.T) {
+	testkit.Long(t)
+	p := newPlan(1710960139) // the reads of n2 hang for 22 s, while n0 leads
+	p.Faults[0].At, p.Safety = 13*time.Second, 42*time.Second
+	w := runPlanWith(t, p, func(w *simulation) {
+		w.faults.Go(func() {
+			for w.countEvents(w.now(), "the reads of n2 hang") == 0 && w.faultsDone.Err() == nil {
+				w.sleep(100 * time.Millisecond)
+			}
+			k := &sessionLink{sim: w, ttl: p.Locks.TTL, abandoned: true}
+			id, err := quorate.Do(w.faultsDone, k, lease.Open{TTL: k.ttl})
+			if err == nil {
+				_, err = quorate.Do(w.faultsDone, k, lease.Put{Key: "cold", Session: id})
+			}
+			if err != nil {
+				t.Errorf("open a session while the reads hang: %v", err)
+				return
+			}
+			stored, hung := w.machines[0].running().status().AppliedIndex, w.machines[2].running()
+			for hung.status().SnapshotIndex < stored && w.now() < k.tried+k.ttl {
+				w.acceptsWrites(w.machines[0]) // until a snapshot has moved the entry to the disk
+			}
+			k.turn.Store(2)
+			c := &lockClients{sim: w, late: w.ctx}
+			c.awaitExpiry(k, "cold")
+			c.calls.Wait()
+		})
+	}).sim
+	if len(w.findings) > 0 {
+		t.Error(w.findings)
+	}
 }
