@@ -115,6 +115,9 @@ type member struct {
 	disk *vfs.MemFS
 	// unscheduled makes the next node start without a scheduler.
 	unscheduled bool
+	// prepare gets the store of each later start before its first use. A fault that is set after launch
+	// can miss the first uploads, because a single member leads at once.
+	prepare func(*memStore)
 	// ahead is the time.Duration by which its wall clock is wrong.
 	ahead atomic.Int64
 	// process is nil while no node runs.
@@ -180,6 +183,9 @@ func (c *cluster) launch(m *member) {
 	c.t.Helper()
 	p := &process{host: c.net.Host(m.name), store: c.bucket.client(), endRun: func() {}}
 	c.stores = append(c.stores, p.store)
+	if m.prepare != nil {
+		m.prepare(p.store)
+	}
 	config := node.Config{
 		Dir: "data", Name: m.name, Peer: m.addr(), Alone: len(c.members) == 1,
 		SnapshotEntries: snapshotEntries, TrailingEntries: 1, LogRetention: backup.LogRetention,

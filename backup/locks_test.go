@@ -110,7 +110,7 @@ func TestScheduler_DamagedUploadIsLocked(t *testing.T) {
 				c.version(1)
 				before, _ := c.version(2)
 				store := c.stores[0]
-				s.damageUploads(c.leader(), suffix, func() { store.setAfterPut(nil) })
+				s.damageUploads(c.leader().store, suffix, func() { store.setAfterPut(nil) })
 				time.Sleep(10 * time.Second)
 				c.expectRightful()
 				s.expectVersion(before, 1)

@@ -13,9 +13,9 @@ import (
 
 var lockedForADay = policy{lock: day, refusal: backup.ErrLocked}
 
-// damageUploads damages each file with a suffix that a member stores, and then calls after.
-func (s *site) damageUploads(m *member, suffix string, after func()) {
-	m.store.setAfterPut(func(name string) {
+// damageUploads damages each file with a suffix that is put into a store, and then calls after.
+func (s *site) damageUploads(store *memStore, suffix string, after func()) {
+	store.setAfterPut(func(name string) {
 		if data := s.bucket.contents()[name].data; strings.HasSuffix(name, suffix) {
 			clear(data[len(data)-12:])
 			after()
@@ -35,9 +35,8 @@ func TestScheduler_DamagedUploads_LongFault(t *testing.T) {
 		},
 		"crashes": func(c *cluster) {
 			c.crash(c.members...)
-			c.launch(c.members[0])
-			c.setFault(damagesUploads)
-			c.start()
+			c.members[0].prepare = func(store *memStore) { store.setFault(damagesUploads) }
+			c.start(c.members...)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -84,7 +83,7 @@ func TestScheduler_DamagedUploads_OnlyBackups(t *testing.T) {
 		const every = 20 * time.Minute
 		s.bucket.setPolicy(lockedForADay)
 		c := s.launchOne(backup.Schedule{Every: every}, nil)
-		s.damageUploads(c.leader(), ".qbk", func() {})
+		s.damageUploads(c.leader().store, ".qbk", func() {})
 		c.version(1)
 		s.skip(every)
 		time.Sleep(every)
@@ -120,7 +119,7 @@ func TestScheduler_DamagedUploads_InterruptedVerification(t *testing.T) {
 				c := s.launchOne(hourly, nil)
 				c.version(1)
 				store, damaged := c.leader().store, make(chan struct{})
-				s.damageUploads(c.leader(), ".qlog", func() {
+				s.damageUploads(store, ".qlog", func() {
 					store.setAfterPut(nil)
 					store.setFault(tt.fault)
 					close(damaged)
@@ -156,9 +155,8 @@ func TestScheduler_DamagedUploads_InAGap(t *testing.T) {
 				s.storeEmpty(lost)
 			}
 			s.bucket.setPolicy(lockedForADay)
-			c.launch(c.members[0])
-			s.damageUploads(c.members[0], lost, func() {})
-			c.start()
+			c.members[0].prepare = func(store *memStore) { s.damageUploads(store, lost, func() {}) }
+			c.start(c.members...)
 			archived()
 			if markers := s.bucket.names(".damaged-upload"); !slices.Equal(markers, []string{lost + ".damaged-upload"}) {
 				t.Errorf("the markers are %v, want one for %s", markers, lost)
@@ -200,7 +198,7 @@ func TestScheduler_DamagedUploads_BeyondRepair(t *testing.T) {
 			c.version(1)
 		}
 		first, _ := c.version(1)
-		s.damageUploads(m, ".qlog", func() { m.store.setFault(fails) })
+		s.damageUploads(m.store, ".qlog", func() { m.store.setFault(fails) })
 		for m.status().FirstIndex <= first.Index {
 			c.version(1)
 		}
