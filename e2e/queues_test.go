@@ -22,7 +22,7 @@ import (
 const (
 	queueJobs  = 1000 // as in the programs
 	queueKills = 4
-	queueWait  = 2 * time.Minute
+	queueWait  = 2 * time.Minute // since the last progress
 )
 
 // jobQueue is a library with a program in testdata/queues. That prints "acknowledged job-N" or "done job-N".
@@ -115,18 +115,22 @@ func (q jobQueue) run(t *testing.T, dir, addr string, killAndRestart func(kill i
 	restarts := 0
 	var result jobCounts
 	var causes losses
+	progress := func() int { return len(printedJobs(producer, "acknowledged")) + len(printedJobs(worker, "done")) }
 	await := func(what string, reached func() bool) {
-		waitFor(t, queueWait, what, func() error {
-			if worker.Alive() != nil { // as a supervisor would
-				restarts++
-				worker.MustStart()
-			}
-			if !reached() {
-				return fmt.Errorf("%d jobs are acknowledged, and %d done; lost: %+v",
-					len(printedJobs(producer, "acknowledged")), len(printedJobs(worker, "done")), causes)
-			}
-			return nil
-		})
+		for done := false; !done; {
+			before := progress()
+			waitFor(t, queueWait, what, func() error {
+				if worker.Alive() != nil { // as a supervisor would
+					restarts++
+					worker.MustStart()
+				}
+				if done = reached(); !done && progress() <= before {
+					return fmt.Errorf("%d jobs are acknowledged, and %d done; lost: %+v",
+						len(printedJobs(producer, "acknowledged")), len(printedJobs(worker, "done")), causes)
+				}
+				return nil
+			})
+		}
 	}
 	for kill := range queueKills {
 		due := len(printedJobs(worker, "done")) + queueJobs/10
