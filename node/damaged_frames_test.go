@@ -234,6 +234,9 @@ func TestNode_DamagedFrames(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.alive(total)
 		c.converged()
+		if term := c.nodes[0].Status(t.Context()).Term; term > 1<<32-1<<20 {
+			t.Errorf("no backup with the term %#x can be restored", term)
+		}
 		t.Logf("%d damaged frames", total)
 	})
 }

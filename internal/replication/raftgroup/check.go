@@ -29,8 +29,8 @@ func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
 
 // checkTerm checks the term of any RPC or response.
 func (t *raftTransport) checkTerm(term uint64) error {
-	if !t.stable.reachable(term) {
-		return wire.Impossible("term %d after term %d: too many elections to be plausible", term, t.stable.term.Load())
+	if own := t.stable.term.Load(); !t.terms.admits(own, term) {
+		return wire.Impossible("term %d after term %d: too many elections to be plausible", term, own)
 	}
 	return nil
 }

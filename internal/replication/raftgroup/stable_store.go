@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -47,43 +46,10 @@ type stableStore struct {
 	changing sync.RWMutex
 	// term is the current term, durable. It changes only while changing is held.
 	term atomic.Uint64
-
-	// rising guards risen and rose.
-	rising sync.Mutex
-	// risen is by how much the term has risen, less one for each microsecond until rose.
-	risen uint64
-	rose  time.Time
-}
-
-// A term rises by one with each election. A member may have been away for many of them, but if it
-// adopted any term that it hears of, one wrong bit would take the cluster to the highest one, after
-// which no election is possible, also not after a restart.
-//
-// termRiseMax is how many elections a node can have missed: one a second for 136 years. A restored
-// cluster begins below it: see snapshots/history.go.
-const termRiseMax = snapshots.TermMax
-
-// reachable reports whether elections can have led from the current term to another one: up to
-// termRiseMax before the node started, and then one in a microsecond, far more than there can be. At
-// that rate 2^64 terms last for half a million years.
-func (s *stableStore) reachable(term uint64) bool {
-	current := s.term.Load()
-	return term <= current || term-current <= termRiseMax-s.rise(0)
-}
-
-// rise adds to risen, which is at most termRiseMax, and returns it.
-func (s *stableStore) rise(by uint64) uint64 {
-	s.rising.Lock()
-	defer s.rising.Unlock()
-	passed := time.Since(s.rose).Truncate(time.Microsecond)
-	s.rose = s.rose.Add(passed)
-	s.risen -= min(s.risen, uint64(passed.Microseconds()))
-	s.risen = min(s.risen+min(by, termRiseMax), termRiseMax)
-	return s.risen
 }
 
 func newStableStore(log *wal.Log, running *atomic.Bool) *stableStore {
-	s := &stableStore{log: log, running: running, rose: time.Now()}
+	s := &stableStore{log: log, running: running}
 	s.term.Store(log.Vote().Term)
 	return s
 }
@@ -133,7 +99,6 @@ func (s *stableStore) setTerm(term uint64) error {
 	if err := s.saveTerm(term); err != nil {
 		return err
 	}
-	s.rise(term - s.term.Load())
 	s.term.Store(term)
 	return nil
 }

@@ -3,11 +3,8 @@ package raftgroup
 import (
 	"errors"
 	"fmt"
-	"math"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -145,32 +142,4 @@ func TestStableStore_FailedWrite(t *testing.T) {
 		t.Error("the lock of the term is still held")
 	}
 	<-s.log.Failed()
-}
-
-// A node follows any elections that there can have been, and nodes that were led to a far term together
-// go on from there.
-func TestStableStore_Reachable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := stableOn(t, vfs.NewMem())
-		check := func(term uint64, want bool) {
-			t.Helper()
-			if got := s.reachable(term); got != want {
-				t.Errorf("term %d after %d is reachable: %v", term, s.term.Load(), got)
-			}
-		}
-		mustSucceed(t, s.setTerm(7))
-		time.Sleep(time.Second)
-		check(3, true)
-		check(7+termRiseMax, true)
-		check(8+termRiseMax, false)
-		check(math.MaxUint64, false)
-		mustSucceed(t, s.setTerm(7+termRiseMax))
-		check(8+termRiseMax, false)
-		for range 1000 { // often, and less than a microsecond apart
-			time.Sleep(100 * time.Nanosecond)
-			s.reachable(math.MaxUint64)
-		}
-		check(107+termRiseMax, true)
-		check(109+termRiseMax, false)
-	})
 }

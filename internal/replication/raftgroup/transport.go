@@ -25,6 +25,7 @@ type raftTransport struct {
 	members   *Configurations
 	holds     *logHolds
 	followers followers
+	terms     termLimit
 	election  *election
 	consumer  chan raft.RPC
 	// pipelines is the set of *pipeline that are not closed.

@@ -30,7 +30,7 @@ const (
 	revisionGap, termGap = 1 << 40, 1 << 20
 	// RevisionMax is the highest revision after which 255 histories can begin below 2^53, whatever the clock says.
 	RevisionMax = 1<<53 - 512*revisionGap
-	// TermMax is the highest term that a node with an empty log accepts.
+	// TermMax is the highest term that a node with an empty log accepts immediately.
 	TermMax = 1 << 32
 	// yearMax is the last year in which a history can begin. Unix time reaches TermMax in 2106.
 	yearMax = 2099
