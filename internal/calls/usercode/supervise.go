@@ -7,17 +7,20 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// Time is counted in checks and not by a clock, so a pause of the whole process abandons no call.
+// Time is counted from check to check, so that a pause of the whole process counts as one late check and abandons no call.
 const (
-	// timeoutChecks is how often a call is found running before it is abandoned.
+	// timeoutChecks is the number of checks that are due within the time limit.
 	timeoutChecks = 20
 	// observedChecks is the same for a Run with an Observer.
 	observedChecks = 200
+	// delayMax is the most that the delay of one check counts. While all processors are busy, even with the call itself, each
+	// check waits for one or two time slices of Go's scheduler, which take up to 20 ms each.
+	delayMax = 50 * time.Millisecond
 )
 
-// Observer is called at each check with the running call and its time so far. The time is 0, and the call may be nil,
-// if the call of the previous check has ended.
-type Observer func(call *quorate.Call, elapsed time.Duration)
+// Observer is called at each check with the running call, its time so far, and the total time of the work. The call's
+// time is 0, and the call may be nil, if the call of the previous check has ended.
+type Observer func(call *quorate.Call, elapsed, total time.Duration)
 
 // Supervise runs work on another goroutine and waits for it. work puts each call between r.Enter and r.Leave. If a call
 // exceeds the time limit or exits its goroutine, Supervise logs that and returns the error of the call. work then never
@@ -64,7 +67,8 @@ func (s *supervisor) watch(r *Run, watched int, observe Observer) error {
 		interval = max(g.limit/observedChecks, 1)
 	}
 	defer s.timer.Stop()
-	var elapsed time.Duration
+	var elapsed, total time.Duration
+	checked := time.Now()
 	for {
 		s.timer.Reset(interval)
 		select {
@@ -72,14 +76,23 @@ func (s *supervisor) watch(r *Run, watched int, observe Observer) error {
 			return err
 		case <-s.timer.C:
 		}
+		now := time.Now()
+		step := min(now.Sub(checked), interval+min(delayMax, g.limit/4))
+		checked = now
+		total += step
+
 		call, number := r.current()
-		if call == nil || number != watched {
+		switch {
+		case call == nil || number != watched:
 			watched, elapsed = number, 0
-		} else if !r.Queued.Load() {
-			elapsed += interval
+		case r.Queued.Load():
+		case elapsed == 0:
+			elapsed = interval // a short call must not look slow because the process was paused during it
+		default:
+			elapsed += step
 		}
 		if observe != nil {
-			observe(call, elapsed)
+			observe(call, elapsed, total)
 		}
 		if elapsed >= g.limit && g.abandon(r, number, InfoOf(call), g.limit, s.marker()) {
 			return tooSlow(call.Name, g.limit)

@@ -61,9 +61,9 @@ func (x *Execution) resolve(outcome Outcome) {
 const (
 	// slowAfter is the duration after which a call is logged as slow.
 	slowAfter = 100 * time.Millisecond
-	// entryChecks is after how many checks by the guard an entry ends. The calls that wait should not wait for all of
-	// a slow batch.
-	entryChecks = 10
+	// entriesPerTimeout divides the time limit of a call to get the time after which an entry ends. The calls that wait
+	// should not wait for all of a slow batch.
+	entriesPerTimeout = 20
 )
 
 // Execute runs calls one after the other on the current state, which does not change. Only a leader
@@ -130,19 +130,18 @@ func (r *runner) run(execute func()) {
 type slowCall struct {
 	call    *quorate.Call
 	elapsed time.Duration
-	checks  int
 }
 
 // observe implements usercode.Observer.
-func (r *runner) observe(call *quorate.Call, elapsed time.Duration) {
+func (r *runner) observe(call *quorate.Call, elapsed, total time.Duration) {
 	if elapsed == 0 {
 		r.chargeSlow()
 	}
 	if r.slow.elapsed < slowAfter && elapsed >= slowAfter {
 		r.machine.log.Warn("slow call blocks others", "operation", call.Name)
 	}
-	r.slow = slowCall{call, elapsed, r.slow.checks + 1}
-	r.stop.Store(r.slow.checks >= entryChecks)
+	r.slow = slowCall{call, elapsed}
+	r.stop.Store(total >= r.machine.timeout/entriesPerTimeout)
 }
 
 // chargeSlow counts the time of a call that was found running more than once.

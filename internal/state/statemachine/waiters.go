@@ -92,7 +92,7 @@ func (r *runner) fitsWaiter() bool {
 
 // executeWaiters runs waiters until none is ready or the entry is full.
 func (r *runner) executeWaiters() {
-	for !r.stop.Load() && r.fitsWaiter() {
+	for r.fitsWaiter() {
 		w, last := r.machine.room.Next()
 		if w == nil {
 			return
@@ -104,6 +104,9 @@ func (r *runner) executeWaiters() {
 		r.admission.Join(&w.Call, r.users, r.stamp.Term)
 		reply := r.execute(&w.Call)
 		r.answerWaiter(reply)
+		if r.stop.Load() {
+			return // only after a run, so that an entry makes progress even if this goroutine began late
+		}
 	}
 }
 
