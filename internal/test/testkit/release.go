@@ -73,25 +73,42 @@ func ReleaseNamed(t testing.TB, name string) Release {
 // File returns a file of the release, by its path from the root of the repository, and whether the release has it.
 func (r Release) File(t testing.TB, path string) (content string, found bool) {
 	t.Helper()
-	if len(r.git(t, "ls-tree", "--full-tree", r.Commit, "--", path)) == 0 {
+	r.requireCommit(t)
+	if len(mustGit(t, "ls-tree", "--full-tree", r.Commit, "--", path)) == 0 {
 		return "", false
 	}
-	return string(r.git(t, "show", r.Commit+":"+path)), true
+	return string(mustGit(t, "show", r.Commit+":"+path)), true
 }
 
-// git runs git in the root of the repository. It skips the test if the checkout lacks the release.
-func (r Release) git(t testing.TB, args ...string) []byte {
+// requireCommit skips the test if the checkout lacks the release.
+func (r Release) requireCommit(t testing.TB) {
 	t.Helper()
-	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err != nil || exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}").Run() != nil {
+	if _, err := git("cat-file", "-e", r.Commit+"^{commit}"); err != nil {
 		SkipMissing(t, "the checkout lacks release %s: run git fetch --unshallow", r.Name)
+	}
+}
+
+func mustGit(t testing.TB, args ...string) []byte {
+	t.Helper()
+	out, err := git(args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// git runs git in the root of the repository.
+func git(args ...string) ([]byte, error) {
+	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	if err != nil {
+		return nil, fmt.Errorf("find the repository: %w", err)
 	}
 	var log strings.Builder
 	cmd := exec.Command("git", args...)
 	cmd.Dir, cmd.Stderr = strings.TrimSpace(string(root)), &log
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v: %s", cmd, err, &log)
+		return nil, fmt.Errorf("%s: %w: %s", cmd, err, &log)
 	}
-	return out
+	return out, nil
 }

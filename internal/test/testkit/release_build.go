@@ -1,12 +1,8 @@
 package testkit
 
 import (
-	"archive/zip"
-	"bytes"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"testing"
@@ -58,15 +54,9 @@ func (r Release) source(t testing.TB) string {
 	if err != nil {
 		cache = t.TempDir()
 	}
-	source := filepath.Join(cache, "quorate-releases", r.Commit, "source")
-	err = createOnce(source, func(dir string) error {
-		archive := r.git(t, "archive", "--format=zip", r.Commit)
-		files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
-		if err != nil {
-			return err
-		}
-		return os.CopyFS(dir, files)
-	})
+	r.requireCommit(t)
+	source := filepath.Join(cache, "quorate-released-programs", r.Commit, "source")
+	err = createOnce(source, func(dir string) error { return ExtractRelease(r.Commit, dir) })
 	if err != nil {
 		t.Fatalf("extract release %s: %v", r.Name, err)
 	}
@@ -98,13 +88,10 @@ func createOnce(folder string, fill func(dir string) error) error {
 
 // buildIn builds a package or a file with the module in the folder source.
 func buildIn(source, target, program string) error {
+	if err := refuseUnapprovedRaft(source); err != nil {
+		return err
+	}
 	// Without inlining and debug information, compiling takes two fifths less.
 	const quickly = "-gcflags=github.com/quorate/quorate/...=-l -c=1 -dwarf=false"
-	cmd := exec.Command("go", "build", quickly, "-ldflags=-w", "-buildvcs=false", "-o", program, target)
-	// GOFLAGS may name another go.mod, or an overlay, for the tree under test.
-	cmd.Dir, cmd.Env = source, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
-	}
-	return nil
+	return goIn(source, "build", quickly, "-ldflags=-w", "-buildvcs=false", "-o", program, target)
 }
