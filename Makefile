@@ -69,7 +69,7 @@ manifests:
 bench:
 	go -C bench run ./peers $(BENCH)
 
-# The limits of Quorate itself: many keys, memory, snapshots, restarts, overload.
-# About 50 minutes; a first look: make strain BENCH=-quick
+# The limits of Quorate itself: footprint, memory, restarts, large state, wake-ups, leases.
+# A first look: make strain BENCH=-quick
 strain:
 	go -C bench run ./strain $(BENCH)

@@ -2,7 +2,7 @@
 // of the library do not depend on the systems it is compared with.
 //
 //	peers                compares Quorate with etcd, dragonboat and Redis
-//	strain               finds the limits of Quorate: many keys, memory, restarts, overload, waiters, leases, slow links and syncs
+//	strain               finds the limits of Quorate: memory, restarts, large state, wake-ups, leases, slow links and syncs
 //	counter              the same small service on four systems, for docs/when.md and the scenario footprint
 //	internal/program     command line, data directory and exit of both programs
 //	internal/cluster     starts and stops the nodes of each system

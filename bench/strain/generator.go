@@ -11,32 +11,23 @@ import (
 	"github.com/quorate/quorate/internal/test/procs"
 )
 
-// load describes a run of `quorate bench`, which writes 8 bytes to random keys.
+// load describes a run of `quorate bench`, which writes 8 bytes to random keys in a closed loop.
 type load struct {
-	// proto is resp or http, and addr the address of that server.
+	// proto is resp, go or http, and addr the address of that server.
 	proto, addr string
 	clients     int
-	// rate is in calls per second; 0 means a closed loop.
-	rate int
-	keys int
+	keys        int
 	// warmup is the time before the measurement, and duration its length.
 	warmup, duration time.Duration
 	// flags are more flags of the command.
 	flags []string
 }
 
-// keyFormat is the format of the keys of `quorate bench`.
-const keyFormat = "bench:value:%d"
-
 // loadResult is the result of `quorate bench`.
 type loadResult struct {
 	Answered int64
 	Rate     float64
 	Failed   map[string]failures
-	// Waiting counts the calls without an answer at the end.
-	Waiting int64
-	// Latency contains mean, p50, p99 and so on, in milliseconds.
-	Latency map[string]float64 `json:"latency_ms"`
 }
 
 // failures counts the failed calls with one outcome.
@@ -64,7 +55,7 @@ func (m loadResult) uncertain() (calls int64, first string) {
 func (l *runner) bench(ctx context.Context, load load) (loadResult, error) {
 	cmd := procs.Command(ctx, l.binary, "bench", "-o", "json",
 		"--proto", load.proto, "--addr", load.addr, "--clients", strconv.Itoa(load.clients),
-		"--rate", strconv.Itoa(load.rate), "--key-space", strconv.Itoa(load.keys),
+		"--key-space", strconv.Itoa(load.keys),
 		"--warmup", load.warmup.String(), "--duration", load.duration.String())
 	cmd.Args = append(cmd.Args, load.flags...)
 	var complaints bytes.Buffer

@@ -1,8 +1,8 @@
-// Command strain finds the limits of Quorate: many keys, memory, snapshots, restarts, verification, overload,
-// waiters and leases, and its footprint. It runs three nodes on this machine, which sync every write to disk before they answer.
+// Command strain finds the limits of Quorate: memory, restarts, large state, verification, wake-ups, leases,
+// and its footprint. It runs three nodes on this machine, which sync every write to disk before they answer.
 //
-//	go -C bench run ./strain            takes about an hour
-//	go -C bench run ./strain -quick     takes about 20 minutes
+//	go -C bench run ./strain            all scenarios
+//	go -C bench run ./strain -quick     smaller scenarios, for a first look
 //
 // The scenarios with slow links and slow syncs are skipped without a network namespace:
 //
@@ -12,9 +12,8 @@
 // run. Comparisons alternate between two cases, so that both see the same drift of the machine. The
 // result is the median of the ratios within each round.
 //
-// The load runs on the same machine. It comes from redis-benchmark for pipelines, from Go clients
-// in this program for waiters and leases, and otherwise from `quorate bench`, which counts failed
-// calls by outcome.
+// The load runs on the same machine. It comes from clients in this program, from redis-benchmark,
+// or from `quorate bench`, which counts failed calls by outcome.
 //
 // The report is strain.md, and strain.json with the figures of every round, in the directory of
 // -out.
@@ -48,22 +47,17 @@ type config struct {
 }
 
 func parse(args []string) (config, error) {
-	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, in about 20 minutes")
+	flags := program.NewFlags("strain", "scenarios", "smaller scenarios, for a first look")
 	binary := flags.String("binary", "", "path of the program quorate to measure (default: built from this tree)")
 	before := flags.String("before", "", "path of an earlier program quorate, for the scenario versions")
-	hold := flags.Duration("hold", 0, "keep ten times the saturating load for this long at the end of each overload scenario")
 	options, err := flags.Parse(args)
 	if err != nil {
 		return config{}, err
-	}
-	if *hold < 0 {
-		return config{}, flags.Refuse("-hold must not be negative")
 	}
 	w := config{Options: options, size: full(), binary: *binary, before: *before}
 	if w.Quick {
 		w.size = quick()
 	}
-	w.size.hold = *hold
 	return w, nil
 }
 

@@ -19,17 +19,12 @@ type size struct {
 	rounds int
 	// warmup is the time before a measurement, and duration its length.
 	warmup, duration time.Duration
-	// hold is the length of one more measurement under overload, or 0 for none.
-	hold time.Duration
-	// keysFew and keysMany are compared. The others are the number of keys in one scenario.
-	keysFew, keysMany, keysMemory, keysSnapshots, keysRestart, keysLarge int
+	// keysLoad is the number of keys that `quorate bench` writes. The others are the number of keys in one scenario.
+	keysLoad, keysMemory, keysRestart, keysLarge int
 	// verifiedMegabytes has the sizes of the state in the verification scenario, in rising order.
 	verifiedMegabytes []int
-	// callers are the numbers of callers to try, in rising order. Ten times the last one must fit the
-	// share of one address: about 6,500 connections with 20,000 file descriptors.
-	callers []int
-	// waiters is the number of idle waiters, and pushes the number of jobs whose delivery is timed.
-	waiters, pushes int
+	// blocked is the number of idle clients in BLPOP, and pushes the number of jobs whose delivery is timed.
+	blocked, pushes int
 	// sessions is the number of sessions that are kept alive, and ttl the TTL of all sessions.
 	sessions int
 	ttl      time.Duration
@@ -38,10 +33,9 @@ type size struct {
 func full() size {
 	return size{
 		rounds: 3, warmup: time.Second, duration: 8 * time.Second,
-		keysFew: 100_000, keysMany: 10_000_000, keysMemory: 1_000_000, keysSnapshots: 1_000_000, keysLarge: 2_000_000,
+		keysLoad: 100_000, keysMemory: 1_000_000, keysLarge: 2_000_000,
 		keysRestart: 1 << 20, // of 1 KiB: 1 GiB
-		callers:     []int{64, 128, 256, 600},
-		waiters:     10_000, pushes: 300, sessions: 10_000, ttl: 10 * time.Second,
+		blocked:     5000, pushes: 300, sessions: 10_000, ttl: 10 * time.Second,
 
 		verifiedMegabytes: []int{200, 2000},
 	}
@@ -50,10 +44,9 @@ func full() size {
 func quick() size {
 	return size{
 		rounds: 2, warmup: 300 * time.Millisecond, duration: 3 * time.Second,
-		keysFew: 100_000, keysMany: 1_000_000, keysMemory: 300_000, keysSnapshots: 200_000, keysLarge: 200_000,
+		keysLoad: 100_000, keysMemory: 300_000, keysLarge: 200_000,
 		keysRestart: 1 << 17, // 128 MiB
-		callers:     []int{64, 256, 600},
-		waiters:     10_000, pushes: 100, sessions: 10_000, ttl: 10 * time.Second,
+		blocked:     5000, pushes: 100, sessions: 10_000, ttl: 10 * time.Second,
 
 		verifiedMegabytes: []int{20, 200},
 	}
@@ -70,15 +63,9 @@ type scenario struct {
 // scenarios returns all scenarios in the order of the report.
 func scenarios() []scenario {
 	return slices.Concat([]scenario{
-		{"keys", "Two clusters are filled in random order, one with few keys and one with many. Then `redis-benchmark` writes 8 bytes to random ones of these " +
-			"keys on the leader, with 64 connections and pipelines of 64, alternating between the clusters. Before each measurement, both clusters are " +
-			"idle.", strainKeys},
 		{"memory", "Quorate and etcd store the same keys with values of 8 bytes, each in its fastest way: pipelines of SET, and transactions of 100 puts, both " +
 			"over 16 connections to the leader. etcd has its defaults, except for a quota of 8 GiB. Resident memory includes the program and mapped " +
 			"files.", strainMemory},
-		{"snapshots", "Two clusters have the same keys. One takes a snapshot about once a second (`--snapshot-entries`), the other none by that count. `quorate " +
-			"bench` writes 8 bytes to random keys on the leader, with 64 connections, in an open loop at half of the throughput at saturation, " +
-			"alternating between the clusters. Latencies include the time that a call waited to be sent.", strainSnapshots},
 		{"restart", "A cluster is filled with values of 1 KiB that do not compress. Before each restart, another twentieth is written, so that there is something " +
 			"to recover. A follower is stopped by SIGTERM, later by SIGKILL, and started again. The time is from the start of the program to its first " +
 			"linearizable GET with the right value. Finally, all nodes are killed and started, and the time is until the first write.", strainRestart},
@@ -87,30 +74,14 @@ func scenarios() []scenario {
 		{"blocked", blockedHow, strainBlocked},
 		{"quiet watch", quietWatchHow, strainQuietWatch},
 		{"verification", verificationHow, strainVerification},
-		{"shares", "A client makes one call at a time, while 50 connections of `redis-benchmark` send long ones without a pause: to the same node, to another cluster on " +
-			"this machine, and both to one redis-server. The ratio of the first two is what the greedy clients take from the other one within Quorate, and not " +
-			"on the machine.", strainShares},
-		{"greedy", "A client makes one write with an id after the other, in turn alone and beside a client at another address that takes all it can of " +
-			"something that clients share. The scenario fails if one of its calls does.", strainGreedy},
-		{"watchers", "`quorate bench` writes to the leader with 256 connections, in turn with and without 1,000 watchers over HTTP, spread over the nodes. " +
-			"Ten of them ask for all keys and never read.", strainWatchers},
-		{"waiters", "Two clusters serve the job queue example, and one of them has idle waiters: half from a Go client, and half over HTTP. 256 callers of " +
-			"a Go client renew the leases of running jobs on the leader, alternating between the clusters. The queues of these jobs lie between those of the " +
-			"waiters, in the same index. Each cluster has the waiters in one of two rounds. CPU is that of all three nodes.", strainWaiters},
 		{"push", "A worker waits for a job of the job queue example, and another Go client pushes one on the leader. Both times begin when the push is sent. " +
 			"Log entries are counted from before the push until both calls are answered. The range is over all pushes.", strainPush},
 		{"sessions", "One Go client on the leader keeps sessions alive, each of which holds a lock of its own. They are opened evenly over a third of the TTL, so " +
 			"that their renewals do not arrive together. The measurement lasts two TTLs.", strainSessions},
 		{"hand-overs", "64 contenders take one lock and release it immediately, alternating between Quorate's `Session.Lock` and etcd's `concurrency.Mutex`. " +
 			"Each has a client and a session of its own, in this program. The scenario fails if two hold the lock at a time, or a token does not rise.", strainHandOvers},
-		{"TLS", "`quorate bench` alternates between an open cluster and one with a secret, where it logs in as a user with rules for keys and operations.", strainTLS},
-		{"overload RESP", overloadHow("one connection per caller with the Redis protocol"), overload("resp")},
-		{"overload HTTP", overloadHow("one HTTP keep-alive connection per caller"), overload("http")},
-		{"overload in process", "The same with goroutines in the process of the leader, where Quorate is a library. Refused calls found a full queue and are not_applied. " +
-			"Other failures are counted separately.", overloadInProcess},
 		{versions, "`quorate bench` alternates between a cluster of this program and one of the program of `-before`, each with its own client. CPU is that of " +
 			"all three nodes for a call, and peak memory that of the largest process during a turn. There are no pauses, so what a cluster flushes after its turn counts against the other one.", strainVersions},
-		{"build", "The program is built as for a release, without cgo and without symbols, with an empty build cache.", strainBuild},
 	}, slowLinkScenarios(), slowSyncScenarios())
 }
 

@@ -34,21 +34,6 @@ func TestRatios(t *testing.T) {
 	}
 }
 
-func TestSaturated(t *testing.T) {
-	for _, c := range []struct {
-		rates []float64
-		want  int
-	}{
-		{[]float64{100, 200, 300, 302, 301}, 2},
-		{[]float64{100, 200, 290, 300}, 3}, // 290 is not within 3 %
-		{[]float64{300, 200, 100}, 0},
-	} {
-		if got := saturated(c.rates); got != c.want {
-			t.Errorf("%v: got %d, want %d", c.rates, got, c.want)
-		}
-	}
-}
-
 func TestFigure_Row(t *testing.T) {
 	for _, c := range []struct {
 		figure figure
@@ -60,26 +45,6 @@ func TestFigure_Row(t *testing.T) {
 	} {
 		if got := strings.Join(c.figure.row(), " | "); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
-		}
-	}
-}
-
-func TestRunner_ShowOverload(t *testing.T) {
-	l := &runner{}
-	l.showOverload([2]int{100, 1000}, [2][]callersResult{
-		{{rate: 1000, p99: 1}, {rate: 2000, p99: 2}},
-		{{rate: 900, p99: 10, refused: 7}, {rate: 1000, p99: 20, uncertain: 3, first: "UNKNOWN what"}},
-	})
-	page := (&results{Outcomes: []outcome{l.out}}).markdown()
-	for _, want := range []string{
-		"| 1,000 callers, alternating | 950 /s | 900 to 1,000 |\n",
-		"| 1,000 callers: refused, not_applied | 3.50 | 0 to 7.00 |\n",
-		"| throughput under overload : at saturation | 0.700 × | 0.500 to 0.900 |\n",
-		"| failed with unknown outcome | 3.00 | – |\n",
-		"- 1000 callers: 3 calls failed with unknown outcome, first: UNKNOWN what",
-	} {
-		if !strings.Contains(page, want) {
-			t.Errorf("the report does not contain %q:\n%s", want, page)
 		}
 	}
 }
@@ -142,12 +107,12 @@ func TestRun_SmallScenarios(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := config{
-		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(restart|overload RESP|versions)$")},
+		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(restart|versions)$")},
 		binary:  binary,
 		before:  binary,
 		size: size{
-			rounds: 1, warmup: 50 * time.Millisecond, duration: 200 * time.Millisecond, hold: 300 * time.Millisecond,
-			keysFew: 100, keysRestart: 1000, callers: []int{2, 8},
+			rounds: 1, warmup: 50 * time.Millisecond, duration: 200 * time.Millisecond,
+			keysLoad: 100, keysRestart: 1000,
 		},
 	}
 	if err := run(t.Context(), w); err != nil {
@@ -158,8 +123,8 @@ func TestRun_SmallScenarios(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| start after SIGTERM |", "| first write after killing all nodes |", "| callers at saturation |", "| elections | 0 |", "| HTTP, 256 writers: rate, now : before |",
-		"| HTTP, 256 writers: peak memory, now : before |", " callers for 300ms: p99 |",
+		"| start after SIGTERM |", "| first write after killing all nodes |", "| HTTP, 256 writers: rate, now : before |",
+		"| HTTP, 256 writers: peak memory, now : before |",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the report does not contain %q:\n%s", want, page)
@@ -174,8 +139,8 @@ func TestRun_SmallScenarios(t *testing.T) {
 func TestRun_WaitersAndLeases(t *testing.T) {
 	testkit.Long(t)
 	w := config{
-		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(waiters|push|sessions|hand-overs)$")},
-		size:    size{rounds: 1, duration: 400 * time.Millisecond, waiters: 20, pushes: 3, sessions: 20, ttl: 3 * time.Second},
+		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(push|sessions|hand-overs)$")},
+		size:    size{rounds: 1, duration: 400 * time.Millisecond, pushes: 3, sessions: 20, ttl: 3 * time.Second},
 	}
 	if err := run(t.Context(), w); err != nil {
 		t.Fatal(err)
@@ -185,7 +150,7 @@ func TestRun_WaitersAndLeases(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| 20 queues, through the followers: writes without waiters |", "| worker on a follower: log entries |",
+		"| worker on a follower: log entries |",
 		"| sessions that expired |", "| clients on all nodes: etcd |",
 	} {
 		if !strings.Contains(string(page), want) {
@@ -199,7 +164,7 @@ func TestRun_Verification(t *testing.T) {
 	testkit.Long(t)
 	w := config{
 		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^verification$")},
-		size:    size{rounds: 1, duration: 400 * time.Millisecond, keysFew: 100, verifiedMegabytes: []int{10}},
+		size:    size{rounds: 1, duration: 400 * time.Millisecond, keysLoad: 100, verifiedMegabytes: []int{10}},
 	}
 	if err := run(t.Context(), w); err != nil {
 		t.Fatal(err)
@@ -223,7 +188,7 @@ func TestRun_FootprintAndWakeUps(t *testing.T) {
 	}
 	w := config{
 		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(footprint|large state|blocked|quiet watch)$")},
-		size:    size{rounds: 1, duration: 400 * time.Millisecond, waiters: 20, keysLarge: 20_000},
+		size:    size{rounds: 1, duration: 400 * time.Millisecond, blocked: 10, keysLarge: 20_000},
 	}
 	if err := run(t.Context(), w); err != nil {
 		t.Fatal(err)

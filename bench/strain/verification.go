@@ -185,7 +185,7 @@ func (v *verifications) writeTurn(ctx context.Context, mode int) (writeTurn, err
 		return writeTurn{}, err
 	}
 	result, err := v.bench(ctx, load{
-		proto: "resp", addr: leader.RESP, clients: verifyCallers, keys: v.keysFew, warmup: v.warmup, duration: v.duration / verifyPairsPerRound,
+		proto: "resp", addr: leader.RESP, clients: verifyCallers, keys: v.keysLoad, warmup: v.warmup, duration: v.duration / verifyPairsPerRound,
 	})
 	if err != nil {
 		return writeTurn{}, err

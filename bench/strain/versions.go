@@ -51,7 +51,7 @@ func strainVersions(ctx context.Context, l *runner) error {
 				began, _ := usage.Of(pids[i]...)
 				result, err := l.bench(ctx, load{
 					proto: row.proto, addr: map[string]string{"resp": leaders[i].RESP, "go": leaders[i].RESP, "http": leaders[i].HTTP}[row.proto],
-					clients: row.clients, keys: l.keysFew, duration: l.duration / pairsPerRound, flags: row.flags,
+					clients: row.clients, keys: l.keysLoad, duration: l.duration / pairsPerRound, flags: row.flags,
 				})
 				if err != nil {
 					return err

@@ -44,7 +44,7 @@ func strainBlocked(ctx context.Context, l *runner) error {
 	}
 	return l.compareWakeUps(ctx, c, leader, wakeUp{
 		write: "RPUSH quiet job",
-		crowd: func(ctx context.Context, node *cluster.Node) error { return blockClients(ctx, node, l.waiters/2) },
+		crowd: func(ctx context.Context, node *cluster.Node) error { return blockClients(ctx, node, l.blocked) },
 		open: func(ctx context.Context, node *cluster.Node) (func() error, error) {
 			worker, err := dialInline(ctx, node)
 			return func() error { return worker.do("BLPOP quiet 0") }, err

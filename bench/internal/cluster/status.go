@@ -13,11 +13,9 @@ import (
 
 // Status is the status of a Quorate node.
 type Status struct {
-	Role          string `json:"role"`
-	Term          uint64 `json:"term"`
-	FirstIndex    uint64 `json:"first_index"`
-	LastIndex     uint64 `json:"last_index"`
-	SnapshotIndex uint64 `json:"snapshot_index"`
+	Term       uint64 `json:"term"`
+	FirstIndex uint64 `json:"first_index"`
+	LastIndex  uint64 `json:"last_index"`
 }
 
 // Status returns the status of a Quorate node.
