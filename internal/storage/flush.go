@@ -107,9 +107,9 @@ const (
 )
 
 // pebbleBatch returns a memtable and its Meta as a batch of Pebble.
-func (s *Store) pebbleBatch(m *flushable) (*pebble.Batch, error) {
+func (s *Store) pebbleBatch(m *flushable) (writeBatch, error) {
 	keys, bytes := m.NewestSize()
-	batch := s.db.NewBatchWithSize(batchHeaderBytes + (keys+1)*batchRecordBytes + bytes + len(metaKey) + metaBytes)
+	batch := s.db.newBatch(batchHeaderBytes + (keys+1)*batchRecordBytes + bytes + len(metaKey) + metaBytes)
 	for r := range m.Newest() {
 		if err := addToBatch(batch, r, &m.deleted); err != nil {
 			return batch, err
@@ -118,7 +118,7 @@ func (s *Store) pebbleBatch(m *flushable) (*pebble.Batch, error) {
 	return batch, batch.Set(metaKey, m.meta.append(nil), nil)
 }
 
-func addToBatch(batch *pebble.Batch, r memtable.Record, sample *deletedSample) error {
+func addToBatch(batch writeBatch, r memtable.Record, sample *deletedSample) error {
 	if !r.Deleted() {
 		return batch.Set(r.Key, r.Value, nil)
 	}

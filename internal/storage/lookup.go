@@ -29,7 +29,7 @@ type seeker struct {
 }
 
 type cursor struct {
-	iter *pebble.Iterator // nil until needed
+	iter iterator // nil until needed
 	// key, value and found are the last lookup. An operation often repeats it.
 	key, value []byte
 	found      bool
@@ -82,9 +82,9 @@ func (s *seeker) get(key []byte) ([]byte, bool) {
 	return c.value, c.found
 }
 
-func (c *cursor) seek(r pebble.Reader, key []byte) (value []byte, found bool, err error) {
+func (c *cursor) seek(r reader, key []byte) (value []byte, found bool, err error) {
 	if c.iter == nil {
-		c.iter, err = r.NewIter(&pebble.IterOptions{UseL6Filters: true})
+		c.iter, err = r.newIter(&pebble.IterOptions{UseL6Filters: true})
 		if err != nil {
 			return nil, false, err
 		}

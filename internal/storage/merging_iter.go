@@ -45,7 +45,7 @@ type mergingIter struct {
 	// levels is a heap by next key. Of levels with the same key, the newest is first.
 	levels   []iterLevel
 	options  pebble.IterOptions
-	iterator *pebble.Iterator // nil if the range is empty
+	iterator iterator // nil if the range is empty
 	// pebblePaused means that Pebble has keys left, but is not among the levels. It continues at
 	// pebbleSeek, or where it is if that is nil.
 	pebblePaused bool
@@ -77,7 +77,7 @@ const pebbleAge = math.MaxInt
 
 // open positions the iterator at the first key from lower up to, but without, upper. The memtables
 // are ordered from the newest to the oldest; r is older than all of them.
-func (m *mergingIter) open(memtables []*flushable, r pebble.Reader, sequence uint64, lower, upper []byte) {
+func (m *mergingIter) open(memtables []*flushable, r reader, sequence uint64, lower, upper []byte) {
 	m.sequence = sequence
 	m.options = pebble.IterOptions{LowerBound: lower, UpperBound: upper}
 	m.findGap(m.start())
@@ -102,7 +102,7 @@ func (m *mergingIter) open(memtables []*flushable, r pebble.Reader, sequence uin
 			}
 		}
 	}
-	if m.iterator, m.err = r.NewIter(&m.options); m.err != nil {
+	if m.iterator, m.err = r.newIter(&m.options); m.err != nil {
 		return
 	}
 	m.pebblePaused, m.pebbleSeek = true, m.start()
@@ -254,7 +254,7 @@ func (m *mergingIter) resumePebble() {
 	case pebble.IterExhausted:
 		m.err = m.iterator.Error()
 	}
-	steps := int64(m.iterator.Stats().ForwardStepCount[pebble.InternalIterCall] + m.iterator.Stats().ReverseStepCount[pebble.InternalIterCall])
+	steps := m.iterator.steps()
 	m.steps += steps - m.pebbleSteps
 	m.pebbleSteps = steps
 }

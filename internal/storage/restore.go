@@ -42,7 +42,7 @@ func (s *Store) restore(in *decoder, group uint64) error {
 // restoreBlock writes the records of a block directly to Pebble: they are sorted, and nothing reads
 // them before the end.
 func (s *Store) restoreBlock(in *decoder, raw []byte) error {
-	batch := s.db.NewBatch()
+	batch := s.db.newBatch(0)
 	for len(raw) > 0 {
 		key, value, rest, err := in.record(raw)
 		if err == nil {

@@ -46,11 +46,12 @@ func TestOpen_FailsBeforePebbleReturns(t *testing.T) {
 	fs, damage := vfs.NewMem(), errors.New("damage")
 	goOn, opened := make(chan struct{}), make(chan struct{})
 	s := &Store{fail: newFailure(nil)}
-	err := s.openPebble(func() (*pebble.DB, error) {
+	err := s.openPebble(func() (database, error) {
 		defer close(opened)
 		s.fail.set(damage)
 		<-goOn
-		return pebble.Open("state", &pebble.Options{FS: fs})
+		db, err := pebble.Open("state", &pebble.Options{FS: fs})
+		return dbAdapter{db}, err
 	})
 	if !errors.Is(err, damage) {
 		t.Fatalf("open = %v", err)

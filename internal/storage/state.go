@@ -4,8 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/quorate/quorate/internal/storage/memtable"
 )
 
@@ -104,7 +102,7 @@ func (s *state) getFromMemtables(key []byte, sequence uint64) (r memtable.Record
 // pebbleSnapshot is the content of Pebble between two flushes. Pebble does not change in between,
 // so all views share one snapshot.
 type pebbleSnapshot struct {
-	*pebble.Snapshot
+	reader
 	store *Store
 	// sequence is the newest commit in the snapshot.
 	sequence uint64
@@ -117,7 +115,7 @@ type pebbleSnapshot struct {
 }
 
 func newPebbleSnapshot(s *Store, sequence uint64) *pebbleSnapshot {
-	p := &pebbleSnapshot{Snapshot: s.db.NewSnapshot(), store: s, sequence: sequence}
+	p := &pebbleSnapshot{reader: s.db.newSnapshot(), store: s, sequence: sequence}
 	p.refs.Store(1)
 	s.snapshots.Store(p, nil)
 	return p
@@ -130,7 +128,7 @@ func (p *pebbleSnapshot) close() (err error) {
 		for i := range p.iters.Range {
 			i.(interface{ close() }).close()
 		}
-		err = p.Snapshot.Close()
+		err = p.reader.Close()
 		p.store.snapshots.Delete(p)
 	})
 	return err

@@ -189,8 +189,8 @@ type Store struct {
 	fs            vfs.FS
 	tracked       *trackedFS // wraps fs for db
 	dir           string
-	db            *pebble.DB
-	cache         *pebble.Cache // of db, which frees it
+	db            database
+	cache         blockCache // of db, which frees it
 	reservation   cacheReservation
 	fail          *failure
 	seed          memtable.Seed
@@ -262,17 +262,19 @@ func Open(o Options) (*Store, error) {
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.released = make(chan struct{})
-	err := s.openPebble(func() (*pebble.DB, error) {
-		s.cache = pebble.NewCache(cmp.Or(o.CacheBytes, cacheBytes))
-		defer s.cache.Unref()
-		options := pebbleOptions(o, s)
+	err := s.openPebble(func() (database, error) {
+		cache := pebble.NewCache(cmp.Or(o.CacheBytes, cacheBytes))
+		defer cache.Unref()
+		s.cache = cache
+		options := pebbleOptions(o, s, cache)
 		scheduler := newDelayedScheduler()
 		options.Experimental.CompactionScheduler = scheduler
 		db, err := pebble.Open(o.Dir, options)
-		if err == nil {
-			scheduler.start()
+		if err != nil {
+			return nil, err
 		}
-		return db, err
+		scheduler.start()
+		return dbAdapter{db}, nil
 	})
 	if err != nil {
 		return nil, openError(o.Dir, err)
@@ -294,7 +296,7 @@ func Open(o Options) (*Store, error) {
 // openPebble opens the database with open. It does not wait for open if the store fails meanwhile,
 // as it does when Pebble finds damage in the background. A database that is opened after that is
 // closed, or it would keep its lock and its goroutines.
-func (s *Store) openPebble(open func() (*pebble.DB, error)) error {
+func (s *Store) openPebble(open func() (database, error)) error {
 	returned := make(chan struct{})
 	err := s.fail.runGuarded(func() (err error) {
 		defer close(returned)
@@ -362,14 +364,14 @@ func (s *Store) checkEmpty() error {
 	return nil
 }
 
-func pebbleOptions(o Options, s *Store) *pebble.Options {
+func pebbleOptions(o Options, s *Store, cache *pebble.Cache) *pebble.Options {
 	fail := s.fail
 	options := &pebble.Options{
 		FS:                          guardedFS{s.tracked, fail, s.urgent},
 		DisableWAL:                  true,
-		MemTableSize:                uint64(min(pebbleMemtableBytes, s.cache.MaxSize()/4)),
+		MemTableSize:                uint64(min(pebbleMemtableBytes, cache.MaxSize()/4)),
 		MemTableStopWritesThreshold: pebbleMemtablesMax,
-		Cache:                       s.cache,
+		Cache:                       cache,
 		MaxManifestFileSize:         manifestBytes,
 		MaxOpenFiles:                share.StateFiles(),
 		L0CompactionThreshold:       l0CompactionSublevels,

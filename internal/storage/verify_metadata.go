@@ -56,7 +56,7 @@ func (s *Store) VerifyMetadata() (rewritten []string, err error) {
 // the tables, and only the second has the last sequence number (version_set.go: createManifest). Without the second, the
 // rows of those tables are invisible at first, later replace newer rows, and make a compaction panic.
 func (s *Store) checkSequence() error {
-	snapshot := s.db.NewSnapshot() // Pebble shows its next sequence number only in this way
+	snapshot := s.db.newSnapshot() // Pebble shows its next sequence number only in this way
 	next := s.db.Metrics().Snapshots.EarliestSeqNum
 	levels, err := s.db.SSTables()
 	if err := errors.Join(err, snapshot.Close()); err != nil {

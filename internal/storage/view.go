@@ -279,7 +279,7 @@ func (s *viewIter) copy(data []byte) []byte {
 	return s.buffer[from:len(s.buffer):len(s.buffer)]
 }
 
-func loadMeta(r pebble.Reader) (Meta, error) {
+func loadMeta(r reader) (Meta, error) {
 	data, closer, err := r.Get(metaKey)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return Meta{}, nil
@@ -292,13 +292,13 @@ func loadMeta(r pebble.Reader) (Meta, error) {
 }
 
 // get returns a copy of the value of a key. An error fails the store.
-func get(r pebble.Reader, fail *failure, key []byte) ([]byte, bool) {
+func get(r reader, fail *failure, key []byte) ([]byte, bool) {
 	value, found, err := lookUp(r, key)
 	fail.checkRead(err)
 	return value, found
 }
 
-func lookUp(r pebble.Reader, key []byte) (value []byte, found bool, err error) {
+func lookUp(r reader, key []byte) (value []byte, found bool, err error) {
 	value, closer, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
