@@ -19,8 +19,9 @@ jobs:
     timeout-minutes: 240
     container:
       image: golang:1.26-bookworm
-      # Tests wait for orphaned processes to be reaped. The step release starts containers of its own.
-      options: --init --shm-size=1g ${{ inputs.step == 'release' && '--privileged' || '' }}
+      # Tests wait for orphaned processes to be reaped. They mount a small disk, and the step release starts containers
+      # of its own. Without the rights for that, a test is skipped, which fails its step.
+      options: --init --shm-size=1g --privileged
     steps:
       - uses: actions/checkout@v6
         with:

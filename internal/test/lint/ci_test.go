@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -152,5 +153,16 @@ func TestCI_StepsAreListed(t *testing.T) {
 		if name, _, _ := strings.Cut(rest, "()"); ok && !slices.Contains(steps, name) {
 			t.Errorf("the step %s is neither quick nor slow", name)
 		}
+	}
+}
+
+// Several steps run tests that mount a file system, and in CI a skipped test is a failure.
+func TestCI_HostedStepsMayMount(t *testing.T) {
+	workflow, err := os.ReadFile(filepath.Join(root, ".github", "workflows", "steps.yml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`(?m)^ +options: [^$#\n]*--privileged`).Match(workflow) {
+		t.Error("the container of steps.yml is not privileged for every step")
 	}
 }
