@@ -32,6 +32,19 @@ func TestModules_HaveTheVersionsOfTheRoot(t *testing.T) {
 	}
 }
 
+// The quick steps check only the root module.
+func TestModules_HaveASlowStep(t *testing.T) {
+	steps, err := os.ReadFile(filepath.Join(root, ".ci", "steps"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range otherModules(t) {
+		if !regexp.MustCompile(`(?m)^ +check_module ` + regexp.QuoteMeta(folder) + `\s`).Match(steps) {
+			t.Errorf("no step in .ci/steps calls check_module %s", folder)
+		}
+	}
+}
+
 // otherModules returns the folders of the modules below the root.
 func otherModules(t *testing.T) (folders []string) {
 	t.Helper()
