@@ -64,8 +64,13 @@ func refuseUnapprovedRaft(dir string) error {
 // namingUnapprovedRaft returns the go.mod files below dir that name hashicorp/raft v1.8.0.
 func namingUnapprovedRaft(dir string) (files []string, err error) {
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.Name() != "go.mod" {
+		switch {
+		case err != nil:
 			return err
+		case entry.Name() == ".git" && entry.IsDir():
+			return fs.SkipDir
+		case entry.Name() != "go.mod":
+			return nil
 		}
 		content, err := os.ReadFile(path)
 		if unapprovedRaft.Match(content) {
