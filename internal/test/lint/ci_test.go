@@ -129,6 +129,21 @@ func TestCI_LastLine(t *testing.T) {
 	}
 }
 
+func TestCI_SaysWhatItsTimesDependOn(t *testing.T) {
+	for stale, want := range map[string]string{
+		"false": "build cache: warm; it has 2 of 2 dependencies, and 0 of 1 packages of Quorate",
+		"true":  "build cache: cold; it has 1 of 2 dependencies, and 0 of 1 packages of Quorate",
+	} {
+		m := newMachine(t)
+		m.install(t, "go", `[ "$1" != list ] || printf '%s\n' 'false ' '`+stale+` false' 'true true'`)
+		lines, _ := m.run(t, "", "vet", "tidy")
+		report := regexp.MustCompile(`(?s)^processor: \S.*\n` + want + `\n.* s in total\n +vet +\d+ s\n +tidy +\d+ s\nall checks passed$`)
+		if out := strings.Join(lines, "\n"); !report.MatchString(out) {
+			t.Errorf("want the processor, %q and the time of each step:\n%s", want, out)
+		}
+	}
+}
+
 // A step that is in no list never runs.
 func TestCI_StepsAreListed(t *testing.T) {
 	steps, passed := newMachine(t).run(t, "", "--list")
