@@ -1,6 +1,6 @@
 // Extract gives scripts the source of a release, as testkit.ExtractRelease gives it to tests.
 //
-//	go run ./internal/test/testkit/extract COMMIT FOLDER
+//	go run ./internal/test/testkit/testdata/extract COMMIT FOLDER
 package main
 
 import (
