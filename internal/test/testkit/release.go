@@ -58,6 +58,43 @@ func ForReleases(t *testing.T, level int, test func(*testing.T, Release)) {
 	}
 }
 
+// levelOfLargeRows is the first cluster level with rows over 1 MiB. Only a raised size limit leads to it.
+const levelOfLargeRows = 3
+
+// Levels returns the levels at which a new cluster of the release can begin. The first is the default level.
+func (r Release) Levels() []int {
+	if r.Level == levelOfLargeRows {
+		return []int{levelOfLargeRows - 1, levelOfLargeRows}
+	}
+	return []int{r.Level}
+}
+
+// ForLevels runs a subtest for each release that has cluster levels, at each of its Levels.
+func ForLevels(t *testing.T, test func(t *testing.T, r Release, level int)) {
+	t.Helper()
+	ForReleases(t, 1, func(t *testing.T, r Release) {
+		for _, level := range r.Levels() {
+			t.Run(fmt.Sprint("level", level), func(t *testing.T) { test(t, r, level) })
+		}
+	})
+}
+
+// SizeLimitAt returns the size limit of the nodes in a test of a cluster level. 0 stands for the default limit.
+func SizeLimitAt(level int) int {
+	if level < levelOfLargeRows {
+		return 0
+	}
+	return 4 << 20
+}
+
+// EnvAt returns the whole environment of the quorate program in a test of a cluster level. It is never nil.
+func EnvAt(level int) []string {
+	if limit := SizeLimitAt(level); limit > 0 {
+		return []string{fmt.Sprint("QUORATE_SIZE_LIMIT=", limit)}
+	}
+	return []string{}
+}
+
 // ReleaseNamed returns one release, for a test of behavior that only this release has.
 func ReleaseNamed(t testing.TB, name string) Release {
 	t.Helper()
