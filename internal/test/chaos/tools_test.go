@@ -80,9 +80,17 @@ func runTool(t *testing.T, tool, nodes string, script []toolLine) (results []too
 			t.Fatal(err)
 		}
 		variables[line.variable] = strings.TrimSpace(out.String())
-		results = append(results, toolResult{line, cmd.ProcessState.ExitCode(), out.String(), log.String()})
+		results = append(results, toolResult{line, cmd.ProcessState.ExitCode(), c.numberMembers(out.String()), log.String()})
 	}
 	return results
+}
+
+// numberMembers replaces the names of the members, which differ between clusters, where they are the keys of a JSON object.
+func (c *cluster) numberMembers(output string) string {
+	for i, p := range c.nodes {
+		output = strings.ReplaceAll(output, fmt.Sprintf("%q:", p.config.Peer), fmt.Sprintf(`"member%d":`, i))
+	}
+	return output
 }
 
 // remoteCommands returns the commands of a program, from the given one down, that have the flag --addr.
@@ -183,7 +191,9 @@ func jsonValues(text string) (all []any) {
 }
 
 // transientFields appear or not, depending on timing. The list of package cli keeps them.
-var transientFields = []string{"handovers", "leader_reason", "not_ready", "silent", "events", "complete", "contact", "at_risk"}
+var transientFields = []string{
+	"handovers", "leader_reason", "not_ready", "silent", "events", "complete", "contact", "at_risk", "attention", "jobs", "integrity",
+}
 
 // jsonDifference describes what got lacks of want, or returns "". Objects may gain fields. If the values vary, only
 // types are compared, and not the elements of nested lists, whose order and optional fields depend on timing.

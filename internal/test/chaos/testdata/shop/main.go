@@ -1,11 +1,14 @@
 // Command shop is a user's program with every feature of cluster level 2. Tests build it with the library of each
 // release, so it may use only the API of v0.3.0.
 //
-// It stores euros. With MIGRATE in the environment it migrates them to cents, and each row takes that duration.
+// It stores euros. With MIGRATE in the environment it migrates them to cents, and each row takes that duration. With
+// QUICK_ROWS, that many conversions at the start take no time, so that a rehearsal ends quickly.
 package main
 
 import (
 	"os"
+	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -27,9 +30,15 @@ var (
 	stock     = quorate.NewCounters[string]("stock")
 )
 
+// conversions counts the calls of toCents.
+var conversions atomic.Int64
+
 func toCents(_ int64, row euros) cents {
 	pause, _ := time.ParseDuration(os.Getenv("MIGRATE"))
-	time.Sleep(pause)
+	quickRows, _ := strconv.ParseInt(os.Getenv("QUICK_ROWS"), 10, 64)
+	if conversions.Add(1) > quickRows {
+		time.Sleep(pause)
+	}
 	return cents{100 * int64(row.Euros)}
 }
 
