@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +22,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -44,9 +47,9 @@ import (
 //	go test -tags=long ./cli -run TestReleased_Record -record=NAME
 //
 // Package migrate has the data of v0.1.0.
-var recordings = []string{1: "testdata/released/6dd6c22", 2: "testdata/released/v0.3.0"}
+var recordings = []string{1: "testdata/released/6dd6c22", 2: "testdata/released/v0.3.0", 3: "testdata/released/v0.4.0"}
 
-func recordingOf(r testkit.Release) string { return recordings[min(r.Level, len(recordings)-1)] }
+func recordingAt(clusterLevel int) string { return recordings[min(clusterLevel, len(recordings)-1)] }
 
 var recordFlag = flag.String("record", "", "the release whose data TestReleased_Record records")
 
@@ -61,7 +64,7 @@ func must(t *testing.T, err error) {
 }
 
 // converse sends the inline commands in a file, which begin with "> ", to a node. It returns the file with the
-// replies of that node.
+// replies of that node. A reply over 1 MiB appears as its length and its hash.
 func converse(t *testing.T, addr, path string) string {
 	t.Helper()
 	script, err := os.ReadFile(path)
@@ -80,10 +83,24 @@ func converse(t *testing.T, addr, path string) string {
 			must(t, err)
 			reply, err := replies.Read()
 			must(t, err)
-			fmt.Fprintf(&transcript, "< %q\n", resp.Append(nil, resp.RESP2, reply))
+			if encoded := resp.Append(nil, resp.RESP2, reply); len(encoded) > level.SizeLimitUsual {
+				fmt.Fprintf(&transcript, "< %d bytes with the SHA-256 %x\n", len(encoded), sha256.Sum256(encoded))
+			} else {
+				fmt.Fprintf(&transcript, "< %q\n", encoded)
+			}
 		}
 	}
 	return transcript.String()
+}
+
+// sendWrites sends the writes of a cluster level to a node, and returns the transcript.
+func sendWrites(t *testing.T, addr string, clusterLevel int) string {
+	t.Helper()
+	transcript := converse(t, addr, filepath.Join(recordingAt(clusterLevel), "writes.txt"))
+	if strings.Contains(transcript, `< "-`) {
+		t.Fatalf("a write failed:\n%s", transcript)
+	}
+	return transcript
 }
 
 func mustMatch(t *testing.T, got, want string) {
@@ -99,18 +116,23 @@ func mustMatch(t *testing.T, got, want string) {
 	}
 }
 
-// openStored runs a node on a directory at a time of day, and returns it with its Redis address.
-func openStored(t *testing.T, dir string, at time.Time) (*node.Node, string) {
+// openStored runs a node on a directory at a time of day, and returns it with its Redis address. The node must be
+// at the given cluster level.
+func openStored(t *testing.T, dir string, clusterLevel int, at time.Time) (*node.Node, string) {
 	t.Helper()
 	network, ago := memnet.New(), time.Since(at)
 	config := platform.With(node.Config{Dir: dir, Peer: "127.0.0.1:7302", Alone: true, ElectionTimeout: 50 * time.Millisecond, CallTimeout: testkit.Timeout, Listen: network.Listen, Dial: network.Host("127.0.0.1").Dial}, platform.Platform{
 		Now: func() time.Time { return time.Now().Add(-ago) }, SegmentBytes: 1 << 20,
 	})
+	config.ArgsBytesMax = testkit.SizeLimitAt(clusterLevel)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	n, err := node.Open(ctx, storedService, config)
 	must(t, err)
 	t.Cleanup(func() { must(t, n.Close(context.Background())) })
+	if got := n.Status(ctx).Level; got != clusterLevel {
+		t.Fatalf("the stored data is at level %d, want %d", got, clusterLevel)
+	}
 	return n, mustServe(t, n, func(c *respapi.Config) {
 		c.Table, c.Users, c.Timeout = kvredis.Table(), auth.New(n, auth.Config{}), testkit.Timeout
 	})
@@ -124,22 +146,28 @@ func mustRunStored(t *testing.T, args ...string) {
 	}
 }
 
+func sizeLimitFlag(clusterLevel int) string {
+	return fmt.Sprint("--size-limit=", testkit.SizeLimitAt(clusterLevel))
+}
+
 // Everything that a release has stored opens, and gives the answers that the release gave.
 func TestReleased_Opens(t *testing.T) {
 	testkit.Long(t)
-	for _, folder := range recordings[1:] {
-		t.Run("recorded/"+filepath.Base(folder), func(t *testing.T) { openRecording(t, folder) })
+	for clusterLevel := level.First; clusterLevel < len(recordings); clusterLevel++ {
+		folder := recordings[clusterLevel]
+		t.Run("recorded/"+filepath.Base(folder), func(t *testing.T) { openRecording(t, folder, clusterLevel) })
 	}
-	// v0.2.0 is the only release of level 1, and takes a minute to archive its log.
+	// A release takes a minute to archive its log, so it runs only at its default level. The recordings cover the only
+	// release of level 1, which is v0.2.0, and the only release of level 3, which is v0.4.0.
 	testkit.ForReleases(t, 2, func(t *testing.T, r testkit.Release) {
 		t.Parallel() // it mostly waits for the archived log
-		folder := t.TempDir()
-		recordRelease(t, r, folder)
-		openRecording(t, folder)
+		folder, clusterLevel := t.TempDir(), r.Levels()[0]
+		recordRelease(t, r, clusterLevel, folder)
+		openRecording(t, folder, clusterLevel)
 	})
 }
 
-func openRecording(t *testing.T, from string) {
+func openRecording(t *testing.T, from string, clusterLevel int) {
 	stored := t.TempDir()
 	archive, err := zip.OpenReader(filepath.Join(from, "stored.zip"))
 	must(t, err)
@@ -157,9 +185,13 @@ func openRecording(t *testing.T, from string) {
 			if name == "data" {
 				dir = source
 			} else if name != "export.jsonl" {
-				mustRunStored(t, "restore", source, "--data-dir", dir)
+				mustRunStored(t, "restore", source, "--data-dir", dir, sizeLimitFlag(clusterLevel))
 			}
-			_, addr := openStored(t, dir, info.MadeAt) // replies are kept for an hour
+			wantLevel := clusterLevel
+			if filepath.Ext(name) == ".jsonl" { // an export has no level, and goes into a new cluster
+				wantLevel = max(clusterLevel, level.Usual)
+			}
+			_, addr := openStored(t, dir, wantLevel, info.MadeAt) // replies are kept for an hour
 			if name == "export.jsonl" {
 				mustRunStored(t, "import", source, "--addr", addr, "--timeout", testkit.Timeout.String())
 			}
@@ -174,13 +206,13 @@ func openRecording(t *testing.T, from string) {
 
 // serveRelease runs the program of a release on a directory. It returns the Redis address, and a function that
 // kills the node.
-func serveRelease(t *testing.T, program, dir string, flags ...string) (addr string, kill func()) {
+func serveRelease(t *testing.T, program, dir string, clusterLevel int, flags ...string) (addr string, kill func()) {
 	t.Helper()
 	addr = testkit.FreeAddr(t)
 	cmd := exec.Command(program, append([]string{"serve", "--data-dir", dir, "--alone", "--election-timeout", "100ms",
 		"--http", testkit.FreeAddr(t), "--peer", testkit.FreeAddr(t), "--resp", addr}, flags...)...)
 	var log testkit.Buffer
-	cmd.Stderr, cmd.Env = &log, []string{}
+	cmd.Stderr, cmd.Env = &log, testkit.EnvAt(clusterLevel)
 	procs.KillWithParent(cmd)
 	must(t, cmd.Start())
 	ended := make(chan struct{})
@@ -205,17 +237,15 @@ func serveRelease(t *testing.T, program, dir string, flags ...string) (addr stri
 }
 
 // Until the upgrade is finished, each release reads everything that this one writes.
-func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) { testkit.ForReleases(t, 1, rollBackTo) }
+func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) { testkit.ForLevels(t, rollBackTo) }
 
-func rollBackTo(t *testing.T, r testkit.Release) {
-	old, from := r.Program(t), recordingOf(r)
+func rollBackTo(t *testing.T, r testkit.Release, clusterLevel int) {
+	old, from := r.Program(t), recordingAt(clusterLevel)
 	dir, backup, restored := t.TempDir(), filepath.Join(t.TempDir(), "backup.qbk"), t.TempDir()
-	_, kill := serveRelease(t, old, dir)
+	_, kill := serveRelease(t, old, dir, clusterLevel)
 	kill()
-	n, addr := openStored(t, dir, time.Now())
-	if transcript := converse(t, addr, filepath.Join(from, "writes.txt")); strings.Contains(transcript, `< "-`) {
-		t.Fatalf("a write failed:\n%s", transcript)
-	}
+	n, addr := openStored(t, dir, clusterLevel, time.Now())
+	sendWrites(t, addr, clusterLevel)
 	read := func(addr string) string {
 		return converse(t, addr, filepath.Join(from, "state.txt")) + converse(t, addr, filepath.Join(from, "reads.txt"))
 	}
@@ -223,16 +253,22 @@ func rollBackTo(t *testing.T, r testkit.Release) {
 	var copied bytes.Buffer
 	must(t, n.Backup(t.Context(), &copied))
 	must(t, errors.Join(os.WriteFile(backup, copied.Bytes(), 0o600), n.Close(t.Context())))
-	if out, err := exec.Command(old, "restore", backup, "--data-dir", restored).CombinedOutput(); err != nil {
+	fromBackup := exec.Command(old, "restore", backup, "--data-dir", restored)
+	fromBackup.Env = testkit.EnvAt(clusterLevel)
+	if out, err := fromBackup.CombinedOutput(); err != nil {
 		t.Fatalf("the release does not run on the stored data: %v: %s", err, out)
 	}
+	rows := runRedis(t, "", "backup", "rows", backup, sizeLimitFlag(clusterLevel))
+	if rows.exit != 0 {
+		t.Fatalf("backup rows: exit code %d: %s", rows.exit, rows.log)
+	}
 	fromRows := exec.Command(old, "restore", "-", "--data-dir", t.TempDir())
-	fromRows.Stdin = strings.NewReader(runRedis(t, "", "backup", "rows", backup).out)
+	fromRows.Env, fromRows.Stdin = testkit.EnvAt(clusterLevel), strings.NewReader(rows.out)
 	if out, err := fromRows.CombinedOutput(); err != nil {
 		t.Errorf("the release does not restore the rows: %v: %s", err, out)
 	}
 	for _, dir := range []string{dir, restored} {
-		addr, kill := serveRelease(t, old, dir)
+		addr, kill := serveRelease(t, old, dir, clusterLevel)
 		mustMatch(t, read(addr), want)
 		kill()
 	}
@@ -243,27 +279,28 @@ func TestReleased_Record(t *testing.T) {
 		t.Skip("it records the data of a release with -record=NAME")
 	}
 	r := testkit.ReleaseNamed(t, *recordFlag)
-	if _, err := os.Stat(filepath.Join(recordingOf(r), "stored.zip")); err == nil {
-		t.Fatalf("%s is recorded already, and never changes", recordingOf(r))
+	folder := recordingAt(r.Level)
+	if _, err := os.Stat(filepath.Join(folder, "stored.zip")); err == nil {
+		t.Fatalf("%s is recorded already, and never changes", folder)
 	}
-	recordRelease(t, r, recordingOf(r))
+	recordRelease(t, r, r.Level, folder)
 }
 
-// recordRelease runs the commands of a release's level with that release, and writes the recording to a folder.
-func recordRelease(t *testing.T, r testkit.Release, to string) {
+// recordRelease runs the commands of a cluster level with a release, and writes the recording to a folder.
+func recordRelease(t *testing.T, r testkit.Release, clusterLevel int, to string) {
 	program, stored := r.Program(t), t.TempDir()
 	in := func(name string) string { return filepath.Join(stored, name) }
 	run := func(args ...string) []byte {
 		cmd := exec.Command(program, args...)
-		cmd.Env, cmd.Stderr = append(os.Environ(), "QUORATE_TIMEOUT="+testkit.Timeout.String()), t.Output()
+		cmd.Env, cmd.Stderr = slices.Concat(os.Environ(), testkit.EnvAt(clusterLevel), []string{"QUORATE_TIMEOUT=" + testkit.Timeout.String()}), t.Output()
 		out, err := cmd.Output()
 		must(t, err)
 		return out
 	}
 	live := filepath.Join(stored, "live")
-	addr, kill := serveRelease(t, program, live, "--snapshot-entries", "24", "--backup-to", in("backups"))
+	addr, kill := serveRelease(t, program, live, clusterLevel, "--snapshot-entries", "24", "--backup-to", in("backups"))
 	record := func(name string) {
-		must(t, os.WriteFile(filepath.Join(to, name), []byte(converse(t, addr, filepath.Join(recordingOf(r), name))), 0o644))
+		must(t, os.WriteFile(filepath.Join(to, name), []byte(converse(t, addr, filepath.Join(recordingAt(clusterLevel), name))), 0o644))
 	}
 	await := func(pattern string) {
 		testkit.WaitFor(t, pattern, func() error {
@@ -276,7 +313,7 @@ func recordRelease(t *testing.T, r testkit.Release, to string) {
 	// The writes come after the regular backup, and the last write after the snapshot, so that both logs are needed.
 	run("put", "first-write", "yes", "--addr", addr)
 	await("backups/*.qbk")
-	record("writes.txt")
+	must(t, os.WriteFile(filepath.Join(to, "writes.txt"), []byte(sendWrites(t, addr, clusterLevel)), 0o644))
 	await("live/snapshot")
 	run("put", "last-write", "yes", "--addr", addr)
 	record("state.txt")
@@ -289,7 +326,7 @@ func recordRelease(t *testing.T, r testkit.Release, to string) {
 	}
 	kill()
 	must(t, os.CopyFS(in("data"), os.DirFS(live))) // before a backup flushes the state
-	addr, kill = serveRelease(t, program, live)
+	addr, kill = serveRelease(t, program, live, clusterLevel)
 	run("backup", in("backup.qbk"), "--addr", addr)
 	must(t, os.WriteFile(in("export.jsonl"), run("export", "-", "--addr", addr), 0o644))
 	must(t, os.WriteFile(in("rows.jsonl"), run("backup", "rows", in("backup.qbk")), 0o644))

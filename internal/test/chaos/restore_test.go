@@ -8,21 +8,29 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // Nodes of each release join, lead and open a cluster of their level that this release has restored or recovered.
-func TestHistory_WithEachRelease(t *testing.T) { testkit.ForReleases(t, 1, shareHistory) }
+func TestHistory_WithEachRelease(t *testing.T) { testkit.ForLevels(t, shareHistory) }
 
-func shareHistory(t *testing.T, r testkit.Release) {
+func shareHistory(t *testing.T, r testkit.Release, clusterLevel int) {
 	old := r.Program(t)
-	c := newCluster(t, settings{program: old, resp: true})
+	c := newCluster(t, settings{program: old, env: testkit.EnvAt(clusterLevel), resp: true})
 	backup := filepath.Join(c.dir, "state.qbk")
 	c.mustRun(old, "inc", "hits")
+	var largeKeys []string
+	if clusterLevel >= level.LargeRows {
+		largeKeys = []string{"large"}
+		c.putLarge(old, largeKeys[0])
+	}
 	c.mustRun(old, "backup", backup)
 	c.killAll()
 	c.must(os.RemoveAll(c.nodes[0].config.Dir))
-	c.must(exec.Command(binary, "restore", backup, "--data-dir", c.nodes[0].config.Dir).Run())
+	restore := exec.Command(binary, "restore", backup, "--data-dir", c.nodes[0].config.Dir)
+	restore.Env = testkit.EnvAt(clusterLevel)
+	c.must(restore.Run())
 	c.start(0) // the old release is the first to start the directory
 
 	var index uint64
@@ -39,7 +47,9 @@ func shareHistory(t *testing.T, r testkit.Release) {
 		if got := c.mustRun(old, "inc", "hits"); got != want {
 			t.Errorf("the counter is %s, want %s", got, want)
 		}
+		c.mustHaveLarge(old, largeKeys...)
 		c.waitConverged()
+		c.mustBeAtLevel(1, clusterLevel)
 		s, err := c.status(0, "")
 		c.must(err)
 		if s.AppliedIndex < max(index+1000, 1<<50) {

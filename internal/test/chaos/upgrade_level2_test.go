@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -44,7 +45,12 @@ func TestUpgrade_WithTheDataOfLevel2(t *testing.T) {
 	testkit.ForReleases(t, 2, func(t *testing.T, r testkit.Release) {
 		old := r.Build(t, shopSource)
 		c := newCluster(t, settings{program: old, resp: true, snapshot: 64, trailing: 32})
+		c.mustBeAtLevel(0, level.Usual)
 		s := fillShop(c, old)
+		if r.Name != "v0.3.0" { // later releases rehearse all rows before the migrations begin
+			c.restartAll(old, migrateSlowly, fmt.Sprint("QUICK_ROWS=", 2*shopRows))
+			s.checkMigrating(c)
+		}
 		c.restartAll(old, migrateSlowly)
 		s.checkMigrating(c)
 		s.checkCopies(t, c, old, current)
@@ -55,7 +61,7 @@ func TestUpgrade_WithTheDataOfLevel2(t *testing.T) {
 			load.install(i, current)
 			s.checkMigrating(c)
 		}
-		// Rows and a table of package lease that only the current release writes.
+		// Rows and a table of package lease that v0.3.0 does not write.
 		s.run(c, "lease.acquire broken "+s.run(c, "lease.open 1h"))
 		c.mustRun(current, "lease.break", "broken")
 		c.mustRun(current, "lease.acquire", "kept", s.holder, "--hold-min", "1h", "--host", "web1")

@@ -17,6 +17,29 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
+// largeValue returns a value that needs level 3, and is different for each key.
+func largeValue(key string) string { return strings.Repeat(key, 1_100_000/len(key)) }
+
+// putLarge stores the largeValue of a key with the command line of a program.
+func (c *cluster) putLarge(program, key string) {
+	c.t.Helper()
+	put := c.command(program, "put", key, "-")
+	put.Stdin = strings.NewReader(largeValue(key))
+	if out, err := put.CombinedOutput(); err != nil {
+		c.t.Fatalf("put %s: %v: %s", key, err, out)
+	}
+}
+
+// mustHaveLarge checks with the command line of a program that each key has its largeValue.
+func (c *cluster) mustHaveLarge(program string, keys ...string) {
+	c.t.Helper()
+	for _, key := range keys {
+		if got, want := c.mustRun(program, "get", key, "-o", "raw"), largeValue(key); got != want {
+			c.t.Fatalf("%s is %.40q with %d bytes, want %.40q with %d", key, got, len(got), want, len(want))
+		}
+	}
+}
+
 func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 	old := testkit.ReleaseNamed(t, "v0.3.0").Program(t)
 	c := newCluster(t, settings{program: old, resp: true})
@@ -52,7 +75,7 @@ func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 	c.mustRefuse(exec.Command(old, c.nodes[0].config.args()...), 9, "cluster level 3")
 }
 
-// An older node refuses a trace, from a client and from a follower. The call must succeed without it.
+// A node of v0.3.0 or older refuses a trace, from a client and from a follower. The call must succeed without it.
 func TestUpgrade_TracedCallsBesideAnOlderRelease(t *testing.T) {
 	testkit.ForReleases(t, 1, func(t *testing.T, r testkit.Release) {
 		c := newCluster(t, settings{program: r.Program(t), resp: true})

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 )
@@ -120,24 +121,44 @@ func (c *cluster) mustRefuse(cmd *exec.Cmd, code int, text string) {
 	}
 }
 
-// Three nodes of each release are upgraded under load, and one goes back. No call fails or counts twice.
+// mustBeAtLevel checks the cluster level that a node reports. A node of v0.2.0 reports none, and is at level 1.
+func (c *cluster) mustBeAtLevel(i, want int) {
+	c.t.Helper()
+	if got := max(c.currentStatus(i).Level, level.First); got != want {
+		c.t.Fatalf("node %d is at level %d, want %d", i, got, want)
+	}
+}
+
+// Three nodes of each release are upgraded under load, and one goes back. No call fails or counts twice. At level 3,
+// leaders of both releases send large values to the other release, in log entries and in snapshots.
 func TestUpgrade_FromEachRelease(t *testing.T) {
-	testkit.ForReleases(t, 1, func(t *testing.T, r testkit.Release) {
+	testkit.ForLevels(t, func(t *testing.T, r testkit.Release, clusterLevel int) {
 		old := r.Program(t)
-		c := newCluster(t, settings{program: old, resp: true, snapshot: 16, trailing: 8})
+		c := newCluster(t, settings{program: old, env: testkit.EnvAt(clusterLevel), resp: true, snapshot: 16, trailing: 8})
 		load := c.startIncrements()
+		var largeKeys []string
+		install := func(i int, program string) {
+			t.Helper()
+			if clusterLevel >= level.LargeRows {
+				key := fmt.Sprint("large", len(largeKeys))
+				c.putLarge(old, key)
+				largeKeys = append(largeKeys, key)
+			}
+			load.install(i, program)
+			c.mustBeAtLevel(i, clusterLevel)
+			c.mustHaveLarge(old, largeKeys...)
+		}
 		for i := range c.nodes {
-			load.install(i, binary)
+			install(i, binary)
 		}
-		load.install(0, old)
-		if s, err := c.status(1, ""); s.Level != r.Level {
-			t.Errorf("the cluster is at level %d (%v), want %d", s.Level, err, r.Level)
-		}
-		load.install(0, binary)
+		install(0, old)
+		c.mustBeAtLevel(1, clusterLevel)
+		install(0, binary)
 		c.mustRun(binary, "upgrade", "finish")
 		load.progress()
 		load.stop()
 		c.waitConverged()
+		c.mustBeAtLevel(0, max(clusterLevel, level.Usual))
 		if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
 			t.Errorf("the counter is %s after %s calls", got, want)
 		}
