@@ -7,7 +7,7 @@
 //	level 1   release v0.2.0
 //	level 2   release v0.3.0; the level itself is recorded: in node.json, the state, log entries and backups;
 //	          streams and databases 1 to 15 can be stored
-//	level 3   rows and cached replies can be larger than 1,025 KiB
+//	level 3   release v0.4.0; rows and cached replies can be larger than 1,025 KiB
 //
 // A cluster goes to level 3 only if its service has raised the size limit, so other clusters keep working with release v0.3.0.
 //
