@@ -183,7 +183,7 @@ func TestMigration_WaitsWhileANewCommandIsCalled(t *testing.T) {
 		c.must(pay())
 		paying.Wait()
 		if elections := c.nodes[0].Status(t.Context()).Term - term; elections != 2 {
-			t.Errorf("%d elections, want one to the new release and one back", elections)
+			t.Errorf("%d elections, want one to the new release and one back:\n%s", elections, c.log)
 		}
 	})
 }
