@@ -157,10 +157,10 @@ var alone = []struct {
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{
 		path:     "github.com/cockroachdb/pebble",
-		packages: []string{"internal/storage", "internal/replication/raftgroup", "internal/sys/platform", "internal/test/memdisk", "internal/demo", "internal/cluster/datadir", "node", "migrate", "quoratetest"},
+		packages: []string{"internal/storage", "internal/replication/raftgroup", "internal/sys/platform", "internal/test/memdisk", "internal/test/sim", "internal/demo", "internal/cluster/datadir", "node", "migrate", "quoratetest"},
 		tests:    true,
 	},
-	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest"}, tests: true},
+	{path: "github.com/anishathalye/porcupine", packages: []string{"quoratetest", "internal/test/sim/checker"}, tests: true},
 }
 
 // checkAlone finds imports of a technology outside the packages that know it.
