@@ -105,8 +105,7 @@ var _ = register(feature{
 	name: "scheduled-backups", class: classAction,
 	draw: func(p *plan, r *rand.Rand) any { return pick(r, p.Safety/4, p.Safety/2, time.Hour) },
 	configure: func(l *process, config *server.Config) {
-		w := l.machine.sim
-		config.Backups = backup.Schedule{Store: backupStore{stateOf[backupFiles](w), &l.ended}, Every: settingOf[time.Duration](w.plan, "scheduled-backups")}
+		config.Backups = backup.Schedule{Store: l.backupLocation(), Every: settingOf[time.Duration](l.machine.sim.plan, "scheduled-backups")}
 	},
 	prepare: func(a *actor) {
 		a.insist("make the first backup", func() error {
@@ -151,3 +150,8 @@ var _ = register(feature{
 		}
 	},
 })
+
+// backupLocation returns the access of a server to the backups.
+func (l *process) backupLocation() backup.Store {
+	return backupStore{stateOf[backupFiles](l.machine.sim), &l.ended}
+}

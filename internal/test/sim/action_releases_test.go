@@ -36,7 +36,7 @@ func (r rollout) lacksDeclarations() bool { return r.to.since > r.from.Number }
 
 func (w *simulation) releases() *deployment {
 	d := stateOf[deployment](w)
-	d.build.Do(func() { d.chain = newChain(w.plan) })
+	d.build.Do(func() { d.chain = newChain(settingOf[[]releasePlan](w.plan, "releases"), w.parts) })
 	return d
 }
 

@@ -79,12 +79,10 @@ func (w *simulation) restore(point restorePoint) error {
 	all := w.survivors()
 	for _, p := range all {
 		p.clock.set(0)
-		p.mu.Lock()
-		p.image = vfs.NewCrashableMem()
-		p.mu.Unlock()
+		p.setDisk(vfs.NewCrashableMem())
 		w.releases().installed[p.index].Store(int64(point.release.Number))
 	}
-	if _, err := node.Restore(point.release.service, onDisk(all[0].image), r); err != nil {
+	if _, err := node.Restore(point.release.service, onDisk(all[0].currentDisk()), r); err != nil {
 		return err
 	}
 	for _, p := range all {

@@ -31,12 +31,10 @@ func (a *actor) verifyThrough(l *process) {
 	a.activate()
 	a.checkComparison(l, v.Comparison)
 	for _, m := range v.Members {
-		a.mu.Lock()
-		disk := a.disks[m.ID]
-		a.mu.Unlock()
 		for _, found := range m.Found {
+			p := a.machineOf(m.ID)
 			// The text does not tell a suspicion from damage.
-			alarmCheck.on(a.simulation, alarm{disk.machine, "Verify finds: " + found, a.machines[disk.machine].mayHaveDamage() || a.maySuspect()})
+			alarmCheck.on(a.simulation, alarm{p.index, "Verify finds: " + found, p.mayHaveDamage() || a.maySuspect()})
 		}
 	}
 }

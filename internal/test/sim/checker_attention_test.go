@@ -27,7 +27,7 @@ var _ = register(feature{
 			if l == nil {
 				return // the check of liveness reports that
 			}
-			items := slices.DeleteFunc(l.node.Status(a.ctx).Attention, a.outlastsFaults)
+			items := slices.DeleteFunc(l.node.Status(a.ctx).Attention, func(c node.Concern) bool { return a.outlastsFaults(c) })
 			if len(items) == 0 || !attentionCheck.on(a.simulation, lastingConcerns{items, a.now() - began}) {
 				return
 			}

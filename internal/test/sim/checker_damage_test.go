@@ -34,7 +34,7 @@ type finalArchive struct {
 var archiveCheck = newCheck(check[finalArchive]{
 	name: "right-contents", promise: 11, rule: "a repair ends with the right rows, and loses no acknowledged write",
 	holds:  func(e finalArchive) bool { return len(e.Appends) == 0 && (len(e.Rows) == 0 || e.Spread) },
-	broken: finalArchive{archiveFaults: archiveFaults{Rows: []int{flippedRow}}},
+	broken: finalArchive{archiveFaults: archiveFaults{Rows: []int{2}}},
 })
 
 // damagedSource is a backup that was requested from a node which knew of its damage before and afterwards.

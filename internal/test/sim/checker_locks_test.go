@@ -58,11 +58,9 @@ var keptCheck = newCheck(check[lostHold]{
 
 // unusedLock is a lock whose holder, according to the cluster, does not use it.
 type unusedLock struct {
-	Lock   string
-	Holder lease.Holder
-	// Alive means that the holder's program renews its session, and Waiting that it is in a call of Lock.
-	Alive, Waiting bool
-	Refusal        string
+	Lock    string
+	Holder  lease.Holder
+	Program holderProgram
 	// For counts only the time in which the cluster was calm.
 	For, TTL  time.Duration
 	FullDisks int
@@ -113,8 +111,9 @@ func (a *actor) followLock(name string, ttl time.Duration, untilFree bool) {
 			continue
 		}
 		o := a.observed()
-		e := unusedLock{Lock: name, Holder: roster.Holders[0], TTL: ttl, FullDisks: o.full.len()}
-		if used := stateOf[contenders](a.simulation).describe(&e); used || e.Holder != last {
+		program, used := stateOf[contenders](a.simulation).describe(roster.Holders[0])
+		e := unusedLock{Lock: name, Holder: roster.Holders[0], Program: program, TTL: ttl, FullDisks: o.full.len()}
+		if used || e.Holder != last {
 			last, since = e.Holder, a.now()
 		}
 		e.For = min(a.now()-since, o.calm(), o.now-o.changed)
@@ -122,15 +121,21 @@ func (a *actor) followLock(name string, ttl time.Duration, untilFree bool) {
 	}
 }
 
-// describe adds the state of the holder's program, and reports whether that program uses the lock.
-func (state *contenders) describe(e *unusedLock) (used bool) {
+// holderProgram is the state of the program that has the session of a holder.
+type holderProgram struct {
+	// Alive means that the holder's program renews its session, and Waiting that it is in a call of Lock.
+	Alive, Waiting bool
+	Refusal        string
+}
+
+// describe returns the state of a holder's program, and reports whether that program uses the lock.
+func (state *contenders) describe(holder lease.Holder) (program holderProgram, used bool) {
 	state.mu.Lock()
 	defer state.mu.Unlock()
 	for _, c := range state.all {
-		if c.session.ID() == e.Holder.Session {
-			e.Alive, e.Waiting, e.Refusal = c.session.Err() == nil, c.waiting, c.lastRefusal()
-			return c.hold != nil && c.hold.Token() == e.Holder.Token
+		if c.session.ID() == holder.Session {
+			return holderProgram{c.session.Err() == nil, c.waiting, c.lastRefusal()}, c.hold != nil && c.hold.Token() == holder.Token
 		}
 	}
-	return false
+	return holderProgram{}, false
 }

@@ -1,8 +1,6 @@
 package sim_test
 
-import (
-	"time"
-)
+import "time"
 
 // stuckFollower is a follower that stores nothing new, although its leader has more, and the two reach each other.
 type stuckFollower struct {

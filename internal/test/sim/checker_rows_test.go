@@ -3,6 +3,7 @@ package sim_test
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -114,7 +115,7 @@ var _ = register(feature{
 
 // compareRows reads the rows of a model. It returns the error of the read.
 func (a *actor) compareRows(on quorate.Executor, model map[string]int64, path string) error {
-	keys := sortedKeys(model)
+	keys := slices.Sorted(maps.Keys(model))
 	got, err := quorate.Ask(a.ctx, on, readAmounts{path, keys})
 	for _, key := range keys {
 		if err != nil || !rowCheck.on(a.simulation, rowMeaning{key, path, got[key], model[key]}) {

@@ -1,8 +1,6 @@
 package sim_test
 
-import (
-	"time"
-)
+import "time"
 
 // unserved is a time without a successful probe, although a majority could commit.
 type unserved struct {

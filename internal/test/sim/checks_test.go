@@ -92,7 +92,7 @@ func (w *simulation) sampleNodes(quit context.Context) {
 			w.checkLiveness(statuses)
 		}
 		if w.faultsDone.Err() == nil {
-			w.timeline.noteSteadiness(w.now(), &w.period, statuses)
+			w.timeline.noteSteadiness(w.now(), &stateOf[liveness](w).period, statuses)
 		}
 	}
 }
@@ -106,6 +106,12 @@ func (w *simulation) sample(p *machine, l *process, s node.Status) {
 	w.stats.countSample()
 	w.checkCluster(p, s.Cluster)
 	w.checkLevel(l, s)
+	w.recordStatus(p, s)
+}
+
+// recordStatus records the leader, the state and the committed entries that a node reports. They must agree with the
+// reports of all other nodes.
+func (w *simulation) recordStatus(p *machine, s node.Status) {
 	w.mu.Lock()
 	led, known := w.leaders[s.Term]
 	if !known && s.Role == node.Leader {

@@ -111,6 +111,9 @@ type client struct {
 	made          int
 }
 
+// clientsOf returns the clients of a run. They can be used once newCoreWorkloads has returned.
+func clientsOf(w *simulation) *clients { return stateOf[clients](w) }
+
 func (c *clients) start() {
 	for range c.sim.plan.Load.Clients {
 		one := c.client()
@@ -291,7 +294,7 @@ func (c *client) newValue(token int64) content {
 
 func (c *client) begin(o *operation) {
 	o.floor = c.sim.replySeen(0)
-	c.sim.history.begin(o)
+	stateOf[history](c.sim).begin(o)
 }
 
 // tries is how often a call of unknown outcome is repeated with its id.
@@ -383,4 +386,15 @@ func (c *client) attempt(at int, operations []*operation) {
 			newest = replies[i].Revision
 		}
 	}
+}
+
+// retryUnknown draws an operation that runs for a given time, and repeats it as if its first outcome were unknown.
+func (c *clients) retryUnknown(takes time.Duration) {
+	one := c.client()
+	o := one.draw()
+	o.Takes = takes
+	o.call = callOf(o)
+	one.begin(o)
+	o.recordUnknown(c.sim, 0)
+	c.calls.Go(func() { one.finish(o) })
 }

@@ -89,7 +89,9 @@ func (j eventLogHandler) Handle(_ context.Context, r slog.Record) error {
 	var line strings.Builder
 	r.Attrs(func(a slog.Attr) bool { fmt.Fprintf(&line, " %s", a); return true })
 	j.sim.logEvent("%s: %s%s", j.host, r.Message, line.String())
-	j.sim.checkSuccessor(r)
+	if j.sim.onLog != nil {
+		j.sim.onLog(r)
+	}
 	return nil
 }
 

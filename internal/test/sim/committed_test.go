@@ -22,7 +22,7 @@ func (w *simulation) completeCommitted() {
 
 // As in figure 8 of the Raft paper, an entry of term 2 is committed in term 4, and replaces one of term 3.
 func TestSimulation_CompleteCommitted(t *testing.T) {
-	w := newSimulation(t, plan{})
+	w := newSimulation(plan{})
 	for _, terms := range [][]uint64{{1, 2, 4, 4, 4}, {1, 3}, {1, 2, 2}} {
 		p := &machine{sim: w, state: newDiskState(0)}
 		for i, term := range terms {

@@ -31,7 +31,7 @@ func (w *simulation) destroyDisk(k kind, p *machine, dice *rand.Rand) {
 			return
 		}
 		p.crash(l, 0)
-		damaged := p.image
+		damaged := p.currentDisk()
 		switch k {
 		case loseWAL:
 			if err := damaged.RemoveAll(logDir); err != nil {

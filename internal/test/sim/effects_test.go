@@ -45,7 +45,7 @@ func (w *simulation) checkEffects() {
 		return // the run failed before its end
 	}
 	byKey, writes := make(map[string][]*operation), make(map[uint64]*operation)
-	for _, o := range w.history.operations() {
+	for _, o := range stateOf[history](w).operations() {
 		if o.writes() {
 			w.checkEffect(o, w.effects[o.Token])
 			if other := writes[o.Effect]; o.Effect > 0 && other != nil {
@@ -59,7 +59,7 @@ func (w *simulation) checkEffects() {
 			byKey[o.Key] = append(byKey[o.Key], o)
 		}
 	}
-	for _, key := range sortedKeys(byKey) {
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		if wrong := checkOrder(byKey[key]); wrong != "" {
 			w.fail("revisions", "key %s: %s", key, wrong)
 		}
@@ -129,9 +129,7 @@ func (r logEntry) hasMark(token int64) bool {
 // configuration in the log before the entry, or of a later one. A destroyed disk counts with what it
 // held before.
 func (w *simulation) durable(o *operation) {
-	w.mu.Lock()
-	entries, configurations := w.transactions[o.Answer.Index], slices.Clone(w.configurations)
-	w.mu.Unlock()
+	entries, configurations := w.entriesOf(o.Answer.Index)
 	var short []string
 	for _, e := range entries {
 		if o.Answer.Code == "" && !e.hasMark(o.Token) {
@@ -207,10 +205,17 @@ func TestDurability_WhileTheLeaderSyncsSlowly(t *testing.T) {
 		Links: links{Delay: time.Millisecond}, Clocks: make([]clockPlan, 3),
 		Faults: faults,
 	}).sim
-	for _, finding := range w.findings {
+	for _, finding := range w.findings() {
 		t.Error(finding)
 	}
 	if w.stats.faults[isolate] != rounds || w.stats.faults[slowDisk] != rounds {
 		t.Errorf("the faults were %v", w.stats.faults)
 	}
+}
+
+// entriesOf returns the entries that create a revision, and all configurations that a disk has stored so far.
+func (w *simulation) entriesOf(revision uint64) ([]logEntry, []configuration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.transactions[revision], slices.Clone(w.configurations)
 }

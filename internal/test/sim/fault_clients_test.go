@@ -1,8 +1,6 @@
 package sim_test
 
-import (
-	"time"
-)
+import "time"
 
 // Again and again, the replies of a node are lost for a moment, and then the connections of all programs to it break.
 var _ = register(feature{

@@ -21,6 +21,8 @@ type rowChange struct {
 	write func(batch *storage.Batch, key, value []byte)
 }
 
+func (c *rowChange) String() string { return c.name }
+
 func flipValue(batch *storage.Batch, key, value []byte) {
 	value[archiveRowBytes/2] ^= 1
 	batch.Set(storage.Data, key, value)
@@ -65,7 +67,7 @@ func (a *actor) damageContents(f fault, target *machine, change *rowChange) {
 		}
 		// Two nodes get the same change. With three different contents, one snapshot could leave no majority at all.
 		for _, other := range a.findInjuries(func(i *injury) bool { return i.isContents() && i.isOpen() }) {
-			change = other.change
+			change = other.change.(*rowChange)
 		}
 		changed, err := change.apply(disk, folders[0])
 		if !changed {

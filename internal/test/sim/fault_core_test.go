@@ -16,8 +16,6 @@ var _ = []*feature{
 	register(feature{name: "crashes", class: classFault, kinds: []kind{crash, crash, kill, kill, outage, failDisk}}),
 	register(feature{name: "clocks", class: classFault, kinds: []kind{setClock, suspend}}),
 	register(feature{name: "lost-logs", class: classFault, nodesMin: 3, kinds: []kind{replace, loseWAL, corrupt, rollback, loseDirectory}}),
-	register(feature{name: "restarts", class: classAction, kinds: []kind{restart}}),
-	register(feature{name: "transfers", class: classAction, nodesMin: 2, kinds: []kind{transferLeader, transferLeader, staleProposal, higherTerm}}),
 	register(feature{
 		name: "entries-in-flight", class: classFault, nodesMin: 3, kinds: windowKinds,
 		draw: func(p *plan, r *rand.Rand) any {
@@ -25,14 +23,12 @@ var _ = []*feature{
 			return p.Window
 		},
 	}),
-	// Long faults of other features then make a standby replace a voter.
-	register(feature{
-		name: "quick-replacement", class: classSetting,
-		draw: func(p *plan, r *rand.Rand) any {
-			p.ReplaceAfter = pick(r, 5*time.Second, 15*time.Second)
-			return p.ReplaceAfter
-		},
-	}),
+}
+
+// The faults of core plans that are actions of an operator.
+var _ = []*feature{
+	register(feature{name: "restarts", class: classAction, kinds: []kind{restart}}),
+	register(feature{name: "transfers", class: classAction, nodesMin: 2, kinds: []kind{transferLeader, transferLeader, staleProposal, higherTerm}}),
 	register(feature{
 		name: "membership", class: classAction, kinds: []kind{join, remove, move},
 		draw: func(p *plan, r *rand.Rand) any {
@@ -48,3 +44,12 @@ var _ = []*feature{
 		},
 	}),
 }
+
+// Long faults of other features then make a standby replace a voter.
+var _ = register(feature{
+	name: "quick-replacement", class: classSetting,
+	draw: func(p *plan, r *rand.Rand) any {
+		p.ReplaceAfter = pick(r, 5*time.Second, 15*time.Second)
+		return p.ReplaceAfter
+	},
+})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
@@ -22,13 +23,13 @@ var _ = register(feature{
 			defer cancel()
 			_ = l.node.Backup(ctx, io.Discard)
 		}
-		a.flipIn(target, partState, pick(a.random, a.inColdRow, a.inTable, a.inTable, a.inNewest("MANIFEST-"), a.inNewest("OPTIONS-")))
+		a.flipIn(target, partState, pick(a.random, inColdRow, inTable, inTable, inNewest("MANIFEST-"), inNewest("OPTIONS-")))
 	},
 })
 
 var _ = register(feature{
 	name: "damaged-log", class: classFault, nodesMin: 3, needs: "verification",
-	inject: func(a *actor, _ fault, target *machine) { a.flipIn(target, partPromises, a.inLog) },
+	inject: func(a *actor, _ fault, target *machine) { a.flipIn(target, partPromises, inLog) },
 })
 
 var _ = register(feature{
@@ -38,21 +39,21 @@ var _ = register(feature{
 		case choice == 0 && !a.plan.has("founder"): // a founder has no other list of the members
 			a.flipIn(target, partMembers, inMembers)
 		case choice == 1:
-			a.flipIn(target, partPromises, a.inIdentity)
+			a.flipIn(target, partPromises, inIdentity)
 		case choice == 2:
-			a.flipIn(target, partPromises, a.inFile(dataDir+"/snapshot"))
+			a.flipIn(target, partPromises, inFile(dataDir+"/snapshot"))
 		default:
-			a.flipIn(target, partPromises, a.inFile(logDir+"/vote"))
+			a.flipIn(target, partPromises, inFile(logDir+"/vote"))
 		}
 	},
 })
 
 // bytePicker chooses a byte on a disk. It returns an empty path if there is none.
-type bytePicker func(disk vfs.FS) (path string, at int64)
+type bytePicker func(r *rand.Rand, disk vfs.FS) (path string, at int64)
 
 func (a *actor) flipIn(target *machine, part dataPart, choose bytePicker) {
 	a.injure(target, a.random.IntN(2) == 0, func(p *machine, disk vfs.FS) (*injury, error) {
-		path, at := choose(disk)
+		path, at := choose(a.random, disk)
 		// A second bit could hide the first one from flippedBit.isIn.
 		if path == "" || slices.ContainsFunc(p.openInjuries(part), func(i *injury) bool { return i.flip.path == path }) {
 			return nil, nil
@@ -63,21 +64,21 @@ func (a *actor) flipIn(target *machine, part dataPart, choose bytePicker) {
 }
 
 // inFile chooses any byte of a file.
-func (a *actor) inFile(path string) bytePicker {
-	return func(disk vfs.FS) (string, int64) { return a.beforeEnd(disk, path, 0) }
+func inFile(path string) bytePicker {
+	return func(r *rand.Rand, disk vfs.FS) (string, int64) { return beforeEnd(r, disk, path, 0) }
 }
 
 // beforeEnd chooses a byte of a file, except its last ones.
-func (a *actor) beforeEnd(disk vfs.FS, path string, except int64) (string, int64) {
+func beforeEnd(r *rand.Rand, disk vfs.FS, path string, except int64) (string, int64) {
 	info, err := disk.Stat(path)
 	if err != nil || info.Size() <= except {
 		return "", 0
 	}
-	return path, a.random.Int64N(info.Size() - except)
+	return path, r.Int64N(info.Size() - except)
 }
 
 // inColdRow chooses a byte that only a verification, a comparison, a compaction or a snapshot reads.
-func (a *actor) inColdRow(disk vfs.FS) (string, int64) {
+func inColdRow(_ *rand.Rand, disk vfs.FS) (string, int64) {
 	for _, path := range slices.Backward(tableFiles(disk)) {
 		if at := findRow(disk, path, rottenRow); at >= 0 {
 			return path, at
@@ -89,28 +90,28 @@ func (a *actor) inColdRow(disk vfs.FS) (string, int64) {
 // footerBytesMax bounds the footer of a table, whose padding nothing reads.
 const footerBytesMax = 64
 
-func (a *actor) inTable(disk vfs.FS) (string, int64) {
+func inTable(r *rand.Rand, disk vfs.FS) (string, int64) {
 	tables := tableFiles(disk)
 	if len(tables) == 0 {
 		return "", 0
 	}
-	return a.beforeEnd(disk, pick(a.random, tables...), footerBytesMax)
+	return beforeEnd(r, disk, pick(r, tables...), footerBytesMax)
 }
 
 // inNewest chooses a byte of the newest of Pebble's files with a prefix.
-func (a *actor) inNewest(prefix string) bytePicker {
-	return func(disk vfs.FS) (string, int64) {
+func inNewest(prefix string) bytePicker {
+	return func(r *rand.Rand, disk vfs.FS) (string, int64) {
 		folders := stateFolders(disk)
 		if len(folders) == 0 {
 			return "", 0
 		}
-		return a.beforeEnd(disk, newestFile(disk, folders[0], prefix), 0)
+		return beforeEnd(r, disk, newestFile(disk, folders[0], prefix), 0)
 	}
 }
 
 // inLog chooses a byte of any record, or of a recent one. Damage to the last batch of a log that was not closed looks like
 // a torn write (package wal), and a power failure may still remove the batch that is last now.
-func (a *actor) inLog(disk vfs.FS) (string, int64) {
+func inLog(r *rand.Rand, disk vfs.FS) (string, int64) {
 	spots, err := recordPositions(disk)
 	if err != nil || len(spots) == 0 {
 		return "", 0
@@ -120,23 +121,23 @@ func (a *actor) inLog(disk vfs.FS) (string, int64) {
 	if len(spots) == 0 {
 		return "", 0
 	}
-	s := pick(a.random, pick(a.random, spots...), spots[len(spots)-1])
-	return s.path, s.offset + a.random.Int64N(s.bytes)
+	s := pick(r, pick(r, spots...), spots[len(spots)-1])
+	return s.path, s.offset + r.Int64N(s.bytes)
 }
 
 // inIdentity chooses a byte of node.json after its version. A file with a higher version belongs to a newer release.
-func (a *actor) inIdentity(disk vfs.FS) (string, int64) {
+func inIdentity(r *rand.Rand, disk vfs.FS) (string, int64) {
 	const path = dataDir + "/node.json"
 	data, _ := readAll(disk, path)
 	from := bytes.IndexByte(data, ',')
 	if from < 0 {
 		return "", 0
 	}
-	return path, int64(from + a.random.IntN(len(data)-from))
+	return path, int64(from + r.IntN(len(data)-from))
 }
 
 // inMembers chooses the first byte of members.json. The file has no checksum, so a start notices only a wrong syntax.
-func inMembers(disk vfs.FS) (string, int64) {
+func inMembers(_ *rand.Rand, disk vfs.FS) (string, int64) {
 	const path = dataDir + "/members.json"
 	if data, _ := readAll(disk, path); len(data) == 0 {
 		return "", 0

@@ -89,7 +89,8 @@ func TestSpace_IsFreedAfterTheDiskWasFull(t *testing.T) {
 	p := newBarePlan(1)
 	p.Nodes, p.Clocks, p.Safety = 1, make([]clockPlan, 1), formingTime
 	synctest.Test(t, func(t *testing.T) {
-		w := newSimulation(t, p)
+		w := newSimulation(p)
+		w.installFeatures()
 		m := w.machines[0]
 		m.exclusive(m.start)
 		defer w.closeAll()
@@ -110,7 +111,7 @@ func TestSpace_IsFreedAfterTheDiskWasFull(t *testing.T) {
 		stateOf[largeValues](w).deleted = true
 		do(deleteLarge{20})
 		verifySpace(&actor{simulation: w})
-		for _, finding := range w.findings {
+		for _, finding := range w.findings() {
 			t.Error(finding)
 		}
 	})

@@ -69,7 +69,7 @@ func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 		p.slowdown.Store(stretch)
 		w.afterFault(f.For, func() { p.slowdown.CompareAndSwap(stretch, 1) })
 	case setClock:
-		if p.clock.plan.Set {
+		if w.plan.Clocks[p.index].Set {
 			w.stats.countFault(f.Kind)
 			p.clock.set(within(dice, pick(dice, 10*time.Second, time.Hour, offsetMax)))
 		}
@@ -96,7 +96,7 @@ func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 		})
 	case hanging:
 		w.stats.countFault(f.Kind)
-		w.faults.Go(func() { w.clients.hang(p.index, dice.IntN(2) == 0) })
+		w.faults.Go(func() { clientsOf(w).hang(p.index, dice.IntN(2) == 0) })
 	case crash, kill, restart:
 		w.faults.Go(func() { w.restartNode(f, p, dice) })
 	case outage:
@@ -128,7 +128,7 @@ func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 func (w *simulation) transferLeadership(f fault, l *process, dice *rand.Rand) {
 	w.stats.countFault(f.Kind)
 	if busy := time.Duration(dice.Int64N(int64(2 * w.plan.ElectionTimeout))); dice.IntN(2) == 0 {
-		w.faults.Go(func() { w.clients.executeFor(l.machine.index, busy) })
+		w.faults.Go(func() { clientsOf(w).executeFor(l.machine.index, busy) })
 		sleep(w.ctx, busy/4)
 	}
 	w.faults.Go(func() { l.transferLeadership() })
@@ -156,7 +156,7 @@ func (l *process) transferLeadership() {
 // leadership until it leads again. It then proposes the result of an old state. It reports whether
 // that happened before ctx ended.
 func (w *simulation) proposeAfterOthersLed(ctx context.Context, p *machine, takes time.Duration, dice *rand.Rand) bool {
-	w.faults.Go(func() { w.clients.executeFor(p.index, takes) })
+	w.faults.Go(func() { clientsOf(w).executeFor(p.index, takes) })
 	for end, left := w.now()+takes, false; w.now() < end && ctx.Err() == nil; {
 		sleep(ctx, takes/20+time.Duration(dice.Int64N(int64(takes/5))))
 		leader := w.leader()

@@ -91,6 +91,10 @@ type idleClients struct {
 	calls    []*idCall
 }
 
+func newIdleClients(w *simulation) *idleClients {
+	return &idleClients{leaseClients: &leaseClients{sim: w, quit: w.ctx}, random: source(w.plan.Seed, "sleepers")}
+}
+
 // idCall is a call with an id.
 type idCall struct {
 	id string
@@ -101,7 +105,7 @@ type idCall struct {
 
 // runIdlePeriods runs the idle periods of the plan.
 func (w *simulation) runIdlePeriods() {
-	s := &idleClients{leaseClients: &leaseClients{sim: w, quit: w.ctx}, random: source(w.plan.Seed, "sleepers")}
+	s := newIdleClients(w)
 	for i, n := range w.plan.IdlePeriods {
 		w.waitForReads()
 		s.lock(n.TTL)

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -32,7 +33,7 @@ type injury struct {
 	// flip is the damage to a file. For partContents, it is nil, and change has made the state in folder wrong.
 	flip   *flippedBit
 	folder string
-	change *rowChange
+	change fmt.Stringer
 
 	machine *machine
 	disk    *diskState
@@ -183,13 +184,18 @@ func (p *machine) hasJoined() bool {
 	return c.has(identityOn(p)) && readJSON(p.asWritten(copyOf(p.currentDisk())), dataDir+"/node.json", &file) && file.Cluster != ""
 }
 
-func (a *actor) recordInjury(p *machine, i *injury) {
-	i.machine, i.disk, i.at = p, p.currentState(), a.now()
+// addInjury records an injury that was just done to the current disk of a machine.
+func (p *machine) addInjury(i *injury) {
+	i.machine, i.disk, i.at = p, p.currentState(), p.sim.now()
 	p.hardware.damaged.Store(true)
-	state := stateOf[injuries](a.simulation)
+	state := stateOf[injuries](p.sim)
 	state.mu.Lock()
+	defer state.mu.Unlock()
 	state.all = append(state.all, i)
-	state.mu.Unlock()
+}
+
+func (a *actor) recordInjury(p *machine, i *injury) {
+	p.addInjury(i)
 	a.activate()
 	a.logEvent("%s: %v, running %v", a.feature.name, i, p.running() != nil)
 	a.background.Go(func() { a.watchInjury(i) })
@@ -197,7 +203,7 @@ func (a *actor) recordInjury(p *machine, i *injury) {
 
 func (i *injury) String() string {
 	if i.isContents() {
-		return host(i.machine.index) + " has " + i.change.name + " in " + i.folder
+		return host(i.machine.index) + " has " + i.change.String() + " in " + i.folder
 	}
 	return host(i.machine.index) + " has " + i.flip.String()
 }

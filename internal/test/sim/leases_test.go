@@ -249,13 +249,27 @@ type moment struct {
 	now      time.Time
 }
 
+// logTimes holds the log times of all replies.
+type logTimes struct {
+	mu  sync.Mutex
+	all []moment
+}
+
 // noteTime records the log time of a reply.
 func (w *simulation) noteTime(operation any, reply quorate.Reply) {
 	_, query := operation.(held)
 	one := moment{reply.Revision, query, w.lifetime(reply).Now}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.moments = append(w.moments, one)
+	times := stateOf[logTimes](w)
+	times.mu.Lock()
+	defer times.mu.Unlock()
+	times.all = append(times.all, one)
+}
+
+// checkLogTime checks that log time never goes back. It is called after the run.
+func (w *simulation) checkLogTime() {
+	if two := findTimeGoingBack(stateOf[logTimes](w).all); two != nil {
+		w.fail("time", "log time goes back: %+v", two)
+	}
 }
 
 // findTimeGoingBack returns the first two replies whose log times are in the wrong order, or nil. A

@@ -54,10 +54,7 @@ func (p *machine) levelMax() int {
 }
 
 func (w *simulation) injectLevelFault(f fault, p *machine, dice *rand.Rand) {
-	w.mu.Lock()
-	formed := w.cluster != ""
-	w.mu.Unlock()
-	if !formed {
+	if !w.hasFormed() {
 		return // with the new release it would begin at the next level
 	}
 	w.stats.countFault(f.Kind)
@@ -208,4 +205,11 @@ func (w *simulation) checkUpgrade() {
 	if err := w.finishUpgrade(w.survivors()[0], 3*recoverMax+w.slack()); err != nil {
 		w.fail("level", "the upgrade cannot be finished: %v: %+v", err, w.statuses())
 	}
+}
+
+// hasFormed reports whether a node has been seen in a cluster.
+func (w *simulation) hasFormed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.cluster != ""
 }

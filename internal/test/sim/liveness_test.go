@@ -20,8 +20,6 @@ const (
 	detectTimeouts = 7
 	// unreadyTimeouts is how long a node that must serve may say that it is not ready, after serveTimeouts.
 	unreadyTimeouts = 2
-	// priorityTimeouts is when the preferred node leads, at the latest.
-	priorityTimeouts = 18
 	// cooldownTimeouts is how long a preferred node may wait after it has lost leadership, with the time to notice that.
 	cooldownTimeouts = 30 + 4
 	// observeTimeouts is how long a new leader observes a preferred node, with the time to hand over.
@@ -37,20 +35,27 @@ const (
 	lostSnapshotTime = 12 * time.Second
 )
 
-// period is a time in which the faults do not change. Only sampleNodes uses it.
+// period is a time in which the faults do not change.
 type period struct {
 	condition
+	// must holds the nodes that must serve since began.
 	must  machineSet
 	began time.Duration
+	// leader is the node that was seen to lead the newest term.
+	leader *process
+	term   uint64
+}
+
+// liveness is what the samples have shown in the current period. Only sampleNodes uses it.
+type liveness struct {
+	period
 	// campaigning is for how long a node that must serve has been a candidate.
 	campaigning time.Duration
 	// misleading is for how long each node has said that it is ready, while the probe that began at waitingSince waits.
 	misleading, waitingSince [machinesMax]time.Duration
 	// unready is for how long each node has said that it is not ready, although it must be.
 	unready [machinesMax]time.Duration
-	// leader is the node that was seen to lead the newest term, from electedAt. elected holds those that took over in this period.
-	leader    *process
-	term      uint64
+	// electedAt is when the leader was first seen to lead. elected holds the nodes that took over in this period.
 	electedAt time.Duration
 	elected   machineSet
 }
@@ -64,12 +69,10 @@ func (w *simulation) disturb(d time.Duration) {
 
 // checkLiveness checks that nodes serve while there are faults. statuses holds the sample of each running node.
 func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
-	w.disturbedMu.Lock()
-	disturbed := w.disturbedUntil
-	w.disturbedMu.Unlock()
-	p := &w.period
+	disturbed := w.disturbanceEnd()
+	p := stateOf[liveness](w)
 	if c := w.condition(); c != p.condition || disturbed > p.began {
-		*p = period{condition: c, must: c.mustServe(), began: w.now(), leader: p.leader, term: p.term, electedAt: p.electedAt}
+		*p = liveness{period: period{condition: c, must: c.mustServe(), began: w.now(), leader: p.leader, term: p.term}, electedAt: p.electedAt}
 	}
 	if w.plan.Ailing && p.must == 0 {
 		w.servingSince.Store(int64(w.now())) // a leader may confirm reads, and yet commit nothing
@@ -99,8 +102,8 @@ func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
 // bound returns a number of election timeouts, plus the time that calls need in this period.
 func (w *simulation) bound(timeouts float64) time.Duration {
 	d := time.Duration(timeouts * float64(w.plan.ElectionTimeout))
-	if w.period.uniform {
-		d += callSteps * w.period.slowest
+	if p := stateOf[liveness](w); p.uniform {
+		d += callSteps * p.slowest
 	}
 	if !w.plan.Ailing {
 		d += pausesMax + 2*callSteps*(w.plan.Links.Delay+w.plan.Links.Jitter)
@@ -120,7 +123,7 @@ func (l *process) oldestProbe() (name string, since time.Duration) {
 
 // checkServes checks that a node of a healthy majority answers its probes, and says that it is ready.
 func (w *simulation) checkServes(l *process) {
-	p, i := &w.period, l.machine.index
+	p, i := stateOf[liveness](w), l.machine.index
 	settled := p.began + p.campaigning + w.bound(serveTimeouts)
 	if w.now() <= settled {
 		return
@@ -144,7 +147,7 @@ func (w *simulation) checkServes(l *process) {
 
 // checkHonesty checks that a node which says that it is ready answers its probes.
 func (w *simulation) checkHonesty(l *process) {
-	p, i := &w.period, l.machine.index
+	p, i := stateOf[liveness](w), l.machine.index
 	name, since := l.oldestProbe()
 	if since != p.waitingSince[i] {
 		p.waitingSince[i], p.misleading[i] = since, 0
@@ -164,7 +167,7 @@ func (w *simulation) checkHonesty(l *process) {
 
 // checkElection checks that the election of a node had a reason.
 func (w *simulation) checkElection(l *process, term uint64) {
-	p, i := &w.period, l.machine.index
+	p, i := stateOf[liveness](w), l.machine.index
 	w.logEvent("n%d leads term %d", i, term)
 	switch {
 	case p.uniform && p.leader != nil && p.processes[p.leader.machine.index] == p.leader:
@@ -178,7 +181,7 @@ func (w *simulation) checkElection(l *process, term uint64) {
 
 // preferredBy returns the time from which the priority of a machine must have taken effect.
 func (w *simulation) preferredBy(m *machine) time.Duration {
-	p := &w.period
+	p := stateOf[liveness](w)
 	due := p.began + p.campaigning + w.bound(priorityTimeouts)
 	if m.led > 0 {
 		cooled := m.led + w.bound(cooldownTimeouts)
@@ -195,11 +198,21 @@ func (w *simulation) preferredBy(m *machine) time.Duration {
 
 // checkPreferred checks that a node of a healthy majority has no higher priority than the leader.
 func (w *simulation) checkPreferred(l *process) {
-	p, priorities := &w.period, w.plan.Priorities
+	p, priorities := stateOf[liveness](w), w.plan.Priorities
 	if priorities == nil || p.leader == nil || w.now() <= w.preferredBy(l.machine) {
 		return
 	}
 	if i, leader := l.machine.index, p.leader.machine.index; priorities[i] > priorities[leader] {
 		w.fail("priority", "n%d has belonged to a healthy majority since %v, and n%d leads; the priorities are %d", i, p.began, leader, priorities)
 	}
+}
+
+// priorityTimeouts is after how many election timeouts the preferred node leads, at the latest.
+const priorityTimeouts = 18
+
+// disturbanceEnd returns when the events that disturb has noted end, or have ended.
+func (w *simulation) disturbanceEnd() time.Duration {
+	w.disturbedMu.Lock()
+	defer w.disturbedMu.Unlock()
+	return w.disturbedUntil
 }

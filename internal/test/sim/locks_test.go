@@ -300,7 +300,7 @@ func TestLocks_ThroughOutages(t *testing.T) {
 	p := quietPlan(50*time.Second, fault{At: 9 * time.Second, For: 12 * time.Second, Kind: outage}, fault{At: 35 * time.Second, For: 6 * time.Second, Kind: outage})
 	p.Locks = &lockPlan{Limit: 1, Election: true, TTL: 4 * time.Second}
 	w := runPlan(t, p).sim
-	for _, finding := range w.findings {
+	for _, finding := range w.findings() {
 		t.Error(finding)
 	}
 	if s := w.stats; s.faults[outage] != 2 || s.grants < 5 || s.expiredSessions < 2 {
@@ -317,7 +317,7 @@ func TestQueue_ThroughFailovers(t *testing.T) {
 	}
 	p.Queue = true
 	w := runPlan(t, p).sim
-	for _, finding := range w.findings {
+	for _, finding := range w.findings() {
 		t.Error(finding)
 	}
 	if s := w.stats; s.faults[kill] != len(p.Faults) || s.servedWaiters < 20 || s.orderedWaiters < 5 {

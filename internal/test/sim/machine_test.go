@@ -132,6 +132,40 @@ func (p *machine) isSpare() bool {
 	return p.out == spare
 }
 
+// leaveSpares lets a node run on a spare machine, and reports whether the machine was a spare.
+func (p *machine) leaveSpares() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.out != spare {
+		return false
+	}
+	p.out = ""
+	return true
+}
+
+// keepOut prevents further starts, unless another process than last runs already. The caller holds startStop.
+func (p *machine) keepOut(last *process, why string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.process == nil || p.process == last {
+		p.out = why
+	}
+}
+
+// forgetProcess makes the machine count as down. The caller holds startStop, and ends the process.
+func (p *machine) forgetProcess() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.process = nil
+}
+
+// setDisk sets the disk for the next start.
+func (p *machine) setDisk(image *vfs.MemFS) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.image = image
+}
+
 // start starts a node on the image. The caller holds startStop.
 func (p *machine) start() {
 	w := p.sim
@@ -290,9 +324,7 @@ func (p *machine) crash(l *process, percent int) {
 	image := l.disk.mem.CrashClone(vfs.CrashCloneCfg{
 		UnsyncedDataPercent: percent, RNG: source(w.plan.Seed, fmt.Sprintf("crash %d/%d", p.index, lives)),
 	})
-	p.mu.Lock()
-	p.image = image
-	p.mu.Unlock()
+	p.setDisk(image)
 	w.background.Go(func() { l.close(canceled()) })
 	if !w.restored.Load() {
 		p.inspect(l.disk, image)
@@ -308,9 +340,7 @@ func (p *machine) closeNode(wait time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
 	l.closing.Store(true)
-	p.mu.Lock()
-	p.process = nil
-	p.mu.Unlock()
+	p.forgetProcess()
 	err := l.close(ctx)
 	l.ended.Store(true)
 	p.sim.setStopped(l.id, true)
@@ -324,9 +354,7 @@ func (p *machine) closeNode(wait time.Duration) {
 	if l.disk.faulted.Load() {
 		p.inspect(l.disk, l.disk.mem)
 	}
-	p.mu.Lock()
-	p.image = l.disk.mem
-	p.mu.Unlock()
+	p.setDisk(l.disk.mem)
 }
 
 // synced records a durable log record of a running node.

@@ -66,20 +66,16 @@ func newMemberFaults(r *rand.Rand, p plan) (faults []fault) {
 	return faults
 }
 
-// spare is why a machine does not run that has not joined yet, and removedMachine why one does not
-// that was removed and stays away.
-const spare, removedMachine = "it has not joined yet", "it was removed"
+// spare is why a machine does not run that has not joined yet.
+const spare = "it has not joined yet"
+
+// removedMachine is why a machine does not run that was removed and stays away.
+const removedMachine = "it was removed"
 
 // joinMachine starts a new machine. Half of the time its disk is slow at first.
 func (w *simulation) joinMachine(f fault, dice *rand.Rand) {
 	for _, p := range w.machines {
-		p.mu.Lock()
-		new := p.out == spare
-		if new {
-			p.out = ""
-		}
-		p.mu.Unlock()
-		if new {
+		if p.leaveSpares() {
 			w.stats.countFault(join)
 			p.exclusive(p.start)
 			if dice.IntN(2) == 0 {
@@ -121,10 +117,7 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 		return
 	}
 	w.stats.countFault(remove)
-	w.mu.Lock()
-	earlier := w.requested[l.id]
-	w.requested[l.id] = true
-	w.mu.Unlock()
+	earlier := w.setRequested(l.id, true)
 	ctx, cancel := context.WithTimeout(w.faultsDone, removeMax)
 	defer cancel()
 	err := through.node.RemoveMember(ctx, l.id)
@@ -133,9 +126,7 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 	}
 	w.logEvent("n%d (%s) is removed through n%d, dead %v, stays away %v: %v", p.index, l.id, through.machine.index, dead, stays, err)
 	if err != nil && !quorate.OutcomeUnknown(err) {
-		w.mu.Lock()
-		w.requested[l.id] = earlier // checkMembership checks that this request never takes effect
-		w.mu.Unlock()
+		w.setRequested(l.id, earlier) // checkMembership checks that this request never takes effect
 	}
 	if err == nil && !w.wasRemoved(l.id) {
 		w.fail("members", "n%d (%s) was removed, and is still a member", p.index, l.id)
@@ -165,13 +156,7 @@ const removeMax = 10 * time.Second
 // stayAway keeps a removed machine from joining again. Its node must stop by itself.
 func (p *machine) stayAway(l *process) {
 	w := p.sim
-	p.exclusive(func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if p.process == nil || p.process == l {
-			p.out = removedMachine
-		}
-	})
+	p.exclusive(func() { p.keepOut(l, removedMachine) })
 	w.faults.Go(func() {
 		select {
 		case <-l.node.Done():
@@ -207,16 +192,7 @@ func (w *simulation) moveMachines(p *machine, dice *rand.Rand) {
 	for _, q := range moving {
 		q.closeNode(time.Second)
 	}
-	w.mu.Lock()
-	if len(moving) == 2 {
-		p.address, other.address = other.address, p.address
-	} else {
-		for _, q := range moving {
-			w.moves++
-			q.address = fmt.Sprintf("%s:%d", host(q.index), 8000+w.moves)
-		}
-	}
-	w.mu.Unlock()
+	w.changeAddresses(moving)
 	for _, q := range moving {
 		w.logEvent("n%d is at %s now", q.index, q.address)
 		q.start()
@@ -229,12 +205,10 @@ func (w *simulation) moveMachines(p *machine, dice *rand.Rand) {
 // links prevent that. What it does when it is back is checked like all removed nodes. One voter is away at a time:
 // if all restarted before there is a leader again, no node would know how long that took, and keys would expire late.
 func (w *simulation) awaitStandby(f fault, p *machine, dice *rand.Rand) {
-	select {
-	case w.changing <- struct{}{}:
-		defer w.unlockMembers()
-	default:
+	if !w.tryLockMembers() {
 		return
 	}
+	defer w.unlockMembers()
 	c, _ := w.newestConfiguration()
 	l := p.running()
 	for _, i := range dice.Perm(len(w.machines)) {
@@ -262,3 +236,27 @@ func (w *simulation) awaitStandby(f fault, p *machine, dice *rand.Rand) {
 }
 
 const replacedByStandby = "was replaced by a standby"
+
+// changeAddresses gives two machines the addresses of each other, and any other number of machines new addresses. The
+// caller holds their startStop.
+func (w *simulation) changeAddresses(moving []*machine) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(moving) == 2 {
+		moving[0].address, moving[1].address = moving[1].address, moving[0].address
+		return
+	}
+	for _, p := range moving {
+		w.moves++
+		p.address = fmt.Sprintf("%s:%d", host(p.index), 8000+w.moves)
+	}
+}
+
+// setRequested records whether a request to remove a member may take effect, and returns the previous value.
+func (w *simulation) setRequested(id string, mayApply bool) (earlier bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	earlier = w.requested[id]
+	w.requested[id] = mayApply
+	return earlier
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/quorate/quorate/node"
 )
 
@@ -354,6 +355,16 @@ func (w *simulation) lockMembers() bool {
 	}
 }
 
+// tryLockMembers is lockMembers without waiting. It reports whether it has got the lock.
+func (w *simulation) tryLockMembers() bool {
+	select {
+	case w.changing <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 func (w *simulation) unlockMembers() { <-w.changing }
 
 // mayLose reports whether the cluster survives the loss of a node's disk: all that was acknowledged
@@ -451,7 +462,7 @@ func TestSimulation_CheckMembership(t *testing.T) {
 		{"two voters for one standby", []string{"abcde", "abcd", "abc"}, "", false},
 		{"a removed member returns", []string{"abc", "ab", "abc"}, "c", false},
 	} {
-		w := newSimulation(t, plan{})
+		w := newSimulation(plan{})
 		for i, id := range "abcdef" {
 			w.disks[string(id)] = newDiskState(i)
 			w.machines = append(w.machines, &machine{index: i})
@@ -471,8 +482,8 @@ func TestSimulation_CheckMembership(t *testing.T) {
 			data := append([]byte("\x81\xa7Servers"), 0x90|byte(len(voters)+1))
 			w.committed[uint64(i)] = newRecord(uint64(i), 1, configurationKind, append(data, servers.String()...), nil)
 		}
-		if w.checkMembership(); (len(w.findings) == 0) != tt.fine {
-			t.Errorf("%s: %v", tt.name, w.findings)
+		if w.checkMembership(); (len(w.findings()) == 0) != tt.fine {
+			t.Errorf("%s: %v", tt.name, w.findings())
 		}
 	}
 }

@@ -93,7 +93,7 @@ func linearizable(all []*operation) (checked int, wrong string, drawing *porcupi
 		}
 		byKey[o.Key] = append(byKey[o.Key], op)
 	}
-	for _, key := range sortedKeys(byKey) {
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		operations := byKey[key]
 		checked += len(operations)
 		// Each write of unknown outcome multiplies the search. Any of them may never happen, so an order without
@@ -113,6 +113,3 @@ func linearizable(all []*operation) (checked int, wrong string, drawing *porcupi
 	}
 	return checked, wrong, drawing
 }
-
-// sortedKeys returns the keys of a map in order.
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -120,10 +120,10 @@ func TestNewerOperations_ThroughAStandby(t *testing.T) {
 			w.machineOf(c.learners[0]).upgrade()
 		})
 	}).sim
-	if len(w.findings) > 0 {
-		t.Error(w.findings)
+	if len(w.findings()) > 0 {
+		t.Error(w.findings())
 	}
 	if upgrades := w.countEvents(w.now(), " is upgraded"); upgrades != 2 {
-		t.Errorf("%d machines were upgraded, want the standby and one voter:\n%s", upgrades, w.events.String())
+		t.Errorf("%d machines were upgraded, want the standby and one voter:\n%s", upgrades, w.eventLog())
 	}
 }

@@ -36,9 +36,7 @@ func (w *simulation) rollBack(p *machine) {
 		}
 		id = l.id
 		p.closeNode(2 * time.Second)
-		p.mu.Lock()
-		older = copyOf(p.image)
-		p.mu.Unlock()
+		older = copyOf(p.currentDisk())
 		p.start()
 	})
 	l := p.running()
@@ -59,9 +57,7 @@ func (w *simulation) rollBack(p *machine) {
 		p.crash(l, 0)
 		w.stats.countFault(rollback)
 		p.loseDisk(l.id)
-		p.mu.Lock()
-		p.out = string(rollback)
-		p.mu.Unlock()
+		p.keepOut(l, string(rollback))
 		lost = true
 	})
 	if lost {
@@ -244,9 +240,7 @@ func (w *simulation) removeDirectory(p *machine) {
 	if err := l.node.Err(); err == nil || !strings.Contains(err.Error(), dataDir) && !errors.Is(err, node.ErrRemoved) {
 		w.fail("directory", "%v after the data directory of n%d was removed, its error is: %v", removedMax, p.index, err)
 	}
-	p.mu.Lock()
-	p.process = nil
-	p.mu.Unlock()
+	p.forgetProcess()
 	l.ended.Store(true)
 	l.host.PowerOff()
 	w.background.Go(func() {

@@ -66,8 +66,8 @@ func register(f feature) *feature {
 	if f.inject != nil {
 		f.kinds = []kind{kind(f.name)}
 	}
-	features = append(features, &f)
-	slices.SortFunc(features, func(a, b *feature) int { return cmp.Compare(a.name, b.name) })
+	at, _ := slices.BinarySearchFunc(features, f.name, func(other *feature, name string) int { return cmp.Compare(other.name, name) })
+	features = slices.Insert(features, at, &f)
 	return &f
 }
 

@@ -45,12 +45,11 @@ func (w *simulation) newObserver() func(map[*process]node.Status) {
 		}
 	}
 	return func(statuses map[*process]node.Status) {
-		o := w.nextObservation(w.observed(), statuses)
-		stateOf[atomic.Pointer[observation]](w).Store(o)
+		o, p := w.observe(statuses), stateOf[liveness](w)
 		// The checks of waiters, sessions and TTLs take their bounds from the period.
-		w.period = period{condition: o.condition, began: max(o.changed, o.calmSince), leader: o.leader, term: o.term}
+		p.period = period{condition: o.condition, began: max(o.changed, o.calmSince), leader: o.leader, term: o.term}
 		if o.calm() > 0 && o.full == 0 {
-			w.period.must = o.mustServe()
+			p.must = o.mustServe()
 		} else {
 			w.servingSince.Store(int64(o.now))
 		}
@@ -60,11 +59,16 @@ func (w *simulation) newObserver() func(map[*process]node.Status) {
 	}
 }
 
+// observe turns a sample into the newest observation, and returns it.
+func (w *simulation) observe(statuses map[*process]node.Status) *observation {
+	o := w.nextObservation(w.observed(), statuses)
+	stateOf[atomic.Pointer[observation]](w).Store(o)
+	return o
+}
+
 func (w *simulation) nextObservation(last *observation, statuses map[*process]node.Status) *observation {
 	o := &observation{now: w.now(), condition: w.condition(), changed: last.changed, calmSince: last.calmSince, term: last.term, statuses: statuses}
-	w.disturbedMu.Lock()
-	o.disturbed = w.disturbedUntil
-	w.disturbedMu.Unlock()
+	o.disturbed = w.disturbanceEnd()
 	for l, s := range statuses {
 		if s.Role == node.Leader && s.Term >= o.term {
 			o.leader, o.term = l, s.Term

@@ -108,10 +108,8 @@ func (w *simulation) summarize() report {
 	for message := range w.logged.Range {
 		r.Logged = append(r.Logged, message.(string))
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.findings) > 0 {
-		r.Check, r.Message = w.findings[0].check, w.findings[0].String()
+	if all := w.findings(); len(all) > 0 {
+		r.Check, r.Message = all[0].check, all[0].String()
 	}
 	return r
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -55,7 +57,7 @@ func (w *simulation) programNames() []string {
 	all := stateOf[programs](w)
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	return sortedKeys(all.byName)
+	return slices.Sorted(maps.Keys(all.byName))
 }
 
 func (w *simulation) newProgram(name string) *program {

@@ -91,16 +91,16 @@ func drawReleases(r *rand.Rand) (plans []releasePlan) {
 	return plans
 }
 
-// newChain returns the first release of a plan, and its further releases.
-func newChain(run plan) []*release {
+// newChain returns the first release, and one more for each plan. All have the parts of the features.
+func newChain(plans []releasePlan, features []quorate.Part) []*release {
 	first := &release{name: "ledger", version: 1}
 	first.dropDeclarations()
 	chain := []*release{first}
-	for _, p := range settingOf[[]releasePlan](run, "releases") {
+	for _, p := range plans {
 		chain = append(chain, chain[len(chain)-1].next(p))
 	}
 	for _, r := range chain {
-		r.define(run)
+		r.define(features)
 	}
 	return chain
 }
@@ -183,7 +183,7 @@ func (r *release) relocate(c change) {
 }
 
 // define builds the service of the release, with the parts of all features.
-func (r *release) define(run plan) {
+func (r *release) define(features []quorate.Part) {
 	r.table = r.newTable()
 	r.index = quorate.NewIndex(r.table, fmt.Sprint(r.name, ".group", r.indexShift), func(_ string, row ledgerRow) (int64, bool) {
 		return row.Group + r.indexShift, true
@@ -198,12 +198,7 @@ func (r *release) define(run plan) {
 	for _, added := range r.added {
 		parts = append(parts, added.operation)
 	}
-	for _, f := range features {
-		parts = append(parts, f.parts...)
-		if run.has(f.name) {
-			parts = append(parts, f.partsIfDrawn...)
-		}
-	}
+	parts = append(parts, features...)
 	parts = append(parts, bridge.Extend(engine.Extension{Name: "release", Value: r}))
 	r.service = quorate.Define(service.Name(), parts...)
 }

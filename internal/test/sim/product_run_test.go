@@ -5,7 +5,26 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/quorate/quorate/server"
 )
+
+// installFeatures adds the parts and the configuration of the features to the servers. It precedes their first start.
+func (w *simulation) installFeatures() {
+	for _, f := range features {
+		w.parts = append(w.parts, f.parts...)
+		if w.plan.has(f.name) {
+			w.parts = append(w.parts, f.partsIfDrawn...)
+		}
+	}
+	w.configure = func(l *process, config *server.Config) {
+		for _, f := range w.plan.features() {
+			if f.configure != nil {
+				f.configure(l, config)
+			}
+		}
+	}
+}
 
 // workloads is the actors that run until one context ends.
 type workloads struct {
@@ -89,11 +108,8 @@ func (w *simulation) slack() time.Duration {
 
 // activeFeatures returns the features that have had an effect.
 func (w *simulation) activeFeatures() (names []string) {
-	w.stats.mu.Lock()
-	defer w.stats.mu.Unlock()
-	happened := func(k kind) bool { return w.stats.faults[k] > 0 }
 	for _, name := range w.plan.Product.Features {
-		if happened(kind(name)) || slices.ContainsFunc(featureNamed(name).kinds, happened) {
+		if w.stats.hasHappened(kind(name)) || slices.ContainsFunc(featureNamed(name).kinds, w.stats.hasHappened) {
 			names = append(names, name)
 		}
 	}

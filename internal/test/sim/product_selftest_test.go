@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,12 +16,12 @@ func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {
 	covered := map[int]bool{1: true, 2: true} // see TestSimulation_CheckEffect and TestLinearizable
 	for _, c := range checkExamples {
 		covered[c.promise] = true
-		w := newSimulation(t, plan{})
-		if !c.sound(w) || len(w.findings) > 0 {
-			t.Errorf("check %s refuses sound input: %v", c.name, w.findings)
+		w := newSimulation(plan{})
+		if !c.sound(w) || len(w.findings()) > 0 {
+			t.Errorf("check %s refuses sound input: %v", c.name, w.findings())
 		}
-		if c.broken(w) || len(w.findings) != 1 || w.findings[0].check != c.name || w.ctx.Err() == nil {
-			t.Errorf("on broken input, check %s finds %v", c.name, w.findings)
+		if c.broken(w) || len(w.findings()) != 1 || w.findings()[0].check != c.name || w.ctx.Err() == nil {
+			t.Errorf("on broken input, check %s finds %v", c.name, w.findings())
 		}
 	}
 	if len(covered) != promiseCount {
@@ -74,7 +75,7 @@ func TestParseSelection_RefusesUnknownNames(t *testing.T) {
 func TestCoverage_ReportsWhatWasNotTried(t *testing.T) {
 	c, all, branches := newCoverage(), drawableFeatures(), loggedMessages(t)
 	c.add(report{Active: all[1:], Virtual: 3 * time.Hour, CPU: time.Hour})
-	c.add(report{Active: slices.Concat(all[:1], all[2:]), Logged: slices.DeleteFunc(sortedKeys(branches), func(m string) bool { return m == "stopping" })})
+	c.add(report{Active: slices.Concat(all[:1], all[2:]), Logged: slices.DeleteFunc(slices.Sorted(maps.Keys(branches)), func(m string) bool { return m == "stopping" })})
 	summary := c.summary(branches)
 	for _, want := range []string{" 3 cluster-hours per CPU hour", "together: " + all[0] + "+" + all[1] + "\n1 of ", "server/instance.go: stopping"} {
 		if !strings.Contains(summary, want) {

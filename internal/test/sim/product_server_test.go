@@ -26,11 +26,7 @@ func (l *process) launch() (err error) {
 	config.HTTP, config.RESP, config.Redis = httpAddr(i), respAddr(i), redis.Table()
 	// TLS holds a mutex while it waits for the network, which stops virtual time.
 	config.Password, config.Insecure = adminPassword, true
-	for _, f := range w.plan.features() {
-		if f.configure != nil {
-			f.configure(l, &config)
-		}
-	}
+	w.configure(l, &config)
 	return l.serve(config)
 }
 

@@ -1,8 +1,6 @@
 package sim_test
 
-import (
-	"slices"
-)
+import "slices"
 
 // shrink drops features and then single faults from a failing plan, for as long as it still fails.
 func shrink(s selection, fails func(selection) bool) selection {

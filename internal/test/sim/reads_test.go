@@ -28,21 +28,21 @@ func TestReads_WhileADeposedLeaderAnswers(t *testing.T) {
 	var w *simulation
 	reached := false
 	synctest.Test(t, func(t *testing.T) {
-		w = newSimulation(t, p)
+		w = newSimulation(p)
 		w.faults.Go(func() {
 			w.sleep(6 * time.Second)
 			reached = w.readBesideDeposedLeader()
 		})
 		w.run()
 	})
-	if _, wrong, _ := linearizable(w.history.operations()); wrong != "" {
+	if _, wrong, _ := linearizable(stateOf[history](w).operations()); wrong != "" {
 		w.fail("linearizability", "%s", wrong)
 	}
-	if len(w.findings) > 0 {
-		t.Fatal(w.findings)
+	if len(w.findings()) > 0 {
+		t.Fatal(w.findings())
 	}
 	if !reached {
-		t.Errorf("no leader outlasted a write of its successor, so this test proves nothing:\n%s", w.events)
+		t.Errorf("no leader outlasted a write of its successor, so this test proves nothing:\n%s", w.eventLog())
 	}
 }
 
@@ -59,7 +59,7 @@ func (w *simulation) readBesideDeposedLeader() bool {
 	if old < 0 || standby < 0 {
 		return false
 	}
-	w.readEverywhere()
+	clientsOf(w).readEverywhere()
 	successor := w.awaitCandidate(old, (*process).transferLeadership)
 	if successor < 0 {
 		return false
@@ -73,10 +73,10 @@ func (w *simulation) readBesideDeposedLeader() bool {
 	w.cut(heartbeats, 1)
 	w.sleep(12 * w.plan.Links.Delay)
 	before := w.replySeen(0)
-	w.clients.executeFor(successor, 0)
+	clientsOf(w).executeFor(successor, 0)
 	reached := w.replySeen(0) > before && w.machines[old].running().status().Role == "leader"
 	var reading sync.WaitGroup
-	reading.Go(w.readEverywhere)
+	reading.Go(clientsOf(w).readEverywhere)
 	w.sleep(8 * w.plan.Links.Delay)
 	w.cut(heartbeats, -1)
 	reading.Wait()
@@ -100,13 +100,14 @@ func (w *simulation) awaitCandidate(leader int, transfer func(*process)) int {
 }
 
 // readEverywhere reads through each node several times within one round trip.
-func (w *simulation) readEverywhere() {
+func (c *clients) readEverywhere() {
+	w := c.sim
 	var reading sync.WaitGroup
 	for range 4 {
 		for _, p := range w.machines {
-			reader := w.clients.client()
+			reader := c.client()
 			o := &operation{Client: reader.number, Name: "get"}
-			o.Key, _ = w.clients.ring.next(0)
+			o.Key, _ = c.ring.next(0)
 			o.call = callOf(o)
 			reading.Go(func() {
 				reader.begin(o)

@@ -193,7 +193,7 @@ func (w *simulation) startAgain(machines []*machine) *revived {
 
 func (r *revived) start(i int) {
 	var err error
-	if r.nodes[i], r.hosts[i], err = r.machines[i].startGhost(r.machines[i].image, nil); err != nil {
+	if r.nodes[i], r.hosts[i], err = r.machines[i].startGhost(r.machines[i].currentDisk(), nil); err != nil {
 		r.sim.fail("recovery", "n%d does not start: %v", r.machines[i].index, err)
 	}
 }

@@ -46,7 +46,7 @@ func (o *operation) recordAnswer(w *simulation, node int, got answer, floor uint
 		}
 		return
 	}
-	o.Outcome, o.Answer, o.Returned = answered, got, w.history.tick.Add(1)
+	o.Outcome, o.Answer, o.Returned = answered, got, stateOf[history](w).tick.Add(1)
 	switch {
 	case o.writes() && got.Index <= o.floor:
 		w.fail("order", "operation %d took effect at revision %d, before revision %d, which was acknowledged before the call", o.Number, got.Index, o.floor)
@@ -66,15 +66,20 @@ func (o *operation) recordStale(w *simulation, node int, got answer, age time.Du
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.Tries = append(o.Tries, try{w.now().String(), node, string(got.Value) + string(got.Code), got.Index})
-	o.Outcome, o.Answer, o.Returned = answered, got, w.history.tick.Add(1)
+	o.Outcome, o.Answer, o.Returned = answered, got, stateOf[history](w).tick.Add(1)
 	w.stats.countStaleRead(age)
 	if age > o.Stale {
 		w.fail("age", "operation %d, a read through n%d, allows an age of %v and got %v", o.Number, node, o.Stale, age)
 	}
+	w.checkAge(o.Number, node, got.Index, age)
+}
+
+// checkAge checks that a stale read includes each reply that is older than the age that it reports.
+func (w *simulation) checkAge(operation, node int, revision uint64, age time.Duration) {
 	complete := w.now() - age
-	if floor := w.newestBefore(complete); got.Index < floor && !(w.machines[node].justStarted() && w.isDateOfEntry(complete, got.Index)) {
+	if floor := w.newestBefore(complete); revision < floor && !(w.machines[node].justStarted() && w.isDateOfEntry(complete, revision)) {
 		w.fail("age", "operation %d, a read through n%d, saw revision %d and reports an age of %v; a reply from revision %d had arrived by then",
-			o.Number, node, got.Index, age, floor)
+			operation, node, revision, age, floor)
 	}
 }
 

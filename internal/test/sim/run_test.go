@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,14 +42,20 @@ func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 		r.sim.stats.real = time.Since(began)
 	}()
 	synctest.Test(t, func(t *testing.T) {
-		r.sim = newSimulation(t, p)
+		r.sim = newSimulation(p)
 		started(r.sim)
 		r.sim.run()
 	})
-	w := r.sim
+	r.drawing = r.sim.checkRecord()
+	return r
+}
+
+// checkRecord checks the log and the history after the bubble has ended. It returns the drawing of a history that is not
+// linearizable, or nil.
+func (w *simulation) checkRecord() *porcupine.LinearizationInfo {
 	w.checking.Store(true)
-	all := w.history.operations()
-	w.stats.countOperations(all)
+	all := stateOf[history](w).operations()
+	countOperations(w.stats, all)
 	w.completeCommitted()
 	w.stats.skipped = w.checkMerges()
 	w.checkBases()
@@ -56,22 +63,21 @@ func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 	w.checkVotes()
 	w.checkLoggedAlarms()
 	w.checkMembership()
-	if two := findTimeGoingBack(w.moments); two != nil {
-		w.fail("time", "log time goes back: %+v", two)
-	}
+	w.checkLogTime()
 	checked, wrong, drawing := linearizable(all)
-	w.stats.checked, r.drawing = checked, drawing
+	w.stats.checked = checked
 	if wrong != "" {
 		w.fail("linearizability", "%s", wrong)
 	}
-	return r
+	return drawing
 }
 
 // run runs the simulation from start to end.
 func (w *simulation) run() {
 	quit, end := context.WithCancel(context.Background())
-	c := &clients{sim: w, ring: newKeyring(w.plan.Load), quit: quit}
-	w.clients = c
+	w.installFeatures()
+	w.onLog = func(r slog.Record) { w.checkSuccessor(r) }
+	core := newCoreWorkloads(quit, w)
 	w.faults.Add(1)
 	for _, p := range w.machines {
 		p.exclusive(p.start)
@@ -91,17 +97,8 @@ func (w *simulation) run() {
 			w.machines[u.Node].upgrade()
 		})
 	}
-	leases, bank := &leaseClients{sim: w, quit: quit}, &transferClients{sim: w, quit: quit}
-	queue, locks := &queueClients{sim: w, quit: quit}, w.newLockClients(quit)
-	watchers := &watchers{sim: w, stop: func() {}}
 	if w.plan.IdlePeriods == nil {
-		watchers = w.startWatchers()
-		c.start()
-		leases.start()
-		bank.start()
-		queue.start()
-		locks.start()
-		w.startProbes()
+		core.start()
 	} else {
 		w.runIdlePeriods()
 	}
@@ -112,21 +109,15 @@ func (w *simulation) run() {
 	w.recovered.Store(true)
 	end()
 	brief.finish()
-	c.calls.Wait()
-	leases.calls.Wait()
-	bank.calls.Wait()
-	queue.calls.Wait()
-	locks.finish()
+	core.finish()
 	w.checkReads()
 	w.faults.Wait()
 	w.sleep(commandTimeMax) // until running commands have ended
 	w.awaitRepair()
 	w.checkConvergence()
-	c.readAll()
+	clientsOf(w).readAll()
 	w.readMarks()
-	watchers.check()
-	bank.check()
-	queue.check()
+	core.check()
 	w.verifyProduct()
 	w.restoreBackups()
 	lasting.finish()
@@ -169,7 +160,7 @@ func rerunCommand(seed uint64) string {
 func (r result) report(dir string) string {
 	w := r.sim
 	var b strings.Builder
-	for _, v := range w.findings {
+	for _, v := range w.findings() {
 		fmt.Fprintln(&b, v)
 	}
 	fmt.Fprintf(&b, "seed %d; run it again: %s\n", w.plan.Seed, rerunCommand(w.plan.Seed))
@@ -195,21 +186,18 @@ func (r result) writeArtifacts(dir, verdicts string) error {
 	if err := os.WriteFile(filepath.Join(dir, "plan.json"), plan, 0o644); err != nil {
 		return err
 	}
-	r.sim.mu.Lock()
-	events := r.sim.events.String()
-	r.sim.mu.Unlock()
-	if err := os.WriteFile(filepath.Join(dir, "events.txt"), []byte(events+verdicts), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "events.txt"), []byte(r.sim.eventLog()+verdicts), 0o644); err != nil {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(dir, "goroutines.txt"), r.sim.stacks, 0o644); err != nil {
 		return err
 	}
-	history, err := os.Create(filepath.Join(dir, "history.jsonl"))
+	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
 	if err != nil {
 		return err
 	}
-	defer history.Close()
-	if err := r.sim.history.write(history); err != nil || r.drawing == nil {
+	defer file.Close()
+	if err := stateOf[history](r.sim).write(file); err != nil || r.drawing == nil {
 		return err
 	}
 	return porcupine.VisualizePath(model, *r.drawing, filepath.Join(dir, "history.html"))

@@ -108,10 +108,10 @@ func TestSeeds(t *testing.T) {
 		defer slow.Stop()
 		r := run(t, seed)
 		total.add(r.sim.stats)
-		if len(r.sim.findings) > 0 {
+		if len(r.sim.findings()) > 0 {
 			t.Error(r.report(*failuresFlag))
 		}
-		if slices.ContainsFunc(r.sim.findings, func(f finding) bool { return *checkFlag == "" || f.check == *checkFlag }) {
+		if slices.ContainsFunc(r.sim.findings(), func(f finding) bool { return *checkFlag == "" || f.check == *checkFlag }) {
 			queue.stop()
 		}
 	})
@@ -139,8 +139,8 @@ func TestRemoval_WhileAnotherVoterIsDown(t *testing.T) {
 		{At: 10 * time.Second, For: time.Second, Kind: remove, Target: 2, Dice: 4}, // by these dice the member runs
 	}
 	r := runPlan(t, p)
-	if len(r.sim.findings) > 0 {
-		t.Error(r.sim.findings)
+	if len(r.sim.findings()) > 0 {
+		t.Error(r.sim.findings())
 	}
 	if p.Nodes != 3 || r.sim.stats.faults[remove] != 1 {
 		t.Errorf("%d of %d nodes were to be removed, want 1 of 3", r.sim.stats.faults[remove], p.Nodes)
@@ -156,20 +156,14 @@ func TestRecovery_AfterAbandonedCommands(t *testing.T) {
 		w.faults.Go(func() {
 			w.sleep(p.Safety - time.Second)
 			for range 4 {
-				c := w.clients.client()
-				o := c.draw()
-				o.Takes = commandTimeMax
-				o.call = callOf(o)
-				c.begin(o)
-				o.recordUnknown(w, 0)
-				c.calls.Go(func() { c.finish(o) })
+				clientsOf(w).retryUnknown(commandTimeMax)
 			}
 		})
 	})
-	if len(r.sim.findings) > 0 {
-		t.Error(r.sim.findings)
+	if len(r.sim.findings()) > 0 {
+		t.Error(r.sim.findings())
 	}
-	if events := r.sim.events.String(); !strings.Contains(events, "call abandoned") {
+	if events := r.sim.eventLog(); !strings.Contains(events, "call abandoned") {
 		t.Errorf("no command was abandoned:\n%s", events)
 	}
 }
@@ -186,10 +180,10 @@ func TestStandby_ReplacesAVoterThatIsAway(t *testing.T) {
 				Load:   load{Clients: 2, Keys: 2, KeyOps: 30, Think: 200 * time.Millisecond, Timeout: time.Second, ValueBytes: 8, Reads: 60},
 				Faults: []fault{{At: 5 * time.Second, For: 14 * time.Second, Kind: standby, Aim: "leader", Dice: dice}},
 			})
-			if len(r.sim.findings) > 0 {
-				t.Error(r.sim.findings)
+			if len(r.sim.findings()) > 0 {
+				t.Error(r.sim.findings())
 			}
-			if events := r.sim.events.String(); !strings.Contains(events, replacedByStandby) {
+			if events := r.sim.eventLog(); !strings.Contains(events, replacedByStandby) {
 				t.Errorf("the voter was not replaced:\n%s", events)
 			}
 		})
@@ -211,8 +205,8 @@ func TestHonesty_WhileLargePacketsAreLost(t *testing.T) {
 			for i := range p.Faults {
 				p.Faults[i].For = 9 * time.Second
 			}
-			if r := runPlan(t, p); len(r.sim.findings) > 0 {
-				t.Error(r.sim.findings)
+			if r := runPlan(t, p); len(r.sim.findings()) > 0 {
+				t.Error(r.sim.findings())
 			}
 		})
 	}

@@ -242,10 +242,10 @@ func TestSimulation_CheckEffect(t *testing.T) {
 		{"an error and there", answered, conflict, []uint64{4}, "outcome"},
 		{"an error", answered, conflict, nil, ""},
 	} {
-		w := newSimulation(t, plan{})
+		w := newSimulation(plan{})
 		w.checkEffect(&operation{Name: "put", Outcome: c.outcome, Answer: c.answer}, c.revisions)
 		got := ""
-		for _, v := range w.findings {
+		for _, v := range w.findings() {
 			got += v.check
 		}
 		if got != c.want {
@@ -302,7 +302,7 @@ func TestFindTimeGoingBack(t *testing.T) {
 // An outage excuses a late key only if a node has restarted in it and the leader has changed.
 func TestSimulation_Lateness_AfterAnOutage(t *testing.T) {
 	for _, c := range []struct{ restart, change, excused bool }{{true, true, true}, {false, true, false}, {true, false, false}} {
-		w := newSimulation(t, plan{})
+		w := newSimulation(plan{})
 		w.began, w.led = time.Now().Add(-time.Hour), time.Minute
 		if c.restart {
 			w.lastStart.Store(int64(2 * time.Minute))
@@ -328,11 +328,11 @@ func TestSimulation_CheckLife(t *testing.T) {
 		{"gone", lifetime{}, "early"},
 		{"more left than there was", lifetime{Found: true, Left: 30 * time.Second}, "late"},
 	} {
-		w := newSimulation(t, plan{})
+		w := newSimulation(plan{})
 		w.began = time.Now().Add(-4 * time.Second) // it was asked for then
 		w.checkLife(&timedKey{name: "lease", ttl: 10 * time.Second}, 4*time.Second, c.seen)
 		got := ""
-		for _, v := range w.findings {
+		for _, v := range w.findings() {
 			got += v.check
 		}
 		if got != c.want {
@@ -358,24 +358,23 @@ func TestSimulation_CheckAge(t *testing.T) {
 		{"by the date of an entry that the state lacks", 1, time.Second, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newSimulation(t, plan{})
+			w := newSimulation(plan{})
 			h := entry.Header{Term: 1, Base: 1, Count: 1, Time: 1, Offset: logtime.Offset(w.began.Add(4*time.Second).UnixNano() - 1)}
 			w.transactions[2] = []logEntry{{index: 2, term: 1, data: h.Append(nil)}}
 			time.Sleep(2 * time.Second)
 			w.replySeen(3)
 			time.Sleep(3 * time.Second)
 			w.machines = []*machine{{sim: w, process: &process{began: w.now() - c.running}}}
-			read := &operation{Stale: time.Hour}
-			read.recordStale(w, 0, answer{Index: c.revision}, c.age)
-			if fine := len(w.findings) == 0; fine != c.fine {
-				t.Errorf("%s: found %v", c.name, w.findings)
+			w.checkAge(0, 0, c.revision, c.age)
+			if fine := len(w.findings()) == 0; fine != c.fine {
+				t.Errorf("%s: found %v", c.name, w.findings())
 			}
 		})
 	}
 }
 
 func TestSimulation_CheckMerges(t *testing.T) {
-	w := newSimulation(t, plan{})
+	w := newSimulation(plan{})
 	for _, e := range []struct {
 		index, term uint64
 		entry.Header
@@ -391,11 +390,11 @@ func TestSimulation_CheckMerges(t *testing.T) {
 		w.committed[e.index] = newRecord(e.index, e.term, 0, e.Append(nil), nil)
 	}
 	w.revisions = map[uint64]uint64{2: 3, 4: 4, 6: 5, 57: 110}
-	if skipped := w.checkMerges(); skipped != 2 || len(w.findings) > 0 {
-		t.Errorf("%d entries were skipped, want 2: %v", skipped, w.findings)
+	if skipped := w.checkMerges(); skipped != 2 || len(w.findings()) > 0 {
+		t.Errorf("%d entries were skipped, want 2: %v", skipped, w.findings())
 	}
 	w.revisions[6] = 6
-	if w.checkMerges(); len(w.findings) != 1 || w.findings[0].check != "merge" {
-		t.Errorf("a node that merged what it should skip: %v", w.findings)
+	if w.checkMerges(); len(w.findings()) != 1 || w.findings()[0].check != "merge" {
+		t.Errorf("a node that merged what it should skip: %v", w.findings())
 	}
 }

@@ -158,6 +158,25 @@ func (c *lockClients) abandonSessions(random *rand.Rand) {
 	}
 }
 
+// awaitExpiryThrough abandons one session with an entry, calls meanwhile with the time at which its TTL ends, and then checks
+// its expiry through a given machine. It returns an error if the session or the entry cannot be created.
+func (w *simulation) awaitExpiryThrough(machine int64, meanwhile func(expiry time.Duration)) error {
+	k := &sessionLink{sim: w, ttl: w.plan.Locks.TTL, abandoned: true}
+	id, err := quorate.Do(w.faultsDone, k, lease.Open{TTL: k.ttl})
+	if err == nil {
+		_, err = quorate.Do(w.faultsDone, k, lease.Put{Key: "cold", Session: id})
+	}
+	if err != nil {
+		return err
+	}
+	meanwhile(k.tried + k.ttl)
+	k.turn.Store(machine)
+	c := &lockClients{sim: w, late: w.ctx}
+	c.awaitExpiry(k, "cold")
+	c.calls.Wait()
+	return nil
+}
+
 // awaitExpiry waits until the entry of a session is deleted, and checks when that was.
 func (c *lockClients) awaitExpiry(k *sessionLink, key string) {
 	w := c.sim
@@ -225,26 +244,18 @@ func TestExpiry_AwaitedThroughAHungNode(t *testing.T) {
 			for w.countEvents(w.now(), "the reads of n2 hang") == 0 && w.faultsDone.Err() == nil {
 				w.sleep(100 * time.Millisecond)
 			}
-			k := &sessionLink{sim: w, ttl: p.Locks.TTL, abandoned: true}
-			id, err := quorate.Do(w.faultsDone, k, lease.Open{TTL: k.ttl})
-			if err == nil {
-				_, err = quorate.Do(w.faultsDone, k, lease.Put{Key: "cold", Session: id})
-			}
+			err := w.awaitExpiryThrough(2, func(expiry time.Duration) {
+				stored, hung := w.machines[0].running().status().AppliedIndex, w.machines[2].running()
+				for hung.status().SnapshotIndex < stored && w.now() < expiry {
+					w.acceptsWrites(w.machines[0]) // until a snapshot has moved the entry to the disk
+				}
+			})
 			if err != nil {
 				t.Errorf("open a session while the reads hang: %v", err)
-				return
 			}
-			stored, hung := w.machines[0].running().status().AppliedIndex, w.machines[2].running()
-			for hung.status().SnapshotIndex < stored && w.now() < k.tried+k.ttl {
-				w.acceptsWrites(w.machines[0]) // until a snapshot has moved the entry to the disk
-			}
-			k.turn.Store(2)
-			c := &lockClients{sim: w, late: w.ctx}
-			c.awaitExpiry(k, "cold")
-			c.calls.Wait()
 		})
 	}).sim
-	if len(w.findings) > 0 {
-		t.Error(w.findings)
+	if len(w.findings()) > 0 {
+		t.Error(w.findings())
 	}
 }

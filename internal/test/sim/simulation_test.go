@@ -3,32 +3,35 @@ package sim_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/server"
 )
 
 // simulation is a cluster with its faults, and everything that was observed.
 type simulation struct {
-	t        *testing.T
 	plan     plan
 	net      *memnet.Network
 	machines []*machine
-	history  *history
 	stats    *stats
 	events   *strings.Builder // one line for each event; guarded by mu
 	began    time.Time
 	length   atomic.Int64 // 0 until the simulation has ended
-	clients  *clients
+	// parts are added to the service of a product plan, and configure is called before each start of a server. onLog gets
+	// each message of the event log, and may be nil. All three are set before the first node starts.
+	parts     []quorate.Part
+	configure func(*process, *server.Config)
+	onLog     func(slog.Record)
 	// effects is the revisions at which operations took effect, by token, from the final state; nil
 	// before that is read.
 	effects map[int64][]uint64
@@ -56,8 +59,6 @@ type simulation struct {
 	states, logged sync.Map
 	// entryBytes is the size of entries, and probeWritten when a probe last wrote.
 	entryBytes, probeWritten atomic.Int64
-	// period is the time since the faults last changed.
-	period period
 	// timeline is empty in a plan with idle periods.
 	timeline timeline
 	// damage is what happens to entries on their way; nil if nothing does.
@@ -70,9 +71,9 @@ type simulation struct {
 	disturbedUntil time.Duration
 
 	// mu guards the fields below.
-	mu       sync.Mutex
-	findings []finding
-	stacks   []byte // of all goroutines at the first finding
+	mu     sync.Mutex
+	failed []finding
+	stacks []byte // of all goroutines at the first finding
 	// cutCounts is how many faults cut each link.
 	cutCounts map[link]int
 	// impaired is how many faults break each link in another way, and impairedBy how many of each kind.
@@ -123,8 +124,6 @@ type simulation struct {
 	newestRevision uint64
 	// newestReplies is the history of newestRevision.
 	newestReplies []newestReply
-	// moments holds the log times of replies.
-	moments []moment
 }
 
 type link struct{ from, to int }
@@ -142,11 +141,11 @@ func (v finding) String() string {
 	return fmt.Sprintf("check: %s, at %v: %s", v.check, v.at, v.message)
 }
 
-func newSimulation(t *testing.T, p plan) *simulation {
+func newSimulation(p plan) *simulation {
 	ctx, stop := context.WithCancel(context.Background())
 	calm, soothe := context.WithCancel(ctx)
 	w := &simulation{
-		t: t, plan: p, net: memnet.New(), history: &history{}, stats: newStats(), events: new(strings.Builder),
+		plan: p, net: memnet.New(), stats: newStats(), events: new(strings.Builder),
 		began: time.Now(), ctx: ctx, cancel: stop, timeline: timeline{step: p.sampleStep()}, faultsDone: calm, endFaults: soothe,
 		cutCounts: make(map[link]int), impaired: make(map[link]int), impairedBy: make(map[impairment]int),
 		leaders: make(map[uint64]string), revisions: make(map[uint64]uint64), hashes: make(map[uint64]string),
@@ -190,8 +189,8 @@ func (w *simulation) addFinding(v finding) {
 		w.stacks = make([]byte, stacksBytesMax)
 		w.stacks = w.stacks[:runtime.Stack(w.stacks, true)]
 	}
-	if len(w.findings) < findingsMax {
-		w.findings = append(w.findings, v)
+	if len(w.failed) < findingsMax {
+		w.failed = append(w.failed, v)
 	}
 	fmt.Fprintln(w.events, v)
 }
@@ -206,10 +205,7 @@ func (w *simulation) logEvent(format string, args ...any) {
 
 // countEvents counts the recent events that contain a text.
 func (w *simulation) countEvents(recent time.Duration, text string) (count int) {
-	w.mu.Lock()
-	events := w.events.String()
-	w.mu.Unlock()
-	for line := range strings.Lines(events) {
+	for line := range strings.Lines(w.eventLog()) {
 		if stamp, event, _ := strings.Cut(line, " "); strings.Contains(event, text) {
 			if at, err := time.ParseDuration(stamp); err == nil && at >= w.now()-recent {
 				count++
@@ -318,4 +314,18 @@ func (w *simulation) survivors() []*machine {
 		p.mu.Unlock()
 	}
 	return up
+}
+
+// findings returns the checks that have failed so far.
+func (w *simulation) findings() []finding {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.failed
+}
+
+// eventLog returns one line for each event so far.
+func (w *simulation) eventLog() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.events.String()
 }

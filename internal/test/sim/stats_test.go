@@ -47,6 +47,13 @@ func (t *stats) countFault(k kind) {
 	t.faults[k]++
 }
 
+// hasHappened reports whether a fault of a kind was counted.
+func (t *stats) hasHappened(k kind) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.faults[k] > 0
+}
+
 func (t *stats) countSample() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,10 +119,8 @@ func (t *stats) countUpgrade() {
 	t.upgrades++
 }
 
-// countOperations counts the operations of a history.
-func (t *stats) countOperations(all []*operation) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+// countOperations counts the operations of a history. It is called after the run.
+func countOperations(t *stats, all []*operation) {
 	t.calls += len(all)
 	for _, o := range all {
 		if slices.ContainsFunc(o.Tries, func(one try) bool { return one.Said == string(quorate.CodeTooSlow) }) {

@@ -17,13 +17,13 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
-// Half of the seeds force a window above one. The others measure theirs, which is above one on slow links.
-
+// windowKinds lists the kinds of faults that hit several entries in flight.
 var windowKinds = []kind{lostWindow, stuckTransfer}
 
 // windowSpacing is the time between the entries of a forced window, unless the links are faster.
 const windowSpacing = 200 * time.Microsecond
 
+// Half of the seeds force a window above one. The others measure theirs, which is above one on slow links.
 func newWindow(r *rand.Rand) int {
 	return pick(r, 0, 0, 0, 2, statemachine.WindowMax, statemachine.WindowMax)
 }
@@ -68,7 +68,7 @@ func (w *simulation) loseWindow(f fault, l *process, dice *rand.Rand) {
 		for range 3 {
 			w.incrementOnce(l, f.For)
 			sleep(w.ctx, 2*windowSpacing)
-			w.faults.Go(func() { w.clients.executeFor(l.machine.index, 0) })
+			w.faults.Go(func() { clientsOf(w).executeFor(l.machine.index, 0) })
 			sleep(w.ctx, 2*windowSpacing)
 		}
 	})
@@ -105,7 +105,7 @@ func (w *simulation) stallTransfer(f fault, l *process) {
 // incrementOnce increments a new counter in the background, by a call without an id. That waits for its outcome until
 // long after a fault of the given length.
 func (w *simulation) incrementOnce(l *process, fault time.Duration) {
-	key := kv.Key(fmt.Sprint("once/", w.clients.tokens.Add(1)))
+	key := kv.Key(fmt.Sprint("once/", clientsOf(w).tokens.Add(1)))
 	w.faults.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), fault+5*time.Second)
 		defer cancel()
@@ -150,13 +150,13 @@ func TestWindow_Faults(t *testing.T) {
 		},
 	}
 	w := runPlan(t, p).sim
-	for _, finding := range w.findings {
+	for _, finding := range w.findings() {
 		t.Error(finding)
 	}
 	if s := w.stats; s.faults[stuckTransfer] != 1 || s.faults[lostWindow] != 1 || s.followed < 5 {
 		t.Errorf("the faults were %v, and %d entries followed one in flight", s.faults, s.followed)
 	}
-	if !strings.Contains(fmt.Sprint(w.events), "the transfer ends, outcome unknown: true") {
-		t.Errorf("no transfer was begun, so this test proves less:\n%s", w.events)
+	if !strings.Contains(w.eventLog(), "the transfer ends, outcome unknown: true") {
+		t.Errorf("no transfer was begun, so this test proves less:\n%s", w.eventLog())
 	}
 }

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -90,7 +91,7 @@ func (a *actor) attach(rows map[string]attachedRow, key string, session lease.ID
 
 // compareAttachments reports whether the rows match the model, or cannot be read.
 func (a *actor) compareAttachments(rows map[string]attachedRow, open []lease.ID) bool {
-	amounts, err := quorate.Ask(a.ctx, a.program().client, readAmounts{"key", sortedKeys(rows)})
+	amounts, err := quorate.Ask(a.ctx, a.program().client, readAmounts{"key", slices.Sorted(maps.Keys(rows))})
 	for key, row := range rows {
 		row.Open, row.Exists, row.Changes = slices.Contains(open, row.Session), amounts[key] != 0, a.releases().changesSince(row.Release)
 		if err == nil && !attachmentCheck.on(a.simulation, row) {

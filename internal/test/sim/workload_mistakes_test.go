@@ -126,7 +126,9 @@ var _ = register(feature{
 		quorate.Write[slowCommand]("SIM.SLOW", ""), quorate.Write[strayCommand]("SIM.STRAY", ""),
 	},
 	verify: func(a *actor) {
-		a.insist("call a command that panics, and then a correct command", func() error { return a.onNode(a.panicAndContinue) })
+		a.insist("call a command that panics, and then a correct command", func() error {
+			return a.onNode(func(n *node.Node) error { return a.panicAndContinue(n) })
+		})
 		a.mustView("read the stray rows", func(view *quorate.View) error {
 			for _, mistake := range strayRows.Range(view) {
 				mistakeCheck.on(a.simulation, mistakeResult{Mistake: mistake, Stored: true})

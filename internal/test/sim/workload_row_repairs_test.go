@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -119,7 +120,7 @@ func (a rowAdmin) exportList(name string, length int) (lines []byte) {
 }
 
 func (a rowAdmin) compare() error {
-	for _, name := range sortedKeys(a.lengths) {
+	for _, name := range slices.Sorted(maps.Keys(a.lengths)) {
 		value, err := quorate.Ask(a.ctx, a.program().client, kv.Get{Key: kv.Key(name)})
 		if err != nil && quorate.CodeOf(err) != quorate.CodeNotFound {
 			return err
