@@ -54,23 +54,3 @@ var _ = register(feature{
 		}
 	},
 })
-
-// revokeAny marks one hold as revoked, and returns it with the number of its claim. It returns nil if there is none.
-func (state *contenders) revokeAny() (*contender, *lease.Hold, uint64) {
-	state.mu.Lock()
-	defer state.mu.Unlock()
-	for _, c := range state.all {
-		if c.hold != nil && !c.revoked {
-			c.revoked = true
-			return c, c.hold, c.claims
-		}
-	}
-	return nil, nil, 0
-}
-
-// revokeAll marks all holds as revoked, because a restore may lose their grants.
-func (state *contenders) revokeAll() {
-	for c, _, _ := state.revokeAny(); c != nil; {
-		c, _, _ = state.revokeAny()
-	}
-}

@@ -2,10 +2,7 @@ package sim_test
 
 import (
 	"context"
-	"slices"
 	"time"
-
-	"github.com/quorate/quorate/node"
 )
 
 // The operator verifies the cluster through any node, again and again.
@@ -38,23 +35,3 @@ func (a *actor) verifyThrough(l *process) {
 		}
 	}
 }
-
-// Every run ends with a verification, when all damage has been repaired.
-var _ = register(feature{
-	name: "verified", class: classChecker,
-	verify: func(a *actor) {
-		a.insist("verify the cluster", func() error {
-			return a.onNode(func(n *node.Node) error {
-				v, err := n.Verify(a.ctx)
-				if err != nil {
-					return err
-				}
-				hasFound := func(m node.VerifiedMember) bool { return len(m.Found) > 0 }
-				if slices.ContainsFunc(v.Members, hasFound) || v.Comparison != nil && len(v.Comparison.Differences) > 0 {
-					alarmCheck.on(a.simulation, alarm{Node: -1, Report: "the last Verify finds: " + v.Err().Error()})
-				}
-				return v.Err()
-			})
-		})
-	},
-})

@@ -67,3 +67,23 @@ func (w *simulation) checkLoggedAlarms() {
 		}
 	}
 }
+
+// Every run ends with a verification, when all damage has been repaired.
+var _ = register(feature{
+	name: "verified", class: classChecker,
+	verify: func(a *actor) {
+		a.insist("verify the cluster", func() error {
+			return a.onNode(func(n *node.Node) error {
+				v, err := n.Verify(a.ctx)
+				if err != nil {
+					return err
+				}
+				hasFound := func(m node.VerifiedMember) bool { return len(m.Found) > 0 }
+				if slices.ContainsFunc(v.Members, hasFound) || v.Comparison != nil && len(v.Comparison.Differences) > 0 {
+					alarmCheck.on(a.simulation, alarm{Node: -1, Report: "the last Verify finds: " + v.Err().Error()})
+				}
+				return v.Err()
+			})
+		})
+	},
+})

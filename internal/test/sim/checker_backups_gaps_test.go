@@ -1,12 +1,10 @@
 package sim_test
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 )
 
 // displacedEntries are the entries that have left a log before their time, because the log had reached its share of a
@@ -46,16 +44,4 @@ func (d *displacedEntries) explain(err error) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Contains(d.indexes, first) && slices.Contains(d.indexes, last)
-}
-
-func TestDisplacedEntries_ExplainNoOtherGap(t *testing.T) {
-	var d displacedEntries
-	d.note(0, 10, 10<<20, 0)
-	d.note(0, 20, 10<<20, 100<<20)
-	d.note(0, 30, 1<<20, 100<<20)
-	for gap, want := range map[string]bool{"10 to 19 are missing": true, "9 to 19 are missing": false, "10 to 20 are missing": false, "10 to 19 are damaged": false} {
-		if got := d.explain(errors.New("memory: the log entries " + gap)); got != want {
-			t.Errorf("%s: explained is %t", gap, got)
-		}
-	}
 }

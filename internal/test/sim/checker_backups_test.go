@@ -16,7 +16,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/backup"
-	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
 )
 
@@ -160,9 +159,4 @@ func exportMarks(from io.Reader) (marks map[int64][]uint64, revision uint64, err
 		}
 	}
 	return marks, revision, err
-}
-
-// onDisk returns the configuration for a restore or an export on a disk.
-func onDisk(disk vfs.FS) node.Config {
-	return platform.With(node.Config{Dir: dataDir}, platform.Platform{FS: disk, SegmentBytes: 64 << 10})
 }

@@ -1,14 +1,10 @@
 package sim_test
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/node"
 )
 
 // remainingDamage is what is left of the damage of a run, some time after the last fault.
@@ -36,59 +32,6 @@ var archiveCheck = newCheck(check[finalArchive]{
 	holds:  func(e finalArchive) bool { return len(e.Appends) == 0 && (len(e.Rows) == 0 || e.Spread) },
 	broken: finalArchive{archiveFaults: archiveFaults{Rows: []int{2}}},
 })
-
-// damagedSource is a backup that was requested from a node which knew of its damage before and afterwards.
-type damagedSource struct {
-	Node  int
-	Cause string
-	Made  bool
-}
-
-var sourceCheck = newCheck(check[damagedSource]{
-	name: "damaged-source", promise: 11, rule: "a node that knows of damage to its state makes no backup",
-	holds: func(e damagedSource) bool { return !e.Made }, broken: damagedSource{Made: true},
-})
-
-// stateDamage returns the damage to its state that the node reports, or nil.
-func (l *process) stateDamage() *node.Damage {
-	if d := l.node.Integrity().Damage; d != nil && slices.Contains([]string{"suspected", "contents", "state-file"}, d.Kind) {
-		return d
-	}
-	return nil
-}
-
-// watchInterval is shorter than most refills.
-const watchInterval = 20 * time.Millisecond
-
-// watchInjury follows an injury until it is repaired.
-func (w *simulation) watchInjury(i *injury) {
-	p := i.machine
-	for ; w.ctx.Err() == nil && !w.closing.Load(); w.sleep(watchInterval) {
-		l := p.running()
-		if l == nil && p.isOut() || l != nil && !i.isOnDisk() && l.node.Integrity().Damage == nil {
-			w.logEvent("repaired after %v: %v", w.now()-i.at, i)
-			i.repaired.Store(true)
-			return
-		}
-		if l != nil && (i.isContents() || i.part == partState) {
-			w.checkSource(l, i)
-		}
-	}
-}
-
-// checkSource requests a backup if a node knows of damage to its state.
-func (w *simulation) checkSource(l *process, i *injury) {
-	before := l.stateDamage()
-	if before == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(w.ctx, time.Second)
-	defer cancel()
-	err := l.node.Backup(ctx, io.Discard)
-	if after := l.stateDamage(); after != nil && after.Found.Equal(before.Found) && i.isOnDisk() {
-		sourceCheck.on(w, damagedSource{l.machine.index, before.Cause, err == nil})
-	}
-}
 
 // awaitRepair waits until the damage of a run is gone, and checks the result. The faults have ended.
 func (w *simulation) awaitRepair() {
@@ -146,18 +89,15 @@ func (w *simulation) findDamage() (left []string) {
 	return left
 }
 
-// readArchive compares the archive in the state of a node with what the clients have stored.
-func (p *machine) readArchive() (faults archiveFaults, err error) {
-	state, l := stateOf[archive](p.sim), p.running()
-	if l == nil {
-		return faults, fmt.Errorf("n%d is down", p.index)
+// isRolledBack reports whether later damage has undone wrong contents. Pebble takes a damaged end of its manifest for
+// an unfinished write and opens an earlier state, to which the node applies its log again.
+func (i *injury) isRolledBack() bool {
+	inManifest := func(later *injury) bool {
+		return later.disk == i.disk && later.at >= i.at && later.part == partState && strings.Contains(later.flip.path, "MANIFEST-")
 	}
-	if !state.stored {
-		return faults, nil
+	if !i.isContents() || !i.machine.sim.hasInjury(inManifest) {
+		return false
 	}
-	err = l.node.View(p.sim.ctx, func(view *quorate.View) error {
-		faults = state.compare(view)
-		return nil
-	})
-	return faults, err
+	faults, err := i.machine.readArchive()
+	return err == nil && len(faults.Rows) == 0
 }

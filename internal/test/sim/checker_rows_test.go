@@ -7,62 +7,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 )
-
-// ledgerGroups is the number of keys in the index of the ledger.
-const ledgerGroups = 3
-
-// putAmount stores an amount in the form of the release that runs it, and may attach the row to a session. An amount of
-// 0 deletes the row.
-type putAmount struct {
-	Key     string
-	Amount  int64
-	Session lease.ID
-}
-
-func (c putAmount) Apply(tx *quorate.Tx) (bool, error) {
-	r := releaseOf(&tx.View)
-	if c.Amount == 0 {
-		r.table.Delete(tx, r.prefix+c.Key)
-		return true, nil
-	}
-	r.table.Put(tx, r.prefix+c.Key, ledgerRow{Stored: c.Amount + r.offset, Group: c.Amount % ledgerGroups})
-	if c.Session != 0 {
-		return true, lease.Attach(tx, c.Session, r.table, r.prefix+c.Key)
-	}
-	return true, nil
-}
-
-// readAmounts returns the amounts under some keys. Path is "key", "range" or "index".
-type readAmounts struct {
-	Path string
-	Keys []string
-}
-
-func (q readAmounts) Read(view *quorate.View) (map[string]int64, error) {
-	r, rows := releaseOf(view), make(map[string]ledgerRow)
-	switch q.Path {
-	case "range":
-		maps.Insert(rows, r.table.Range(view))
-	case "index":
-		for group := range int64(ledgerGroups) {
-			maps.Insert(rows, r.index.Range(view, quorate.Equal(group+r.indexShift)))
-		}
-	}
-	amounts := make(map[string]int64)
-	for _, key := range q.Keys {
-		row, found := rows[r.prefix+key]
-		if q.Path == "key" {
-			row, found = r.table.Get(view, r.prefix+key)
-		}
-		if found {
-			amounts[key] = row.Stored - r.offset
-		}
-	}
-	return amounts, nil
-}
 
 // rowMeaning compares the amount in a row with the model. An amount of 0 stands for no row.
 type rowMeaning struct {
@@ -123,11 +69,4 @@ func (a *actor) compareRows(on quorate.Executor, model map[string]int64, path st
 		}
 	}
 	return err
-}
-
-// awaitRecovery waits until the faults have ended and the cluster has recovered.
-func (w *simulation) awaitRecovery() {
-	for w.ctx.Err() == nil && !w.recovered.Load() {
-		w.sleep(time.Second)
-	}
 }

@@ -42,9 +42,6 @@ var _ = register(feature{name: "commits", class: classChecker, observe: func(w *
 	return (&serviceMonitor{sim: w}).observe
 }})
 
-// serveMax is how long a majority may need to serve: several elections, and the longest pause between raft's retries.
-const serveMax = 20 * time.Second
-
 func (m *serviceMonitor) observe(o *observation) {
 	w := m.sim
 	if o.now < formingTime || w.faultsDone.Err() != nil { // there are no probes

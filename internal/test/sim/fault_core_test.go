@@ -1,12 +1,116 @@
 package sim_test
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
+
+// injectFaults runs the faults of the plan, and ends them when their time is over.
+func (w *simulation) injectFaults() {
+	for _, f := range w.plan.Faults {
+		sleep(w.ctx, f.At-w.now())
+		if w.ctx.Err() != nil {
+			return
+		}
+		target := w.aim(f)
+		w.logEvent("fault: %s, n%d", f, target)
+		if of := featureNamed(string(f.Kind)); of != nil {
+			w.injectFeature(of, f, w.machines[target])
+			continue
+		}
+		w.disturb(0)
+		w.inject(f, w.machines[target], rand.New(rand.NewPCG(f.Dice, 0)))
+	}
+	sleep(w.ctx, w.plan.Safety-w.now())
+}
+
+// aim returns the machine that a fault hits now.
+func (w *simulation) aim(f fault) int {
+	leader := w.leader()
+	if f.Aim == "leader" && leader >= 0 {
+		return leader
+	}
+	for i := range w.machines {
+		at := (f.Target + i) % len(w.machines)
+		if f.Aim == "follower" && at != leader && w.machines[at].running() != nil {
+			return at
+		}
+	}
+	return f.Target
+}
+
+// inject starts one fault.
+func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
+	switch f.Kind {
+	case isolate, oneWay, split, partial, bridged, ring:
+		w.cutFor(f, w.cutLinks(f.Kind, p.index, dice))
+	case reset:
+		w.stats.countFault(f.Kind)
+		for _, q := range w.machines {
+			if q != p && dice.IntN(2) == 0 {
+				w.net.Break(host(p.index), host(q.index))
+			}
+		}
+	case slowLink:
+		w.stats.countFault(f.Kind)
+		stretch := int64(2 + dice.IntN(20))
+		p.slowdown.Store(stretch)
+		w.afterFault(f.For, func() { p.slowdown.CompareAndSwap(stretch, 1) })
+	case setClock:
+		if w.plan.Clocks[p.index].Set {
+			w.stats.countFault(f.Kind)
+			p.clock.set(within(dice, pick(dice, 10*time.Second, time.Hour, offsetMax)))
+		}
+	case suspend:
+		// Its goroutines continue, because all share one clock, but the node is cut off.
+		if len(w.machines) > 1 {
+			w.cutFor(f, w.cutLinks(isolate, p.index, dice))
+		}
+		w.suspend(f, p)
+	case slowDisk:
+		w.slowDownDisk(f, p, dice)
+	case failDisk:
+		w.failDisk(f, p, dice)
+	case transferLeader:
+		if l := p.running(); l != nil {
+			w.transferLeadership(f, l, dice)
+		}
+	case lostWindow, stuckTransfer:
+		w.injectWindowFault(f, p, dice)
+	case staleProposal:
+		w.stats.countFault(f.Kind)
+		w.faults.Go(func() {
+			w.proposeAfterOthersLed(w.faultsDone, p, commandTimeMax/4+time.Duration(dice.Int64N(int64(commandTimeMax*3/4))), dice)
+		})
+	case hanging:
+		w.stats.countFault(f.Kind)
+		w.faults.Go(func() { clientsOf(w).hang(p.index, dice.IntN(2) == 0) })
+	case crash, kill, restart:
+		w.faults.Go(func() { w.restartNode(f, p, dice) })
+	case outage:
+		w.faults.Go(func() { w.powerOutage(f, dice) })
+	case rollback:
+		w.faults.Go(func() { w.rollBack(p) })
+	case loseDirectory:
+		w.faults.Go(func() { w.removeDirectory(p) })
+	case replace, loseWAL, corrupt:
+		w.faults.Go(func() { w.destroyDisk(f.Kind, p, dice) })
+	case join:
+		w.faults.Go(func() { w.joinMachine(f, dice) })
+	case remove:
+		w.faults.Go(func() { w.removeMember(f, p, dice) })
+	case move:
+		w.faults.Go(func() { w.moveMachines(p, dice) })
+	case newRelease, oldRelease, finish:
+		w.faults.Go(func() { w.injectLevelFault(f, p, dice) })
+	case standby:
+		w.faults.Go(func() { w.awaitStandby(f, p, dice) })
+	default:
+		w.injectAilment(f, p, dice)
+	}
+}
 
 // The faults of core plans, in groups that a product plan draws together.
 var _ = []*feature{
@@ -24,32 +128,3 @@ var _ = []*feature{
 		},
 	}),
 }
-
-// The faults of core plans that are actions of an operator.
-var _ = []*feature{
-	register(feature{name: "restarts", class: classAction, kinds: []kind{restart}}),
-	register(feature{name: "transfers", class: classAction, nodesMin: 2, kinds: []kind{transferLeader, transferLeader, staleProposal, higherTerm}}),
-	register(feature{
-		name: "membership", class: classAction, kinds: []kind{join, remove, move},
-		draw: func(p *plan, r *rand.Rand) any {
-			p.Members, p.Spares = true, 1+r.IntN(2)
-			return fmt.Sprint(p.Spares, " spare machines")
-		},
-	}),
-	register(feature{
-		name: "level-upgrade", class: classAction, kinds: []kind{newRelease, newRelease, oldRelease, finish},
-		draw: func(p *plan, _ *rand.Rand) any {
-			p.Levels = true
-			return nil
-		},
-	}),
-}
-
-// Long faults of other features then make a standby replace a voter.
-var _ = register(feature{
-	name: "quick-replacement", class: classSetting,
-	draw: func(p *plan, r *rand.Rand) any {
-		p.ReplaceAfter = pick(r, 5*time.Second, 15*time.Second)
-		return p.ReplaceAfter
-	},
-})

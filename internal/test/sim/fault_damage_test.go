@@ -5,9 +5,7 @@ import (
 	"context"
 	"io"
 	"math/rand/v2"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -143,46 +141,4 @@ func inMembers(_ *rand.Rand, disk vfs.FS) (string, int64) {
 		return "", 0
 	}
 	return path, 0
-}
-
-// stateFolders returns the folders of a data directory that hold a state.
-func stateFolders(disk vfs.FS) []string { return filesWith(disk, dataDir, "state-") }
-
-// filesWith returns the sorted paths of the files in a folder whose name has a prefix.
-func filesWith(disk vfs.FS, folder, prefix string) (paths []string) {
-	names, _ := disk.List(folder) // a running node may have just deleted it
-	for _, name := range slices.Sorted(slices.Values(names)) {
-		if strings.HasPrefix(name, prefix) {
-			paths = append(paths, folder+"/"+name)
-		}
-	}
-	return paths
-}
-
-// newestFile returns the last result of filesWith, or "".
-func newestFile(disk vfs.FS, folder, prefix string) string {
-	paths := filesWith(disk, folder, prefix)
-	if len(paths) == 0 {
-		return ""
-	}
-	return paths[len(paths)-1]
-}
-
-// isSuperseded reports whether a file is an earlier manifest, which Pebble keeps and never reads.
-func isSuperseded(disk vfs.FS, file string) bool {
-	return strings.HasPrefix(path.Base(file), "MANIFEST-") && file != newestFile(disk, path.Dir(file), "MANIFEST-")
-}
-
-// tableFiles returns the paths of Pebble's tables.
-func tableFiles(disk vfs.FS) (paths []string) {
-	for _, folder := range stateFolders(disk) {
-		paths = append(paths, filesWith(disk, folder, "")...)
-	}
-	return slices.DeleteFunc(paths, func(path string) bool { return !strings.HasSuffix(path, ".sst") })
-}
-
-// findRow returns the position of the middle of a row of archiveRows in a table, or -1.
-func findRow(disk vfs.FS, path string, key int) int64 {
-	data, _ := readAll(disk, path) // a running node may have just deleted it
-	return int64(bytes.Index(data, archiveRow(key)[archiveRowBytes/2:][:32]))
 }

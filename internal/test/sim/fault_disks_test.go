@@ -1,27 +1,43 @@
 package sim_test
 
 import (
+	"math/rand/v2"
 	"sync/atomic"
-	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// hardware is the properties of a machine's disk that outlast a process.
-type hardware struct {
-	// usualSync is how long a sync takes without a fault, and extraSync how much a fault adds.
-	usualSync, extraSync atomic.Int64
-	// free is the free space in bytes while other programs have nearly filled the disk; otherwise 0.
-	free atomic.Int64
-	// damaged is set once the state has been damaged.
-	damaged atomic.Bool
+// slowDownDisk makes the log of a node slow.
+func (w *simulation) slowDownDisk(f fault, p *machine, dice *rand.Rand) {
+	l := p.running()
+	if l == nil {
+		return
+	}
+	w.stats.countFault(f.Kind)
+	slow := between(dice, time.Millisecond, 2*w.plan.ElectionTimeout)
+	if dice.IntN(4) == 0 {
+		w.afterFault(hangTimeouts*w.plan.ElectionTimeout, l.disk.hang())
+		return
+	}
+	l.disk.slowDown(slow)
+	w.afterFault(f.For, func() { l.disk.slowDown(0) })
 }
 
-// syncTimeMax is the slowest sync with which a majority must still serve.
-const syncTimeMax = time.Second
+// hangTimeouts is for how many election timeouts a disk hangs: long enough that its node gives up.
+const hangTimeouts = 8
+
+// failDisk makes the log of a node fail. The node must stop.
+func (w *simulation) failDisk(f fault, p *machine, dice *rand.Rand) {
+	l := p.running()
+	if l == nil {
+		return
+	}
+	w.stats.countFault(f.Kind)
+	how := failure{once: dice.IntN(2) == 0}
+	how.syncs = dice.IntN(3) > 0
+	how.writes = !how.syncs
+	l.disk.fail(how)
+	w.afterFault(f.For, func() { l.disk.fail(failure{}) })
+}
 
 var _ = register(feature{
 	name: "slow-disks", class: classFault,
@@ -59,60 +75,3 @@ var _ = register(feature{
 		}
 	},
 })
-
-// A machine is switched off, and returns later with an empty disk.
-var _ = register(feature{
-	name: "new-disk", class: classAction, nodesMin: 3,
-	inject: func(a *actor, f fault, target *machine) {
-		if !a.lockMembers() {
-			return
-		}
-		defer a.unlockMembers()
-		target.exclusive(func() {
-			l := target.running()
-			if l == nil || !a.mayLose(l.id) {
-				return
-			}
-			a.activate()
-			target.crash(l, 0)
-			target.loseDisk(l.id)
-			a.wait(min(f.For, 20*time.Second+within(a.random, 5*time.Second)))
-			target.replaceDisk()
-		})
-		a.untilSilent()
-	},
-})
-
-// While the disk is full, a compaction waits for space. That wait must not delay the next compaction.
-func TestSpace_IsFreedAfterTheDiskWasFull(t *testing.T) {
-	testkit.Long(t)
-	p := newBarePlan(1)
-	p.Nodes, p.Clocks, p.Safety = 1, make([]clockPlan, 1), formingTime
-	synctest.Test(t, func(t *testing.T) {
-		w := newSimulation(p)
-		w.installFeatures()
-		m := w.machines[0]
-		m.exclusive(m.start)
-		defer w.closeAll()
-		do := func(command quorate.Command[bool]) {
-			if _, err := quorate.Do(t.Context(), m.running().node, command); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for range 2 { // two tables with the same keys, so that a compaction must write
-			do(storeLarge{Count: 20, Sent: randomBytes(0, 500<<10)})
-			m.restartWith(func() {})
-		}
-		do(storeLarge{Count: 20, Sent: randomBytes(0, 500<<10)})
-		m.hardware.free.Store(100 << 20)
-		time.Sleep(20 * time.Second)
-		m.hardware.free.Store(0)
-		time.Sleep(5 * time.Second)
-		stateOf[largeValues](w).deleted = true
-		do(deleteLarge{20})
-		verifySpace(&actor{simulation: w})
-		for _, finding := range w.findings() {
-			t.Error(finding)
-		}
-	})
-}

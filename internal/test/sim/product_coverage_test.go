@@ -48,16 +48,6 @@ func (c *coverage) add(r report) {
 	}
 }
 
-// drawableFeatures returns the names of all features except the checkers.
-func drawableFeatures() (names []string) {
-	for _, f := range features {
-		if f.class != classChecker {
-			names = append(names, f.name)
-		}
-	}
-	return names
-}
-
 // untriedPairs returns the pairs of features that were never active in the same seed.
 func (c *coverage) untriedPairs() (untried []string) {
 	names := drawableFeatures()

@@ -82,39 +82,3 @@ func (w *simulation) readBesideDeposedLeader() bool {
 	reading.Wait()
 	return reached
 }
-
-// awaitCandidate makes a leader transfer leadership. It returns the machine that campaigns, before the leader can
-// have heard of that; -1 if none does.
-func (w *simulation) awaitCandidate(leader int, transfer func(*process)) int {
-	l := w.machines[leader].running()
-	term := l.status().Term
-	w.faults.Go(func() { transfer(l) })
-	for end := w.now() + w.plan.ElectionTimeout; w.now() < end && w.ctx.Err() == nil; w.sleep(w.plan.Links.Delay / 4) {
-		for _, p := range w.machines {
-			if other := p.running(); other != nil && other.status().Term > term {
-				return p.index
-			}
-		}
-	}
-	return -1
-}
-
-// readEverywhere reads through each node several times within one round trip.
-func (c *clients) readEverywhere() {
-	w := c.sim
-	var reading sync.WaitGroup
-	for range 4 {
-		for _, p := range w.machines {
-			reader := c.client()
-			o := &operation{Client: reader.number, Name: "get"}
-			o.Key, _ = c.ring.next(0)
-			o.call = callOf(o)
-			reading.Go(func() {
-				reader.begin(o)
-				reader.attempt(p.index, []*operation{o})
-			})
-		}
-		w.sleep(w.plan.Links.Delay / 2)
-	}
-	reading.Wait()
-}

@@ -50,28 +50,6 @@ func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 	return r
 }
 
-// checkRecord checks the log and the history after the bubble has ended. It returns the drawing of a history that is not
-// linearizable, or nil.
-func (w *simulation) checkRecord() *porcupine.LinearizationInfo {
-	w.checking.Store(true)
-	all := stateOf[history](w).operations()
-	countOperations(w.stats, all)
-	w.completeCommitted()
-	w.stats.skipped = w.checkMerges()
-	w.checkBases()
-	w.checkEffects()
-	w.checkVotes()
-	w.checkLoggedAlarms()
-	w.checkMembership()
-	w.checkLogTime()
-	checked, wrong, drawing := linearizable(all)
-	w.stats.checked = checked
-	if wrong != "" {
-		w.fail("linearizability", "%s", wrong)
-	}
-	return drawing
-}
-
 // run runs the simulation from start to end.
 func (w *simulation) run() {
 	quit, end := context.WithCancel(context.Background())
@@ -133,22 +111,6 @@ func (w *simulation) run() {
 		time.Sleep(w.plan.hangs()) // until hanging commands return
 	}
 	time.Sleep(commandTimeMax)
-}
-
-// readAll reads every key once more through every node.
-func (c *clients) readAll() {
-	reader := c.client()
-	for _, key := range c.ring.names() {
-		for _, p := range c.sim.survivors() {
-			if c.sim.ctx.Err() != nil {
-				return
-			}
-			o := &operation{Client: reader.number, Name: "get", Key: key}
-			o.call = callOf(o)
-			reader.begin(o)
-			reader.attempt(p.index, []*operation{o})
-		}
-	}
 }
 
 // rerunCommand returns the command that runs a seed again.

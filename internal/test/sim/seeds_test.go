@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -126,88 +125,5 @@ func TestSeeds(t *testing.T) {
 				t.Errorf("no fault of kind %s in %d seeds", k, total.runs)
 			}
 		}
-	}
-}
-
-// Only one random plan in hundreds removes a voter while the rest would have no majority.
-func TestRemoval_WhileAnotherVoterIsDown(t *testing.T) {
-	testkit.Long(t)
-	p := newPlan(907)           // three voters, and an election timeout of a second
-	p.SnapshotEntries = 1 << 20 // the check needs the previous configuration in the log
-	p.Faults = []fault{
-		{At: 4 * time.Second, For: 14 * time.Second, Kind: restart, Target: 1},
-		{At: 10 * time.Second, For: time.Second, Kind: remove, Target: 2, Dice: 4}, // by these dice the member runs
-	}
-	r := runPlan(t, p)
-	if len(r.sim.findings()) > 0 {
-		t.Error(r.sim.findings())
-	}
-	if p.Nodes != 3 || r.sim.stats.faults[remove] != 1 {
-		t.Errorf("%d of %d nodes were to be removed, want 1 of 3", r.sim.stats.faults[remove], p.Nodes)
-	}
-}
-
-// Few random plans end their faults while several commands that exceed the call timeout have an unknown outcome.
-func TestRecovery_AfterAbandonedCommands(t *testing.T) {
-	testkit.Long(t)
-	p := quietPlan(5 * time.Second)
-	p.Load.IDs = 100
-	r := runPlanWith(t, p, func(w *simulation) {
-		w.faults.Go(func() {
-			w.sleep(p.Safety - time.Second)
-			for range 4 {
-				clientsOf(w).retryUnknown(commandTimeMax)
-			}
-		})
-	})
-	if len(r.sim.findings()) > 0 {
-		t.Error(r.sim.findings())
-	}
-	if events := r.sim.eventLog(); !strings.Contains(events, "call abandoned") {
-		t.Errorf("no command was abandoned:\n%s", events)
-	}
-}
-
-// In most random plans, other faults keep the standby from taking the voter's place.
-func TestStandby_ReplacesAVoterThatIsAway(t *testing.T) {
-	testkit.Long(t)
-	for name, dice := range map[string]uint64{"cut off": 1, "killed": 0} {
-		t.Run(name, func(t *testing.T) {
-			r := runPlan(t, plan{
-				Seed: 1, Nodes: 4, Members: true, ReplaceAfter: 3 * time.Second, Safety: 20 * time.Second, // three voters and a standby
-				ElectionTimeout: 500 * time.Millisecond, SnapshotEntries: 10_000, TrailingEntries: 50, SegmentBytes: 128 << 10, MemtableBytes: 32 << 20,
-				CallTimeout: time.Second, Links: links{Delay: time.Millisecond}, Clocks: slices.Repeat([]clockPlan{{CountsSleep: true}}, 4),
-				Load:   load{Clients: 2, Keys: 2, KeyOps: 30, Think: 200 * time.Millisecond, Timeout: time.Second, ValueBytes: 8, Reads: 60},
-				Faults: []fault{{At: 5 * time.Second, For: 14 * time.Second, Kind: standby, Aim: "leader", Dice: dice}},
-			})
-			if len(r.sim.findings()) > 0 {
-				t.Error(r.sim.findings())
-			}
-			if events := r.sim.eventLog(); !strings.Contains(events, replacedByStandby) {
-				t.Errorf("the voter was not replaced:\n%s", events)
-			}
-		})
-	}
-}
-
-// Few random plans have a leader that loses large packets, hands over, and then catches up once before its entries are lost.
-func TestHonesty_WhileLargePacketsAreLost(t *testing.T) {
-	testkit.Long(t)
-	for name, dice := range map[string]uint64{"both directions": 13886893982670036352, "from the leader": 1} {
-		t.Run(name, func(t *testing.T) {
-			p := newPlan(1626347619)
-			last := &p.Faults[len(p.Faults)-1]
-			if last.Kind != largeLost || last.Aim != "leader" {
-				t.Fatalf("the plan ends with the fault %v", last)
-			}
-			last.Dice = dice
-			p.Safety = 16 * time.Second
-			for i := range p.Faults {
-				p.Faults[i].For = 9 * time.Second
-			}
-			if r := runPlan(t, p); len(r.sim.findings()) > 0 {
-				t.Error(r.sim.findings())
-			}
-		})
 	}
 }

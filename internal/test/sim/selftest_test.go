@@ -7,17 +7,15 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage/wal"
-	"github.com/quorate/quorate/node"
 )
 
 // Tests of the simulator's parts. Planted bugs test the whole.
@@ -61,91 +59,6 @@ func TestPlan_SetsClocksOfAMinorityAtMost(t *testing.T) {
 		if set > (p.Nodes-1)/2 {
 			t.Errorf("seed %d sets %d of %d clocks", seed, set, p.Nodes)
 		}
-	}
-}
-
-// The journal must equal the log after every operation, although it sees only writes and syncs.
-func TestJournal_MatchesTheWAL(t *testing.T) {
-	j := newJournal()
-	d := newDisk(vfs.NewCrashableMem(), source(1, "disk"))
-	d.onSync = func(m walRecord) { j.apply(m, func() uint64 { return 0 }) }
-	d.onBadWrite = func(err error) { t.Error(err) }
-	log, err := wal.Open(wal.Options{FS: d, Dir: logDir, Group: 1, SegmentBytes: 4 << 10})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	random := source(1, "operations")
-	for range 400 {
-		first, last := log.FirstIndex(), log.LastIndex()
-		switch n := random.IntN(10); {
-		case n < 7:
-			var entries []wal.Entry
-			for i := range 1 + random.Uint64N(4) {
-				entries = append(entries, wal.Entry{
-					Index: last + 1 + i, Term: 1 + last/10, Kind: uint8(random.IntN(3)),
-					Data: fmt.Appendf(nil, "%d%s", random.Uint64(), make([]byte, random.IntN(300))), Extensions: []byte("x"),
-				})
-			}
-			err = log.Append(entries)
-		case n == 7 && last > 0:
-			err = log.TruncateBack(last - random.Uint64N(last-first+1))
-		case n == 8 && last > 0:
-			err = log.TruncateFront(first + random.Uint64N(last-first+2))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		mustHold(t, j, log)
-	}
-	d.fail(failure{syncs: true}) // not once: the log also syncs its next segment, in the background
-	if err := log.Append([]wal.Entry{{Index: log.LastIndex() + 1, Term: 1000}}); !errors.Is(err, errDisk) {
-		t.Fatalf("Append on a broken disk = %v", err)
-	}
-	if _, last := j.bounds(); last > log.LastIndex() {
-		t.Errorf("the journal holds entry %d, whose sync failed", last)
-	}
-}
-
-// mustHold checks that a journal and a log hold the same entries.
-func mustHold(t *testing.T, j *journal, log *wal.Log) {
-	t.Helper()
-	if len(j.live) == 0 && log.LastIndex() == 0 {
-		return
-	}
-	if first, last := j.bounds(); first != log.FirstIndex() || last != log.LastIndex() || uint64(len(j.live)) != last-first+1 {
-		t.Fatalf("the journal holds %d entries, %d to %d; the log %d to %d", len(j.live), first, last, log.FirstIndex(), log.LastIndex())
-	}
-	for i := log.FirstIndex(); i <= log.LastIndex(); i++ {
-		e, err := log.Entry(i)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r, _, _ := j.at(i); !r.same(newRecord(e.Index, e.Term, e.Kind, e.Data, e.Extensions)) {
-			t.Fatalf("the journal holds %v at %d", r, i)
-		}
-	}
-}
-
-func TestJournal_Restart_FindsLostEntries(t *testing.T) {
-	j := newJournal()
-	var all []logEntry
-	for i := uint64(1); i <= 5; i++ {
-		r := newRecord(i, 1, 0, []byte{byte(i)}, nil)
-		all = append(all, r)
-		j.apply(walRecord{recordEntry, r}, nil)
-	}
-	if lost, ok := j.restart(all[:4], 0); ok || lost.index != 5 {
-		t.Errorf("a disk without entry 5: lost %v, %v", lost, ok)
-	}
-	for _, r := range all[4:] {
-		j.apply(walRecord{recordEntry, r}, nil)
-	}
-	if lost, ok := j.restart(all[2:], 2); !ok {
-		t.Errorf("a disk with a snapshot at 2: lost %v", lost)
-	}
-	if lost, ok := j.restart(nil, 4); ok || lost.index != 5 {
-		t.Errorf("a disk with nothing but a snapshot at 4: lost %v, %v", lost, ok)
 	}
 }
 
@@ -208,16 +121,6 @@ func TestOutdatedDisk_ReportsOnlyWhatIsNew(t *testing.T) {
 		want := []string{fmt.Sprint("stores ", newRecord(n, n, 0, nil, nil)), fmt.Sprintf("votes in term %d for a", n)}
 		if err = errors.Join(err, log.Close()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("start %d: got %q, %v, want %q", n, got, err, want)
-		}
-	}
-}
-
-func TestSimulation_NewestBefore(t *testing.T) {
-	w := &simulation{}
-	w.newestReplies = []newestReply{{10, 3}, {20, 5}, {30, 9}}
-	for at, want := range map[time.Duration]uint64{5: 0, 10: 0, 11: 3, 20: 3, 21: 5, 100: 9} {
-		if got := w.newestBefore(at); got != want {
-			t.Errorf("before %v the newest answer is from %d, not %d", at, got, want)
 		}
 	}
 }
@@ -299,24 +202,6 @@ func TestFindTimeGoingBack(t *testing.T) {
 	}
 }
 
-// An outage excuses a late key only if a node has restarted in it and the leader has changed.
-func TestSimulation_Lateness_AfterAnOutage(t *testing.T) {
-	for _, c := range []struct{ restart, change, excused bool }{{true, true, true}, {false, true, false}, {true, false, false}} {
-		w := newSimulation(plan{})
-		w.began, w.led = time.Now().Add(-time.Hour), time.Minute
-		if c.restart {
-			w.lastStart.Store(int64(2 * time.Minute))
-		}
-		if c.change {
-			w.noteLeaderChange()
-		}
-		w.noteLeading(node.Status{})
-		if late := w.lateness() + w.uncountedOutage(); (late > time.Minute) != c.excused {
-			t.Errorf("%+v: a key may be late by %v", c, late)
-		}
-	}
-}
-
 func TestSimulation_CheckLife(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -338,38 +223,6 @@ func TestSimulation_CheckLife(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: the check that fails is %q, want %q", c.name, got, c.want)
 		}
-	}
-}
-
-func TestSimulation_CheckAge(t *testing.T) {
-	// Revision 2 was written at 1 s by wall clocks that are 3 s ahead. Revision 3 was acknowledged at 2 s.
-	for _, c := range []struct {
-		name     string
-		revision uint64
-		age      time.Duration // at 5 s
-		running  time.Duration
-		fine     bool
-	}{
-		{"older than the missing write", 2, 4 * time.Second, time.Hour, true},
-		{"newer than the missing write", 2, 2 * time.Second, 0, false},
-		{"by the wall clocks", 2, time.Second, 0, true},
-		{"by the wall clocks, long after the start", 2, time.Second, time.Hour, false},
-		{"a nanosecond off the wall clocks", 2, time.Second + 1, 0, false},
-		{"by the date of an entry that the state lacks", 1, time.Second, 0, false},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newSimulation(plan{})
-			h := entry.Header{Term: 1, Base: 1, Count: 1, Time: 1, Offset: logtime.Offset(w.began.Add(4*time.Second).UnixNano() - 1)}
-			w.transactions[2] = []logEntry{{index: 2, term: 1, data: h.Append(nil)}}
-			time.Sleep(2 * time.Second)
-			w.replySeen(3)
-			time.Sleep(3 * time.Second)
-			w.machines = []*machine{{sim: w, process: &process{began: w.now() - c.running}}}
-			w.checkAge(0, 0, c.revision, c.age)
-			if fine := len(w.findings()) == 0; fine != c.fine {
-				t.Errorf("%s: found %v", c.name, w.findings())
-			}
-		})
 	}
 }
 
@@ -396,5 +249,57 @@ func TestSimulation_CheckMerges(t *testing.T) {
 	w.revisions[6] = 6
 	if w.checkMerges(); len(w.findings()) != 1 || w.findings()[0].check != "merge" {
 		t.Errorf("a node that merged what it should skip: %v", w.findings())
+	}
+}
+
+func TestSimulation_CheckMembership(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		voters []string // of one configuration after the other; the others are learners
+		wants  string   // who is removed on request; in upper case if the answer was not_applied
+		fine   bool
+	}{
+		{"a standby takes the place of a voter", []string{"abc", "ab", "abd"}, "", true},
+		{"a member is removed", []string{"abcd", "abc", "ab"}, "cd", true},
+		{"a refused removal takes effect", []string{"abc", "ab"}, "C", false},
+		{"a refused removal has no effect", []string{"abc", "abc"}, "C", true},
+		{"two voters for one standby", []string{"abcde", "abcd", "abc"}, "", false},
+		{"a removed member returns", []string{"abc", "ab", "abc"}, "c", false},
+	} {
+		w := newSimulation(plan{})
+		for i, id := range "abcdef" {
+			w.disks[string(id)] = newDiskState(i)
+			w.machines = append(w.machines, &machine{index: i})
+			if strings.ContainsRune(strings.ToLower(tt.wants), id) {
+				w.requested[string(id)] = strings.ContainsRune(tt.wants, id)
+			}
+		}
+		for i, voters := range tt.voters {
+			var servers strings.Builder
+			for _, id := range voters + "f" {
+				suffrage := "\x00"
+				if id == 'f' {
+					suffrage = "\x01"
+				}
+				servers.WriteString("\x82\xa8Suffrage" + suffrage + "\xa2ID\xa1" + string(id))
+			}
+			data := append([]byte("\x81\xa7Servers"), 0x90|byte(len(voters)+1))
+			w.committed[uint64(i)] = newRecord(uint64(i), 1, configurationKind, append(data, servers.String()...), nil)
+		}
+		if w.checkMembership(); (len(w.findings()) == 0) != tt.fine {
+			t.Errorf("%s: %v", tt.name, w.findings())
+		}
+	}
+}
+
+func TestDisplacedEntries_ExplainNoOtherGap(t *testing.T) {
+	var d displacedEntries
+	d.note(0, 10, 10<<20, 0)
+	d.note(0, 20, 10<<20, 100<<20)
+	d.note(0, 30, 1<<20, 100<<20)
+	for gap, want := range map[string]bool{"10 to 19 are missing": true, "9 to 19 are missing": false, "10 to 20 are missing": false, "10 to 19 are damaged": false} {
+		if got := d.explain(errors.New("memory: the log entries " + gap)); got != want {
+			t.Errorf("%s: explained is %t", gap, got)
+		}
 	}
 }

@@ -63,3 +63,5 @@ var _ = register(feature{
 		}
 	},
 })
+
+var _ = register(feature{name: "shared-client", class: classSetting})

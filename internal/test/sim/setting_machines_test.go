@@ -19,9 +19,6 @@ var _ = register(feature{
 // syncTimes holds how long a sync takes on each machine without a fault.
 type syncTimes [machinesMax]time.Duration
 
-// usualSyncMax bounds syncTimes.
-const usualSyncMax = 20 * time.Millisecond
-
 var _ = register(feature{
 	name: "unequal-disks", class: classSetting,
 	draw: func(_ *plan, r *rand.Rand) any {
@@ -44,4 +41,18 @@ var _ = register(feature{
 		p.Links.Stalls, p.Links.Stall = 1+r.IntN(10), p.ElectionTimeout/5
 		return p.Links
 	},
+})
+
+// Long faults of other features then make a standby replace a voter.
+var _ = register(feature{
+	name: "quick-replacement", class: classSetting,
+	draw: func(p *plan, r *rand.Rand) any {
+		p.ReplaceAfter = pick(r, 5*time.Second, 15*time.Second)
+		return p.ReplaceAfter
+	},
+})
+
+var _ = register(feature{
+	name: "locked-store", class: classSetting, needs: "scheduled-backups",
+	prepare: func(a *actor) { stateOf[backupFiles](a.simulation).locked.Store(new(a.activate)) },
 })

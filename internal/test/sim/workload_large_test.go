@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"math/rand/v2"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -62,14 +61,6 @@ func (q readLarge) Read(view *quorate.View) ([]byte, error) {
 
 // largePlan describes the calls of the workload.
 type largePlan struct{ Calls, Values, ValueBytes int }
-
-// largeValues is the progress of the workload.
-type largeValues struct {
-	// offered counts the bytes of all calls so far.
-	offered atomic.Int64
-	// deleted is set once the deletion of the values was sent.
-	deleted bool
-}
 
 // largeCall is the result of a call whose deadline was several times what its bytes need.
 type largeCall struct {
@@ -149,4 +140,36 @@ func (a *actor) deleteLarge(count int) {
 		}
 		a.sleep(retryPause)
 	}
+}
+
+// sizedCall is the result of a call with a value of some bytes. The limit was at least Least and at most Most.
+type sizedCall struct {
+	Bytes, Least, Most int
+	Err                error
+}
+
+var sizeCheck = newCheck(check[sizedCall]{
+	name: "sized", promise: 10, rule: "exactly the calls over the size limit are refused, and that limit rises only with the level",
+	holds: func(e sizedCall) bool {
+		return (e.Bytes <= e.Most || e.Err != nil) && (e.Bytes > e.Least || quorate.CodeOf(e.Err) != quorate.CodeTooLarge)
+	},
+	sound: sizedCall{Bytes: 2, Least: 1, Most: 2}, broken: sizedCall{Bytes: 2, Least: 1, Most: 1},
+})
+
+func (a *actor) checkSize(bytes int, err error) {
+	call := sizedCall{Bytes: bytes, Least: a.plan.sizeLimit(), Most: a.plan.sizeLimit(), Err: err}
+	if a.plan.Levels {
+		call.Least = quorate.ArgsBytesMax
+		if a.upgradeNow().open == 0 {
+			call.Most = quorate.ArgsBytesMax
+		}
+	}
+	sizeCheck.on(a.simulation, call)
+}
+
+// exceedSizeLimit makes a call that must be refused.
+func (a *actor) exceedSizeLimit() {
+	value := make([]byte, a.plan.sizeLimit()+1)
+	_, err := quorate.Do(a.ctx, a.program().client, storeLarge{Count: 1, Sent: value})
+	a.checkSize(len(value), err)
 }

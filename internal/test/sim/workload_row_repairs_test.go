@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -18,7 +16,6 @@ import (
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
-	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/rows"
 )
 
@@ -147,34 +144,4 @@ func edit[R any](a *actor, change func(*rows.Editor) (R, error)) (result R, err 
 		a.logEvent("%s repeats an edit after n%d has answered: %v", a.name, l.machine.index, err)
 	}
 	return result, a.ctx.Err()
-}
-
-// faultyRow notes that the operator may have repaired faultyKey, so that no later function fails for it.
-type faultyRow struct{ repaired atomic.Bool }
-
-var failedRowName = regexp.MustCompile(`row ("[^"]*") of table "([^"]*)"`)
-
-// repairFaultyRow repairs the row that the status names. The checks of rows and of background work judge the result.
-func (a *actor) repairFaultyRow(stuck []node.MigrationStatus) {
-	name := failedRowName.FindStringSubmatch(fmt.Sprint(stuck))
-	l := a.newerNode(a.random.IntN(len(a.machines)))
-	if name == nil || l == nil {
-		return
-	}
-	editor, key := rows.New(l.node, nil), rows.Key{Table: name[2], Key: []byte(name[1])}
-	var change rows.Change
-	line, err := editor.Get(a.ctx, key)
-	if err == nil {
-		err = json.Unmarshal(line, &change)
-	}
-	if err == nil {
-		stateOf[faultyRow](a.simulation).repaired.Store(true)
-		change.Version = max(change.Version, 1)
-		change.Row = bytes.Replace(change.Row, []byte("false"), []byte("true"), 1)
-		_, err = editor.Put(a.ctx, a.newID(), key, change)
-	}
-	a.logEvent("the operator has repaired %s: %v", name[0], err)
-	if err == nil {
-		a.wait(5 * time.Second) // the function is still faulty
-	}
 }

@@ -1,0 +1,84 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+)
+
+// configurationKind is the type of log entries with a configuration.
+const configurationKind = 5
+
+// configuration is a log entry that lists the members.
+type configuration struct {
+	logEntry
+	voters, learners []string
+}
+
+func (c configuration) has(id string) bool {
+	return slices.Contains(c.voters, id) || slices.Contains(c.learners, id)
+}
+
+// readConfiguration decodes {Servers: [{Suffrage, ID, Address}]} in MessagePack. Suffrage 0 is a
+// voter.
+func readConfiguration(r logEntry) (c configuration, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%v is no configuration: %v", r, p)
+		}
+	}()
+	value, _ := readMessagePack(r.data)
+	c.logEntry = r
+	for _, one := range value.(map[string]any)["Servers"].([]any) {
+		server := one.(map[string]any)
+		if id := server["ID"].(string); server["Suffrage"].(int) == 0 {
+			c.voters = append(c.voters, id)
+		} else {
+			c.learners = append(c.learners, id)
+		}
+	}
+	return c, nil
+}
+
+// readMessagePack decodes small numbers, strings, arrays and maps. It panics on anything else.
+func readMessagePack(b []byte) (value any, rest []byte) {
+	kind := b[0]
+	size, b := int(kind), b[1:]
+	wide := func(bytes int) {
+		size = 0
+		for range bytes {
+			size, b = size<<8|int(b[0]), b[1:]
+		}
+	}
+	switch {
+	case kind < 0x80:
+		return size, b
+	case kind < 0x90:
+		size &= 0xf
+		all := make(map[string]any)
+		for range size {
+			var key, one any
+			key, b = readMessagePack(b)
+			one, b = readMessagePack(b)
+			all[key.(string)] = one
+		}
+		return all, b
+	case kind < 0xa0:
+		size &= 0xf
+		var all []any
+		for range size {
+			var one any
+			one, b = readMessagePack(b)
+			all = append(all, one)
+		}
+		return all, b
+	case kind < 0xc0:
+		size &= 0x1f
+	case kind == 0xd9:
+		wide(1)
+	case kind == 0xda:
+		wide(2)
+	default:
+		panic(fmt.Sprintf("byte %#x", kind))
+	}
+	return string(b[:size]), b[size:]
+}

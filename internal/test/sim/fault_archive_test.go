@@ -1,0 +1,126 @@
+package sim_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate"
+)
+
+// archiveRows holds the rows that faults damage. No workload reads them, because a node may answer wrongly until it has
+// found its damage.
+var archiveRows = quorate.NewTable[int, []byte]("archive")
+
+const archiveCount, archiveRowBytes = 12, 4 << 10
+
+// The rows that are damaged. They lie in different blocks of a file. Only appendedRow changes after it was stored.
+const flippedRow, missingRow, appendedRow, rottenRow = 2, 4, 6, 8
+
+// archiveRow returns the content with which a row of archiveRows is stored.
+func archiveRow(key int) []byte { return randomBytes(-1-key, archiveRowBytes) }
+
+// archive is what the clients know of archiveRows.
+type archive struct {
+	// stored is set before the first fault.
+	stored bool
+	// appends has the appendOutcome of each line that was sent for appendedRow.
+	appends sync.Map
+}
+
+func storeArchive(a *actor) {
+	state := stateOf[archive](a.simulation)
+	if state.stored {
+		return
+	}
+	state.stored = true
+	for key := range archiveCount {
+		a.mustUpdate("store the archive", func(tx *quorate.Tx) error {
+			archiveRows.Put(tx, key, archiveRow(key))
+			return nil
+		})
+	}
+}
+
+// appendLine appends to appendedRow. The row is large, so the log has only a patch of the leader's value.
+type appendLine struct{ Line string }
+
+func (c appendLine) Apply(tx *quorate.Tx) (bool, error) {
+	row, _ := archiveRows.Get(tx, appendedRow)
+	archiveRows.Put(tx, appendedRow, append(bytes.Clone(row), c.Line...))
+	return true, nil
+}
+
+// appendOutcome is how often a line must be in appendedRow.
+type appendOutcome struct{ least, most int }
+
+// appendToArchive sends one appendLine, and records its outcome.
+func (a *actor) appendToArchive() {
+	ctx, cancel := context.WithTimeout(a.ctx, 5*time.Second)
+	defer cancel()
+	id := a.newID()
+	line, outcome := fmt.Sprintf("<%s>", id), appendOutcome{}
+	switch _, err := quorate.Do(ctx, a.program().client, appendLine{line}, quorate.Once(id)); {
+	case err == nil:
+		outcome = appendOutcome{1, 1}
+	case quorate.OutcomeUnknown(err):
+		outcome = appendOutcome{0, 1}
+	}
+	stateOf[archive](a.simulation).appends.Store(line, outcome)
+}
+
+// archiveFaults is how the archive of a node differs from what the clients have stored.
+type archiveFaults struct {
+	// Rows lists the keys of rows that are wrong, missing or extra, and Appends the lines that are lost or repeated.
+	Rows    []int
+	Appends []string
+}
+
+func (state *archive) compare(view *quorate.View) (faults archiveFaults) {
+	rows := make(map[int][]byte)
+	for key, row := range archiveRows.Range(view) {
+		rows[key] = row
+		if key < 0 || key >= archiveCount {
+			faults.Rows = append(faults.Rows, key)
+		}
+	}
+	for line, outcome := range state.appends.Range {
+		text, want := []byte(line.(string)), outcome.(appendOutcome)
+		if count := bytes.Count(rows[appendedRow], text); count < want.least || count > want.most {
+			faults.Appends = append(faults.Appends, string(text))
+		}
+		rows[appendedRow] = bytes.ReplaceAll(rows[appendedRow], text, nil)
+	}
+	for key := range archiveCount {
+		if !bytes.Equal(rows[key], archiveRow(key)) {
+			faults.Rows = append(faults.Rows, key)
+		}
+	}
+	return faults
+}
+
+// readArchive compares the archive in the state of a node with what the clients have stored.
+func (p *machine) readArchive() (faults archiveFaults, err error) {
+	state, l := stateOf[archive](p.sim), p.running()
+	if l == nil {
+		return faults, fmt.Errorf("n%d is down", p.index)
+	}
+	if !state.stored {
+		return faults, nil
+	}
+	err = l.node.View(p.sim.ctx, func(view *quorate.View) error {
+		faults = state.compare(view)
+		return nil
+	})
+	return faults, err
+}
+
+// findRow returns the position of the middle of a row of archiveRows in a table, or -1.
+func findRow(disk vfs.FS, path string, key int) int64 {
+	data, _ := readAll(disk, path) // a running node may have just deleted it
+	return int64(bytes.Index(data, archiveRow(key)[archiveRowBytes/2:][:32]))
+}

@@ -1,0 +1,21 @@
+package sim_test
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// levelsOneIn is the share of plans with an upgrade.
+const levelsOneIn = 3
+
+// newLevelFaults returns the faults of an upgrade.
+func newLevelFaults(r *rand.Rand, p plan) (faults []fault) {
+	pause := between(r, 300*time.Millisecond, 2*time.Second)
+	for at := time.Second; at < p.Safety; at += pause/2 + time.Duration(r.Int64N(int64(pause))) {
+		faults = append(faults, fault{
+			At: at, For: between(r, 50*time.Millisecond, 2*time.Second), Kind: pick(r, newRelease, newRelease, oldRelease, finish, finish),
+			Target: r.IntN(p.machines()), Dice: r.Uint64(),
+		})
+	}
+	return faults
+}

@@ -1,0 +1,59 @@
+package sim_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// In one plan of three the members change: machines join, are removed and come back, move, and are
+// replaced by a standby. Faults of all other kinds go on meanwhile.
+
+// membersOneIn is the share of plans in which the members change.
+const membersOneIn = 3
+
+// newMembersPlan makes a plan in which the members change. Its faults are added later.
+func newMembersPlan(r *rand.Rand, p plan) plan {
+	p.Members = true
+	p.Nodes, p.Spares = pick(r, 1, 3, 3, 4, 4, 5), r.IntN(3)
+	p.Safety = between(r, 10*time.Second, 30*time.Second)
+	p.ReplaceAfter = time.Hour
+	p.Clocks = newClocks(r, p.machines())
+	for i := range p.Clocks {
+		// Which machines are a minority changes.
+		p.Clocks[i].Set, p.Clocks[i].CountsSleep = false, true
+	}
+	for _, k := range memberKinds {
+		if r.IntN(3) > 0 && (k != join || p.Spares > 0) && (k != standby || p.Nodes == 4) {
+			p.MemberKinds = append(p.MemberKinds, k)
+		}
+	}
+	if slices.Contains(p.MemberKinds, standby) {
+		// Four machines are three voters and a standby.
+		p.MemberKinds = slices.DeleteFunc(p.MemberKinds, func(k kind) bool { return k == remove || k == join })
+		p.ReplaceAfter = pick(r, 3*p.ElectionTimeout, 4*time.Second)
+	}
+	return p
+}
+
+// newMemberFaults returns the faults that change the members.
+func newMemberFaults(r *rand.Rand, p plan) (faults []fault) {
+	if len(p.MemberKinds) == 0 {
+		return nil
+	}
+	pause := between(r, time.Second, 4*time.Second)
+	for at := time.Second + time.Duration(r.Int64N(int64(3*time.Second))); at < p.Safety; at += pause/2 + time.Duration(r.Int64N(int64(pause))) {
+		f := fault{
+			At: at, For: between(r, 50*time.Millisecond, 4*time.Second), Kind: pick(r, p.MemberKinds...),
+			Target: r.IntN(p.machines()), Aim: pick(r, "", "", "leader"), Dice: r.Uint64(),
+		}
+		if f.Kind == join {
+			f.Aim = ""
+		}
+		if f.Kind == standby {
+			f.For += p.ReplaceAfter + 3*p.ElectionTimeout
+		}
+		faults = append(faults, f)
+	}
+	return faults
+}

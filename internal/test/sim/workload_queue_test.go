@@ -1,0 +1,183 @@
+package sim_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// queueClients push items into a queue, and take them with calls that wait. Items are scarce, so mostly some wait.
+// queuechecks_test.go compares what they were told with the final state.
+type queueClients struct {
+	sim   *simulation
+	quit  context.Context
+	calls sync.WaitGroup
+
+	// mu guards pushes and takes. Their indexes are the numbers of items and the tokens of takes.
+	mu     sync.Mutex
+	pushes []*push
+	takes  []*take
+}
+
+// push is the call that adds an item.
+type push struct {
+	sent    time.Duration
+	outcome outcome
+}
+
+// take is a call that waits for an item, with all attempts under its id.
+type take struct {
+	attempts []takeAttempt
+	outcome  outcome
+	// item is its answer, or noItem if the wait has run out.
+	item int
+}
+
+// takeAttempt is one Do through one node.
+type takeAttempt struct {
+	node int
+	// until is when it stopped waiting: its wait ran out, its caller left, or it returned.
+	began, until, returned time.Duration
+	// canceled is when its caller left, and lost when it returned without its node; never otherwise.
+	canceled, lost time.Duration
+}
+
+const (
+	noItem      = -1
+	takersCount = 3
+	takeWaitMax = 8 * time.Second
+)
+
+// start starts the takers, and a pusher who calls every second on average.
+func (q *queueClients) start() {
+	if !q.sim.plan.Queue {
+		return
+	}
+	q.loop("pusher", 2*time.Second, q.push)
+	for i := range takersCount {
+		q.loop(fmt.Sprint("taker ", i), 300*time.Millisecond, q.take)
+	}
+}
+
+func (q *queueClients) loop(name string, pauseMax time.Duration, call func(*rand.Rand)) {
+	random := source(q.sim.plan.Seed, name)
+	q.calls.Go(func() {
+		for q.quit.Err() == nil && q.sim.ctx.Err() == nil {
+			q.sim.sleep(time.Millisecond + time.Duration(random.Int64N(int64(pauseMax))))
+			call(random)
+		}
+	})
+}
+
+func (q *queueClients) push(random *rand.Rand) {
+	l := q.sim.machines[random.IntN(len(q.sim.machines))].running()
+	if l == nil {
+		return
+	}
+	one := &push{sent: q.sim.now()}
+	q.mu.Lock()
+	item := len(q.pushes)
+	q.pushes = append(q.pushes, one)
+	q.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), q.sim.plan.Load.Timeout)
+	defer cancel()
+	_, err := quorate.Do(ctx, l.node, enqueue{item})
+	one.outcome = l.outcomeOf(err)
+}
+
+// outcomeOf returns what the error of a call through a node says.
+func (l *process) outcomeOf(err error) outcome {
+	switch {
+	case l.ended.Load() || quorate.OutcomeUnknown(err):
+		return unknown
+	case err == nil || errors.Is(err, errNoItem):
+		return answered
+	}
+	return notApplied
+}
+
+// take waits for an item. With an id of its own, it repeats a call of unknown outcome through other nodes.
+func (q *queueClients) take(random *rand.Rand) {
+	one := &take{outcome: notApplied, item: noItem}
+	q.mu.Lock()
+	token := len(q.takes)
+	q.takes = append(q.takes, one)
+	q.mu.Unlock()
+	command, options := dequeue{Line: random.IntN(4) / 3}, []quorate.Option{}
+	if random.IntN(2) == 0 {
+		options = append(options, quorate.Once(quorate.CallID(fmt.Sprint("take", token))))
+	}
+	ctx := quorate.WithCaller(q.quit, strconv.Itoa(token))
+	for range tries {
+		if l := q.sim.machines[random.IntN(len(q.sim.machines))].running(); l != nil {
+			q.attempt(ctx, l, one, random, command, options)
+		}
+		if one.outcome != unknown || len(options) == 0 || ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// attempt waits through one node. One caller in five leaves before its wait is over.
+func (q *queueClients) attempt(ctx context.Context, l *process, one *take, random *rand.Rand, command dequeue, options []quorate.Option) {
+	w, wait := q.sim, time.Millisecond+time.Duration(random.Int64N(int64(takeWaitMax)))
+	a := takeAttempt{node: l.machine.index, began: w.now(), canceled: never, lost: never}
+	calling, leave := context.WithCancel(ctx)
+	defer leave()
+	if patience := time.Duration(random.Int64N(int64(5 * wait))); patience < wait {
+		defer time.AfterFunc(patience, leave).Stop()
+	}
+	left := make(chan time.Duration, 1)
+	stop := context.AfterFunc(calling, func() { left <- w.now() })
+	item, err := quorate.Do(calling, l.node, command, append(options, quorate.Wait(wait))...)
+	a.returned = w.now()
+	if !stop() {
+		a.canceled = <-left
+	}
+	if l.ended.Load() {
+		a.lost = a.returned
+	}
+	a.until = min(a.began+wait, a.canceled, a.returned)
+	one.attempts = append(one.attempts, a)
+	switch outcome := l.outcomeOf(err); {
+	case outcome == notApplied:
+	case outcome == answered && err == nil:
+		w.activateFeature("waiters")
+		one.outcome, one.item = answered, item
+	case outcome == answered && len(one.attempts) == 1 && a.returned-a.began < wait:
+		w.fail("queue-wait", "a wait of %v through n%d ran out after %v", wait, a.node, a.returned-a.began)
+	default:
+		one.outcome = outcome
+	}
+}
+
+// check reads the final state of the queue, and runs all its checks.
+func (q *queueClients) check() {
+	w := q.sim
+	if !w.plan.Queue || w.ctx.Err() != nil {
+		return
+	}
+	var items map[int]itemFate
+	ctx, cancel := context.WithTimeout(w.ctx, recoverMax)
+	defer cancel()
+	err := w.survivors()[0].running().node.View(ctx, func(view *quorate.View) error {
+		items = maps.Collect(itemFates.Range(view))
+		return nil
+	})
+	if err != nil {
+		w.fail("progress", "the final state of the queue cannot be read: %v", err)
+		return
+	}
+	q.checkOutcomes(items)
+	for _, number := range slices.Sorted(maps.Keys(items)) {
+		q.checkItem(number, items)
+	}
+}

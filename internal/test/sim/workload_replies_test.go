@@ -1,0 +1,140 @@
+package sim_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/entry"
+)
+
+// recordReply records the reply to one attempt.
+func (o *operation) recordReply(w *simulation, node int, reply quorate.Reply, floor uint64) {
+	code := quorate.CodeOf(reply.Err)
+	switch {
+	case quorate.OutcomeUnknown(reply.Err):
+		o.recordUnknown(w, node)
+		return
+	case reply.Err != nil && (reply.Revision == 0 || code == quorate.CodeIDReused || code == quorate.CodeOverloaded || code == quorate.CodeTooLarge):
+		o.recordRefused(w, node, string(code))
+		return
+	case reply.Revision == 0:
+		w.fail("answers", "operation %d was answered without a revision", o.Number)
+		return
+	}
+	got := answer{Value: contentOf(reply.Value), Code: code, Index: reply.Revision}
+	if failure, ok := errors.AsType[*quorate.Error](reply.Err); ok {
+		got.There = contentOf(failure.Value)
+	}
+	if o.Stale > 0 {
+		o.recordStale(w, node, got, reply.Age)
+		return
+	}
+	o.recordAnswer(w, node, got, floor)
+}
+
+// recordAnswer records an answer of the state machine. All later ones must equal the first.
+func (o *operation) recordAnswer(w *simulation, node int, got answer, floor uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.Tries = append(o.Tries, try{w.now().String(), node, string(got.Value) + string(got.Code), got.Index})
+	if o.Outcome == answered {
+		if o.writes() && got != o.Answer {
+			w.fail("answers", "operation %d under id %q was answered %+v and later %+v", o.Number, o.ID, o.Answer, got)
+		}
+		return
+	}
+	o.Outcome, o.Answer, o.Returned = answered, got, stateOf[history](w).tick.Add(1)
+	switch {
+	case o.writes() && got.Index <= o.floor:
+		w.fail("order", "operation %d took effect at revision %d, before revision %d, which was acknowledged before the call", o.Number, got.Index, o.floor)
+	case !o.writes() && got.Index < floor:
+		w.fail("order", "operation %d, a read through n%d, saw revision %d; a reply from revision %d had arrived before the call",
+			o.Number, node, got.Index, floor)
+	}
+	w.replySeen(got.Index)
+	if o.writes() {
+		w.durable(o)
+	}
+}
+
+// recordStale records the answer to a stale read. It must include everything that was acknowledged
+// longer ago than the age that it reports.
+func (o *operation) recordStale(w *simulation, node int, got answer, age time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.Tries = append(o.Tries, try{w.now().String(), node, string(got.Value) + string(got.Code), got.Index})
+	o.Outcome, o.Answer, o.Returned = answered, got, stateOf[history](w).tick.Add(1)
+	w.stats.countStaleRead(age)
+	if age > o.Stale {
+		w.fail("age", "operation %d, a read through n%d, allows an age of %v and got %v", o.Number, node, o.Stale, age)
+	}
+	w.checkAge(o.Number, node, got.Index, age)
+}
+
+// recordUnknown records an attempt of unknown outcome.
+func (o *operation) recordUnknown(w *simulation, node int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.Tries = append(o.Tries, try{At: w.now().String(), Node: node, Said: "unknown"})
+	if o.Outcome == notApplied {
+		o.Outcome = unknown
+	}
+}
+
+// recordRefused records an attempt without effect. The operation has none if no attempt had.
+func (o *operation) recordRefused(w *simulation, node int, said string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.Outcome == unknown && len(o.Tries) == 0 {
+		o.Outcome = notApplied
+	}
+	o.Tries = append(o.Tries, try{At: w.now().String(), Node: node, Said: said})
+}
+
+// hasMark reports whether the entry contains the mark of an operation.
+func (r logEntry) hasMark(token int64) bool {
+	_, writes, err := entry.Read(r.data)
+	decoder := entry.NewWriteDecoder(writes, nil)
+	// A key of a table is its name, a zero byte and here an int64, whose first bit is flipped.
+	key := binary.BigEndian.AppendUint64([]byte(markName+"\x00"), uint64(token)^1<<63)
+	for one, ok := decoder.Next(); ok && err == nil; one, ok = decoder.Next() {
+		if bytes.Equal(one.Key[1:], key) {
+			return true
+		}
+	}
+	return false
+}
+
+// durable checks the first reply of an operation when it arrives: the synced disks of a majority
+// must hold an entry with its transaction, or a snapshot that covers it. The majority is that of the
+// configuration in the log before the entry, or of a later one. A destroyed disk counts with what it
+// held before.
+func (w *simulation) durable(o *operation) {
+	entries, configurations := w.entriesOf(o.Answer.Index)
+	var short []string
+	for _, e := range entries {
+		if o.Answer.Code == "" && !e.hasMark(o.Token) {
+			continue
+		}
+		var before configuration
+		for _, c := range configurations {
+			if c.index < e.index && c.index > before.index && w.onMajority(c.logEntry, c) {
+				before = c
+			}
+		}
+		for _, c := range configurations {
+			if c.index < before.index {
+				continue
+			}
+			if w.onMajority(e, c) {
+				return
+			}
+			short = append(short, fmt.Sprintf("%d of %d", w.holders(e, c.voters), len(c.voters)))
+		}
+	}
+	w.fail("durability", "operation %d was acknowledged at revision %d, whose entry is on the disks of %v voters", o.Number, o.Answer.Index, short)
+}
