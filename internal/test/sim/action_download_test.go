@@ -15,7 +15,7 @@ var _ = register(feature{
 	inject: func(a *actor, f fault, target *machine) {
 		for end, again := a.now()+f.For, true; again; again = a.think(time.Second) && a.now() < end {
 			floor := a.replySeen(0)
-			if data, err := a.download(target, end); err == nil {
+			if data, err := download(a, target, end); err == nil {
 				a.activate()
 				stateOf[downloadedBackups](a.simulation).Store(a.name, downloadedBackup{data, floor})
 			}
@@ -24,7 +24,7 @@ var _ = register(feature{
 })
 
 // download reads a backup from a machine, at 256 KiB/s until a certain time.
-func (a *actor) download(from *machine, slowUntil time.Duration) (*bytes.Buffer, error) {
+func download(a *actor, from *machine, slowUntil time.Duration) (*bytes.Buffer, error) {
 	ctx, cancel := context.WithTimeout(a.ctx, slowUntil-a.now()+time.Minute)
 	defer cancel()
 	response, err := a.program().request(ctx, from.index, http.MethodGet, "/v1/backup", nil, "")

@@ -21,6 +21,6 @@ var _ = register(feature{
 			a.wait(min(f.For, 20*time.Second+within(a.random, 5*time.Second)))
 			target.replaceDisk()
 		})
-		a.untilSilent()
+		untilSilent(a.simulation)
 	},
 })

@@ -26,21 +26,21 @@ var _ = register(feature{
 			}
 		}
 		defer d.rolling.Store(false)
-		for len(a.unfinishedWork()) > 0 {
+		for len(unfinishedWork(a.simulation)) > 0 {
 			if !a.wait(time.Second) {
 				return
 			}
 		}
-		a.rollOut(f)
+		rollOut(a, f)
 	},
 	run: callNewCommands,
 })
 
 // rollOut installs the next release or skips one. Halfway, it pauses for the duration of the fault, and may roll back.
-func (a *actor) rollOut(f fault) {
+func rollOut(a *actor, f fault) {
 	d := a.releases()
 	if late := d.current(); d.refused.Load() && late.from != late.to { // without a leader, the refusal has followed the rollout
-		a.deploy(late.from, a.random.Perm(len(a.machines)))
+		deploy(a, late.from, a.random.Perm(len(a.machines)))
 		d.target.Store(d.base.Load())
 	}
 	d.base.Store(d.target.Load())
@@ -56,22 +56,22 @@ func (a *actor) rollOut(f fault) {
 
 	order := a.random.Perm(len(a.machines))
 	first := order[:1+a.random.IntN(max(1, len(order)-1))]
-	a.deploy(r.to, first)
+	deploy(a, r.to, first)
 	a.wait(f.For)
 	if a.random.IntN(3) == 0 && !r.lacksDeclarations() {
-		a.deploy(r.from, first)
+		deploy(a, r.from, first)
 	}
-	a.deploy(r.to, order)
+	deploy(a, r.to, order)
 	if d.refused.Load() {
-		a.deploy(r.from, order)
+		deploy(a, r.from, order)
 		d.target.Store(d.base.Load())
 	} else if r.to.Faulty && !stateOf[faultyRow](a.simulation).repaired.Load() && a.wait(5*time.Second) {
-		a.rollBackFaulty(r)
+		rollBackFaulty(a, r)
 	}
 }
 
 // deploy restarts machines with a release, one after the other.
-func (a *actor) deploy(r *release, order []int) {
+func deploy(a *actor, r *release, order []int) {
 	for _, i := range order {
 		installed := &a.releases().installed[i]
 		if installed.Load() != int64(r.Number) {
@@ -94,18 +94,18 @@ var rollbackCheck = newCheck(check[faultyRollout]{
 })
 
 // rollBackFaulty tries the old release on the leader, if the faulty function has kept a migration from finishing.
-func (a *actor) rollBackFaulty(r rollout) {
+func rollBackFaulty(a *actor, r rollout) {
 	o := a.observed()
 	stuck := o.statuses[o.leader].Migrations
 	if len(stuck) == 0 || o.calm() < 2*time.Second || o.full != 0 {
 		return
 	}
 	leader := []int{o.leader.machine.index}
-	a.deploy(r.from, leader)
+	deploy(a, r.from, leader)
 	rollbackCheck.on(a.simulation, faultyRollout{stuck, a.releases().irreversible.Load()})
-	a.deploy(r.to, leader)
+	deploy(a, r.to, leader)
 	if a.plan.has("row-repairs") {
-		a.repairFaultyRow(stuck)
+		repairFaultyRow(a, stuck)
 	}
 }
 
@@ -128,7 +128,7 @@ type faultyRow struct{ repaired atomic.Bool }
 var failedRowName = regexp.MustCompile(`row ("[^"]*") of table "([^"]*)"`)
 
 // repairFaultyRow repairs the row that the status names. The checks of rows and of background work judge the result.
-func (a *actor) repairFaultyRow(stuck []node.MigrationStatus) {
+func repairFaultyRow(a *actor, stuck []node.MigrationStatus) {
 	name := failedRowName.FindStringSubmatch(fmt.Sprint(stuck))
 	l := a.newerNode(a.random.IntN(len(a.machines)))
 	if name == nil || l == nil {

@@ -30,26 +30,26 @@ const restoredTime = 45 * time.Second
 
 // restoreBackups stops a cluster with scheduled backups and checks some points of its window. If the plan has a
 // restore, the run continues from one of them.
-func (w *simulation) restoreBackups() {
+func restoreBackups(w *simulation) {
 	if !w.plan.has("scheduled-backups") || w.ctx.Err() != nil {
 		return
 	}
-	a := w.newActor(w.ctx, restoreAction, "operator")
+	a := newActor(w.ctx, w, restoreAction, "operator")
 	var points []restorePoint
 	for range 2 {
-		if point, ok := w.drawRestorePoint(a.random); ok {
+		if point, ok := drawRestorePoint(w, a.random); ok {
 			points = append(points, point)
 		}
 	}
 	for _, p := range w.machines {
 		p.exclusive(func() { p.closeNode(5 * time.Second) })
 	}
-	points = slices.DeleteFunc(points, func(point restorePoint) bool { return !w.checkPoint(point) || point.release == nil })
+	points = slices.DeleteFunc(points, func(point restorePoint) bool { return !checkPoint(w, point) || point.release == nil })
 	if !w.plan.has("restore") || len(points) == 0 {
 		return
 	}
 	seen := w.replySeen(0)
-	if err := w.restore(points[0]); err != nil {
+	if err := restore(w, points[0]); err != nil {
 		restoreCheck.on(w, restoredState{Source: fmt.Sprintf("%+v", points[0]), Err: err})
 		return
 	}
@@ -61,17 +61,17 @@ func (w *simulation) restoreBackups() {
 	})
 	w.createUser() // the backup may have an older password
 	w.insist("finish the upgrade", func() error { return w.onNode(func(n *node.Node) error { return n.FinishUpgrade(w.ctx) }) })
-	again := w.startWorkloads(w.ctx, false, 2)
+	again := startWorkloads(w.ctx, w, false, 2)
 	w.sleep(restoredTime)
 	again.finish()
 }
 
 // restore starts a new cluster from a point.
-func (w *simulation) restore(point restorePoint) error {
+func restore(w *simulation, point restorePoint) error {
 	w.logEvent("the cluster is restored to %+v", point)
 	w.restored.Store(true)
 	stateOf[contenders](w).revokeAll()
-	r, err := w.openAt(point)
+	r, err := openAt(w, point)
 	if err != nil {
 		return err
 	}

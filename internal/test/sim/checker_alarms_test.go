@@ -23,28 +23,28 @@ var alarmCheck = newCheck(check[alarm]{
 })
 
 // maySuspect reports whether a sound node may have seen other contents than its own.
-func (w *simulation) maySuspect() bool { return w.hasInjury((*injury).isContents) }
+func maySuspect(w *simulation) bool { return w.hasInjury((*injury).isContents) }
 
 // checkAlarms checks a sample of a node, in any kind of plan.
-func (w *simulation) checkAlarms(l *process, s node.Integrity) {
+func checkAlarms(w *simulation, l *process, s node.Integrity) {
 	p := l.machine
 	if d := s.Damage; d != nil {
-		alarmCheck.on(w, alarm{p.index, fmt.Sprintf("%+v", *d), p.mayHaveDamage() || d.Kind == "suspected" && w.maySuspect()})
+		alarmCheck.on(w, alarm{p.index, fmt.Sprintf("%+v", *d), p.mayHaveDamage() || d.Kind == "suspected" && maySuspect(w)})
 	}
 	if s.RepairCount > 0 && !p.mayHaveDamage() {
 		alarmCheck.on(w, alarm{Node: p.index, Report: fmt.Sprintf("%+v", s.Repairs)})
 	}
-	w.checkComparison(l, s.Comparison)
+	checkComparison(w, l, s.Comparison)
 }
 
 // checkComparison checks that a comparison, which may be nil, names no running node with the right contents.
-func (w *simulation) checkComparison(from *process, c *node.Comparison) {
+func checkComparison(w *simulation, from *process, c *node.Comparison) {
 	if c == nil {
 		return
 	}
 	for _, d := range c.Differences {
 		report := fmt.Sprintf("n%d says: %v", from.machine.index, d)
-		alarmCheck.on(w, alarm{-1, report, w.maySuspect()})
+		alarmCheck.on(w, alarm{-1, report, maySuspect(w)})
 		for _, p := range w.machines {
 			if l := p.running(); l != nil && slices.Contains(d.Members, l.status().Name) {
 				isWrong := w.hasInjury(func(i *injury) bool { return i.machine == p && i.isContents() })
@@ -59,7 +59,7 @@ var alarmTexts = []string{"of this node is damaged", "damage was repaired", "did
 
 // checkLoggedAlarms finds alarms that were too brief for a sample, and alarms of nodes that are not sampled. It is called
 // after the run.
-func (w *simulation) checkLoggedAlarms() {
+func checkLoggedAlarms(w *simulation) {
 	injured := w.hasInjury(func(*injury) bool { return true })
 	for message := range w.logged.Range {
 		if text := message.(string); slices.ContainsFunc(alarmTexts, func(part string) bool { return strings.Contains(text, part) }) {

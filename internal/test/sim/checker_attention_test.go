@@ -27,7 +27,7 @@ var _ = register(feature{
 			if l == nil {
 				return // the check of liveness reports that
 			}
-			items := slices.DeleteFunc(l.node.Status(a.ctx).Attention, func(c node.Concern) bool { return a.outlastsFaults(c) })
+			items := slices.DeleteFunc(l.node.Status(a.ctx).Attention, func(c node.Concern) bool { return outlastsFaults(a.simulation, c) })
 			if len(items) == 0 || !attentionCheck.on(a.simulation, lastingConcerns{items, a.now() - began}) {
 				return
 			}
@@ -36,7 +36,7 @@ var _ = register(feature{
 })
 
 // outlastsFaults reports whether the cause of an item may remain when the faults have ended.
-func (w *simulation) outlastsFaults(c node.Concern) bool {
+func outlastsFaults(w *simulation, c node.Concern) bool {
 	switch c.Kind {
 	case "disk_low", "upgrade_due": // settings of the plan
 		return true

@@ -5,8 +5,8 @@ import "fmt"
 var _ = register(feature{
 	name: "background", class: classChecker,
 	verify: func(a *actor) {
-		a.awaitBackground(func() []string {
-			work, o := a.unfinishedWork(), a.observed()
+		awaitBackground(a.simulation, func() []string {
+			work, o := unfinishedWork(a.simulation), a.observed()
 			if backups := o.statuses[o.leader].Backups; backups != nil && backups.Error != "" {
 				work = append(work, "backups: "+backups.Error)
 			}
@@ -21,7 +21,7 @@ var _ = register(feature{
 })
 
 // unfinishedWork returns the reasons why an operator would not roll out another release yet.
-func (w *simulation) unfinishedWork() (work []string) {
+func unfinishedWork(w *simulation) (work []string) {
 	o := w.observed()
 	for _, p := range w.survivors() {
 		s, runs := o.statuses[p.running()]

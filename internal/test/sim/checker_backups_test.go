@@ -83,13 +83,13 @@ var _ = register(feature{
 		})
 		for name, stored := range backups.Range {
 			one := stored.(downloadedBackup)
-			a.checkBackup(one.data, restoredState{Source: name.(string), Least: one.floor, Most: math.MaxUint64})
+			checkBackup(a.simulation, one.data, restoredState{Source: name.(string), Least: one.floor, Most: math.MaxUint64})
 		}
 	},
 })
 
 // drawRestorePoint returns a point of the run, or false if there is none. Recent points are more likely.
-func (w *simulation) drawRestorePoint(r *rand.Rand) (restorePoint, bool) {
+func drawRestorePoint(w *simulation, r *rand.Rand) (restorePoint, bool) {
 	points := stateOf[restorePoints](w)
 	points.mu.Lock()
 	defer points.mu.Unlock()
@@ -99,14 +99,14 @@ func (w *simulation) drawRestorePoint(r *rand.Rand) (restorePoint, bool) {
 	return points.all[max(r.IntN(len(points.all)), r.IntN(len(points.all)))], true
 }
 
-func (w *simulation) openAt(point restorePoint) (*backup.Reader, error) {
+func openAt(w *simulation, point restorePoint) (*backup.Reader, error) {
 	return backup.OpenAt(w.ctx, w.backupLocation(), service.Name(), backup.Point{Index: point.Index + 1})
 }
 
 // checkPoint checks that a point of a stopped cluster can be restored, and reports whether it can.
-func (w *simulation) checkPoint(point restorePoint) bool {
+func checkPoint(w *simulation, point restorePoint) bool {
 	state := restoredState{Source: fmt.Sprintf("index %d, at %v", point.Index, point.At), Least: point.Revision, Most: point.Revision}
-	r, err := w.openAt(point)
+	r, err := openAt(w, point)
 	if stateOf[displacedEntries](w).explain(err) {
 		w.logEvent("full disks have left a gap before %s", state.Source)
 		return false
@@ -116,11 +116,11 @@ func (w *simulation) checkPoint(point restorePoint) bool {
 		return restoreCheck.on(w, state)
 	}
 	defer r.Close()
-	return w.checkBackup(r, state)
+	return checkBackup(w, r, state)
 }
 
 // checkBackup compares the marks in a backup with the final marks up to its revision.
-func (w *simulation) checkBackup(from io.Reader, state restoredState) bool {
+func checkBackup(w *simulation, from io.Reader, state restoredState) bool {
 	var restored map[int64][]uint64
 	restored, state.Revision, state.Err = exportMarks(from)
 	for token, revisions := range w.effects {

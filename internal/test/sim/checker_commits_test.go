@@ -35,15 +35,15 @@ var commitDelayCheck = newCheck(check[commitDelay]{
 var _ = register(feature{name: "commits", class: classChecker, verify: func(a *actor) {
 	for _, p := range a.survivors() {
 		if l := p.running(); l != nil {
-			a.readOwnWrites(l)
+			readOwnWrites(a, l)
 		}
 	}
 	if a.plan.has("redis") {
-		a.wakeBlockedClient()
+		wakeBlockedClient(a)
 	}
 }})
 
-func (a *actor) readOwnWrites(l *process) {
+func readOwnWrites(a *actor, l *process) {
 	const tries = 4
 	var delays []time.Duration
 	for range tries {
@@ -78,7 +78,7 @@ var wakeUpCheck = newCheck(check[wakeUp]{
 })
 
 // wakeBlockedClient blocks a client on so few keys that its node polls them, or on so many that it follows the changes.
-func (a *actor) wakeBlockedClient() {
+func wakeBlockedClient(a *actor) {
 	worker, pusher := &redisClient{actor: a}, &redisClient{actor: a}
 	defer worker.disconnect()
 	defer pusher.disconnect()

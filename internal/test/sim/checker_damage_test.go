@@ -34,7 +34,7 @@ var archiveCheck = newCheck(check[finalArchive]{
 })
 
 // awaitRepair waits until the damage of a run is gone, and checks the result. The faults have ended.
-func (w *simulation) awaitRepair() {
+func awaitRepair(w *simulation) {
 	if !w.hasInjury(func(*injury) bool { return true }) {
 		return
 	}
@@ -42,16 +42,16 @@ func (w *simulation) awaitRepair() {
 	limit := w.plan.Verification.detectionMax(2*w.entryBytes.Load()+1<<20) + recoverMax + w.slack()
 	w.resting.Store(true)
 	for began := w.now(); w.ctx.Err() == nil; w.sleep(time.Second) {
-		if left := w.findDamage(); len(left) == 0 || !damageCheck.on(w, remainingDamage{left, w.now() - began, limit}) {
+		if left := findDamage(w); len(left) == 0 || !damageCheck.on(w, remainingDamage{left, w.now() - began, limit}) {
 			break
 		}
 	}
 	w.resting.Store(false)
-	w.checkRecovery()
+	checkRecovery(w)
 	for _, p := range w.survivors() {
 		var faults archiveFaults
 		w.insist("read the archive", func() (err error) {
-			faults, err = p.readArchive()
+			faults, err = readArchive(p)
 			return err
 		})
 		archiveCheck.on(w, finalArchive{p.index, faults, w.hasSpread()})
@@ -59,9 +59,9 @@ func (w *simulation) awaitRepair() {
 }
 
 // findDamage describes the injuries that are not repaired, and the nodes that are not healthy or have other rows.
-func (w *simulation) findDamage() (left []string) {
+func findDamage(w *simulation) (left []string) {
 	for _, i := range w.findInjuries((*injury).isOpen) {
-		if !i.isRolledBack() {
+		if !isRolledBack(i) {
 			left = append(left, i.String())
 		}
 	}
@@ -78,7 +78,7 @@ func (w *simulation) findDamage() (left []string) {
 		if !w.hasSpread() { // otherwise no injury tells where the wrong rows are
 			continue
 		}
-		faults, err := p.readArchive()
+		faults, err := readArchive(p)
 		if n == 0 {
 			first = faults
 		}
@@ -91,13 +91,13 @@ func (w *simulation) findDamage() (left []string) {
 
 // isRolledBack reports whether later damage has undone wrong contents. Pebble takes a damaged end of its manifest for
 // an unfinished write and opens an earlier state, to which the node applies its log again.
-func (i *injury) isRolledBack() bool {
+func isRolledBack(i *injury) bool {
 	inManifest := func(later *injury) bool {
 		return later.disk == i.disk && later.at >= i.at && later.part == partState && strings.Contains(later.flip.path, "MANIFEST-")
 	}
 	if !i.isContents() || !i.machine.sim.hasInjury(inManifest) {
 		return false
 	}
-	faults, err := i.machine.readArchive()
+	faults, err := readArchive(i.machine)
 	return err == nil && len(faults.Rows) == 0
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // readMarks reads from the final state which operations took effect, and at which revisions.
-func (w *simulation) readMarks() {
+func readMarks(w *simulation) {
 	for began := w.now(); w.ctx.Err() == nil; {
 		for _, p := range w.survivors() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -35,14 +35,14 @@ func (w *simulation) readMarks() {
 // checkEffects compares the replies that clients received with the final state. An operation took
 // effect at the revision of its reply, a refused one never, and one of unknown outcome at most
 // once.
-func (w *simulation) checkEffects() {
+func checkEffects(w *simulation) {
 	if w.effects == nil {
 		return // the run failed before its end
 	}
 	byKey, writes := make(map[string][]*operation), make(map[uint64]*operation)
 	for _, o := range stateOf[history](w).operations() {
 		if o.writes() {
-			w.checkEffect(o, w.effects[o.Token])
+			checkEffect(w, o, w.effects[o.Token])
 			if other := writes[o.Effect]; o.Effect > 0 && other != nil {
 				w.fail("revisions", "operations %d and %d were both executed at revision %d", other.Number, o.Number, o.Effect)
 			}
@@ -61,7 +61,7 @@ func (w *simulation) checkEffects() {
 	}
 }
 
-func (w *simulation) checkEffect(o *operation, revisions []uint64) {
+func checkEffect(w *simulation, o *operation, revisions []uint64) {
 	if len(revisions) > 0 {
 		o.Effect = revisions[0]
 	}

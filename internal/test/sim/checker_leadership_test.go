@@ -39,8 +39,8 @@ var _ = register(feature{name: "election-count", class: classChecker, observe: f
 	var began time.Duration
 	var term uint64
 	return func(o *observation) {
-		flapping := w.flapping()
-		stable := o.condition.without(flapping)
+		flapping := flappingMachines(w)
+		stable := without(o.condition, flapping)
 		if stable != faults || o.disturbed > began || stable.mustServe() == 0 {
 			series, faults, began = electionSeries{}, stable, o.now
 		}
@@ -57,7 +57,7 @@ var _ = register(feature{name: "election-count", class: classChecker, observe: f
 }})
 
 // without returns the condition in which some machines are cut off, and slow machines count as healthy.
-func (c condition) without(machines machineSet) condition {
+func without(c condition, machines machineSet) condition {
 	for i := range c.reaches {
 		c.reaches[i] &^= machines
 		if machines.has(i) {
@@ -140,7 +140,7 @@ var _ = register(feature{name: "handover", class: classChecker, observe: func(w 
 		if o.leader != nil {
 			hasLed[o.leader.machine] = true
 		}
-		better, committed := o.betterLeader(hasLed), o.statuses[o.leader].CommitIndex
+		better, committed := betterLeader(o, hasLed), o.statuses[o.leader].CommitIndex
 		if better == nil || o.calm() == 0 || o.changed == o.now || w.restored.Load() { // the voters of a restored cluster are not known
 			since, index = o.now, committed
 			return
@@ -157,7 +157,7 @@ var _ = register(feature{name: "handover", class: classChecker, observe: func(w 
 
 // betterLeader returns a ready node to which the leader must hand over, or nil. A node that has led may be backing off,
 // also after a restart.
-func (o *observation) betterLeader(hasLed map[*machine]bool) *process {
+func betterLeader(o *observation, hasLed map[*machine]bool) *process {
 	if o.leader == nil {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 //   - When the faults end and all nodes have the new release, the upgrade can be finished.
 
 // checkLevel checks the level in the status of a node.
-func (w *simulation) checkLevel(l *process, s node.Status) {
+func checkLevel(w *simulation, l *process, s node.Status) {
 	switch u := w.upgradeNow(); {
 	case s.Cluster == "":
 	case !w.plan.Levels && s.Level != level.Wanted(w.plan.sizeLimit()):
@@ -27,14 +27,14 @@ func (w *simulation) checkLevel(l *process, s node.Status) {
 }
 
 // checkUpgrade gives all nodes the new release, and finishes the upgrade.
-func (w *simulation) checkUpgrade() {
+func checkUpgrade(w *simulation) {
 	if !w.plan.Levels || w.ctx.Err() != nil {
 		return
 	}
 	for _, p := range w.machines {
 		p.install(false)
 	}
-	w.checkRecovery()
+	checkRecovery(w)
 	if w.ctx.Err() != nil {
 		return
 	}

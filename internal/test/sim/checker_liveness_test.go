@@ -41,7 +41,7 @@ type liveness struct {
 }
 
 // checkLiveness checks that nodes serve while there are faults. statuses holds the sample of each running node.
-func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
+func checkLiveness(w *simulation, statuses map[*process]node.Status) {
 	disturbed := w.disturbanceEnd()
 	p := stateOf[liveness](w)
 	if c := w.condition(); c != p.condition || disturbed > p.began {
@@ -57,23 +57,23 @@ func (w *simulation) checkLiveness(statuses map[*process]node.Status) {
 			l.machine.led = w.now()
 		}
 		if s.Role == node.Leader && s.Term > p.term {
-			w.checkElection(l, s.Term)
+			checkElection(w, l, s.Term)
 		}
 	}
 	if campaigns {
 		p.campaigning = min(p.campaigning+sampleInterval, campaignTimeouts*w.plan.ElectionTimeout)
 	}
 	for l := range statuses {
-		w.checkHonesty(l)
+		checkHonesty(w, l)
 		if p.must.has(l.machine.index) {
-			w.checkServes(l)
-			w.checkPreferred(l)
+			checkServes(w, l)
+			checkPreferred(w, l)
 		}
 	}
 }
 
 // bound returns a number of election timeouts, plus the time that calls need in this period.
-func (w *simulation) bound(timeouts float64) time.Duration {
+func bound(w *simulation, timeouts float64) time.Duration {
 	d := time.Duration(timeouts * float64(w.plan.ElectionTimeout))
 	if p := stateOf[liveness](w); p.uniform {
 		d += callSteps * p.slowest
@@ -85,31 +85,31 @@ func (w *simulation) bound(timeouts float64) time.Duration {
 }
 
 // checkServes checks that a node of a healthy majority answers its probes, and says that it is ready.
-func (w *simulation) checkServes(l *process) {
+func checkServes(w *simulation, l *process) {
 	p, i := stateOf[liveness](w), l.machine.index
-	settled := p.began + p.campaigning + w.bound(serveTimeouts)
+	settled := p.began + p.campaigning + bound(w, serveTimeouts)
 	if w.now() <= settled {
 		return
 	}
 	w.stats.countLiveness(sampleInterval)
 	// In other plans a leader may stay that is slow at times.
-	limit := w.bound(serveTimeouts) + p.campaigning
+	limit := bound(w, serveTimeouts) + p.campaigning
 	if w.plan.Ailing {
-		limit = w.bound(callTimeouts)
+		limit = bound(w, callTimeouts)
 	}
 	if name, since := l.oldestProbe(); since > 0 && w.now()-since > limit {
 		w.fail("serves", "n%d has belonged to a healthy majority since %v, and a %s through it has not succeeded since %v: %q", i, p.began, name, since, w.statuses())
 	}
 	if err := l.node.Health(); err != nil {
 		p.unready[i] += sampleInterval
-		if p.unready[i] > w.bound(unreadyTimeouts) {
+		if p.unready[i] > bound(w, unreadyTimeouts) {
 			w.fail("ready", "n%d has belonged to a healthy majority since %v, and was not ready for %v after %v: %v: %q", i, p.began, p.unready[i], settled, err, w.statuses())
 		}
 	}
 }
 
 // checkHonesty checks that a node which says that it is ready answers its probes.
-func (w *simulation) checkHonesty(l *process) {
+func checkHonesty(w *simulation, l *process) {
 	p, i := stateOf[liveness](w), l.machine.index
 	name, since := l.oldestProbe()
 	if since != p.waitingSince[i] {
@@ -119,7 +119,7 @@ func (w *simulation) checkHonesty(l *process) {
 		return
 	}
 	p.misleading[i] += sampleInterval
-	limit := w.bound(detectTimeouts)
+	limit := bound(w, detectTimeouts)
 	if p.must == 0 {
 		limit += callSteps * p.slowest // a slow node may be needed
 	}
@@ -129,7 +129,7 @@ func (w *simulation) checkHonesty(l *process) {
 }
 
 // checkElection checks that the election of a node had a reason.
-func (w *simulation) checkElection(l *process, term uint64) {
+func checkElection(w *simulation, l *process, term uint64) {
 	p, i := stateOf[liveness](w), l.machine.index
 	w.logEvent("n%d leads term %d", i, term)
 	switch {
@@ -143,14 +143,14 @@ func (w *simulation) checkElection(l *process, term uint64) {
 }
 
 // preferredBy returns the time from which the priority of a machine must have taken effect.
-func (w *simulation) preferredBy(m *machine) time.Duration {
+func preferredBy(w *simulation, m *machine) time.Duration {
 	p := stateOf[liveness](w)
-	due := p.began + p.campaigning + w.bound(priorityTimeouts)
+	due := p.began + p.campaigning + bound(w, priorityTimeouts)
 	if m.led > 0 {
-		cooled := m.led + w.bound(cooldownTimeouts)
+		cooled := m.led + bound(w, cooldownTimeouts)
 		due = max(due, cooled)
 		if p.electedAt <= cooled { // a node with a lower priority may have taken over meanwhile
-			due = max(due, p.electedAt+w.bound(observeTimeouts))
+			due = max(due, p.electedAt+bound(w, observeTimeouts))
 		}
 	}
 	if slices.Contains(w.plan.Kinds, largeLost) && p.must != p.voters {
@@ -160,9 +160,9 @@ func (w *simulation) preferredBy(m *machine) time.Duration {
 }
 
 // checkPreferred checks that a node of a healthy majority has no higher priority than the leader.
-func (w *simulation) checkPreferred(l *process) {
+func checkPreferred(w *simulation, l *process) {
 	p, priorities := stateOf[liveness](w), w.plan.Priorities
-	if priorities == nil || p.leader == nil || w.now() <= w.preferredBy(l.machine) {
+	if priorities == nil || p.leader == nil || w.now() <= preferredBy(w, l.machine) {
 		return
 	}
 	if i, leader := l.machine.index, p.leader.machine.index; priorities[i] > priorities[leader] {

@@ -33,7 +33,7 @@ var _ = register(feature{
 		defer all.Wait()
 		p := settingOf[holdersPlan](a.plan, "locks")
 		for number := range p.Locks {
-			all.Go(func() { a.followLock(jobLock(number), p.TTL, false) })
+			all.Go(func() { followLock(a, jobLock(number), p.TTL, false) })
 		}
 		const name, ttl = "abandoned", 4 * time.Second
 		a.awaitMoment()
@@ -44,12 +44,12 @@ var _ = register(feature{
 			}
 			return err
 		})
-		a.followLock(name, ttl, true)
+		followLock(a, name, ttl, true)
 	},
 })
 
 // followLock compares the holder of a lock with the programs, until quit or, if untilFree is set, until the lock is free.
-func (a *actor) followLock(name string, ttl time.Duration, untilFree bool) {
+func followLock(a *actor, name string, ttl time.Duration, untilFree bool) {
 	var last lease.Holder
 	for since := a.now(); a.wait(2 * time.Second); {
 		var roster lease.Roster

@@ -25,14 +25,14 @@ var _ = register(feature{
 	run: func(a *actor) {
 		for a.plan.has("releases") && a.think(300*time.Millisecond) {
 			if l := pick(a.random, a.machines...).running(); l != nil {
-				a.checkLookup(l)
+				checkLookup(a, l)
 			}
 		}
 	},
 })
 
 // checkLookup uses View, which is neither retried nor forwarded.
-func (a *actor) checkLookup(l *process) {
+func checkLookup(a *actor, l *process) {
 	var e indexLookup
 	err := l.node.View(a.quit, func(view *quorate.View) error {
 		r := releaseOf(view)

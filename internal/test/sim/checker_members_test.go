@@ -8,7 +8,7 @@ import (
 // checkMembership checks all committed configurations: a node that was removed never returns or
 // leads, and the machines with a vote become fewer only if a person wants it, or if others are about to
 // get one. A removal that was answered not_applied never takes effect. It is called after the run.
-func (w *simulation) checkMembership() {
+func checkMembership(w *simulation) {
 	var before configuration
 	removed := make(map[string]uint64) // the term of the removal, of nodes that had a vote
 	had := make(map[string]bool)       // who had a vote
@@ -30,7 +30,7 @@ func (w *simulation) checkMembership() {
 		for _, id := range c.voters {
 			had[id] = true
 		}
-		machines := w.machinesOf(c.voters)
+		machines := machinesOf(w, c.voters)
 		for _, id := range slices.Concat(before.voters, before.learners) {
 			if c.has(id) {
 				continue
@@ -46,7 +46,7 @@ func (w *simulation) checkMembership() {
 			case !gone, !slices.Contains(before.voters, id):
 			case w.requested[id]:
 				most--
-			case len(before.learners) == 0, len(w.machinesOf(slices.Concat(c.voters, c.learners))) < most:
+			case len(before.learners) == 0, len(machinesOf(w, slices.Concat(c.voters, c.learners))) < most:
 				w.fail("members", "nobody asked to remove the voter %s at %d; %d machines of %d have a vote, and %d members can take its place",
 					id, index, len(machines), most, len(before.learners))
 			}
@@ -62,7 +62,7 @@ func (w *simulation) checkMembership() {
 }
 
 // machinesOf returns the machines on which some nodes ran.
-func (w *simulation) machinesOf(ids []string) map[int]bool {
+func machinesOf(w *simulation, ids []string) map[int]bool {
 	machines := make(map[int]bool)
 	for _, id := range ids {
 		machines[w.disks[id].machine] = true

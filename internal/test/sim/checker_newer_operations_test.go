@@ -14,18 +14,18 @@ import (
 // checkReleases checks that every node with the newer release gets its new operations answered,
 // even if others stay with the older release: a leader that does not know them transfers
 // leadership. A standby cannot lead, so a rollout that has reached no voter continues with one voter.
-func (w *simulation) checkReleases() {
+func checkReleases(w *simulation) {
 	began := w.now()
 	for _, p := range w.survivors() {
-		for w.ctx.Err() == nil && w.plan.mixed() && p.program() == service && !p.isOut() && !w.runsNewRelease(p) {
-			successors := w.successorsFor(p)
+		for w.ctx.Err() == nil && w.plan.mixed() && p.program() == service && !p.isOut() && !runsNewRelease(w, p) {
+			successors := successorsFor(w, p)
 			if len(successors) == 0 {
 				c, _ := w.newestConfiguration()
 				w.machineOf(c.voters[0]).upgrade()
 				began = w.now()
 			}
 			waited := w.now() - began
-			isDue := func(successor *machine) bool { return waited > recoverMax+w.passedOverFor(successor) }
+			isDue := func(successor *machine) bool { return waited > recoverMax+passedOverFor(w, successor) }
 			if waited > releaseTransferMax && slices.ContainsFunc(successors, isDue) {
 				w.fail("progress", "%v after the last fault n%d gets no answer to operations of its release: %+v", waited, p.index, w.statuses())
 				return
@@ -37,7 +37,7 @@ func (w *simulation) checkReleases() {
 
 // successorsFor returns the machines that may get the leadership for the calls of an upgraded machine: that machine if it
 // votes, and otherwise all upgraded voters.
-func (w *simulation) successorsFor(caller *machine) (upgraded []*machine) {
+func successorsFor(w *simulation, caller *machine) (upgraded []*machine) {
 	c, _ := w.newestConfiguration()
 	for _, id := range c.voters {
 		p := w.machineOf(id)
@@ -53,7 +53,7 @@ func (w *simulation) successorsFor(caller *machine) (upgraded []*machine) {
 
 // checkSuccessor checks that a handover for an unknown operation goes to the newer release. It gets each record that a node
 // logs. Only in core plans does no machine return to the older release.
-func (w *simulation) checkSuccessor(r slog.Record) {
+func checkSuccessor(w *simulation, r slog.Record) {
 	if w.plan.Product != nil || r.Message != "handing over leadership" {
 		return
 	}
@@ -71,7 +71,7 @@ func (w *simulation) checkSuccessor(r slog.Record) {
 
 // passedOverFor returns for how long a machine is not chosen as the leader, because it was replaced for being slow. It
 // returns 0 if that has never happened.
-func (w *simulation) passedOverFor(p *machine) time.Duration {
+func passedOverFor(w *simulation, p *machine) time.Duration {
 	handovers := 0
 	for _, reason := range []leaderpolicy.Reason{leaderpolicy.ReasonSlowLinks, leaderpolicy.ReasonSlowDisk, leaderpolicy.ReasonNotCommitting} {
 		handovers += w.countEvents(w.now(), fmt.Sprintf("n%d: handing over leadership reason=%s", p.index, reason))
@@ -84,7 +84,7 @@ func (w *simulation) passedOverFor(p *machine) time.Duration {
 }
 
 // runsNewRelease reports whether an operation of the newer release is answered through a machine.
-func (w *simulation) runsNewRelease(p *machine) bool {
+func runsNewRelease(w *simulation, p *machine) bool {
 	l := p.running()
 	if l == nil {
 		return false

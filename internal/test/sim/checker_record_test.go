@@ -11,18 +11,18 @@ import (
 
 // checkRecord checks the log and the history after the bubble has ended. It returns the drawing of a history that is not
 // linearizable, or nil.
-func (w *simulation) checkRecord() *porcupine.LinearizationInfo {
+func checkRecord(w *simulation) *porcupine.LinearizationInfo {
 	w.checking.Store(true)
 	all := stateOf[history](w).operations()
 	countOperations(w.stats, all)
 	w.completeCommitted()
-	w.stats.skipped = w.checkMerges()
-	w.checkBases()
-	w.checkEffects()
-	w.checkVotes()
-	w.checkLoggedAlarms()
-	w.checkMembership()
-	w.checkLogTime()
+	w.stats.skipped = checkMerges(w)
+	checkBases(w)
+	checkEffects(w)
+	checkVotes(w)
+	checkLoggedAlarms(w)
+	checkMembership(w)
+	checkLogTime(w)
 	checked, wrong, drawing := linearizable(all)
 	w.stats.checked = checked
 	if wrong != "" {
@@ -34,7 +34,7 @@ func (w *simulation) checkRecord() *porcupine.LinearizationInfo {
 // checkMerges applies the merge rule to the committed log: an entry takes effect only on the state
 // on which it was executed. It compares the revisions with those of the nodes, and returns the
 // number of skipped entries.
-func (w *simulation) checkMerges() (skipped int) {
+func checkMerges(w *simulation) (skipped int) {
 	var revision, before uint64
 	known := true // revision is the one after the previous entry
 	for _, index := range slices.Sorted(maps.Keys(w.committed)) {
@@ -65,7 +65,7 @@ func (w *simulation) checkMerges() (skipped int) {
 
 // checkBases checks that each entry of a term was executed on the state that the one before it leaves. Watches and
 // restores find revisions in the log by that.
-func (w *simulation) checkBases() {
+func checkBases(w *simulation) {
 	var before entry.Header
 	var at uint64
 	for _, index := range slices.Sorted(maps.Keys(w.committed)) {
@@ -84,7 +84,7 @@ func (w *simulation) checkBases() {
 
 // checkVotes checks that every vote names a member by its id: its address may belong to another
 // member tomorrow. It is called after the run.
-func (w *simulation) checkVotes() {
+func checkVotes(w *simulation) {
 	for id, state := range w.disks {
 		for term, candidate := range state.votes {
 			if w.disks[candidate] == nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // checkRecovery ends all faults and checks that the cluster accepts writes through every node.
-func (w *simulation) checkRecovery() {
+func checkRecovery(w *simulation) {
 	limit := recoverMax + w.slack()
 	if w.plan.Members && w.plan.Links.Stalls > 0 {
 		limit *= 3 // while a lost voter is replaced, all others may be needed, and each stall ends a term
@@ -21,7 +21,7 @@ func (w *simulation) checkRecovery() {
 		p.exclusive(p.start)
 	}
 	for _, p := range w.survivors() {
-		for w.ctx.Err() == nil && !p.isOut() && !w.acceptsWrites(p) {
+		for w.ctx.Err() == nil && !p.isOut() && !acceptsWrites(w, p) {
 			p.exclusive(p.start)
 			if w.now()-began > limit {
 				w.fail("progress", "%v after the last fault n%d accepts no writes: %+v", limit, p.index, w.statuses())
@@ -32,11 +32,11 @@ func (w *simulation) checkRecovery() {
 	}
 	w.stats.countRecovery(w.now() - began)
 	w.checkMembers()
-	w.checkReleases()
+	checkReleases(w)
 }
 
 // acceptsWrites reports whether a write through a machine is acknowledged.
-func (w *simulation) acceptsWrites(p *machine) bool {
+func acceptsWrites(w *simulation, p *machine) bool {
 	l := p.running()
 	if l == nil {
 		return false
@@ -49,7 +49,7 @@ func (w *simulation) acceptsWrites(p *machine) bool {
 
 // checkReads checks that reads wait neither for a running command nor for a skipped entry. There
 // are no other calls, so that entry stays the last one until the command has been executed again.
-func (w *simulation) checkReads() {
+func checkReads(w *simulation) {
 	if len(w.survivors()) < 2 || w.plan.CallTimeout < commandTimeMax || w.plan.IdlePeriods != nil || w.plan.Ailing {
 		return
 	}
@@ -59,7 +59,7 @@ func (w *simulation) checkReads() {
 		return
 	}
 	end := w.now() + commandTimeMax
-	if !w.proposeAfterOthersLed(w.ctx, w.machines[leader], commandTimeMax, source(w.plan.Seed, "reads")) || end-w.now() < time.Second {
+	if !proposeAfterOthersLed(w.ctx, w, w.machines[leader], commandTimeMax, source(w.plan.Seed, "reads")) || end-w.now() < time.Second {
 		return
 	}
 	w.sleep(end - w.now() + commandTimeMax/8)
@@ -82,16 +82,16 @@ func (w *simulation) checkReads() {
 }
 
 // checkConvergence checks that all nodes reach the same state when no client calls.
-func (w *simulation) checkConvergence() {
+func checkConvergence(w *simulation) {
 	began := w.now()
-	for w.ctx.Err() == nil && !w.converged() {
+	for w.ctx.Err() == nil && !converged(w) {
 		if limit := recoverMax + w.slack(); w.now()-began > limit {
 			w.fail("progress", "%v after the last call the nodes differ: %q", limit, w.statuses())
 			return
 		}
 		w.sleep(20 * time.Millisecond)
 	}
-	for !w.compareContents() {
+	for !compareContents(w) {
 		if w.now()-began > 2*(recoverMax+w.slack()) {
 			w.fail("progress", "the nodes are never at the same index: %q", w.statuses())
 		}
@@ -101,7 +101,7 @@ func (w *simulation) checkConvergence() {
 
 // compareContents checks that all nodes have the same content. It returns false if a session of a product plan has
 // written meanwhile.
-func (w *simulation) compareContents() (done bool) {
+func compareContents(w *simulation) (done bool) {
 	var hash string
 	var at uint64
 	for _, p := range w.survivors() {
@@ -122,7 +122,7 @@ func (w *simulation) compareContents() (done bool) {
 }
 
 // converged reports whether all nodes have the same indexes.
-func (w *simulation) converged() bool {
+func converged(w *simulation) bool {
 	places := w.survivors()
 	var first node.Status
 	for i, p := range places {

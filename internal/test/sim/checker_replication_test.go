@@ -29,7 +29,7 @@ var _ = register(feature{name: "catch-up", class: classChecker, observe: func(w 
 			i := l.machine.index
 			_, received := w.net.Traffic(host(i))
 			last := &progress[i]
-			if !o.mustCatchUp(l) || s.LastIndex != last.index || o.term != last.term || o.changed == o.now {
+			if !mustCatchUp(o, l) || s.LastIndex != last.index || o.term != last.term || o.changed == o.now {
 				*last = followerProgress{o.now, o.term, s.LastIndex, received}
 			}
 			// One append or snapshot may also consist of small values, but has no more bytes than the whole log.
@@ -41,7 +41,7 @@ var _ = register(feature{name: "catch-up", class: classChecker, observe: func(w 
 }})
 
 // mustCatchUp reports whether a node lags behind its leader, and no fault excuses that.
-func (o *observation) mustCatchUp(l *process) bool {
+func mustCatchUp(o *observation, l *process) bool {
 	if o.leader == nil {
 		return false
 	}

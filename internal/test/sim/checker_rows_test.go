@@ -50,17 +50,17 @@ var _ = register(feature{
 			if _, err := settle(a, command); err == nil {
 				model[command.Key] = command.Amount
 			}
-			_ = a.compareRows(a.program().client, model, pick(a.random, paths...)) // it may fail during faults
+			_ = compareRows(a, a.program().client, model, pick(a.random, paths...)) // it may fail during faults
 		}
 		a.awaitRecovery()
 		for _, path := range paths {
-			a.insist("read rows by "+path, func() error { return a.onNode(func(n *node.Node) error { return a.compareRows(n, model, path) }) })
+			a.insist("read rows by "+path, func() error { return a.onNode(func(n *node.Node) error { return compareRows(a, n, model, path) }) })
 		}
 	},
 })
 
 // compareRows reads the rows of a model. It returns the error of the read.
-func (a *actor) compareRows(on quorate.Executor, model map[string]int64, path string) error {
+func compareRows(a *actor, on quorate.Executor, model map[string]int64, path string) error {
 	keys := slices.Sorted(maps.Keys(model))
 	got, err := quorate.Ask(a.ctx, on, readAmounts{path, keys})
 	for _, key := range keys {

@@ -9,8 +9,8 @@ import (
 )
 
 // sampleNodes checks the status of all nodes until quit ends.
-func (w *simulation) sampleNodes(quit context.Context) {
-	observe := w.newObserver()
+func sampleNodes(quit context.Context, w *simulation) {
+	observe := newObserver(w)
 	for quit.Err() == nil {
 		interval := w.plan.sampleStep()
 		if w.plan.IdlePeriods != nil || w.resting.Load() {
@@ -23,7 +23,7 @@ func (w *simulation) sampleNodes(quit context.Context) {
 		for _, p := range w.machines {
 			if l := p.running(); l != nil {
 				statuses[l] = l.status()
-				w.sample(p, l, statuses[l])
+				sample(w, p, l, statuses[l])
 			}
 		}
 		if w.plan.IdlePeriods != nil {
@@ -33,7 +33,7 @@ func (w *simulation) sampleNodes(quit context.Context) {
 		if w.plan.Product != nil {
 			observe(statuses)
 		} else if w.faultsDone.Err() == nil {
-			w.checkLiveness(statuses)
+			checkLiveness(w, statuses)
 		}
 		if w.faultsDone.Err() == nil {
 			w.timeline.noteSteadiness(w.now(), &stateOf[liveness](w).period, statuses)
@@ -42,21 +42,21 @@ func (w *simulation) sampleNodes(quit context.Context) {
 }
 
 // sample checks the status of one node.
-func (w *simulation) sample(p *machine, l *process, s node.Status) {
-	w.checkAlarms(l, s.Integrity)
+func sample(w *simulation, p *machine, l *process, s node.Status) {
+	checkAlarms(w, l, s.Integrity)
 	if w.restored.Load() {
 		return
 	}
 	w.stats.countSample()
 	w.checkCluster(p, s.Cluster)
-	w.checkLevel(l, s)
+	checkLevel(w, l, s)
 	w.recordStatus(p, s)
 }
 
 // newObserver returns a function that turns each sample into an observation, and passes it to the features.
-func (w *simulation) newObserver() func(map[*process]node.Status) {
+func newObserver(w *simulation) func(map[*process]node.Status) {
 	var observers []func(*observation)
-	for _, f := range w.plan.features() {
+	for _, f := range featuresOf(w.plan) {
 		if f.observe != nil {
 			observers = append(observers, f.observe(w))
 		}

@@ -9,41 +9,41 @@ import (
 )
 
 // injectAilment starts a lasting fault.
-func (w *simulation) injectAilment(f fault, p *machine, dice *rand.Rand) {
+func injectAilment(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	l := p.running()
 	if l == nil {
 		return
 	}
 	switch f.Kind {
 	case hungReads:
-		w.faults.Go(func() { w.hangReads(f, l) })
+		w.faults.Go(func() { hangReads(w, f, l) })
 		return
 	case higherTerm:
-		w.faults.Go(func() { w.returnWithHigherTerm(f, l, dice) })
+		w.faults.Go(func() { returnWithHigherTerm(w, f, l, dice) })
 		return
 	case ailingDisk:
-		w.delaySyncs(f, pick(dice, 400*time.Millisecond, time.Second, 2*time.Second, 3*time.Second, 3*time.Second), p)
+		delaySyncs(w, f, pick(dice, 400*time.Millisecond, time.Second, 2*time.Second, 3*time.Second, 3*time.Second), p)
 	case allDisksSlow:
-		w.delaySyncs(f, pick(dice, 400*time.Millisecond, time.Second, 3*time.Second), w.machines...)
+		delaySyncs(w, f, pick(dice, 400*time.Millisecond, time.Second, 3*time.Second), w.machines...)
 	case ailingLinks:
-		w.delayLinks(f, pick(dice, 200*time.Millisecond, 400*time.Millisecond, 700*time.Millisecond), p)
+		delayLinks(w, f, pick(dice, 200*time.Millisecond, 400*time.Millisecond, 700*time.Millisecond), p)
 	case allLinksSlow:
-		w.delayLinks(f, pick(dice, 100*time.Millisecond, 200*time.Millisecond, 300*time.Millisecond), w.machines...)
+		delayLinks(w, f, pick(dice, 100*time.Millisecond, 200*time.Millisecond, 300*time.Millisecond), w.machines...)
 	case fullDisk:
 		p.hardware.free.Store(10 << 20)
 		w.afterFault(f.For, func() { p.hardware.free.Store(0) })
 	case packetsLost:
-		w.cutFor(f, w.cutLinks(oneWay, p.index, dice))
+		w.cutFor(f, cutLinks(w, oneWay, p.index, dice))
 		return
 	case firewall:
-		w.impairFor(f, w.cutLinks(oneWay, p.index, dice), func(from, to string, on bool) {
+		w.impairFor(f, cutLinks(w, oneWay, p.index, dice), func(from, to string, on bool) {
 			w.net.BlockDials(from, to, on)
 			if on {
 				w.net.Break(from, to)
 			}
 		})
 	case largeLost:
-		ways := w.cutLinks(isolate, p.index, dice)
+		ways := cutLinks(w, isolate, p.index, dice)
 		if f.Dice%2 == 1 {
 			ways = w.linksFrom(p.index)
 		}
@@ -55,14 +55,14 @@ func (w *simulation) injectAilment(f fault, p *machine, dice *rand.Rand) {
 			}
 		})
 	case refusedEntry:
-		w.damageEntries(f, l)
+		damageEntries(w, f, l)
 		return
 	}
 	w.stats.countFault(f.Kind)
 }
 
 // delaySyncs makes each sync of some logs take the same long time.
-func (w *simulation) delaySyncs(f fault, each time.Duration, machines ...*machine) {
+func delaySyncs(w *simulation, f fault, each time.Duration, machines ...*machine) {
 	w.logEvent("each sync takes %v", each)
 	for _, p := range machines {
 		p.hardware.extraSync.Store(int64(each))
@@ -71,7 +71,7 @@ func (w *simulation) delaySyncs(f fault, each time.Duration, machines ...*machin
 }
 
 // delayLinks adds a delay to each direction of all links of some machines.
-func (w *simulation) delayLinks(f fault, each time.Duration, machines ...*machine) {
+func delayLinks(w *simulation, f fault, each time.Duration, machines ...*machine) {
 	w.logEvent("each message takes %v longer", each)
 	for _, p := range machines {
 		p.lag.Store(int64(each))
@@ -81,7 +81,7 @@ func (w *simulation) delayLinks(f fault, each time.Duration, machines ...*machin
 
 // hangReads stores rows, waits until a node has them on its disk only, and makes its reads hang. The
 // next probes read these rows.
-func (w *simulation) hangReads(f fault, l *process) {
+func hangReads(w *simulation, f fault, l *process) {
 	if _, err := quorate.Do(w.faultsDone, l.node, storeColdRows{}); err != nil {
 		return
 	}
@@ -97,7 +97,7 @@ func (w *simulation) hangReads(f fault, l *process) {
 
 // returnWithHigherTerm transfers leadership to a follower, which raises its term and loses power before
 // its requests for votes leave. It returns, and then another follower dies.
-func (w *simulation) returnWithHigherTerm(f fault, target *process, dice *rand.Rand) {
+func returnWithHigherTerm(w *simulation, f fault, target *process, dice *rand.Rand) {
 	p, end := target.machine, w.now()+f.For
 	at := w.leader()
 	if at < 0 {
@@ -108,7 +108,7 @@ func (w *simulation) returnWithHigherTerm(f fault, target *process, dice *rand.R
 		return
 	}
 	// The links stay open until the target campaigns, because MakeLeader first asks whether it can serve.
-	w.awaitCandidate(at, func(l *process) {
+	awaitCandidate(w, at, func(l *process) {
 		ctx, cancel := context.WithTimeout(w.faultsDone, w.plan.ElectionTimeout/2)
 		defer cancel()
 		l.node.MakeLeader(ctx, target.id)
@@ -128,7 +128,7 @@ func (w *simulation) returnWithHigherTerm(f fault, target *process, dice *rand.R
 	sleep(w.faultsDone, between(dice, 100*time.Millisecond, 3*time.Second))
 	for _, q := range w.machines {
 		if q != p && q.index != at && q.running() != nil {
-			w.restartNode(fault{Kind: pick(dice, crash, kill), For: end - w.now()}, q, dice)
+			restartNode(w, fault{Kind: pick(dice, crash, kill), For: end - w.now()}, q, dice)
 			return
 		}
 	}

@@ -59,7 +59,7 @@ func (c appendLine) Apply(tx *quorate.Tx) (bool, error) {
 type appendOutcome struct{ least, most int }
 
 // appendToArchive sends one appendLine, and records its outcome.
-func (a *actor) appendToArchive() {
+func appendToArchive(a *actor) {
 	ctx, cancel := context.WithTimeout(a.ctx, 5*time.Second)
 	defer cancel()
 	id := a.newID()
@@ -104,7 +104,7 @@ func (state *archive) compare(view *quorate.View) (faults archiveFaults) {
 }
 
 // readArchive compares the archive in the state of a node with what the clients have stored.
-func (p *machine) readArchive() (faults archiveFaults, err error) {
+func readArchive(p *machine) (faults archiveFaults, err error) {
 	state, l := stateOf[archive](p.sim), p.running()
 	if l == nil {
 		return faults, fmt.Errorf("n%d is down", p.index)

@@ -42,25 +42,25 @@ var _ = register(feature{
 	name: "damaged-value", class: classFault, nodesMin: 3, needs: "verification", prepare: storeArchive,
 	parts: []quorate.Part{archiveRows, quorate.Write[appendLine]("SIM.APPEND", "")},
 	inject: func(a *actor, f fault, target *machine) {
-		a.damageContents(f, target, pick(a.random, wrongValue, lostRow, extraRow))
+		damageContents(a, f, target, pick(a.random, wrongValue, lostRow, extraRow))
 	},
 })
 
 var _ = register(feature{
 	name: "patched-value", class: classFault, nodesMin: 3, needs: "verification", prepare: storeArchive,
 	inject: func(a *actor, f fault, target *machine) {
-		a.appendToArchive()
-		a.damageContents(f, target, patchedValue)
+		appendToArchive(a)
+		damageContents(a, f, target, patchedValue)
 		for range 1 + a.random.IntN(8) {
-			a.appendToArchive()
+			appendToArchive(a)
 			a.wait(pick(a.random, 0, 10*time.Millisecond, time.Second))
 		}
 	},
 })
 
 // damageContents changes a row during a restart. If the fault aims at the leader, the node then becomes the leader again.
-func (a *actor) damageContents(f fault, target *machine, change *rowChange) {
-	done := a.injure(target, false, func(p *machine, disk vfs.FS) (*injury, error) {
+func damageContents(a *actor, f fault, target *machine, change *rowChange) {
+	done := injure(a, target, false, func(p *machine, disk vfs.FS) (*injury, error) {
 		folders := stateFolders(disk)
 		if len(folders) != 1 || len(p.openInjuries(partContents, partState)) > 0 {
 			return nil, nil
@@ -76,12 +76,12 @@ func (a *actor) damageContents(f fault, target *machine, change *rowChange) {
 		return &injury{part: partContents, folder: folders[0], change: change}, err
 	})
 	if done != nil && f.Aim == "leader" {
-		a.makeLeader(done.machine)
+		makeLeader(a, done.machine)
 	}
 }
 
 // makeLeader moves leadership to a machine once its node has caught up, unless other faults prevent that.
-func (a *actor) makeLeader(p *machine) {
+func makeLeader(a *actor, p *machine) {
 	a.wait(a.plan.ElectionTimeout)
 	if l := p.running(); l != nil {
 		ctx, cancel := context.WithTimeout(a.quit, 3*time.Second)

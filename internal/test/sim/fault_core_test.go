@@ -8,26 +8,26 @@ import (
 )
 
 // injectFaults runs the faults of the plan, and ends them when their time is over.
-func (w *simulation) injectFaults() {
+func injectFaults(w *simulation) {
 	for _, f := range w.plan.Faults {
 		sleep(w.ctx, f.At-w.now())
 		if w.ctx.Err() != nil {
 			return
 		}
-		target := w.aim(f)
+		target := aim(w, f)
 		w.logEvent("fault: %s, n%d", f, target)
 		if of := featureNamed(string(f.Kind)); of != nil {
-			w.injectFeature(of, f, w.machines[target])
+			injectFeature(w, of, f, w.machines[target])
 			continue
 		}
 		w.disturb(0)
-		w.inject(f, w.machines[target], rand.New(rand.NewPCG(f.Dice, 0)))
+		inject(w, f, w.machines[target], rand.New(rand.NewPCG(f.Dice, 0)))
 	}
 	sleep(w.ctx, w.plan.Safety-w.now())
 }
 
 // aim returns the machine that a fault hits now.
-func (w *simulation) aim(f fault) int {
+func aim(w *simulation, f fault) int {
 	leader := w.leader()
 	if f.Aim == "leader" && leader >= 0 {
 		return leader
@@ -42,10 +42,10 @@ func (w *simulation) aim(f fault) int {
 }
 
 // inject starts one fault.
-func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
+func inject(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	switch f.Kind {
 	case isolate, oneWay, split, partial, bridged, ring:
-		w.cutFor(f, w.cutLinks(f.Kind, p.index, dice))
+		w.cutFor(f, cutLinks(w, f.Kind, p.index, dice))
 	case reset:
 		w.stats.countFault(f.Kind)
 		for _, q := range w.machines {
@@ -66,49 +66,49 @@ func (w *simulation) inject(f fault, p *machine, dice *rand.Rand) {
 	case suspend:
 		// Its goroutines continue, because all share one clock, but the node is cut off.
 		if len(w.machines) > 1 {
-			w.cutFor(f, w.cutLinks(isolate, p.index, dice))
+			w.cutFor(f, cutLinks(w, isolate, p.index, dice))
 		}
-		w.suspend(f, p)
+		suspendMachine(w, f, p)
 	case slowDisk:
-		w.slowDownDisk(f, p, dice)
+		slowDownDisk(w, f, p, dice)
 	case failDisk:
-		w.failDisk(f, p, dice)
+		breakDisk(w, f, p, dice)
 	case transferLeader:
 		if l := p.running(); l != nil {
-			w.transferLeadership(f, l, dice)
+			transferLeadership(w, f, l, dice)
 		}
 	case lostWindow, stuckTransfer:
-		w.injectWindowFault(f, p, dice)
+		injectWindowFault(w, f, p, dice)
 	case staleProposal:
 		w.stats.countFault(f.Kind)
 		w.faults.Go(func() {
-			w.proposeAfterOthersLed(w.faultsDone, p, commandTimeMax/4+time.Duration(dice.Int64N(int64(commandTimeMax*3/4))), dice)
+			proposeAfterOthersLed(w.faultsDone, w, p, commandTimeMax/4+time.Duration(dice.Int64N(int64(commandTimeMax*3/4))), dice)
 		})
 	case hanging:
 		w.stats.countFault(f.Kind)
 		w.faults.Go(func() { clientsOf(w).hang(p.index, dice.IntN(2) == 0) })
 	case crash, kill, restart:
-		w.faults.Go(func() { w.restartNode(f, p, dice) })
+		w.faults.Go(func() { restartNode(w, f, p, dice) })
 	case outage:
-		w.faults.Go(func() { w.powerOutage(f, dice) })
+		w.faults.Go(func() { powerOutage(w, f, dice) })
 	case rollback:
-		w.faults.Go(func() { w.rollBack(p) })
+		w.faults.Go(func() { rollBack(w, p) })
 	case loseDirectory:
-		w.faults.Go(func() { w.removeDirectory(p) })
+		w.faults.Go(func() { removeDirectory(w, p) })
 	case replace, loseWAL, corrupt:
-		w.faults.Go(func() { w.destroyDisk(f.Kind, p, dice) })
+		w.faults.Go(func() { destroyDisk(w, f.Kind, p, dice) })
 	case join:
-		w.faults.Go(func() { w.joinMachine(f, dice) })
+		w.faults.Go(func() { joinMachine(w, f, dice) })
 	case remove:
-		w.faults.Go(func() { w.removeMember(f, p, dice) })
+		w.faults.Go(func() { removeMember(w, f, p, dice) })
 	case move:
-		w.faults.Go(func() { w.moveMachines(p, dice) })
+		w.faults.Go(func() { moveMachines(w, p, dice) })
 	case newRelease, oldRelease, finish:
-		w.faults.Go(func() { w.injectLevelFault(f, p, dice) })
+		w.faults.Go(func() { injectLevelFault(w, f, p, dice) })
 	case standby:
-		w.faults.Go(func() { w.awaitStandby(f, p, dice) })
+		w.faults.Go(func() { awaitStandby(w, f, p, dice) })
 	default:
-		w.injectAilment(f, p, dice)
+		injectAilment(w, f, p, dice)
 	}
 }
 

@@ -21,13 +21,13 @@ var _ = register(feature{
 			defer cancel()
 			_ = l.node.Backup(ctx, io.Discard)
 		}
-		a.flipIn(target, partState, pick(a.random, inColdRow, inTable, inTable, inNewest("MANIFEST-"), inNewest("OPTIONS-")))
+		flipIn(a, target, partState, pick(a.random, inColdRow, inTable, inTable, inNewest("MANIFEST-"), inNewest("OPTIONS-")))
 	},
 })
 
 var _ = register(feature{
 	name: "damaged-log", class: classFault, nodesMin: 3, needs: "verification",
-	inject: func(a *actor, _ fault, target *machine) { a.flipIn(target, partPromises, inLog) },
+	inject: func(a *actor, _ fault, target *machine) { flipIn(a, target, partPromises, inLog) },
 })
 
 var _ = register(feature{
@@ -35,13 +35,13 @@ var _ = register(feature{
 	inject: func(a *actor, _ fault, target *machine) {
 		switch choice := a.random.IntN(5); {
 		case choice == 0 && !a.plan.has("founder"): // a founder has no other list of the members
-			a.flipIn(target, partMembers, inMembers)
+			flipIn(a, target, partMembers, inMembers)
 		case choice == 1:
-			a.flipIn(target, partPromises, inIdentity)
+			flipIn(a, target, partPromises, inIdentity)
 		case choice == 2:
-			a.flipIn(target, partPromises, inFile(dataDir+"/snapshot"))
+			flipIn(a, target, partPromises, inFile(dataDir+"/snapshot"))
 		default:
-			a.flipIn(target, partPromises, inFile(logDir+"/vote"))
+			flipIn(a, target, partPromises, inFile(logDir+"/vote"))
 		}
 	},
 })
@@ -49,8 +49,8 @@ var _ = register(feature{
 // bytePicker chooses a byte on a disk. It returns an empty path if there is none.
 type bytePicker func(r *rand.Rand, disk vfs.FS) (path string, at int64)
 
-func (a *actor) flipIn(target *machine, part dataPart, choose bytePicker) {
-	a.injure(target, a.random.IntN(2) == 0, func(p *machine, disk vfs.FS) (*injury, error) {
+func flipIn(a *actor, target *machine, part dataPart, choose bytePicker) {
+	injure(a, target, a.random.IntN(2) == 0, func(p *machine, disk vfs.FS) (*injury, error) {
 		path, at := choose(a.random, disk)
 		// A second bit could hide the first one from flippedBit.isIn.
 		if path == "" || slices.ContainsFunc(p.openInjuries(part), func(i *injury) bool { return i.flip.path == path }) {

@@ -14,7 +14,7 @@ import (
 // destroyDisk destroys what a node has promised on its disk. A node on the rest of its disk must not
 // take part as if nothing had happened: it is refused. On an empty disk it joins as a new member and
 // takes the place of the old one.
-func (w *simulation) destroyDisk(k kind, p *machine, dice *rand.Rand) {
+func destroyDisk(w *simulation, k kind, p *machine, dice *rand.Rand) {
 	if !w.lockMembers() {
 		return
 	}
@@ -48,23 +48,23 @@ func (w *simulation) destroyDisk(k kind, p *machine, dice *rand.Rand) {
 		p.loseDisk(l.id)
 		switch {
 		case k != replace:
-			p.startDamaged(damaged, string(k))
+			startDamaged(p, damaged, string(k))
 		case dice.IntN(2) == 0:
-			p.startForgotten()
+			startForgotten(p)
 		}
 		p.replaceDisk()
 	})
 	if lost {
-		w.untilSilent()
+		untilSilent(w)
 	}
 }
 
 // untilSilent waits until the leader has noticed that a member does not answer.
-func (w *simulation) untilSilent() { sleep(w.ctx, 2*w.plan.ElectionTimeout) }
+func untilSilent(w *simulation) { sleep(w.ctx, 2*w.plan.ElectionTimeout) }
 
 // startDamaged starts a node on a disk whose log is missing or damaged, as an operator might who does
 // not know. Its repair is switched off, so it must be refused.
-func (p *machine) startDamaged(image *vfs.MemFS, why string) {
+func startDamaged(p *machine, image *vfs.MemFS, why string) {
 	var id struct{ Removed bool }
 	if readJSON(image, dataDir+"/node.json", &id) && id.Removed {
 		return // it sets that log aside and joins anew
@@ -81,7 +81,7 @@ const forgottenMax = time.Second
 
 // startForgotten starts a node on an empty disk without the list of members. It must not form a
 // cluster of its own.
-func (p *machine) startForgotten() {
+func startForgotten(p *machine) {
 	w := p.sim
 	w.logEvent("n%d: the list of members is also lost", p.index)
 	n, h, err := p.startGhost(vfs.NewCrashableMem(), func(c *node.Config) { c.Join = nil })

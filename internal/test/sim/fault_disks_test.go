@@ -7,7 +7,7 @@ import (
 )
 
 // slowDownDisk makes the log of a node slow.
-func (w *simulation) slowDownDisk(f fault, p *machine, dice *rand.Rand) {
+func slowDownDisk(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	l := p.running()
 	if l == nil {
 		return
@@ -25,8 +25,8 @@ func (w *simulation) slowDownDisk(f fault, p *machine, dice *rand.Rand) {
 // hangTimeouts is for how many election timeouts a disk hangs: long enough that its node gives up.
 const hangTimeouts = 8
 
-// failDisk makes the log of a node fail. The node must stop.
-func (w *simulation) failDisk(f fault, p *machine, dice *rand.Rand) {
+// breakDisk makes the log of a node fail. The node must stop.
+func breakDisk(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	l := p.running()
 	if l == nil {
 		return
@@ -43,19 +43,19 @@ var _ = register(feature{
 	name: "slow-disks", class: classFault,
 	inject: func(a *actor, f fault, target *machine) {
 		each := pick(a.random, 50*time.Millisecond, 150*time.Millisecond, 300*time.Millisecond, 600*time.Millisecond, syncTimeMax)
-		a.degrade(f, target, int64(each), func(h *hardware) *atomic.Int64 { return &h.extraSync })
+		degrade(a, f, target, int64(each), func(h *hardware) *atomic.Int64 { return &h.extraSync })
 	},
 })
 
 var _ = register(feature{
 	name: "full-disks", class: classFault,
 	inject: func(a *actor, f fault, target *machine) {
-		a.degrade(f, target, pick[int64](a.random, 100<<20, 200<<20), func(h *hardware) *atomic.Int64 { return &h.free })
+		degrade(a, f, target, pick[int64](a.random, 100<<20, 200<<20), func(h *hardware) *atomic.Int64 { return &h.free })
 	},
 })
 
 // degrade sets a property of one disk, or of all disks, for the duration of a fault.
-func (a *actor) degrade(f fault, target *machine, value int64, property func(*hardware) *atomic.Int64) {
+func degrade(a *actor, f fault, target *machine, value int64, property func(*hardware) *atomic.Int64) {
 	a.activate()
 	for _, p := range pick(a.random, []*machine{target}, []*machine{target}, a.machines) {
 		a.logEvent("%s: n%d has %d", f.Name, p.index, value)

@@ -20,7 +20,7 @@ var _ = register(feature{
 		a.activate()
 		away, present := 4*time.Second+within(a.random, 2*time.Second), pick(a.random, 3*time.Second, 15*time.Second, 25*time.Second)
 		a.logEvent("n%d is away for %v, and present for %v", target.index, away, present)
-		ways := a.cutLinks(isolate, target.index, a.random)
+		ways := cutLinks(a.simulation, isolate, target.index, a.random)
 		for again := true; again; again = a.wait(present) {
 			a.cut(ways, 1)
 			a.wait(away)
@@ -29,8 +29,8 @@ var _ = register(feature{
 	},
 })
 
-// flapping returns the machines that come and go.
-func (w *simulation) flapping() (set machineSet) {
+// flappingMachines returns the machines that come and go.
+func flappingMachines(w *simulation) (set machineSet) {
 	for i := range w.machines {
 		if stateOf[flappers](w)[i].Load() > 0 {
 			set |= 1 << i

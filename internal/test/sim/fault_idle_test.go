@@ -10,21 +10,21 @@ import (
 )
 
 // runIdlePeriods runs the idle periods of the plan.
-func (w *simulation) runIdlePeriods() {
+func runIdlePeriods(w *simulation) {
 	s := newIdleClients(w)
 	for i, n := range w.plan.IdlePeriods {
-		w.waitForReads()
+		waitForReads(w)
 		s.lock(n.TTL)
 		s.makeCall(i)
 		w.logEvent("idle for %v, then %s, all %v, down for %v", n.Idle, n.End, n.All, n.Down)
 		w.sleep(n.Idle)
 		w.servingSince.Store(math.MaxInt64)
-		w.endIdlePeriod(n)
+		endIdlePeriod(w, n)
 		if n.End == suspend && n.All {
 			s.lock(n.After)
-			w.restartNode(fault{Kind: crash, For: time.Second}, w.machines[max(w.leader(), 0)], s.random)
+			restartNode(w, fault{Kind: crash, For: time.Second}, w.machines[max(w.leader(), 0)], s.random)
 		}
-		w.waitForReads()
+		waitForReads(w)
 		w.servingSince.Store(int64(w.now()))
 		s.lock(n.After)
 		s.makeCall(i + 100)
@@ -37,7 +37,7 @@ func (w *simulation) runIdlePeriods() {
 const clockChangeMax = 3 * time.Second
 
 // waitForReads waits until the cluster answers reads.
-func (w *simulation) waitForReads() {
+func waitForReads(w *simulation) {
 	began := w.now()
 	for w.ctx.Err() == nil {
 		for _, p := range w.machines {
@@ -56,7 +56,7 @@ func (w *simulation) waitForReads() {
 }
 
 // endIdlePeriod causes the event at the end of an idle period.
-func (w *simulation) endIdlePeriod(n idlePeriod) {
+func endIdlePeriod(w *simulation, n idlePeriod) {
 	dice := rand.New(rand.NewPCG(n.Dice, 0))
 	f := fault{Kind: n.End, For: n.Down}
 	w.leaderChanges.Add(1) // before anything checks who leads
@@ -87,7 +87,7 @@ func (w *simulation) endIdlePeriod(n idlePeriod) {
 		}
 		w.sleep(clockChangeMax)
 	case n.End == outage:
-		w.powerOutage(f, dice)
+		powerOutage(w, f, dice)
 	case n.All:
 		for _, p := range w.machines {
 			p.exclusive(func() { p.closeNode(2 * time.Second) })
@@ -97,6 +97,6 @@ func (w *simulation) endIdlePeriod(n idlePeriod) {
 			p.exclusive(p.start)
 		}
 	default:
-		w.restartNode(f, w.machines[leader], dice)
+		restartNode(w, f, w.machines[leader], dice)
 	}
 }

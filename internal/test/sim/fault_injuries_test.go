@@ -10,7 +10,7 @@ import (
 
 // injure calls damage with the disk of a machine, while its node runs or during a restart. If the budget does not allow
 // the target, it takes a machine that is damaged already. damage returns nil if the disk has nothing that it can damage.
-func (a *actor) injure(target *machine, running bool, damage func(*machine, vfs.FS) (*injury, error)) (done *injury) {
+func injure(a *actor, target *machine, running bool, damage func(*machine, vfs.FS) (*injury, error)) (done *injury) {
 	if !a.lockMembers() {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (a *actor) injure(target *machine, running bool, damage func(*machine, vfs.
 		if done, err = damage(target, target.currentDisk()); err != nil {
 			a.fail("simulator", "%s on n%d: %v", a.feature.name, target.index, err)
 		} else if done != nil {
-			a.recordInjury(target, done)
+			recordInjury(a, target, done)
 		}
 	}
 	if running {
@@ -42,11 +42,11 @@ func (a *actor) injure(target *machine, running bool, damage func(*machine, vfs.
 	return done
 }
 
-func (a *actor) recordInjury(p *machine, i *injury) {
+func recordInjury(a *actor, p *machine, i *injury) {
 	p.addInjury(i)
 	a.activate()
 	a.logEvent("%s: %v, running %v", a.feature.name, i, p.running() != nil)
-	a.background.Go(func() { a.watchInjury(i) })
+	a.background.Go(func() { watchInjury(a.simulation, i) })
 }
 
 // damagedSource is a backup that was requested from a node which knew of its damage before and afterwards.
@@ -65,7 +65,7 @@ var sourceCheck = newCheck(check[damagedSource]{
 const watchInterval = 20 * time.Millisecond
 
 // watchInjury follows an injury until it is repaired.
-func (w *simulation) watchInjury(i *injury) {
+func watchInjury(w *simulation, i *injury) {
 	p := i.machine
 	for ; w.ctx.Err() == nil && !w.closing.Load(); w.sleep(watchInterval) {
 		l := p.running()
@@ -75,13 +75,13 @@ func (w *simulation) watchInjury(i *injury) {
 			return
 		}
 		if l != nil && (i.isContents() || i.part == partState) {
-			w.checkSource(l, i)
+			checkSource(w, l, i)
 		}
 	}
 }
 
 // checkSource requests a backup if a node knows of damage to its state.
-func (w *simulation) checkSource(l *process, i *injury) {
+func checkSource(w *simulation, l *process, i *injury) {
 	before := l.stateDamage()
 	if before == nil {
 		return

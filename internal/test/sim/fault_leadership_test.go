@@ -9,7 +9,7 @@ import (
 // transferLeadership makes a leader transfer leadership, half of the time while it executes a
 // command. Half of the time it also stops receiving messages once it has told its successor. Then
 // it does not learn that it was deposed, and considers itself the leader as long as it may.
-func (w *simulation) transferLeadership(f fault, l *process, dice *rand.Rand) {
+func transferLeadership(w *simulation, f fault, l *process, dice *rand.Rand) {
 	w.stats.countFault(f.Kind)
 	if busy := time.Duration(dice.Int64N(int64(2 * w.plan.ElectionTimeout))); dice.IntN(2) == 0 {
 		w.faults.Go(func() { clientsOf(w).executeFor(l.machine.index, busy) })
@@ -33,7 +33,7 @@ func (w *simulation) transferLeadership(f fault, l *process, dice *rand.Rand) {
 // proposeAfterOthersLed makes a leader execute a command while others lead and write, and transfers
 // leadership until it leads again. It then proposes the result of an old state. It reports whether
 // that happened before ctx ended.
-func (w *simulation) proposeAfterOthersLed(ctx context.Context, p *machine, takes time.Duration, dice *rand.Rand) bool {
+func proposeAfterOthersLed(ctx context.Context, w *simulation, p *machine, takes time.Duration, dice *rand.Rand) bool {
 	w.faults.Go(func() { clientsOf(w).executeFor(p.index, takes) })
 	for end, left := w.now()+takes, false; w.now() < end && ctx.Err() == nil; {
 		sleep(ctx, takes/20+time.Duration(dice.Int64N(int64(takes/5))))
@@ -53,7 +53,7 @@ func (w *simulation) proposeAfterOthersLed(ctx context.Context, p *machine, take
 
 // awaitCandidate makes a leader transfer leadership. It returns the machine that campaigns, before the leader can
 // have heard of that; -1 if none does.
-func (w *simulation) awaitCandidate(leader int, transfer func(*process)) int {
+func awaitCandidate(w *simulation, leader int, transfer func(*process)) int {
 	l := w.machines[leader].running()
 	term := l.status().Term
 	w.faults.Go(func() { transfer(l) })

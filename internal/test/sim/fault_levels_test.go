@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func (w *simulation) injectLevelFault(f fault, p *machine, dice *rand.Rand) {
+func injectLevelFault(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	if !w.hasFormed() {
 		return // with the new release it would begin at the next level
 	}

@@ -3,7 +3,7 @@ package sim_test
 import "math/rand/v2"
 
 // cutLinks returns the links that a partition cuts.
-func (w *simulation) cutLinks(k kind, target int, dice *rand.Rand) (ways []link) {
+func cutLinks(w *simulation, k kind, target int, dice *rand.Rand) (ways []link) {
 	n := len(w.machines)
 	order := dice.Perm(n)
 	side := dice.IntN(1<<n-2) + 1
@@ -11,7 +11,7 @@ func (w *simulation) cutLinks(k kind, target int, dice *rand.Rand) (ways []link)
 	other := (target + 1 + dice.IntN(max(1, n-1))) % n
 	for a := range n {
 		for b := range n {
-			if a != b && w.isCut(k, a, b, target, other, side, outwards, order) {
+			if a != b && isCut(w, k, a, b, target, other, side, outwards, order) {
 				ways = append(ways, link{a, b})
 			}
 		}
@@ -20,7 +20,7 @@ func (w *simulation) cutLinks(k kind, target int, dice *rand.Rand) (ways []link)
 }
 
 // isCut reports whether a partition cuts the link from a to b.
-func (w *simulation) isCut(k kind, a, b, target, other, side int, outwards bool, order []int) bool {
+func isCut(w *simulation, k kind, a, b, target, other, side int, outwards bool, order []int) bool {
 	n := len(order)
 	switch k {
 	case isolate:
@@ -43,7 +43,7 @@ func (w *simulation) isCut(k kind, a, b, target, other, side int, outwards bool,
 }
 
 // damageEntries makes all followers refuse the entries of a leader, or a follower those of any leader.
-func (w *simulation) damageEntries(f fault, l *process) {
+func damageEntries(w *simulation, f fault, l *process) {
 	d := &damage{ways: w.linksTo(l.machine.index)}
 	if w.leader() == l.machine.index {
 		d = &damage{w.linksFrom(l.machine.index), l.status().Term}

@@ -19,7 +19,7 @@ import (
 // Only the newest writes may be lost, and none that was acknowledged before the time up to which the log of
 // the survivors is said to be complete. When the lost nodes come back all the same, they are a majority of the
 // old cluster. They must not serve it, and stop.
-func (w *simulation) loseMajority() {
+func loseMajority(w *simulation) {
 	all := w.survivors()
 	if len(all) < 3 || w.plan.Product != nil || w.plan.Members || w.plan.Ailing || w.plan.IdlePeriods != nil || w.ctx.Err() != nil {
 		return
@@ -27,7 +27,7 @@ func (w *simulation) loseMajority() {
 	dice := source(w.plan.Seed, "majority")
 	dice.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	left := 1 + dice.IntN((len(all)-1)/2)
-	writes := w.startWriters(all)
+	writes := startWriters(w, all)
 	writes.runFor(w.ctx, time.Duration(dice.Int64N(int64(2*time.Second))))
 	for i, p := range all {
 		if i == left && dice.IntN(2) == 0 { // meanwhile the others acknowledge what the survivors lack
@@ -38,7 +38,7 @@ func (w *simulation) loseMajority() {
 	acknowledged := writes.stop()
 	w.logEvent("%d of %d nodes are lost, after %d writes", len(all)-left, len(all), len(acknowledged))
 
-	survivors := w.startAgain(all[:left])
+	survivors := startAgain(w, all[:left])
 	defer survivors.close()
 	var found node.Recovery
 	survivors.await("recovers the cluster", func(n *node.Node) (err error) {
@@ -56,10 +56,10 @@ func (w *simulation) loseMajority() {
 		kept, err = quorate.Ask(w.ctx, n, marks{})
 		return err
 	})
-	w.checkKept(kept, acknowledged, found)
-	w.checkRevisions(survivors, acknowledged)
+	checkKept(w, kept, acknowledged, found)
+	checkRevisions(w, survivors, acknowledged)
 
-	lost := w.startAgain(all[left:])
+	lost := startAgain(w, all[left:])
 	defer lost.close()
 	lost.await("stops", func(n *node.Node) error {
 		if err := n.Err(); errors.Is(err, node.ErrRecovered) {
@@ -76,7 +76,7 @@ func (w *simulation) loseMajority() {
 }
 
 // checkKept checks which writes a recovered cluster has.
-func (w *simulation) checkKept(kept map[int64][]uint64, acknowledged []write, found node.Recovery) {
+func checkKept(w *simulation, kept map[int64][]uint64, acknowledged []write, found node.Recovery) {
 	for token, revisions := range w.effects {
 		if len(kept[token]) != len(revisions) {
 			w.fail("recovery", "operation with token %d had effects at %d, and now at %d", token, revisions, kept[token])
@@ -99,7 +99,7 @@ func (w *simulation) checkKept(kept map[int64][]uint64, acknowledged []write, fo
 }
 
 // checkRevisions checks that a recovered cluster continues above all revisions of the old one, also those that it lost.
-func (w *simulation) checkRevisions(survivors *revived, acknowledged []write) {
+func checkRevisions(w *simulation, survivors *revived, acknowledged []write) {
 	var revision uint64
 	survivors.await("answers a read", func(n *node.Node) error {
 		reply := n.Execute(w.ctx, []quorate.Call{mustCall(marks{})})[0]
@@ -132,7 +132,7 @@ type writers struct {
 	acknowledged []write
 }
 
-func (w *simulation) startWriters(machines []*machine) *writers {
+func startWriters(w *simulation, machines []*machine) *writers {
 	ctx, quit := context.WithCancel(w.ctx)
 	all := &writers{quit: quit}
 	for i, p := range machines {
@@ -183,7 +183,7 @@ type revived struct {
 	hosts    []*memnet.Host
 }
 
-func (w *simulation) startAgain(machines []*machine) *revived {
+func startAgain(w *simulation, machines []*machine) *revived {
 	r := &revived{w, machines, make([]*node.Node, len(machines)), make([]*memnet.Host, len(machines))}
 	for i := range machines {
 		r.start(i)

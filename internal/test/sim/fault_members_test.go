@@ -14,13 +14,13 @@ import (
 const removedMachine = "it was removed"
 
 // joinMachine starts a new machine. Half of the time its disk is slow at first.
-func (w *simulation) joinMachine(f fault, dice *rand.Rand) {
+func joinMachine(w *simulation, f fault, dice *rand.Rand) {
 	for _, p := range w.machines {
 		if p.leaveSpares() {
 			w.stats.countFault(join)
 			p.exclusive(p.start)
 			if dice.IntN(2) == 0 {
-				w.slowDownDisk(f, p, dice)
+				slowDownDisk(w, f, p, dice)
 			}
 			return
 		}
@@ -29,7 +29,7 @@ func (w *simulation) joinMachine(f fault, dice *rand.Rand) {
 
 // removeMember removes a member through any node. Half of the time its machine stays away, and
 // otherwise it joins again.
-func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
+func removeMember(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	if !w.lockMembers() {
 		return
 	}
@@ -73,7 +73,7 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 		w.fail("members", "n%d (%s) was removed, and is still a member", p.index, l.id)
 	}
 	if err == nil && stays {
-		p.stayAway(l)
+		stayAway(p, l)
 	}
 	sleep(w.faultsDone, f.For)
 	p.exclusive(p.start)
@@ -83,7 +83,7 @@ func (w *simulation) removeMember(f fault, p *machine, dice *rand.Rand) {
 const removeMax = 10 * time.Second
 
 // stayAway keeps a removed machine from joining again. Its node must stop by itself.
-func (p *machine) stayAway(l *process) {
+func stayAway(p *machine, l *process) {
 	w := p.sim
 	p.exclusive(func() { p.keepOut(l, removedMachine) })
 	w.faults.Go(func() {
@@ -101,7 +101,7 @@ func (p *machine) stayAway(l *process) {
 }
 
 // moveMachines gives other addresses to machines: a new one, those of each other, or new ones to all.
-func (w *simulation) moveMachines(p *machine, dice *rand.Rand) {
+func moveMachines(w *simulation, p *machine, dice *rand.Rand) {
 	moving := []*machine{p}
 	other := w.machines[dice.IntN(len(w.machines))]
 	switch n := dice.IntN(4); {
@@ -133,7 +133,7 @@ func (w *simulation) moveMachines(p *machine, dice *rand.Rand) {
 // awaitStandby keeps a voter away long enough for a standby to take its place, unless other faults or stalling
 // links prevent that. What it does when it is back is checked like all removed nodes. One voter is away at a time:
 // if all restarted before there is a leader again, no node would know how long that took, and keys would expire late.
-func (w *simulation) awaitStandby(f fault, p *machine, dice *rand.Rand) {
+func awaitStandby(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	if !w.tryLockMembers() {
 		return
 	}
@@ -152,12 +152,12 @@ func (w *simulation) awaitStandby(f fault, p *machine, dice *rand.Rand) {
 	w.stats.countFault(standby)
 	w.logEvent("n%d (%s) is away, so that a standby takes its place", p.index, l.id)
 	if dice.IntN(2) == 0 {
-		ways := w.cutLinks(isolate, p.index, dice)
+		ways := cutLinks(w, isolate, p.index, dice)
 		w.cut(ways, 1)
 		sleep(w.faultsDone, f.For)
 		w.cut(ways, -1)
 	} else {
-		w.restartNode(fault{Kind: kill, For: f.For}, p, dice)
+		restartNode(w, fault{Kind: kill, For: f.For}, p, dice)
 	}
 	if w.wasRemoved(l.id) {
 		w.logEvent("n%d (%s) %s", p.index, l.id, replacedByStandby)

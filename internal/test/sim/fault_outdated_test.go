@@ -20,7 +20,7 @@ import (
 // member of a minority, as after a wipe. If one member had not seen the start, the two could be the
 // majority that elects a leader without acknowledged entries, and no node could know. So the fault
 // waits until all have seen the start, and gives up otherwise.
-func (w *simulation) rollBack(p *machine) {
+func rollBack(w *simulation, p *machine) {
 	if !w.lockMembers() {
 		return
 	}
@@ -41,7 +41,7 @@ func (w *simulation) rollBack(p *machine) {
 	if older == nil || l == nil || l.id != id { // a node that was removed joins anew
 		return
 	}
-	for deadline := w.now() + startSeenMax; !w.startSeenByAll(p, l.id); w.sleep(20 * time.Millisecond) {
+	for deadline := w.now() + startSeenMax; !startSeenByAll(w, p, l.id); w.sleep(20 * time.Millisecond) {
 		if w.now() > deadline || w.ctx.Err() != nil {
 			w.logEvent("n%d keeps its disk: not all others have seen its start", p.index)
 			return
@@ -49,7 +49,7 @@ func (w *simulation) rollBack(p *machine) {
 	}
 	lost := false
 	p.exclusive(func() {
-		if p.running() != l || !w.startSeenByAll(p, l.id) || !w.mayLose(l.id) {
+		if p.running() != l || !startSeenByAll(w, p, l.id) || !w.mayLose(l.id) {
 			return
 		}
 		p.crash(l, 0)
@@ -59,9 +59,9 @@ func (w *simulation) rollBack(p *machine) {
 		lost = true
 	})
 	if lost {
-		p.outdated(older)
+		startOutdated(p, older)
 		p.exclusive(p.replaceDisk)
-		w.untilSilent()
+		untilSilent(w)
 	}
 }
 
@@ -70,7 +70,7 @@ const startSeenMax = 10 * time.Second
 
 // startSeenByAll reports whether all other members that can still take part have the newest start
 // of the node on their disks.
-func (w *simulation) startSeenByAll(p *machine, id string) bool {
+func startSeenByAll(w *simulation, p *machine, id string) bool {
 	starts, ok := startsOf(p, id)
 	for _, q := range w.machines {
 		if q == p || q.isOut() {
@@ -120,9 +120,9 @@ func startSeenBy(p *machine, id string) (start, bool) {
 	return start{}, false
 }
 
-// outdated starts a node on an older image of its disk. It must take no part, and stop with the
+// startOutdated starts a node on an older image of its disk. It must take no part, and stop with the
 // reason when all faults are over, if not before. It returns then.
-func (p *machine) outdated(image *vfs.MemFS) {
+func startOutdated(p *machine, image *vfs.MemFS) {
 	w := p.sim
 	d := newOutdatedDisk(image, w.plan, func(action string) {
 		w.fail("outdated", "n%d has an older image of its disk and %s", p.index, action)
@@ -195,7 +195,7 @@ func moveAway(fs vfs.FS) error {
 
 // removeDirectory removes the data directory of a running node. What the node stores until it
 // notices counts, as on a disk that is about to be destroyed.
-func (w *simulation) removeDirectory(p *machine) {
+func removeDirectory(w *simulation, p *machine) {
 	if !w.lockMembers() {
 		return
 	}
@@ -232,5 +232,5 @@ func (w *simulation) removeDirectory(p *machine) {
 		}
 	})
 	p.replaceDisk()
-	w.untilSilent()
+	untilSilent(w)
 }

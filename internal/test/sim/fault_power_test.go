@@ -6,7 +6,7 @@ import (
 )
 
 // restartNode stops a node and starts another one on its disk.
-func (w *simulation) restartNode(f fault, p *machine, dice *rand.Rand) {
+func restartNode(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	percent := dice.IntN(101)
 	p.exclusive(func() {
 		l := p.running()
@@ -31,7 +31,7 @@ func (w *simulation) restartNode(f fault, p *machine, dice *rand.Rand) {
 }
 
 // powerOutage cuts the power of all nodes at once.
-func (w *simulation) powerOutage(f fault, dice *rand.Rand) {
+func powerOutage(w *simulation, f fault, dice *rand.Rand) {
 	for _, p := range w.machines {
 		p.startStop <- struct{}{}
 	}
@@ -59,8 +59,8 @@ func (w *simulation) powerOutage(f fault, dice *rand.Rand) {
 	}
 }
 
-// suspend stops the boot clock of a machine, unless it counts suspension.
-func (w *simulation) suspend(f fault, p *machine) {
+// suspendMachine stops the boot clock of a machine, unless it counts suspension.
+func suspendMachine(w *simulation, f fault, p *machine) {
 	w.stats.countFault(f.Kind)
 	p.clock.suspend(false)
 	w.disturb(f.For)

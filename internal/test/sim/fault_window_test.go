@@ -10,24 +10,24 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
-func (w *simulation) injectWindowFault(f fault, p *machine, dice *rand.Rand) {
+func injectWindowFault(w *simulation, f fault, p *machine, dice *rand.Rand) {
 	l := p.running()
 	if l == nil || l.status().Role != "leader" {
 		return
 	}
 	if f.Kind == lostWindow {
-		w.loseWindow(f, l, dice)
+		loseWindow(w, f, l, dice)
 	} else {
-		w.stallTransfer(f, l)
+		stallTransfer(w, f, l)
 	}
 }
 
 // loseWindow leaves a leader with several entries in flight whose outcome it does not learn until the fault ends. The
 // others commit them if they still hear it, and may have a snapshot by then.
-func (w *simulation) loseWindow(f fault, l *process, dice *rand.Rand) {
+func loseWindow(w *simulation, f fault, l *process, dice *rand.Rand) {
 	ways := w.linksTo(l.machine.index)
 	if f.Dice%3 == 0 {
-		ways = w.cutLinks(isolate, l.machine.index, dice)
+		ways = cutLinks(w, isolate, l.machine.index, dice)
 	}
 	w.cutFor(f, ways)
 	w.afterFault(f.For-time.Millisecond, func() { // or an append that waits in a connection would tell the outcome
@@ -37,7 +37,7 @@ func (w *simulation) loseWindow(f fault, l *process, dice *rand.Rand) {
 	})
 	w.faults.Go(func() {
 		for range 3 {
-			w.incrementOnce(l, f.For)
+			incrementOnce(w, l, f.For)
 			sleep(w.ctx, 2*windowSpacing)
 			w.faults.Go(func() { clientsOf(w).executeFor(l.machine.index, 0) })
 			sleep(w.ctx, 2*windowSpacing)
@@ -47,7 +47,7 @@ func (w *simulation) loseWindow(f fault, l *process, dice *rand.Rand) {
 
 // stallTransfer lets a leadership transfer time out between two entries, while an earlier one waits for the disk of
 // the leader. The leader refuses the first of the two, and would accept the second.
-func (w *simulation) stallTransfer(f fault, l *process) {
+func stallTransfer(w *simulation, f fault, l *process) {
 	target := w.machines[(l.machine.index+1)%len(w.machines)].running()
 	if target == nil {
 		return
@@ -62,20 +62,20 @@ func (w *simulation) stallTransfer(f fault, l *process) {
 	})
 	w.faults.Go(func() {
 		w.afterFault(f.For, l.disk.hang())
-		w.incrementOnce(l, f.For)
+		incrementOnce(w, l, f.For)
 		// That entry and the question of MakeLeader must reach the target. Otherwise the leader never stops writes.
 		sleep(w.ctx, 2*w.plan.Links.Delay+windowSpacing)
 		w.cutFor(f, []link{{l.machine.index, target.machine.index}, {target.machine.index, l.machine.index}})
 		for range 8 {
 			sleep(w.ctx, timeout/8)
-			w.incrementOnce(l, f.For)
+			incrementOnce(w, l, f.For)
 		}
 	})
 }
 
 // incrementOnce increments a new counter in the background, by a call without an id. That waits for its outcome until
 // long after a fault of the given length.
-func (w *simulation) incrementOnce(l *process, fault time.Duration) {
+func incrementOnce(w *simulation, l *process, fault time.Duration) {
 	key := kv.Key(fmt.Sprint("once/", clientsOf(w).tokens.Add(1)))
 	w.faults.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), fault+5*time.Second)

@@ -24,7 +24,7 @@ type actor struct {
 	calls int
 }
 
-func (w *simulation) newActor(quit context.Context, f *feature, role any) *actor {
+func newActor(quit context.Context, w *simulation, f *feature, role any) *actor {
 	name := fmt.Sprint(f.name, "/", role)
 	return &actor{simulation: w, feature: f, name: name, random: source(w.plan.Seed, name), quit: quit}
 }
@@ -33,7 +33,7 @@ func (w *simulation) newActor(quit context.Context, f *feature, role any) *actor
 func (a *actor) parallel(count int, run func(a *actor)) {
 	var all sync.WaitGroup
 	for i := range count {
-		one := a.newActor(a.quit, a.feature, fmt.Sprint(a.newID(), "/", i))
+		one := newActor(a.quit, a.simulation, a.feature, fmt.Sprint(a.newID(), "/", i))
 		all.Go(func() { run(one) })
 	}
 	all.Wait()

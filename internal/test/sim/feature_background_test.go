@@ -18,7 +18,7 @@ var backgroundCheck = newCheck(check[backgroundWork]{
 })
 
 // awaitBackground waits until no work is left.
-func (w *simulation) awaitBackground(unfinished func() []string) {
+func awaitBackground(w *simulation, unfinished func() []string) {
 	for began := w.now(); w.ctx.Err() == nil; w.sleep(time.Second) {
 		if work := unfinished(); len(work) == 0 || !backgroundCheck.on(w, backgroundWork{work, w.now() - began}) {
 			return

@@ -43,11 +43,11 @@ func newProductPlan(s selection) plan {
 			p.Product.Features = append(p.Product.Features, f.name)
 		}
 	}
-	for _, f := range p.features() {
+	for _, f := range featuresOf(p) {
 		if f.draw != nil {
 			p.Product.Settings[f.name] = f.draw(&p, source(s.Seed, "setting "+f.name))
 		}
-		p.Faults = append(p.Faults, p.drawFaults(f)...)
+		p.Faults = append(p.Faults, drawFaults(p, f)...)
 	}
 	p.Clocks = drawRightClocks(p)
 	p.Faults = slices.DeleteFunc(p.Faults, func(f fault) bool { return slices.Contains(s.Without, f.Name) })
@@ -71,7 +71,7 @@ func drawFeatures(seed uint64) (names []string) {
 }
 
 // drawFaults returns the faults or actions of a feature. Half of them are brief.
-func (p plan) drawFaults(of *feature) (faults []fault) {
+func drawFaults(p plan, of *feature) (faults []fault) {
 	if of.kinds == nil {
 		return nil
 	}
@@ -86,8 +86,8 @@ func (p plan) drawFaults(of *feature) (faults []fault) {
 	return faults
 }
 
-// features returns the features of a product plan, including the checkers.
-func (p plan) features() (drawn []*feature) {
+// featuresOf returns the features of a product plan, including the checkers.
+func featuresOf(p plan) (drawn []*feature) {
 	for _, f := range features {
 		if p.has(f.name) || p.Product != nil && f.class == classChecker {
 			drawn = append(drawn, f)
@@ -97,7 +97,7 @@ func (p plan) features() (drawn []*feature) {
 }
 
 // describe returns a product plan with one line for each feature and fault.
-func (p plan) describe() string {
+func describe(p plan) string {
 	lines := []string{fmt.Sprintf("%d nodes, election timeout %v, latency %v, faults until %v", p.Nodes, p.ElectionTimeout, p.Links.Delay, p.Safety)}
 	for _, name := range p.Product.Features {
 		line := fmt.Sprint(featureNamed(name).class, " ", name)

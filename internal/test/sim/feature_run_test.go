@@ -10,7 +10,7 @@ import (
 )
 
 // installFeatures adds the parts and the configuration of the features to the servers. It precedes their first start.
-func (w *simulation) installFeatures() {
+func installFeatures(w *simulation) {
 	for _, f := range features {
 		w.parts = append(w.parts, f.parts...)
 		if w.plan.has(f.name) {
@@ -18,7 +18,7 @@ func (w *simulation) installFeatures() {
 		}
 	}
 	w.configure = func(l *process, config *server.Config) {
-		for _, f := range w.plan.features() {
+		for _, f := range featuresOf(w.plan) {
 			if f.configure != nil {
 				f.configure(l, config)
 			}
@@ -36,17 +36,17 @@ type workloads struct {
 }
 
 // startWorkloads starts either the lasting workloads of the plan or the others. A core plan has none.
-func (w *simulation) startWorkloads(until context.Context, lasting bool, round int) *workloads {
+func startWorkloads(until context.Context, w *simulation, lasting bool, round int) *workloads {
 	quit, end := context.WithCancel(until)
 	all := &workloads{sim: w, end: end}
-	for _, f := range w.plan.features() {
+	for _, f := range featuresOf(w.plan) {
 		if f.run == nil || f.lasting != lasting {
 			continue
 		}
 		all.unfinished.Store(f.name, nil)
 		all.running.Go(func() {
 			defer all.unfinished.Delete(f.name)
-			f.run(w.newActor(quit, f, round))
+			f.run(newActor(quit, w, f, round))
 		})
 	}
 	return all
@@ -66,14 +66,14 @@ func (all *workloads) finish() {
 }
 
 // prepareProduct waits until the cluster of a product plan has formed, and creates its users and first rows.
-func (w *simulation) prepareProduct() {
+func prepareProduct(w *simulation) {
 	if w.plan.Product == nil {
 		return
 	}
 	w.checkMembers()
 	w.createUser()
-	for _, f := range w.plan.features() {
-		a := w.newActor(w.ctx, f, "prepare")
+	for _, f := range featuresOf(w.plan) {
+		a := newActor(w.ctx, w, f, "prepare")
 		if f.class == classSetting {
 			a.activate()
 		}
@@ -84,21 +84,21 @@ func (w *simulation) prepareProduct() {
 }
 
 // injectFeature starts a fault or action that a feature has registered.
-func (w *simulation) injectFeature(of *feature, f fault, target *machine) {
-	w.faults.Go(func() { of.inject(w.newActor(w.faultsDone, of, f.Name), f, target) })
+func injectFeature(w *simulation, of *feature, f fault, target *machine) {
+	w.faults.Go(func() { of.inject(newActor(w.faultsDone, w, of, f.Name), f, target) })
 }
 
 // verifyProduct runs the final checks of all features.
-func (w *simulation) verifyProduct() {
-	for _, f := range w.plan.features() {
+func verifyProduct(w *simulation) {
+	for _, f := range featuresOf(w.plan) {
 		if f.verify != nil && w.ctx.Err() == nil {
-			f.verify(w.newActor(w.ctx, f, "verify"))
+			f.verify(newActor(w.ctx, w, f, "verify"))
 		}
 	}
 }
 
 // activeFeatures returns the features that have had an effect.
-func (w *simulation) activeFeatures() (names []string) {
+func activeFeatures(w *simulation) (names []string) {
 	for _, name := range w.plan.Product.Features {
 		if w.stats.hasHappened(kind(name)) || slices.ContainsFunc(featureNamed(name).kinds, w.stats.hasHappened) {
 			names = append(names, name)

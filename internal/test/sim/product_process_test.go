@@ -64,7 +64,7 @@ func runInThisProcess(t *testing.T, encoded string) {
 	started, ended := make(chan *simulation, 1), make(chan result, 1)
 	go func() { ended <- runPlanWith(t, newProductPlan(s), func(w *simulation) { started <- w }) }()
 	r := awaitResult(<-started, ended)
-	summary := r.sim.summarize()
+	summary := summarize(r.sim)
 	if summary.Check != "" || seeds.Count() == 1 {
 		if err := r.writeArtifacts(*failuresFlag, ""); err != nil {
 			summary.Message += fmt.Sprintf("\nits files could not be written: %v", err)
@@ -103,8 +103,8 @@ func awaitResult(w *simulation, ended <-chan result) result {
 	return result{sim: w}
 }
 
-func (w *simulation) summarize() report {
-	r := report{Stopped: w.stopped.Load(), Active: w.activeFeatures(), Virtual: time.Duration(w.reached.Load())}
+func summarize(w *simulation) report {
+	r := report{Stopped: w.stopped.Load(), Active: activeFeatures(w), Virtual: time.Duration(w.reached.Load())}
 	for message := range w.logged.Range {
 		r.Logged = append(r.Logged, message.(string))
 	}

@@ -87,7 +87,7 @@ func explain(t *testing.T, s selection, failed report, dir string) {
 		return r.Check == failed.Check
 	})
 	t.Logf("the smallest failing plan of %d runs:\n%s\n%s\nrun it again: %s -shrink=0",
-		runs, newProductPlan(smallest).describe(), failed.Message, smallest.command())
+		runs, describe(newProductPlan(smallest)), failed.Message, smallest.command())
 }
 
 // parseSelection checks the values of the flags, and returns their selection without a seed.

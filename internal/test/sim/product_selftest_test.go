@@ -56,7 +56,7 @@ func TestShrink_KeepsWhatTheFailureNeeds(t *testing.T) {
 		again, err := parseSelection(flags[1], flags[2])
 		again.Seed = seed
 		if p := newProductPlan(again); err != nil || flags[1] != "bandwidth,restarts" || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
-			t.Errorf("%s runs this plan (%v):\n%s", smallest.command(), err, p.describe())
+			t.Errorf("%s runs this plan (%v):\n%s", smallest.command(), err, describe(p))
 		}
 	}
 	if shrunk == 0 {

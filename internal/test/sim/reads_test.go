@@ -31,9 +31,9 @@ func TestReads_WhileADeposedLeaderAnswers(t *testing.T) {
 		w = newSimulation(p)
 		w.faults.Go(func() {
 			w.sleep(6 * time.Second)
-			reached = w.readBesideDeposedLeader()
+			reached = readBesideDeposedLeader(w)
 		})
-		w.run()
+		simulate(w)
 	})
 	if _, wrong, _ := linearizable(stateOf[history](w).operations()); wrong != "" {
 		w.fail("linearizability", "%s", wrong)
@@ -49,7 +49,7 @@ func TestReads_WhileADeposedLeaderAnswers(t *testing.T) {
 // readBesideDeposedLeader replaces the leader of three voters and a standby without its knowledge. The standby stays
 // with the old leader, and the third voter can still send to it. After the successor has acknowledged a write, clients
 // read through all nodes. It reports whether the old leader then still considered itself the leader.
-func (w *simulation) readBesideDeposedLeader() bool {
+func readBesideDeposedLeader(w *simulation) bool {
 	members, _ := w.newestConfiguration()
 	old := w.leader()
 	standby := slices.IndexFunc(w.machines, func(p *machine) bool {
@@ -60,7 +60,7 @@ func (w *simulation) readBesideDeposedLeader() bool {
 		return false
 	}
 	clientsOf(w).readEverywhere()
-	successor := w.awaitCandidate(old, (*process).transferLeadership)
+	successor := awaitCandidate(w, old, (*process).transferLeadership)
 	if successor < 0 {
 		return false
 	}

@@ -44,17 +44,17 @@ func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
 	synctest.Test(t, func(t *testing.T) {
 		r.sim = newSimulation(p)
 		started(r.sim)
-		r.sim.run()
+		simulate(r.sim)
 	})
-	r.drawing = r.sim.checkRecord()
+	r.drawing = checkRecord(r.sim)
 	return r
 }
 
-// run runs the simulation from start to end.
-func (w *simulation) run() {
+// simulate runs the simulation from start to end.
+func simulate(w *simulation) {
 	quit, end := context.WithCancel(context.Background())
-	w.installFeatures()
-	w.onLog = func(r slog.Record) { w.checkSuccessor(r) }
+	installFeatures(w)
+	w.onLog = func(r slog.Record) { checkSuccessor(w, r) }
 	core := newCoreWorkloads(quit, w)
 	w.faults.Add(1)
 	for _, p := range w.machines {
@@ -62,10 +62,10 @@ func (w *simulation) run() {
 	}
 	watching, blind := context.WithCancel(context.Background())
 	var watch, direct = make(chan struct{}), make(chan struct{})
-	go func() { defer close(watch); w.sampleNodes(watching) }()
-	w.prepareProduct()
-	brief, lasting := w.startWorkloads(w.faultsDone, false, 1), w.startWorkloads(w.ctx, true, 1)
-	go func() { defer close(direct); w.injectFaults() }()
+	go func() { defer close(watch); sampleNodes(watching, w) }()
+	prepareProduct(w)
+	brief, lasting := startWorkloads(w.faultsDone, w, false, 1), startWorkloads(w.ctx, w, true, 1)
+	go func() { defer close(direct); injectFaults(w) }()
 	for _, u := range w.plan.Upgrades {
 		if u.At < 0 {
 			continue
@@ -78,31 +78,31 @@ func (w *simulation) run() {
 	if w.plan.IdlePeriods == nil {
 		core.start()
 	} else {
-		w.runIdlePeriods()
+		runIdlePeriods(w)
 	}
 	<-direct
 	w.faults.Done()
-	w.checkRecovery()
-	w.checkUpgrade()
+	checkRecovery(w)
+	checkUpgrade(w)
 	w.recovered.Store(true)
 	end()
 	brief.finish()
 	core.finish()
-	w.checkReads()
+	checkReads(w)
 	w.faults.Wait()
 	w.sleep(commandTimeMax) // until running commands have ended
-	w.awaitRepair()
-	w.checkConvergence()
+	awaitRepair(w)
+	checkConvergence(w)
 	clientsOf(w).readAll()
-	w.readMarks()
+	readMarks(w)
 	core.check()
-	w.verifyProduct()
-	w.restoreBackups()
+	verifyProduct(w)
+	restoreBackups(w)
 	lasting.finish()
 	w.closePrograms()
 	blind()
 	<-watch
-	w.loseMajority()
+	loseMajority(w)
 	w.closeAll()
 	w.length.Store(int64(w.now()))
 	w.stats.virtual = w.now()

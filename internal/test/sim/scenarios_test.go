@@ -194,10 +194,10 @@ func TestExpiry_AwaitedThroughAHungNode(t *testing.T) {
 			for w.countEvents(w.now(), "the reads of n2 hang") == 0 && w.faultsDone.Err() == nil {
 				w.sleep(100 * time.Millisecond)
 			}
-			err := w.awaitExpiryThrough(2, func(expiry time.Duration) {
+			err := awaitExpiryThrough(w, 2, func(expiry time.Duration) {
 				stored, hung := w.machines[0].running().status().AppliedIndex, w.machines[2].running()
 				for hung.status().SnapshotIndex < stored && w.now() < expiry {
-					w.acceptsWrites(w.machines[0]) // until a snapshot has moved the entry to the disk
+					acceptsWrites(w, w.machines[0]) // until a snapshot has moved the entry to the disk
 				}
 			})
 			if err != nil {
@@ -242,7 +242,7 @@ func TestSpace_IsFreedAfterTheDiskWasFull(t *testing.T) {
 	p.Nodes, p.Clocks, p.Safety = 1, make([]clockPlan, 1), formingTime
 	synctest.Test(t, func(t *testing.T) {
 		w := newSimulation(p)
-		w.installFeatures()
+		installFeatures(w)
 		m := w.machines[0]
 		m.exclusive(m.start)
 		defer w.closeAll()

@@ -146,7 +146,7 @@ func TestSimulation_CheckEffect(t *testing.T) {
 		{"an error", answered, conflict, nil, ""},
 	} {
 		w := newSimulation(plan{})
-		w.checkEffect(&operation{Name: "put", Outcome: c.outcome, Answer: c.answer}, c.revisions)
+		checkEffect(w, &operation{Name: "put", Outcome: c.outcome, Answer: c.answer}, c.revisions)
 		got := ""
 		for _, v := range w.findings() {
 			got += v.check
@@ -215,7 +215,7 @@ func TestSimulation_CheckLife(t *testing.T) {
 	} {
 		w := newSimulation(plan{})
 		w.began = time.Now().Add(-4 * time.Second) // it was asked for then
-		w.checkLife(&timedKey{name: "lease", ttl: 10 * time.Second}, 4*time.Second, c.seen)
+		checkLife(w, &timedKey{name: "lease", ttl: 10 * time.Second}, 4*time.Second, c.seen)
 		got := ""
 		for _, v := range w.findings() {
 			got += v.check
@@ -243,11 +243,11 @@ func TestSimulation_CheckMerges(t *testing.T) {
 		w.committed[e.index] = newRecord(e.index, e.term, 0, e.Append(nil), nil)
 	}
 	w.revisions = map[uint64]uint64{2: 3, 4: 4, 6: 5, 57: 110}
-	if skipped := w.checkMerges(); skipped != 2 || len(w.findings()) > 0 {
+	if skipped := checkMerges(w); skipped != 2 || len(w.findings()) > 0 {
 		t.Errorf("%d entries were skipped, want 2: %v", skipped, w.findings())
 	}
 	w.revisions[6] = 6
-	if w.checkMerges(); len(w.findings()) != 1 || w.findings()[0].check != "merge" {
+	if checkMerges(w); len(w.findings()) != 1 || w.findings()[0].check != "merge" {
 		t.Errorf("a node that merged what it should skip: %v", w.findings())
 	}
 }
@@ -286,7 +286,7 @@ func TestSimulation_CheckMembership(t *testing.T) {
 			data := append([]byte("\x81\xa7Servers"), 0x90|byte(len(voters)+1))
 			w.committed[uint64(i)] = newRecord(uint64(i), 1, configurationKind, append(data, servers.String()...), nil)
 		}
-		if w.checkMembership(); (len(w.findings()) == 0) != tt.fine {
+		if checkMembership(w); (len(w.findings()) == 0) != tt.fine {
 			t.Errorf("%s: %v", tt.name, w.findings())
 		}
 	}

@@ -11,7 +11,7 @@ var _ = register(feature{
 	name: "founder", class: classSetting, nodesMin: 2,
 	configure: func(l *process, config *server.Config) {
 		p := l.machine
-		if p.index == 0 && (p.starts == 1 || p.canHearCluster()) {
+		if p.index == 0 && (p.starts == 1 || canHearCluster(p)) {
 			config.Node.Alone, config.Node.Join = true, nil
 		}
 	},
@@ -19,7 +19,7 @@ var _ = register(feature{
 
 // canHearCluster reports whether the other members have had time to miss a node, and can reach its address. Otherwise a
 // founder without its disk cannot know of its cluster, and the operator must give it Config.Join.
-func (p *machine) canHearCluster() bool {
+func canHearCluster(p *machine) bool {
 	w := p.sim
 	o := w.observed()
 	members, _ := w.newestConfiguration()

@@ -37,7 +37,7 @@ var _ = register(feature{name: "attached-rows", class: classWorkload, run: func(
 		}
 		return err
 	}
-	for holds := true; holds && a.think(500*time.Millisecond); holds = a.compareAttachments(rows, open) {
+	for holds := true; holds && a.think(500*time.Millisecond); holds = compareAttachments(a, rows, open) {
 		switch {
 		case len(open) < 3:
 			if id, err := settle(a, lease.Open{TTL: time.Hour}); err == nil {
@@ -46,14 +46,14 @@ var _ = register(feature{name: "attached-rows", class: classWorkload, run: func(
 		case a.random.IntN(5) == 0:
 			_ = closeOldest() // after an error, the session is still open
 		case a.random.IntN(8) == 0:
-			a.abandonRow()
+			abandonRow(a)
 		default:
-			a.attach(rows, fmt.Sprint(a.name, "/", a.random.IntN(5)), pick(a.random, open...))
+			attach(a, rows, fmt.Sprint(a.name, "/", a.random.IntN(5)), pick(a.random, open...))
 		}
 	}
 	a.awaitRecovery()
 	for len(open) > 0 && a.insist("close a session", closeOldest) {
-		a.compareAttachments(rows, open)
+		compareAttachments(a, rows, open)
 	}
 	a.insist("see an abandoned row expire", func() error {
 		amounts, err := quorate.Ask(a.ctx, a.program().client, readAmounts{"key", []string{abandonedKey}})
@@ -67,14 +67,14 @@ var _ = register(feature{name: "attached-rows", class: classWorkload, run: func(
 const abandonedKey = "abandoned"
 
 // abandonRow attaches a row to a session that is never renewed, so that its expiry can meet a migration.
-func (a *actor) abandonRow() {
+func abandonRow(a *actor) {
 	if id, err := settle(a, lease.Open{TTL: between(a.random, time.Second, 5*time.Second)}); err == nil {
 		_, _ = settle(a, putAmount{abandonedKey, 1, id}) // the session may have expired already
 	}
 }
 
 // attach stores a row for a session, and updates the model.
-func (a *actor) attach(rows map[string]attachedRow, key string, session lease.ID) {
+func attach(a *actor, rows map[string]attachedRow, key string, session lease.ID) {
 	row, known := rows[key]
 	if !known {
 		row = attachedRow{Key: key, Release: a.releases().base.Load()}
@@ -90,7 +90,7 @@ func (a *actor) attach(rows map[string]attachedRow, key string, session lease.ID
 }
 
 // compareAttachments reports whether the rows match the model, or cannot be read.
-func (a *actor) compareAttachments(rows map[string]attachedRow, open []lease.ID) bool {
+func compareAttachments(a *actor, rows map[string]attachedRow, open []lease.ID) bool {
 	amounts, err := quorate.Ask(a.ctx, a.program().client, readAmounts{"key", slices.Sorted(maps.Keys(rows))})
 	for key, row := range rows {
 		row.Open, row.Exists, row.Changes = slices.Contains(open, row.Session), amounts[key] != 0, a.releases().changesSince(row.Release)

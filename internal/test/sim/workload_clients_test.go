@@ -117,7 +117,7 @@ func clientsOf(w *simulation) *clients { return stateOf[clients](w) }
 func (c *clients) start() {
 	for range c.sim.plan.Load.Clients {
 		one := c.client()
-		one.route = c.sim.plan.routeOf(one.number)
+		one.route = routeOf(c.sim.plan, one.number)
 		c.calls.Go(one.run)
 	}
 }

@@ -38,19 +38,19 @@ func newCoreWorkloads(quit context.Context, w *simulation) *coreWorkloads {
 	c.sim, c.ring, c.quit = w, newKeyring(w.plan.Load), quit
 	return &coreWorkloads{
 		sim: w, clients: c, leases: &leaseClients{sim: w, quit: quit}, bank: &transferClients{sim: w, quit: quit},
-		queue: &queueClients{sim: w, quit: quit}, locks: w.newLockClients(quit), watchers: &watchers{sim: w, stop: func() {}},
+		queue: &queueClients{sim: w, quit: quit}, locks: newLockClients(quit, w), watchers: &watchers{sim: w, stop: func() {}},
 	}
 }
 
 // start starts the workloads and the probes.
 func (all *coreWorkloads) start() {
-	all.watchers = all.sim.startWatchers()
+	all.watchers = startWatchers(all.sim)
 	all.clients.start()
 	all.leases.start()
 	all.bank.start()
 	all.queue.start()
 	all.locks.start()
-	all.sim.startProbes()
+	startProbes(all.sim)
 }
 
 // finish waits for the last calls after quit has ended.

@@ -27,7 +27,7 @@ const (
 )
 
 // routeOf returns the route of a client.
-func (p plan) routeOf(client int) route {
+func routeOf(p plan, client int) route {
 	if p.Product == nil {
 		return routeEmbedded
 	}
@@ -41,7 +41,7 @@ func (c *client) send(ctx context.Context, at int, operations []*operation, call
 		return c.sim.programFor("counters").client.Execute(ctx, calls), true, true
 	case routeHTTP:
 		for _, o := range operations {
-			reply, err := c.sim.programFor("counters").post(ctx, at, o)
+			reply, err := post(ctx, c.sim.programFor("counters"), at, o)
 			if err != nil {
 				reply.Err = &quorate.Error{Code: quorate.CodeUnavailable, Message: err.Error(), OutcomeUnknown: true}
 			}
@@ -53,7 +53,7 @@ func (c *client) send(ctx context.Context, at int, operations []*operation, call
 }
 
 // post sends an operation over HTTP. It returns an error if there is no response.
-func (g *program) post(ctx context.Context, at int, o *operation) (reply quorate.Reply, err error) {
+func post(ctx context.Context, g *program, at int, o *operation) (reply quorate.Reply, err error) {
 	body, err := json.Marshal(jsonArguments(o))
 	if err != nil {
 		return reply, err

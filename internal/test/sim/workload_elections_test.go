@@ -48,7 +48,7 @@ type claim struct {
 	hold        *lease.Hold
 }
 
-func (w *simulation) newLockClients(quit context.Context) *lockClients {
+func newLockClients(quit context.Context, w *simulation) *lockClients {
 	c := &lockClients{sim: w, quit: quit}
 	c.late, c.giveUp = context.WithCancel(w.ctx)
 	return c
@@ -81,7 +81,7 @@ func (c *lockClients) contend(number int, random *rand.Rand) {
 			session = nil
 		}
 		if session == nil {
-			k = w.newSessionLink(random)
+			k = newSessionLink(w, random)
 			k.onAcquire = func(reply quorate.Reply) { c.noteAcquire(&current, reply) }
 			session, _ = lease.Keep(c.quit, k, k.ttl) // the next round tries again
 			continue
@@ -195,7 +195,7 @@ func (c *lockClients) noteGrant(one *claim, hold *lease.Hold) {
 func (c *lockClients) observe() {
 	w := c.sim
 	var newest uint64
-	for leader, err := range lease.Observe(c.late, w.newSessionLink(source(w.plan.Seed, "observer")), lockName) {
+	for leader, err := range lease.Observe(c.late, newSessionLink(w, source(w.plan.Seed, "observer")), lockName) {
 		if err != nil && c.late.Err() == nil || leader.Token != 0 && leader.Token <= newest {
 			w.fail("observer", "after token %d the observer gets %+v, %v", newest, leader, err)
 		}
@@ -238,7 +238,7 @@ func (c *lockClients) finish() {
 
 func (c *lockClients) awaitFreeLock() {
 	w := c.sim
-	k := w.newSessionLink(source(w.plan.Seed, "inspector"))
+	k := newSessionLink(w, source(w.plan.Seed, "inspector"))
 	roster, err := quorate.Ask(c.late, k, lease.Holders{Name: lockName})
 	for ; err != nil || len(roster.Holders) > 0; roster, err = quorate.Ask(c.late, k, lease.Holders{Name: lockName}) {
 		w.sleep(200 * time.Millisecond)

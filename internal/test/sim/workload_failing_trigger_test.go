@@ -49,7 +49,7 @@ var _ = register(feature{
 		for broken := true; a.think(time.Second); broken = !broken {
 			if _, err := settle(a, breakTrigger{broken}); err == nil {
 				a.activate()
-				a.checkTriggerReport(broken)
+				checkTriggerReport(a, broken)
 			}
 		}
 		a.awaitRecovery()
@@ -61,7 +61,7 @@ var _ = register(feature{
 	},
 })
 
-func (a *actor) checkTriggerReport(broken bool) {
+func checkTriggerReport(a *actor, broken bool) {
 	if !a.wait(twoRetries) {
 		return
 	}

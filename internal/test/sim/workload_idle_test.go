@@ -68,9 +68,9 @@ func (s *idleClients) findLock(one *timedKey) (found bool) {
 	for _, p := range s.sim.machines {
 		began := s.sim.now()
 		if reply, ok := s.ask(p.index, held{one.name}); ok && reply.Err == nil {
-			seen := s.sim.lifetime(reply)
+			seen := lifetimeOf(s.sim, reply)
 			found = found || seen.Found
-			s.sim.checkLife(one, began, seen)
+			checkLife(s.sim, one, began, seen)
 			switch {
 			case seen.Found && one.gone != 0:
 				s.sim.fail("expiry", "%s was gone at %v, and n%d returned it for a call sent at %v", one.name, one.gone, p.index, began)

@@ -98,15 +98,15 @@ var _ = register(feature{
 		}
 		p := settingOf[largePlan](a.plan, "large-values")
 		for i := 0; i < p.Calls && a.wait(10*time.Millisecond); i++ {
-			a.storeLarge(storeLarge{i * p.Values, p.Values, randomBytes(i*p.Values, p.ValueBytes)})
+			sendLarge(a, storeLarge{i * p.Values, p.Values, randomBytes(i*p.Values, p.ValueBytes)})
 		}
-		a.exceedSizeLimit()
+		exceedSizeLimit(a)
 		a.think(4 * time.Second)
-		a.deleteLarge(p.Calls * p.Values)
+		freeLarge(a, p.Calls*p.Values)
 	},
 })
 
-func (a *actor) storeLarge(command storeLarge) {
+func sendLarge(a *actor, command storeLarge) {
 	state, before := stateOf[largeValues](a.simulation), a.observed()
 	call := largeCall{Bytes: int64(command.Count * len(command.Sent))}
 	call.Needs = a.plan.transferTime(call.Bytes)
@@ -114,7 +114,7 @@ func (a *actor) storeLarge(command storeLarge) {
 	ctx, cancel := context.WithTimeout(a.ctx, 20*time.Second+call.Needs+a.backlogTime())
 	defer cancel()
 	_, call.Err = quorate.Do(ctx, a.program().client, command)
-	a.checkSize(len(command.Sent), call.Err)
+	checkSize(a, len(command.Sent), call.Err)
 	after := a.observed()
 	call.Took, call.Terms = a.now()-before.now, after.term-before.term
 	call.Faultless = a.isFaultless(after.condition) && after.full == 0 && after.changed <= before.now && !a.plan.has("connection-limit")
@@ -131,7 +131,7 @@ func (a *actor) storeLarge(command storeLarge) {
 	}
 }
 
-func (a *actor) deleteLarge(count int) {
+func freeLarge(a *actor, count int) {
 	stateOf[largeValues](a.simulation).deleted = true
 	for a.ctx.Err() == nil {
 		if _, err := settle(a, deleteLarge{count}); err == nil {
@@ -156,7 +156,7 @@ var sizeCheck = newCheck(check[sizedCall]{
 	sound: sizedCall{Bytes: 2, Least: 1, Most: 2}, broken: sizedCall{Bytes: 2, Least: 1, Most: 1},
 })
 
-func (a *actor) checkSize(bytes int, err error) {
+func checkSize(a *actor, bytes int, err error) {
 	call := sizedCall{Bytes: bytes, Least: a.plan.sizeLimit(), Most: a.plan.sizeLimit(), Err: err}
 	if a.plan.Levels {
 		call.Least = quorate.ArgsBytesMax
@@ -168,8 +168,8 @@ func (a *actor) checkSize(bytes int, err error) {
 }
 
 // exceedSizeLimit makes a call that must be refused.
-func (a *actor) exceedSizeLimit() {
+func exceedSizeLimit(a *actor) {
 	value := make([]byte, a.plan.sizeLimit()+1)
 	_, err := quorate.Do(a.ctx, a.program().client, storeLarge{Count: 1, Sent: value})
-	a.checkSize(len(value), err)
+	checkSize(a, len(value), err)
 }

@@ -18,7 +18,7 @@ var tallyCheck = newCheck(check[tally]{
 })
 
 // incrementFor increments one counter from several goroutines, each at most once in an interval, and checks the result.
-func (a *actor) incrementFor(length time.Duration, goroutines int, interval time.Duration) {
+func incrementFor(a *actor, length time.Duration, goroutines int, interval time.Duration) {
 	var acknowledged, uncertain atomic.Int64
 	key, end := kv.Key(a.name), a.now()+length
 	a.logEvent("%s: %d goroutines write for %v", a.name, goroutines, length)
@@ -51,12 +51,12 @@ var _ = register(feature{name: "steady-writes", class: classWorkload, run: func(
 		interval = usualSyncMax / 4
 	}
 	if !a.restored.Load() && a.awaitMoment() {
-		a.incrementFor(45*time.Second, 2, interval)
+		incrementFor(a, 45*time.Second, 2, interval)
 	}
 }})
 
 var _ = register(feature{name: "bursts", class: classWorkload, run: func(a *actor) {
 	if !a.restored.Load() && a.awaitMoment() {
-		a.incrementFor(pick(a.random, 3*time.Second, 15*time.Second), pick(a.random, 30, 150, 400), time.Second)
+		incrementFor(a, pick(a.random, 3*time.Second, 15*time.Second), pick(a.random, 30, 150, 400), time.Second)
 	}
 }})

@@ -88,7 +88,7 @@ var _ = register(feature{
 			}
 			for a.think(time.Second) {
 				if !a.resting.Load() {
-					a.contend(p)
+					contend(a, p)
 				}
 			}
 		})
@@ -96,7 +96,7 @@ var _ = register(feature{
 })
 
 // contend opens a session, and takes a lock again and again until the session or the program ends.
-func (a *actor) contend(p holdersPlan) {
+func contend(a *actor, p holdersPlan) {
 	state := stateOf[contenders](a.simulation)
 	c := &contender{Executor: a.program().client, lock: jobLock(a.random.IntN(p.Locks))}
 	var err error
@@ -108,11 +108,11 @@ func (a *actor) contend(p holdersPlan) {
 	state.all = append(state.all, c)
 	state.mu.Unlock()
 	for c.session.Err() == nil && !a.resting.Load() && a.wait(pick(a.random, time.Second, time.Second, time.Minute)) {
-		hold := a.lock(c)
+		hold := takeLock(a, c)
 		if hold == nil {
 			continue
 		}
-		a.useLock(c, hold, p)
+		useLock(a, c, hold, p)
 		if a.random.IntN(6) == 0 {
 			c.dead.Store(true)
 			return
@@ -121,8 +121,8 @@ func (a *actor) contend(p holdersPlan) {
 	}
 }
 
-// lock waits for the lock of a contender. It returns nil after an error.
-func (a *actor) lock(c *contender) *lease.Hold {
+// takeLock waits for the lock of a contender. It returns nil after an error.
+func takeLock(a *actor, c *contender) *lease.Hold {
 	state := stateOf[contenders](a.simulation)
 	state.mu.Lock()
 	c.claims++
@@ -139,13 +139,13 @@ func (a *actor) lock(c *contender) *lease.Hold {
 	}
 	a.activate()
 	a.logEvent("session %d holds %s with token %d", c.session.ID(), c.lock, hold.Token())
-	a.checkGrant(c, hold)
+	checkGrant(a.simulation, c, hold)
 	c.hold, c.revoked = hold, false
 	return hold
 }
 
 // useLock works under a lock for a while, or until the lock is lost.
-func (a *actor) useLock(c *contender, hold *lease.Hold, p holdersPlan) {
+func useLock(a *actor, c *contender, hold *lease.Hold, p holdersPlan) {
 	state := stateOf[contenders](a.simulation)
 	work := time.NewTimer(pick(a.random, 500*time.Millisecond, 3*time.Second, 12*time.Second, 30*time.Second) / time.Duration(1+p.Contenders/10)) // a crowd takes short turns
 	defer work.Stop()
@@ -220,7 +220,7 @@ var grantCheck = newCheck(check[grant]{
 })
 
 // checkGrant checks a new hold. The caller holds contenders.mu.
-func (w *simulation) checkGrant(c *contender, hold *lease.Hold) {
+func checkGrant(w *simulation, c *contender, hold *lease.Hold) {
 	if c.closed.Load() || hold.Context().Err() != nil {
 		return
 	}

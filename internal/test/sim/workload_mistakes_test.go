@@ -114,7 +114,7 @@ var _ = register(feature{
 	},
 	run: func(a *actor) {
 		for a.think(3 * time.Second) {
-			a.makeMistake(a.program().client, pick(a.random, settingOf[[]string](a.plan, "mistakes")...))
+			makeMistake(a, a.program().client, pick(a.random, settingOf[[]string](a.plan, "mistakes")...))
 		}
 	},
 })
@@ -127,7 +127,7 @@ var _ = register(feature{
 	},
 	verify: func(a *actor) {
 		a.insist("call a command that panics, and then a correct command", func() error {
-			return a.onNode(func(n *node.Node) error { return a.panicAndContinue(n) })
+			return a.onNode(func(n *node.Node) error { return panicAndContinue(a, n) })
 		})
 		a.mustView("read the stray rows", func(view *quorate.View) error {
 			for _, mistake := range strayRows.Range(view) {
@@ -139,7 +139,7 @@ var _ = register(feature{
 })
 
 // panicAndContinue returns an error unless a panic is reported as such, and the next call succeeds.
-func (a *actor) panicAndContinue(n *node.Node) error {
+func panicAndContinue(a *actor, n *node.Node) error {
 	if _, err := quorate.Do(a.ctx, n, badCommand{a.name, mistakePanic}); quorate.CodeOf(err) != quorate.CodePanicked {
 		return fmt.Errorf("the command that panics returns %v", err)
 	}
@@ -149,7 +149,7 @@ func (a *actor) panicAndContinue(n *node.Node) error {
 
 // makeMistake calls a bad operation, and then a correct command into which a kept Tx could write. The probes and the
 // other workloads show whether other calls are harmed.
-func (a *actor) makeMistake(on quorate.Executor, mistake string) {
+func makeMistake(a *actor, on quorate.Executor, mistake string) {
 	bad, result := badCommand{string(a.newID()), mistake}, mistakeResult{Mistake: mistake, Query: mistake != mistakeReenter && a.random.IntN(2) == 0}
 	ctx, cancel := context.WithTimeout(a.ctx, 5*blockTime)
 	defer cancel()

@@ -22,7 +22,7 @@ const (
 )
 
 // startProbes starts the probes of all machines. They end with the faults.
-func (w *simulation) startProbes() {
+func startProbes(w *simulation) {
 	for _, p := range w.machines {
 		for which, name := range probeNames {
 			random := source(w.plan.Seed, name+" probe "+host(p.index))
@@ -30,7 +30,7 @@ func (w *simulation) startProbes() {
 				for w.faultsDone.Err() == nil {
 					sleep(w.faultsDone, min(w.plan.pace(), 4)*(probeInterval+within(random, probeInterval/4)))
 					if l := p.running(); l != nil {
-						w.probe(l, which, random)
+						probe(w, l, which, random)
 					}
 				}
 			})
@@ -39,7 +39,7 @@ func (w *simulation) startProbes() {
 }
 
 // probe calls through a node until a call succeeds, or the node or the faults end.
-func (w *simulation) probe(l *process, which int, random *rand.Rand) {
+func probe(w *simulation, l *process, which int, random *rand.Rand) {
 	var padding []byte
 	if slices.Contains(w.plan.Kinds, largeLost) {
 		for range packetBytesMax {

@@ -90,11 +90,11 @@ func (q *queueClients) push(random *rand.Rand) {
 	ctx, cancel := context.WithTimeout(context.Background(), q.sim.plan.Load.Timeout)
 	defer cancel()
 	_, err := quorate.Do(ctx, l.node, enqueue{item})
-	one.outcome = l.outcomeOf(err)
+	one.outcome = outcomeOf(l, err)
 }
 
 // outcomeOf returns what the error of a call through a node says.
-func (l *process) outcomeOf(err error) outcome {
+func outcomeOf(l *process, err error) outcome {
 	switch {
 	case l.ended.Load() || quorate.OutcomeUnknown(err):
 		return unknown
@@ -147,7 +147,7 @@ func (q *queueClients) attempt(ctx context.Context, l *process, one *take, rando
 	}
 	a.until = min(a.began+wait, a.canceled, a.returned)
 	one.attempts = append(one.attempts, a)
-	switch outcome := l.outcomeOf(err); {
+	switch outcome := outcomeOf(l, err); {
 	case outcome == notApplied:
 	case outcome == answered && err == nil:
 		w.activateFeature("waiters")

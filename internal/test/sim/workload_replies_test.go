@@ -57,7 +57,7 @@ func (o *operation) recordAnswer(w *simulation, node int, got answer, floor uint
 	}
 	w.replySeen(got.Index)
 	if o.writes() {
-		w.durable(o)
+		checkDurable(w, o)
 	}
 }
 
@@ -96,7 +96,7 @@ func (o *operation) recordRefused(w *simulation, node int, said string) {
 }
 
 // hasMark reports whether the entry contains the mark of an operation.
-func (r logEntry) hasMark(token int64) bool {
+func hasMark(r logEntry, token int64) bool {
 	_, writes, err := entry.Read(r.data)
 	decoder := entry.NewWriteDecoder(writes, nil)
 	// A key of a table is its name, a zero byte and here an int64, whose first bit is flipped.
@@ -109,15 +109,15 @@ func (r logEntry) hasMark(token int64) bool {
 	return false
 }
 
-// durable checks the first reply of an operation when it arrives: the synced disks of a majority
+// checkDurable checks the first reply of an operation when it arrives: the synced disks of a majority
 // must hold an entry with its transaction, or a snapshot that covers it. The majority is that of the
 // configuration in the log before the entry, or of a later one. A destroyed disk counts with what it
 // held before.
-func (w *simulation) durable(o *operation) {
+func checkDurable(w *simulation, o *operation) {
 	entries, configurations := w.entriesOf(o.Answer.Index)
 	var short []string
 	for _, e := range entries {
-		if o.Answer.Code == "" && !e.hasMark(o.Token) {
+		if o.Answer.Code == "" && !hasMark(e, o.Token) {
 			continue
 		}
 		var before configuration

@@ -79,6 +79,6 @@ var _ = register(feature{
 			compare()
 		}
 		a.awaitRecovery()
-		a.awaitBackground(compare)
+		awaitBackground(a.simulation, compare)
 	},
 })

@@ -35,7 +35,7 @@ type sessionLink struct {
 	wasCut bool
 }
 
-func (w *simulation) newSessionLink(random *rand.Rand) *sessionLink {
+func newSessionLink(w *simulation, random *rand.Rand) *sessionLink {
 	k := &sessionLink{sim: w, ttl: w.plan.Locks.TTL}
 	k.turn.Store(random.Int64N(machinesMax))
 	return k
@@ -94,7 +94,7 @@ func (k *sessionLink) setCut(cut bool) {
 }
 
 // outageMax returns how much of a time without commits counts against a session: the tick before it, and one in its first entry.
-func (p plan) outageMax() time.Duration { return time.Second + 2*p.sampleStep() }
+func outageMax(p plan) time.Duration { return time.Second + 2*p.sampleStep() }
 
 // checkEnd checks that a session which is now seen to have expired has had its time.
 func (k *sessionLink) checkEnd() {
@@ -104,18 +104,18 @@ func (k *sessionLink) checkEnd() {
 	k.mu.Unlock()
 	w.stats.countSessions(0, 1)
 	least := k.ttl - time.Duration(float64(k.ttl)*clocksApart) - earlyMax
-	switch committing := w.timeline.committing(renewed, w.now(), w.plan.outageMax()); {
+	switch committing := w.timeline.committing(renewed, w.now(), outageMax(w.plan)); {
 	case w.now()-renewed < least:
 		w.fail("session-early", "a session with a TTL of %v has expired, and was renewed at %v", k.ttl, renewed)
 	case committing < least:
 		w.fail("session-outage", "a session with a TTL of %v has expired; since its renewal at %v the cluster has committed for %v", k.ttl, renewed, committing)
-	case !wasCut && !k.abandoned && w.plan.hasOnlyOutages():
+	case !wasCut && !k.abandoned && hasOnlyOutages(w.plan):
 		w.fail("session-outage", "a live session has expired without any fault but outages; it was renewed at %v", renewed)
 	}
 }
 
 // hasOnlyOutages reports whether nothing but an outage of all nodes keeps a call from being served quickly.
-func (p plan) hasOnlyOutages() bool {
+func hasOnlyOutages(p plan) bool {
 	for _, f := range p.Faults {
 		if f.Kind != outage {
 			return false
@@ -129,7 +129,7 @@ func (c *lockClients) abandonSessions(random *rand.Rand) {
 	w := c.sim
 	for number := 0; c.quit.Err() == nil && w.ctx.Err() == nil; number++ {
 		w.sleep(time.Millisecond + time.Duration(random.Int64N(int64(time.Second))))
-		k, key := w.newSessionLink(random), fmt.Sprint("entry", number)
+		k, key := newSessionLink(w, random), fmt.Sprint("entry", number)
 		k.abandoned = true
 		id, err := quorate.Do(c.quit, k, lease.Open{TTL: k.ttl})
 		if err != nil {
@@ -148,7 +148,7 @@ func (c *lockClients) abandonSessions(random *rand.Rand) {
 
 // awaitExpiryThrough abandons one session with an entry, calls meanwhile with the time at which its TTL ends, and then checks
 // its expiry through a given machine. It returns an error if the session or the entry cannot be created.
-func (w *simulation) awaitExpiryThrough(machine int64, meanwhile func(expiry time.Duration)) error {
+func awaitExpiryThrough(w *simulation, machine int64, meanwhile func(expiry time.Duration)) error {
 	k := &sessionLink{sim: w, ttl: w.plan.Locks.TTL, abandoned: true}
 	id, err := quorate.Do(w.faultsDone, k, lease.Open{TTL: k.ttl})
 	if err == nil {

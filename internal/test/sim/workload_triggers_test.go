@@ -59,7 +59,7 @@ var _ = register(feature{
 		}
 		a.awaitRecovery()
 		var runs map[string]int64
-		a.awaitBackground(func() (waiting []string) {
+		awaitBackground(a.simulation, func() (waiting []string) {
 			a.mustView("read the jobs", func(view *quorate.View) error {
 				waiting, runs = slices.Collect(dueJobs.Keys(view)), maps.Collect(jobRuns.Range(view))
 				return nil

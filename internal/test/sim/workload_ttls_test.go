@@ -106,11 +106,11 @@ func (l *leaseClients) check(node int, pick uint64, command bool) {
 	if !ok || reply.Err != nil {
 		return
 	}
-	seen := l.sim.lifetime(reply)
+	seen := lifetimeOf(l.sim, reply)
 	if seen.Found && gone != 0 {
 		l.sim.fail("expiry", "%s was gone at %v, and n%d returned it for a call sent at %v (command: %v)", one.name, gone, node, began, command)
 	}
-	l.sim.checkLife(one, began, seen)
+	checkLife(l.sim, one, began, seen)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !seen.Found && one.gone == 0 {
@@ -121,7 +121,7 @@ func (l *leaseClients) check(node int, pick uint64, command bool) {
 
 // checkLife checks that a key was found while it must exist, and not after it must be gone, and
 // that its remaining time fits its TTL. The check lasted from began until now.
-func (w *simulation) checkLife(one *timedKey, began time.Duration, seen lifetime) {
+func checkLife(w *simulation, one *timedKey, began time.Duration, seen lifetime) {
 	apart := func(d time.Duration) time.Duration { return time.Duration(float64(d) * clocksApart) }
 	if age := w.now() - one.called; seen.Left+age+apart(age)+earlyMax < one.ttl {
 		w.fail("early", "%s has a TTL of %v; %v after the request it has %v left (found: %v)", one.name, one.ttl, age, seen.Left, seen.Found)
@@ -142,13 +142,13 @@ func (l *leaseClients) ask(node int, operation any) (quorate.Reply, bool) {
 		return quorate.Reply{}, false
 	}
 	if replies[0].Err == nil {
-		l.sim.noteTime(operation, replies[0])
+		noteTime(l.sim, operation, replies[0])
 	}
 	return replies[0], true
 }
 
-// lifetime decodes the reply of hold, held or heldCommand.
-func (w *simulation) lifetime(reply quorate.Reply) (seen lifetime) {
+// lifetimeOf decodes the reply of hold, held or heldCommand.
+func lifetimeOf(w *simulation, reply quorate.Reply) (seen lifetime) {
 	if err := reply.Value.Into(&seen); err != nil {
 		w.fail("answers", "a lease is %v: %v", reply.Value, err)
 	}
@@ -169,9 +169,9 @@ type logTimes struct {
 }
 
 // noteTime records the log time of a reply.
-func (w *simulation) noteTime(operation any, reply quorate.Reply) {
+func noteTime(w *simulation, operation any, reply quorate.Reply) {
 	_, query := operation.(held)
-	one := moment{reply.Revision, query, w.lifetime(reply).Now}
+	one := moment{reply.Revision, query, lifetimeOf(w, reply).Now}
 	times := stateOf[logTimes](w)
 	times.mu.Lock()
 	defer times.mu.Unlock()
@@ -179,7 +179,7 @@ func (w *simulation) noteTime(operation any, reply quorate.Reply) {
 }
 
 // checkLogTime checks that log time never goes back. It is called after the run.
-func (w *simulation) checkLogTime() {
+func checkLogTime(w *simulation) {
 	if two := findTimeGoingBack(stateOf[logTimes](w).all); two != nil {
 		w.fail("time", "log time goes back: %+v", two)
 	}

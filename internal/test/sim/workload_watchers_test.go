@@ -31,7 +31,7 @@ type markWatcher struct {
 	revision atomic.Uint64
 }
 
-func (w *simulation) startWatchers() *watchers {
+func startWatchers(w *simulation) *watchers {
 	ctx, stop := context.WithCancel(w.ctx)
 	ws := &watchers{sim: w, stop: stop}
 	if !w.plan.runs("watches") {
@@ -41,7 +41,7 @@ func (w *simulation) startWatchers() *watchers {
 		m := &markWatcher{sim: w, random: rand.New(rand.NewPCG(w.plan.Seed, uint64(i))), seen: make(map[int64][]uint64), sizes: make(map[uint64]int)}
 		ws.all = append(ws.all, m)
 		var on quorate.Executor = m
-		if w.plan.routeOf(i) != routeEmbedded {
+		if routeOf(w.plan, i) != routeEmbedded {
 			on = w.programFor("watches").client
 		}
 		ws.running.Go(func() { m.run(ctx, on, pauseMax) })
