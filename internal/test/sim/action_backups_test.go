@@ -8,19 +8,19 @@ import (
 	"github.com/quorate/quorate/server"
 )
 
-var _ = register(feature{
-	name: "scheduled-backups", class: classAction,
-	draw: func(p *plan, r *rand.Rand) any { return pick(r, p.Safety/4, p.Safety/2, time.Hour) },
-	configure: func(l *process, config *server.Config) {
-		config.Backups = backup.Schedule{Store: l.backupLocation(), Every: settingOf[time.Duration](l.machine.sim.plan, "scheduled-backups")}
+var _ = Register(Feature{
+	Name: "scheduled-backups", Class: ClassAction,
+	Draw: func(p *Plan, r *rand.Rand) any { return Pick(r, p.Safety/4, p.Safety/2, time.Hour) },
+	Configure: func(l *Process, config *server.Config) {
+		config.Backups = backup.Schedule{Store: l.BackupLocation(), Every: SettingOf[time.Duration](l.Machine.World.Plan, "scheduled-backups")}
 	},
-	prepare: func(a *actor) {
-		a.insist("make the first backup", func() error {
-			r, err := backup.OpenAt(a.ctx, a.backupLocation(), service.Name(), backup.Point{})
+	Prepare: func(a *Actor) {
+		a.Insist("make the first backup", func() error {
+			r, err := backup.OpenAt(a.Ctx, a.BackupLocation(), Newer.Name(), backup.Point{})
 			if err != nil {
 				return err
 			}
-			a.activate()
+			a.Activate()
 			return r.Close()
 		})
 	},

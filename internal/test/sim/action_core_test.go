@@ -6,19 +6,19 @@ import (
 )
 
 // The faults of core plans that are actions of an operator.
-var _ = []*feature{
-	register(feature{name: "restarts", class: classAction, kinds: []kind{restart}}),
-	register(feature{name: "transfers", class: classAction, nodesMin: 2, kinds: []kind{transferLeader, transferLeader, staleProposal, higherTerm}}),
-	register(feature{
-		name: "membership", class: classAction, kinds: []kind{join, remove, move},
-		draw: func(p *plan, r *rand.Rand) any {
+var _ = []*Feature{
+	Register(Feature{Name: "restarts", Class: ClassAction, Kinds: []Kind{Restart}}),
+	Register(Feature{Name: "transfers", Class: ClassAction, NodesMin: 2, Kinds: []Kind{TransferLeader, TransferLeader, StaleProposal, HigherTerm}}),
+	Register(Feature{
+		Name: "membership", Class: ClassAction, Kinds: []Kind{Join, Remove, Move},
+		Draw: func(p *Plan, r *rand.Rand) any {
 			p.Members, p.Spares = true, 1+r.IntN(2)
 			return fmt.Sprint(p.Spares, " spare machines")
 		},
 	}),
-	register(feature{
-		name: "level-upgrade", class: classAction, kinds: []kind{newRelease, newRelease, oldRelease, finish},
-		draw: func(p *plan, _ *rand.Rand) any {
+	Register(Feature{
+		Name: "level-upgrade", Class: ClassAction, Kinds: []Kind{NewRelease, NewRelease, OldRelease, Finish},
+		Draw: func(p *Plan, _ *rand.Rand) any {
 			p.Levels = true
 			return nil
 		},

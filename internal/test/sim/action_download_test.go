@@ -10,24 +10,24 @@ import (
 )
 
 // A job reads one backup after the other over HTTP, and stores them slowly.
-var _ = register(feature{
-	name: "backup-download", class: classAction,
-	inject: func(a *actor, f fault, target *machine) {
-		for end, again := a.now()+f.For, true; again; again = a.think(time.Second) && a.now() < end {
-			floor := a.replySeen(0)
+var _ = Register(Feature{
+	Name: "backup-download", Class: ClassAction,
+	Inject: func(a *Actor, f Fault, target *Machine) {
+		for end, again := a.Now()+f.For, true; again; again = a.Think(time.Second) && a.Now() < end {
+			floor := a.ReplySeen(0)
 			if data, err := download(a, target, end); err == nil {
-				a.activate()
-				stateOf[downloadedBackups](a.simulation).Store(a.name, downloadedBackup{data, floor})
+				a.Activate()
+				StateOf[DownloadedBackups](a.World).Store(a.Name, DownloadedBackup{Data: data, Floor: floor})
 			}
 		}
 	},
 })
 
 // download reads a backup from a machine, at 256 KiB/s until a certain time.
-func download(a *actor, from *machine, slowUntil time.Duration) (*bytes.Buffer, error) {
-	ctx, cancel := context.WithTimeout(a.ctx, slowUntil-a.now()+time.Minute)
+func download(a *Actor, from *Machine, slowUntil time.Duration) (*bytes.Buffer, error) {
+	ctx, cancel := context.WithTimeout(a.Ctx, slowUntil-a.Now()+time.Minute)
 	defer cancel()
-	response, err := a.program().request(ctx, from.index, http.MethodGet, "/v1/backup", nil, "")
+	response, err := a.Program().Request(ctx, from.Index, http.MethodGet, "/v1/backup", nil, "")
 	if err != nil {
 		return nil, err
 	}
@@ -37,8 +37,8 @@ func download(a *actor, from *machine, slowUntil time.Duration) (*bytes.Buffer, 
 	}
 	data := new(bytes.Buffer)
 	for err == nil {
-		if a.now() < slowUntil {
-			a.wait(time.Second)
+		if a.Now() < slowUntil {
+			a.Wait(time.Second)
 		}
 		_, err = io.CopyN(data, response.Body, 256<<10)
 	}

@@ -17,40 +17,40 @@ type revokedHold struct {
 	Used, TTL time.Duration
 }
 
-var revokedCheck = newCheck(check[revokedHold]{
-	name: "lock-revoked", promise: 5, rule: "a holder learns within its TTL that it has lost its lock",
-	holds: func(e revokedHold) bool { return e.Used <= e.TTL }, sound: revokedHold{Used: 1, TTL: 2}, broken: revokedHold{Used: 3, TTL: 2},
+var revokedCheck = NewCheck(Check[revokedHold]{
+	Name: "lock-revoked", Promise: 5, Rule: "a holder learns within its TTL that it has lost its lock",
+	Holds: func(e revokedHold) bool { return e.Used <= e.TTL }, Sound: revokedHold{Used: 1, TTL: 2}, Broken: revokedHold{Used: 3, TTL: 2},
 })
 
 // The operator breaks or releases the lock of a live holder, or closes its session.
-var _ = register(feature{
-	name: "forced-release", class: classAction, needs: "locks",
-	inject: func(a *actor, _ fault, _ *machine) {
-		state := stateOf[contenders](a.simulation)
-		c, hold, claim := state.revokeAny()
-		for c == nil && a.wait(time.Second) {
-			c, hold, claim = state.revokeAny()
+var _ = Register(Feature{
+	Name: "forced-release", Class: ClassAction, Needs: "locks",
+	Inject: func(a *Actor, _ Fault, _ *Machine) {
+		state := StateOf[Contenders](a.World)
+		c, hold, claim := state.RevokeAny()
+		for c == nil && a.Wait(time.Second) {
+			c, hold, claim = state.RevokeAny()
 		}
 		if c == nil {
 			return
 		}
-		id := c.session.ID()
-		command := pick[any](a.random, lease.Break{Name: c.lock, Token: hold.Token()}, lease.Release{Name: c.lock, Session: id, Claim: claim}, lease.Close{Session: id})
+		id := c.Session.ID()
+		command := Pick[any](a.Random, lease.Break{Name: c.Lock, Token: hold.Token()}, lease.Release{Name: c.Lock, Session: id, Claim: claim}, lease.Close{Session: id})
 		if _, closes := command.(lease.Close); closes {
-			c.closed.Store(true)
+			c.Closed.Store(true)
 		}
-		call, err := service.Call(command)
+		call, err := Newer.Call(command)
 		if err != nil {
 			panic(err) // a mistake of the simulator
 		}
-		if reply := a.program().client.Execute(a.quit, []quorate.Call{call})[0]; reply.Err != nil || reply.Value.Equal(values.Bool(false)) {
+		if reply := a.Program().Client.Execute(a.Quit, []quorate.Call{call})[0]; reply.Err != nil || reply.Value.Equal(values.Bool(false)) {
 			return
 		}
-		a.activate()
-		a.logEvent("the operator has sent %T%+v", command, command)
-		ttl := settingOf[holdersPlan](a.plan, "locks").TTL
-		for since := a.now(); a.wait(time.Second) && hold.Context().Err() == nil; {
-			revokedCheck.on(a.simulation, revokedHold{id, c.closed.Load(), min(a.now()-since, a.observed().calm()), ttl})
+		a.Activate()
+		a.LogEvent("the operator has sent %T%+v", command, command)
+		ttl := SettingOf[HoldersPlan](a.Plan, "locks").TTL
+		for since := a.Now(); a.Wait(time.Second) && hold.Context().Err() == nil; {
+			revokedCheck.On(a.World, revokedHold{id, c.Closed.Load(), min(a.Now()-since, a.Observed().Calm()), ttl})
 		}
 	},
 })

@@ -3,24 +3,24 @@ package sim_test
 import "time"
 
 // A machine is switched off, and returns later with an empty disk.
-var _ = register(feature{
-	name: "new-disk", class: classAction, nodesMin: 3,
-	inject: func(a *actor, f fault, target *machine) {
-		if !a.lockMembers() {
+var _ = Register(Feature{
+	Name: "new-disk", Class: ClassAction, NodesMin: 3,
+	Inject: func(a *Actor, f Fault, target *Machine) {
+		if !a.LockMembers() {
 			return
 		}
-		defer a.unlockMembers()
-		target.exclusive(func() {
-			l := target.running()
-			if l == nil || !a.mayLose(l.id) {
+		defer a.UnlockMembers()
+		target.Exclusive(func() {
+			l := target.Running()
+			if l == nil || !a.MayLose(l.ID) {
 				return
 			}
-			a.activate()
-			target.crash(l, 0)
-			target.loseDisk(l.id)
-			a.wait(min(f.For, 20*time.Second+within(a.random, 5*time.Second)))
-			target.replaceDisk()
+			a.Activate()
+			target.Crash(l, 0)
+			target.LoseDisk(l.ID)
+			a.Wait(min(f.For, 20*time.Second+Within(a.Random, 5*time.Second)))
+			target.ReplaceDisk()
 		})
-		untilSilent(a.simulation)
+		UntilSilent(a.World)
 	},
 })

@@ -1,24 +1,24 @@
 package sim_test
 
 // The operator follows docs/operate/security.md: add the new password, update the clients, and remove the old password.
-var _ = register(feature{
-	name: "password-rotation", class: classAction,
-	inject: func(a *actor, f fault, _ *machine) {
-		state := stateOf[passwords](a.simulation)
-		if state.rotating.Swap(true) {
+var _ = Register(Feature{
+	Name: "password-rotation", Class: ClassAction,
+	Inject: func(a *Actor, f Fault, _ *Machine) {
+		state := StateOf[Passwords](a.World)
+		if state.Rotating.Swap(true) {
 			return
 		}
-		defer state.rotating.Store(false)
-		old := state.generation.Load()
-		if a.setUser(">"+passwordOf(old+1)) != nil {
+		defer state.Rotating.Store(false)
+		old := state.Generation.Load()
+		if a.SetUser(">"+PasswordOf(old+1)) != nil {
 			return
 		}
-		state.generation.Add(1)
-		a.wait(f.For / 4)
-		state.removed.Store(int64(a.now()))
-		if a.setUser("<"+passwordOf(old)) == nil {
-			a.logEvent("password %d is removed", old)
-			a.activate()
+		state.Generation.Add(1)
+		a.Wait(f.For / 4)
+		state.Removed.Store(int64(a.Now()))
+		if a.SetUser("<"+PasswordOf(old)) == nil {
+			a.LogEvent("password %d is removed", old)
+			a.Activate()
 		}
 	},
 })

@@ -8,16 +8,16 @@ import (
 )
 
 // priorities holds node.Config.LeaderPriority for the next start on each machine.
-type priorities [machinesMax]atomic.Int64
+type priorities [MachinesMax]atomic.Int64
 
 // The operator restarts a node with a priority above all others.
-var _ = register(feature{
-	name: "priorities", class: classAction, nodesMin: 2,
-	configure: func(l *process, config *server.Config) {
-		config.Node.LeaderPriority = int(stateOf[priorities](l.machine.sim)[l.machine.index].Load())
+var _ = Register(Feature{
+	Name: "priorities", Class: ClassAction, NodesMin: 2,
+	Configure: func(l *Process, config *server.Config) {
+		config.Node.LeaderPriority = int(StateOf[priorities](l.Machine.World)[l.Machine.Index].Load())
 	},
-	inject: func(a *actor, f fault, target *machine) {
-		target.restartWith(func() { stateOf[priorities](a.simulation)[target.index].Store(int64(f.At / time.Second)) })
-		a.activate()
+	Inject: func(a *Actor, f Fault, target *Machine) {
+		target.RestartWith(func() { StateOf[priorities](a.World)[target.Index].Store(int64(f.At / time.Second)) })
+		a.Activate()
 	},
 })

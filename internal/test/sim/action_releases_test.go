@@ -15,69 +15,69 @@ import (
 	"github.com/quorate/quorate/rows"
 )
 
-var _ = register(feature{
-	name: "releases", class: classAction,
-	draw: func(_ *plan, r *rand.Rand) any { return drawReleases(r) },
-	inject: func(a *actor, f fault, _ *machine) {
-		d := a.releases()
-		for d.rolling.Swap(true) {
-			if !a.wait(time.Second) {
+var _ = Register(Feature{
+	Name: "releases", Class: ClassAction,
+	Draw: func(_ *Plan, r *rand.Rand) any { return DrawReleases(r) },
+	Inject: func(a *Actor, f Fault, _ *Machine) {
+		d := a.Releases()
+		for d.Rolling.Swap(true) {
+			if !a.Wait(time.Second) {
 				return
 			}
 		}
-		defer d.rolling.Store(false)
-		for len(unfinishedWork(a.simulation)) > 0 {
-			if !a.wait(time.Second) {
+		defer d.Rolling.Store(false)
+		for len(UnfinishedWork(a.World)) > 0 {
+			if !a.Wait(time.Second) {
 				return
 			}
 		}
 		rollOut(a, f)
 	},
-	run: callNewCommands,
+	Run: callNewCommands,
 })
 
 // rollOut installs the next release or skips one. Halfway, it pauses for the duration of the fault, and may roll back.
-func rollOut(a *actor, f fault) {
-	d := a.releases()
-	if late := d.current(); d.refused.Load() && late.from != late.to { // without a leader, the refusal has followed the rollout
-		deploy(a, late.from, a.random.Perm(len(a.machines)))
-		d.target.Store(d.base.Load())
+func rollOut(a *Actor, f Fault) {
+	d := a.Releases()
+	if late := d.Current(); d.Refused.Load() && late.From != late.To { // without a leader, the refusal has followed the rollout
+		deploy(a, late.From, a.Random.Perm(len(a.Machines)))
+		d.Target.Store(d.Base.Load())
 	}
-	d.base.Store(d.target.Load())
-	d.target.Store(min(d.base.Load()+pick[int64](a.random, 1, 1, 2), releasesMax))
-	d.irreversible.Store(false)
-	d.refused.Store(false)
-	r := d.current()
-	d.rollouts.Store(r, nil)
-	a.logEvent("release %d replaces release %d", r.to.Number, r.from.Number)
-	a.activate()
-	r.to.broken.Store(r.to.Faulty)
-	defer r.to.broken.Store(false)
+	d.Base.Store(d.Target.Load())
+	d.Target.Store(min(d.Base.Load()+Pick[int64](a.Random, 1, 1, 2), ReleasesMax))
+	d.Irreversible.Store(false)
+	d.Refused.Store(false)
+	r := d.Current()
+	d.Rollouts.Store(r, nil)
+	a.LogEvent("release %d replaces release %d", r.To.Number, r.From.Number)
+	a.Activate()
+	r.To.Broken.Store(r.To.Faulty)
+	defer r.To.Broken.Store(false)
 
-	order := a.random.Perm(len(a.machines))
-	first := order[:1+a.random.IntN(max(1, len(order)-1))]
-	deploy(a, r.to, first)
-	a.wait(f.For)
-	if a.random.IntN(3) == 0 && !r.lacksDeclarations() {
-		deploy(a, r.from, first)
+	order := a.Random.Perm(len(a.Machines))
+	first := order[:1+a.Random.IntN(max(1, len(order)-1))]
+	deploy(a, r.To, first)
+	a.Wait(f.For)
+	if a.Random.IntN(3) == 0 && !r.LacksDeclarations() {
+		deploy(a, r.From, first)
 	}
-	deploy(a, r.to, order)
-	if d.refused.Load() {
-		deploy(a, r.from, order)
-		d.target.Store(d.base.Load())
-	} else if r.to.Faulty && !stateOf[faultyRow](a.simulation).repaired.Load() && a.wait(5*time.Second) {
+	deploy(a, r.To, order)
+	if d.Refused.Load() {
+		deploy(a, r.From, order)
+		d.Target.Store(d.Base.Load())
+	} else if r.To.Faulty && !StateOf[faultyRow](a.World).repaired.Load() && a.Wait(5*time.Second) {
 		rollBackFaulty(a, r)
 	}
 }
 
 // deploy restarts machines with a release, one after the other.
-func deploy(a *actor, r *release, order []int) {
+func deploy(a *Actor, r *Release, order []int) {
 	for _, i := range order {
-		installed := &a.releases().installed[i]
+		installed := &a.Releases().Installed[i]
 		if installed.Load() != int64(r.Number) {
-			a.logEvent("n%d gets release %d", i, r.Number)
-			a.machines[i].restartWith(func() { installed.Store(int64(r.Number)) })
-			a.wait(between(a.random, 200*time.Millisecond, 3*time.Second))
+			a.LogEvent("n%d gets release %d", i, r.Number)
+			a.Machines[i].RestartWith(func() { installed.Store(int64(r.Number)) })
+			a.Wait(Between(a.Random, 200*time.Millisecond, 3*time.Second))
 		}
 	}
 }
@@ -88,36 +88,36 @@ type faultyRollout struct {
 	Refused    bool
 }
 
-var rollbackCheck = newCheck(check[faultyRollout]{
-	name: "rollback", promise: 10, rule: "a release whose migration cannot finish can be rolled back",
-	holds: func(e faultyRollout) bool { return !e.Refused }, broken: faultyRollout{Refused: true},
+var rollbackCheck = NewCheck(Check[faultyRollout]{
+	Name: "rollback", Promise: 10, Rule: "a release whose migration cannot finish can be rolled back",
+	Holds: func(e faultyRollout) bool { return !e.Refused }, Broken: faultyRollout{Refused: true},
 })
 
 // rollBackFaulty tries the old release on the leader, if the faulty function has kept a migration from finishing.
-func rollBackFaulty(a *actor, r rollout) {
-	o := a.observed()
-	stuck := o.statuses[o.leader].Migrations
-	if len(stuck) == 0 || o.calm() < 2*time.Second || o.full != 0 {
+func rollBackFaulty(a *Actor, r Rollout) {
+	o := a.Observed()
+	stuck := o.Statuses[o.Leader].Migrations
+	if len(stuck) == 0 || o.Calm() < 2*time.Second || o.Full != 0 {
 		return
 	}
-	leader := []int{o.leader.machine.index}
-	deploy(a, r.from, leader)
-	rollbackCheck.on(a.simulation, faultyRollout{stuck, a.releases().irreversible.Load()})
-	deploy(a, r.to, leader)
-	if a.plan.has("row-repairs") {
+	leader := []int{o.Leader.Machine.Index}
+	deploy(a, r.From, leader)
+	rollbackCheck.On(a.World, faultyRollout{stuck, a.Releases().Irreversible.Load()})
+	deploy(a, r.To, leader)
+	if a.Plan.Has("row-repairs") {
 		repairFaultyRow(a, stuck)
 	}
 }
 
 // callNewCommands calls the newest command of each node through that node.
-func callNewCommands(a *actor) {
-	for a.wait(time.Second) {
-		l := pick(a.random, a.machines...).running()
+func callNewCommands(a *Actor) {
+	for a.Wait(time.Second) {
+		l := Pick(a.Random, a.Machines...).Running()
 		if l == nil {
 			continue
 		}
-		if added := bridge.Extensions[*release](l.service)[0].added; len(added) > 0 {
-			_, _ = quorate.Do(a.quit, l.node, added[len(added)-1].command) // the check of elections judges the effect
+		if added := bridge.Extensions[*Release](l.Service)[0].Added; len(added) > 0 {
+			_, _ = quorate.Do(a.Quit, l.Node, added[len(added)-1].Command) // the check of elections judges the effect
 		}
 	}
 }
@@ -128,26 +128,26 @@ type faultyRow struct{ repaired atomic.Bool }
 var failedRowName = regexp.MustCompile(`row ("[^"]*") of table "([^"]*)"`)
 
 // repairFaultyRow repairs the row that the status names. The checks of rows and of background work judge the result.
-func repairFaultyRow(a *actor, stuck []node.MigrationStatus) {
+func repairFaultyRow(a *Actor, stuck []node.MigrationStatus) {
 	name := failedRowName.FindStringSubmatch(fmt.Sprint(stuck))
-	l := a.newerNode(a.random.IntN(len(a.machines)))
+	l := a.NewerNode(a.Random.IntN(len(a.Machines)))
 	if name == nil || l == nil {
 		return
 	}
-	editor, key := rows.New(l.node, nil), rows.Key{Table: name[2], Key: []byte(name[1])}
+	editor, key := rows.New(l.Node, nil), rows.Key{Table: name[2], Key: []byte(name[1])}
 	var change rows.Change
-	line, err := editor.Get(a.ctx, key)
+	line, err := editor.Get(a.Ctx, key)
 	if err == nil {
 		err = json.Unmarshal(line, &change)
 	}
 	if err == nil {
-		stateOf[faultyRow](a.simulation).repaired.Store(true)
+		StateOf[faultyRow](a.World).repaired.Store(true)
 		change.Version = max(change.Version, 1)
 		change.Row = bytes.Replace(change.Row, []byte("false"), []byte("true"), 1)
-		_, err = editor.Put(a.ctx, a.newID(), key, change)
+		_, err = editor.Put(a.Ctx, a.NewID(), key, change)
 	}
-	a.logEvent("the operator has repaired %s: %v", name[0], err)
+	a.LogEvent("the operator has repaired %s: %v", name[0], err)
 	if err == nil {
-		a.wait(5 * time.Second) // the function is still faulty
+		a.Wait(5 * time.Second) // the function is still faulty
 	}
 }

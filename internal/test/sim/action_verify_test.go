@@ -6,11 +6,11 @@ import (
 )
 
 // The operator verifies the cluster through any node, again and again.
-var _ = register(feature{
-	name: "verify", class: classAction,
-	inject: func(a *actor, f fault, target *machine) {
-		for end, again := a.now()+f.For, true; again; again = a.think(2*time.Second) && a.now() < end {
-			if l := target.running(); l != nil {
+var _ = Register(Feature{
+	Name: "verify", Class: ClassAction,
+	Inject: func(a *Actor, f Fault, target *Machine) {
+		for end, again := a.Now()+f.For, true; again; again = a.Think(2*time.Second) && a.Now() < end {
+			if l := target.Running(); l != nil {
 				verifyThrough(a, l)
 			}
 		}
@@ -18,20 +18,20 @@ var _ = register(feature{
 })
 
 // verifyThrough calls Node.Verify, and checks that it blames only damaged machines.
-func verifyThrough(a *actor, l *process) {
-	ctx, cancel := context.WithTimeout(a.quit, time.Minute)
+func verifyThrough(a *Actor, l *Process) {
+	ctx, cancel := context.WithTimeout(a.Quit, time.Minute)
 	defer cancel()
-	v, err := l.node.Verify(ctx)
+	v, err := l.Node.Verify(ctx)
 	if err != nil {
 		return
 	}
-	a.activate()
-	checkComparison(a.simulation, l, v.Comparison)
+	a.Activate()
+	CheckComparison(a.World, l, v.Comparison)
 	for _, m := range v.Members {
 		for _, found := range m.Found {
-			p := a.machineOf(m.ID)
+			p := a.MachineOf(m.ID)
 			// The text does not tell a suspicion from damage.
-			alarmCheck.on(a.simulation, alarm{p.index, "Verify finds: " + found, p.mayHaveDamage() || maySuspect(a.simulation)})
+			AlarmCheck.On(a.World, Alarm{Node: p.Index, Report: "Verify finds: " + found, Justified: p.MayHaveDamage() || MaySuspect(a.World)})
 		}
 	}
 }

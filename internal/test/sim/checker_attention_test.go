@@ -13,22 +13,22 @@ type lastingConcerns struct {
 	After time.Duration
 }
 
-var attentionCheck = newCheck(check[lastingConcerns]{
-	name: "attention", promise: 8, rule: "each item that needs attention ends after its cause",
-	holds: func(e lastingConcerns) bool { return len(e.Items) == 0 || e.After <= backgroundMax },
-	sound: lastingConcerns{After: time.Hour}, broken: lastingConcerns{[]node.Concern{{Kind: "no_leader"}}, time.Hour},
+var attentionCheck = NewCheck(Check[lastingConcerns]{
+	Name: "attention", Promise: 8, Rule: "each item that needs attention ends after its cause",
+	Holds: func(e lastingConcerns) bool { return len(e.Items) == 0 || e.After <= BackgroundMax },
+	Sound: lastingConcerns{After: time.Hour}, Broken: lastingConcerns{[]node.Concern{{Kind: "no_leader"}}, time.Hour},
 })
 
-var _ = register(feature{
-	name: "attention", class: classChecker,
-	verify: func(a *actor) {
-		for began := a.now(); a.ctx.Err() == nil; a.sleep(time.Second) {
-			l := pick(a.random, a.survivors()...).running()
+var _ = Register(Feature{
+	Name: "attention", Class: ClassChecker,
+	Verify: func(a *Actor) {
+		for began := a.Now(); a.Ctx.Err() == nil; a.Sleep(time.Second) {
+			l := Pick(a.Random, a.Survivors()...).Running()
 			if l == nil {
 				return // the check of liveness reports that
 			}
-			items := slices.DeleteFunc(l.node.Status(a.ctx).Attention, func(c node.Concern) bool { return outlastsFaults(a.simulation, c) })
-			if len(items) == 0 || !attentionCheck.on(a.simulation, lastingConcerns{items, a.now() - began}) {
+			items := slices.DeleteFunc(l.Node.Status(a.Ctx).Attention, func(c node.Concern) bool { return outlastsFaults(a.World, c) })
+			if len(items) == 0 || !attentionCheck.On(a.World, lastingConcerns{items, a.Now() - began}) {
 				return
 			}
 		}
@@ -36,16 +36,16 @@ var _ = register(feature{
 })
 
 // outlastsFaults reports whether the cause of an item may remain when the faults have ended.
-func outlastsFaults(w *simulation, c node.Concern) bool {
+func outlastsFaults(w *World, c node.Concern) bool {
 	switch c.Kind {
 	case "disk_low", "upgrade_due": // settings of the plan
 		return true
 	case "clocks_apart", "backup_late", "backup_log_late": // nobody corrects the clocks
 		return true
 	case "member_unreached":
-		return len(w.survivors()) < len(w.machines)
+		return len(w.Survivors()) < len(w.Machines)
 	case "repaired", "damage", "members_differ": // the checks of damage have their own time limits
-		return w.hasInjury(func(*injury) bool { return true })
+		return w.HasInjury(func(*Injury) bool { return true })
 	}
 	return false
 }

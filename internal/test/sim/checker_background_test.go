@@ -2,15 +2,15 @@ package sim_test
 
 import "fmt"
 
-var _ = register(feature{
-	name: "background", class: classChecker,
-	verify: func(a *actor) {
-		awaitBackground(a.simulation, func() []string {
-			work, o := unfinishedWork(a.simulation), a.observed()
-			if backups := o.statuses[o.leader].Backups; backups != nil && backups.Error != "" {
+var _ = Register(Feature{
+	Name: "background", Class: ClassChecker,
+	Verify: func(a *Actor) {
+		AwaitBackground(a.World, func() []string {
+			work, o := UnfinishedWork(a.World), a.Observed()
+			if backups := o.Statuses[o.Leader].Backups; backups != nil && backups.Error != "" {
 				work = append(work, "backups: "+backups.Error)
 			}
-			for _, job := range o.statuses[o.leader].Jobs {
+			for _, job := range o.Statuses[o.Leader].Jobs {
 				if job.Error != "" {
 					work = append(work, fmt.Sprintf("job: %+v", job))
 				}
@@ -20,13 +20,13 @@ var _ = register(feature{
 	},
 })
 
-// unfinishedWork returns the reasons why an operator would not roll out another release yet.
-func unfinishedWork(w *simulation) (work []string) {
-	o := w.observed()
-	for _, p := range w.survivors() {
-		s, runs := o.statuses[p.running()]
+// UnfinishedWork returns the reasons why an operator would not roll out another release yet.
+func UnfinishedWork(w *World) (work []string) {
+	o := w.Observed()
+	for _, p := range w.Survivors() {
+		s, runs := o.Statuses[p.Running()]
 		if !runs || s.NotReady != "" || len(s.Migrations)+len(s.Indexes) > 0 {
-			work = append(work, fmt.Sprintf("n%d: runs %v, %q, migrations %+v, indexes %+v", p.index, runs, s.NotReady, s.Migrations, s.Indexes))
+			work = append(work, fmt.Sprintf("n%d: runs %v, %q, migrations %+v, indexes %+v", p.Index, runs, s.NotReady, s.Migrations, s.Indexes))
 		}
 	}
 	return work

@@ -19,31 +19,31 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// downloadedBackup is a complete backup, and the revision that was acknowledged before it was requested.
-type downloadedBackup struct {
-	data  io.Reader
-	floor uint64
+// DownloadedBackup is a complete backup, and the revision that was acknowledged before it was requested.
+type DownloadedBackup struct {
+	Data  io.Reader
+	Floor uint64
 }
 
-// downloadedBackups has the newest downloadedBackup of each actor, by its name.
-type downloadedBackups struct{ sync.Map }
+// DownloadedBackups has the newest DownloadedBackup of each actor, by its name.
+type DownloadedBackups struct{ sync.Map }
 
-// restorePoint is a state that a leader has had.
-type restorePoint struct {
+// RestorePoint is a state that a leader has had.
+type RestorePoint struct {
 	At              time.Duration
 	Index, Revision uint64
-	// release can open that state.
-	release *release
+	// Release can open that state.
+	Release *Release
 }
 
 // restorePoints holds one point for each second with a commit.
 type restorePoints struct {
 	mu  sync.Mutex
-	all []restorePoint
+	all []RestorePoint
 }
 
-// restoredState compares a backup with the marks that the cluster had.
-type restoredState struct {
+// RestoredState compares a backup with the marks that the cluster had.
+type RestoredState struct {
 	Source string
 	Err    error
 	// Revision is that of the backup. It must lie between Least and Most.
@@ -52,78 +52,80 @@ type restoredState struct {
 	Wrong []int64
 }
 
-var restoreCheck = newCheck(check[restoredState]{
-	name: "restorable", promise: 9, rule: "a backup restores exactly the state of its moment",
-	holds: func(e restoredState) bool {
+// RestoreCheck judges each backup that is opened or restored.
+var RestoreCheck = NewCheck(Check[RestoredState]{
+	Name: "restorable", Promise: 9, Rule: "a backup restores exactly the state of its moment",
+	Holds: func(e RestoredState) bool {
 		return e.Err == nil && e.Least <= e.Revision && e.Revision <= e.Most && len(e.Wrong) == 0
 	},
-	sound: restoredState{Revision: 5, Least: 5, Most: 5}, broken: restoredState{Revision: 5, Least: 5, Most: 5, Wrong: []int64{3}},
+	Sound: RestoredState{Revision: 5, Least: 5, Most: 5}, Broken: RestoredState{Revision: 5, Least: 5, Most: 5, Wrong: []int64{3}},
 })
 
-var _ = register(feature{
-	name: "restorable", class: classChecker,
-	observe: func(w *simulation) func(*observation) {
-		points, last := stateOf[restorePoints](w), restorePoint{At: formingTime}
-		return func(o *observation) {
-			stateOf[displacedEntries](w).observe(o)
-			if s := o.statuses[o.leader]; s.AppliedIndex > last.Index && o.now > last.At+time.Second && !w.resting.Load() {
-				last = restorePoint{o.now, s.AppliedIndex, s.Revision, w.releases().forRestore()}
+var _ = Register(Feature{
+	Name: "restorable", Class: ClassChecker,
+	Observe: func(w *World) func(*Observation) {
+		points, last := StateOf[restorePoints](w), RestorePoint{At: FormingTime}
+		return func(o *Observation) {
+			StateOf[DisplacedEntries](w).observe(o)
+			if s := o.Statuses[o.Leader]; s.AppliedIndex > last.Index && o.Now > last.At+time.Second && !w.Resting.Load() {
+				last = RestorePoint{o.Now, s.AppliedIndex, s.Revision, w.Releases().ForRestore()}
 				points.mu.Lock()
 				defer points.mu.Unlock()
 				points.all = append(points.all, last)
 			}
 		}
 	},
-	verify: func(a *actor) {
-		backups, final := stateOf[downloadedBackups](a.simulation), new(bytes.Buffer)
-		backups.Store(a.name, downloadedBackup{final, a.replySeen(0)})
-		a.insist("make a backup", func() error {
+	Verify: func(a *Actor) {
+		backups, final := StateOf[DownloadedBackups](a.World), new(bytes.Buffer)
+		backups.Store(a.Name, DownloadedBackup{final, a.ReplySeen(0)})
+		a.Insist("make a backup", func() error {
 			final.Reset()
-			return a.onNode(func(n *node.Node) error { return n.Backup(a.ctx, final) })
+			return a.OnNode(func(n *node.Node) error { return n.Backup(a.Ctx, final) })
 		})
 		for name, stored := range backups.Range {
-			one := stored.(downloadedBackup)
-			checkBackup(a.simulation, one.data, restoredState{Source: name.(string), Least: one.floor, Most: math.MaxUint64})
+			one := stored.(DownloadedBackup)
+			checkBackup(a.World, one.Data, RestoredState{Source: name.(string), Least: one.Floor, Most: math.MaxUint64})
 		}
 	},
 })
 
-// drawRestorePoint returns a point of the run, or false if there is none. Recent points are more likely.
-func drawRestorePoint(w *simulation, r *rand.Rand) (restorePoint, bool) {
-	points := stateOf[restorePoints](w)
+// DrawRestorePoint returns a point of the run, or false if there is none. Recent points are more likely.
+func DrawRestorePoint(w *World, r *rand.Rand) (RestorePoint, bool) {
+	points := StateOf[restorePoints](w)
 	points.mu.Lock()
 	defer points.mu.Unlock()
 	if len(points.all) == 0 {
-		return restorePoint{}, false
+		return RestorePoint{}, false
 	}
 	return points.all[max(r.IntN(len(points.all)), r.IntN(len(points.all)))], true
 }
 
-func openAt(w *simulation, point restorePoint) (*backup.Reader, error) {
-	return backup.OpenAt(w.ctx, w.backupLocation(), service.Name(), backup.Point{Index: point.Index + 1})
+// OpenAt opens the scheduled backups at a point.
+func OpenAt(w *World, point RestorePoint) (*backup.Reader, error) {
+	return backup.OpenAt(w.Ctx, w.BackupLocation(), Newer.Name(), backup.Point{Index: point.Index + 1})
 }
 
-// checkPoint checks that a point of a stopped cluster can be restored, and reports whether it can.
-func checkPoint(w *simulation, point restorePoint) bool {
-	state := restoredState{Source: fmt.Sprintf("index %d, at %v", point.Index, point.At), Least: point.Revision, Most: point.Revision}
-	r, err := openAt(w, point)
-	if stateOf[displacedEntries](w).explain(err) {
-		w.logEvent("full disks have left a gap before %s", state.Source)
+// CheckPoint checks that a point of a stopped cluster can be restored, and reports whether it can.
+func CheckPoint(w *World, point RestorePoint) bool {
+	state := RestoredState{Source: fmt.Sprintf("index %d, at %v", point.Index, point.At), Least: point.Revision, Most: point.Revision}
+	r, err := OpenAt(w, point)
+	if StateOf[DisplacedEntries](w).Explain(err) {
+		w.LogEvent("full disks have left a gap before %s", state.Source)
 		return false
 	}
 	if err != nil {
 		state.Err = err
-		return restoreCheck.on(w, state)
+		return RestoreCheck.On(w, state)
 	}
 	defer r.Close()
 	return checkBackup(w, r, state)
 }
 
 // checkBackup compares the marks in a backup with the final marks up to its revision.
-func checkBackup(w *simulation, from io.Reader, state restoredState) bool {
+func checkBackup(w *World, from io.Reader, state RestoredState) bool {
 	var restored map[int64][]uint64
 	restored, state.Revision, state.Err = exportMarks(from)
-	for token, revisions := range w.effects {
+	for token, revisions := range w.Effects {
 		if revisions[0] > state.Revision {
 			revisions = nil
 		}
@@ -133,13 +135,13 @@ func checkBackup(w *simulation, from io.Reader, state restoredState) bool {
 		delete(restored, token)
 	}
 	state.Wrong = slices.AppendSeq(state.Wrong, maps.Keys(restored))
-	return restoreCheck.on(w, state)
+	return RestoreCheck.On(w, state)
 }
 
 // exportMarks returns the marks and the revision of a backup.
 func exportMarks(from io.Reader) (marks map[int64][]uint64, revision uint64, err error) {
 	var lines bytes.Buffer
-	if err := node.ExportRows(service, onDisk(vfs.NewMem()), from, &lines); err != nil {
+	if err := node.ExportRows(Newer, OnDisk(vfs.NewMem()), from, &lines); err != nil {
 		return nil, 0, err
 	}
 	marks = make(map[int64][]uint64)
@@ -153,7 +155,7 @@ func exportMarks(from io.Reader) (marks map[int64][]uint64, revision uint64, err
 		case bytes.HasPrefix(text, []byte(`{"revision":`)):
 			err = errors.Join(err, json.Unmarshal(text, &line))
 			revision = line.Revision
-		case bytes.HasPrefix(text, []byte(`{"table":"`+markName+`"`)):
+		case bytes.HasPrefix(text, []byte(`{"table":"`+MarkName+`"`)):
 			err = errors.Join(err, json.Unmarshal(text, &line))
 			marks[line.Key] = line.Row
 		}

@@ -15,9 +15,9 @@ type ownWrite struct {
 	Wrote, Read int64
 }
 
-var ownWriteCheck = newCheck(check[ownWrite]{
-	name: "own-write", promise: 2, rule: "a stale read sees the write that its node has acknowledged",
-	holds: func(e ownWrite) bool { return e.Read >= e.Wrote }, sound: ownWrite{Wrote: 2, Read: 2}, broken: ownWrite{Wrote: 2, Read: 1},
+var ownWriteCheck = NewCheck(Check[ownWrite]{
+	Name: "own-write", Promise: 2, Rule: "a stale read sees the write that its node has acknowledged",
+	Holds: func(e ownWrite) bool { return e.Read >= e.Wrote }, Sound: ownWrite{Wrote: 2, Read: 2}, Broken: ownWrite{Wrote: 2, Read: 1},
 })
 
 // commitDelay is the shortest time for which those reads have waited on a node, and the longest delay of a message.
@@ -26,41 +26,41 @@ type commitDelay struct {
 	Least, Message time.Duration
 }
 
-var commitDelayCheck = newCheck(check[commitDelay]{
-	name: "commit-delay", promise: 8, rule: "a follower learns of a commit within a message delay",
-	holds: func(e commitDelay) bool { return e.Least <= e.Message },
-	sound: commitDelay{Message: time.Millisecond}, broken: commitDelay{Least: 50 * time.Millisecond, Message: time.Millisecond},
+var commitDelayCheck = NewCheck(Check[commitDelay]{
+	Name: "commit-delay", Promise: 8, Rule: "a follower learns of a commit within a message delay",
+	Holds: func(e commitDelay) bool { return e.Least <= e.Message },
+	Sound: commitDelay{Message: time.Millisecond}, Broken: commitDelay{Least: 50 * time.Millisecond, Message: time.Millisecond},
 })
 
-var _ = register(feature{name: "commits", class: classChecker, verify: func(a *actor) {
-	for _, p := range a.survivors() {
-		if l := p.running(); l != nil {
+var _ = Register(Feature{Name: "commits", Class: ClassChecker, Verify: func(a *Actor) {
+	for _, p := range a.Survivors() {
+		if l := p.Running(); l != nil {
 			readOwnWrites(a, l)
 		}
 	}
-	if a.plan.has("redis") {
+	if a.Plan.Has("redis") {
 		wakeBlockedClient(a)
 	}
 }})
 
-func readOwnWrites(a *actor, l *process) {
+func readOwnWrites(a *Actor, l *Process) {
 	const tries = 4
 	var delays []time.Duration
 	for range tries {
-		wrote, err := quorate.Do(a.ctx, l.node, kv.Inc{Key: "own"})
-		if err != nil || l.node.Health() != nil {
+		wrote, err := quorate.Do(a.Ctx, l.Node, kv.Inc{Key: "own"})
+		if err != nil || l.Node.Health() != nil {
 			return // other checks say whether the node must serve
 		}
-		began := a.now()
-		read, err := quorate.Ask(a.ctx, l.node, kv.Get{Key: "own"}, quorate.Stale(time.Hour))
-		if err != nil && quorate.CodeOf(err) != quorate.CodeNotFound || l.node.Health() != nil {
+		began := a.Now()
+		read, err := quorate.Ask(a.Ctx, l.Node, kv.Get{Key: "own"}, quorate.Stale(time.Hour))
+		if err != nil && quorate.CodeOf(err) != quorate.CodeNotFound || l.Node.Health() != nil {
 			return
 		}
-		ownWriteCheck.on(a.simulation, ownWrite{l.machine.index, wrote, read.Int()})
-		delays = append(delays, a.now()-began)
+		ownWriteCheck.On(a.World, ownWrite{l.Machine.Index, wrote, read.Int()})
+		delays = append(delays, a.Now()-began)
 	}
-	if p := a.plan; !p.has("bandwidth") && !p.has("unequal-disks") { // otherwise the entry itself may be late
-		commitDelayCheck.on(a.simulation, commitDelay{l.machine.index, slices.Min(delays), p.Links.Delay + p.Links.Jitter})
+	if p := a.Plan; !p.Has("bandwidth") && !p.Has("unequal-disks") { // otherwise the entry itself may be late
+		commitDelayCheck.On(a.World, commitDelay{l.Machine.Index, slices.Min(delays), p.Links.Delay + p.Links.Jitter})
 	}
 }
 
@@ -71,34 +71,34 @@ type wakeUp struct {
 	Served bool
 }
 
-var wakeUpCheck = newCheck(check[wakeUp]{
-	name: "wake-up", promise: 8, rule: "a blocked Redis client gets an element that is pushed through any node",
-	holds: func(e wakeUp) bool { return e.Served || e.After < 3*time.Second }, // the push itself may have been late
-	sound: wakeUp{Served: true}, broken: wakeUp{After: 4 * time.Second},
+var wakeUpCheck = NewCheck(Check[wakeUp]{
+	Name: "wake-up", Promise: 8, Rule: "a blocked Redis client gets an element that is pushed through any node",
+	Holds: func(e wakeUp) bool { return e.Served || e.After < 3*time.Second }, // the push itself may have been late
+	Sound: wakeUp{Served: true}, Broken: wakeUp{After: 4 * time.Second},
 })
 
 // wakeBlockedClient blocks a client on so few keys that its node polls them, or on so many that it follows the changes.
-func wakeBlockedClient(a *actor) {
-	worker, pusher := &redisClient{actor: a}, &redisClient{actor: a}
-	defer worker.disconnect()
-	defer pusher.disconnect()
-	keys := make([]string, pick(a.random, 1, 20, 20))
+func wakeBlockedClient(a *Actor) {
+	worker, pusher := &RedisClient{Actor: a}, &RedisClient{Actor: a}
+	defer worker.Disconnect()
+	defer pusher.Disconnect()
+	keys := make([]string, Pick(a.Random, 1, 20, 20))
 	for i := range keys {
 		keys[i] = fmt.Sprint("blocked/", i)
 	}
-	if worker.connect() != nil || pusher.connect() != nil {
+	if worker.Connect() != nil || pusher.Connect() != nil {
 		return // a limit may refuse them
 	}
 	pushed := make(chan time.Duration, 1)
 	go func() {
 		defer close(pushed)
-		a.sleep(time.Second)
-		if _, err := pusher.call([]string{"RPUSH", keys[0], "element"}); err == nil {
-			pushed <- a.now()
+		a.Sleep(time.Second)
+		if _, err := pusher.Call([]string{"RPUSH", keys[0], "element"}); err == nil {
+			pushed <- a.Now()
 		}
 	}()
-	reply, err := worker.call(slices.Concat([]string{"BLPOP"}, keys, []string{"6"}))
+	reply, err := worker.Call(slices.Concat([]string{"BLPOP"}, keys, []string{"6"}))
 	if at, ok := <-pushed; ok && err == nil {
-		wakeUpCheck.on(a.simulation, wakeUp{len(keys), a.now() - at, !reply.IsNull()})
+		wakeUpCheck.On(a.World, wakeUp{len(keys), a.Now() - at, !reply.IsNull()})
 	}
 }

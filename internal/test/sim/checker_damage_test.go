@@ -13,77 +13,77 @@ type remainingDamage struct {
 	After, Limit time.Duration
 }
 
-var damageCheck = newCheck(check[remainingDamage]{
-	name: "repair", promise: 11, rule: "damage to a minority is found and repaired",
-	holds: func(e remainingDamage) bool { return len(e.Left) == 0 || e.After <= e.Limit },
-	sound: remainingDamage{After: 2, Limit: 1}, broken: remainingDamage{Left: []string{"a flipped bit"}, After: 2, Limit: 1},
+var damageCheck = NewCheck(Check[remainingDamage]{
+	Name: "repair", Promise: 11, Rule: "damage to a minority is found and repaired",
+	Holds: func(e remainingDamage) bool { return len(e.Left) == 0 || e.After <= e.Limit },
+	Sound: remainingDamage{After: 2, Limit: 1}, Broken: remainingDamage{Left: []string{"a flipped bit"}, After: 2, Limit: 1},
 })
 
 // finalArchive is the archive of a node after all repairs.
 type finalArchive struct {
 	Node int
-	archiveFaults
+	ArchiveFaults
 	// Spread means that the wrong rows may have been those of a majority; see injuries.
 	Spread bool
 }
 
-var archiveCheck = newCheck(check[finalArchive]{
-	name: "right-contents", promise: 11, rule: "a repair ends with the right rows, and loses no acknowledged write",
-	holds:  func(e finalArchive) bool { return len(e.Appends) == 0 && (len(e.Rows) == 0 || e.Spread) },
-	broken: finalArchive{archiveFaults: archiveFaults{Rows: []int{2}}},
+var archiveCheck = NewCheck(Check[finalArchive]{
+	Name: "right-contents", Promise: 11, Rule: "a repair ends with the right rows, and loses no acknowledged write",
+	Holds:  func(e finalArchive) bool { return len(e.Appends) == 0 && (len(e.Rows) == 0 || e.Spread) },
+	Broken: finalArchive{ArchiveFaults: ArchiveFaults{Rows: []int{2}}},
 })
 
-// awaitRepair waits until the damage of a run is gone, and checks the result. The faults have ended.
-func awaitRepair(w *simulation) {
-	if !w.hasInjury(func(*injury) bool { return true }) {
+// AwaitRepair waits until the damage of a run is gone, and checks the result. The faults have ended.
+func AwaitRepair(w *World) {
+	if !w.HasInjury(func(*Injury) bool { return true }) {
 		return
 	}
 	// The log and the state each hold the work at most once, besides the rows of the archive.
-	limit := w.plan.Verification.detectionMax(2*w.entryBytes.Load()+1<<20) + recoverMax + w.slack()
-	w.resting.Store(true)
-	for began := w.now(); w.ctx.Err() == nil; w.sleep(time.Second) {
-		if left := findDamage(w); len(left) == 0 || !damageCheck.on(w, remainingDamage{left, w.now() - began, limit}) {
+	limit := w.Plan.Verification.DetectionMax(2*w.EntryBytes.Load()+1<<20) + RecoverMax + w.Slack()
+	w.Resting.Store(true)
+	for began := w.Now(); w.Ctx.Err() == nil; w.Sleep(time.Second) {
+		if left := findDamage(w); len(left) == 0 || !damageCheck.On(w, remainingDamage{left, w.Now() - began, limit}) {
 			break
 		}
 	}
-	w.resting.Store(false)
-	checkRecovery(w)
-	for _, p := range w.survivors() {
-		var faults archiveFaults
-		w.insist("read the archive", func() (err error) {
-			faults, err = readArchive(p)
+	w.Resting.Store(false)
+	CheckRecovery(w)
+	for _, p := range w.Survivors() {
+		var faults ArchiveFaults
+		w.Insist("read the archive", func() (err error) {
+			faults, err = ReadArchive(p)
 			return err
 		})
-		archiveCheck.on(w, finalArchive{p.index, faults, w.hasSpread()})
+		archiveCheck.On(w, finalArchive{p.Index, faults, w.HasSpread()})
 	}
 }
 
 // findDamage describes the injuries that are not repaired, and the nodes that are not healthy or have other rows.
-func findDamage(w *simulation) (left []string) {
-	for _, i := range w.findInjuries((*injury).isOpen) {
+func findDamage(w *World) (left []string) {
+	for _, i := range w.FindInjuries((*Injury).IsOpen) {
 		if !isRolledBack(i) {
 			left = append(left, i.String())
 		}
 	}
-	var first archiveFaults
-	for n, p := range w.survivors() {
-		l := p.running()
+	var first ArchiveFaults
+	for n, p := range w.Survivors() {
+		l := p.Running()
 		if l == nil {
-			left = append(left, fmt.Sprintf("n%d is down", p.index))
+			left = append(left, fmt.Sprintf("n%d is down", p.Index))
 			continue
 		}
-		if s := l.status(); s.NotReady != "" || s.Integrity.Damage != nil {
-			left = append(left, fmt.Sprintf("n%d is not healthy: %q, %+v", p.index, s.NotReady, s.Integrity.Damage))
+		if s := l.Status(); s.NotReady != "" || s.Integrity.Damage != nil {
+			left = append(left, fmt.Sprintf("n%d is not healthy: %q, %+v", p.Index, s.NotReady, s.Integrity.Damage))
 		}
-		if !w.hasSpread() { // otherwise no injury tells where the wrong rows are
+		if !w.HasSpread() { // otherwise no injury tells where the wrong rows are
 			continue
 		}
-		faults, err := readArchive(p)
+		faults, err := ReadArchive(p)
 		if n == 0 {
 			first = faults
 		}
 		if err != nil || !slices.Equal(faults.Rows, first.Rows) {
-			left = append(left, fmt.Sprintf("n%d has the wrong rows %v (%v), and another node %v", p.index, faults.Rows, err, first.Rows))
+			left = append(left, fmt.Sprintf("n%d has the wrong rows %v (%v), and another node %v", p.Index, faults.Rows, err, first.Rows))
 		}
 	}
 	return left
@@ -91,13 +91,13 @@ func findDamage(w *simulation) (left []string) {
 
 // isRolledBack reports whether later damage has undone wrong contents. Pebble takes a damaged end of its manifest for
 // an unfinished write and opens an earlier state, to which the node applies its log again.
-func isRolledBack(i *injury) bool {
-	inManifest := func(later *injury) bool {
-		return later.disk == i.disk && later.at >= i.at && later.part == partState && strings.Contains(later.flip.path, "MANIFEST-")
+func isRolledBack(i *Injury) bool {
+	inManifest := func(later *Injury) bool {
+		return later.Disk == i.Disk && later.At >= i.At && later.Part == PartState && strings.Contains(later.Flip.Path, "MANIFEST-")
 	}
-	if !i.isContents() || !i.machine.sim.hasInjury(inManifest) {
+	if !i.IsContents() || !i.Machine.World.HasInjury(inManifest) {
 		return false
 	}
-	faults, err := readArchive(i.machine)
+	faults, err := ReadArchive(i.Machine)
 	return err == nil && len(faults.Rows) == 0
 }

@@ -11,43 +11,43 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// readMarks reads from the final state which operations took effect, and at which revisions.
-func readMarks(w *simulation) {
-	for began := w.now(); w.ctx.Err() == nil; {
-		for _, p := range w.survivors() {
+// ReadMarks reads from the final state which operations took effect, and at which revisions.
+func ReadMarks(w *World) {
+	for began := w.Now(); w.Ctx.Err() == nil; {
+		for _, p := range w.Survivors() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			replies, sent, received := w.execute(ctx, p.index, []quorate.Call{mustCall(marks{})})
+			replies, sent, received := w.Execute(ctx, p.Index, []quorate.Call{MustCall(Marks{})})
 			cancel()
 			if sent && received && replies[0].Err == nil {
-				if err := replies[0].Value.Into(&w.effects); err != nil {
-					w.fail("answers", "the marks are %v: %v", replies[0].Value, err)
+				if err := replies[0].Value.Into(&w.Effects); err != nil {
+					w.Fail("answers", "the marks are %v: %v", replies[0].Value, err)
 				}
 				return
 			}
 		}
-		if w.now()-began > recoverMax {
-			w.fail("progress", "%v after the last call no node answers reads: %+v", recoverMax, w.statuses())
+		if w.Now()-began > RecoverMax {
+			w.Fail("progress", "%v after the last call no node answers reads: %+v", RecoverMax, w.Statuses())
 		}
-		w.sleep(20 * time.Millisecond)
+		w.Sleep(20 * time.Millisecond)
 	}
 }
 
 // checkEffects compares the replies that clients received with the final state. An operation took
 // effect at the revision of its reply, a refused one never, and one of unknown outcome at most
 // once.
-func checkEffects(w *simulation) {
-	if w.effects == nil {
+func checkEffects(w *World) {
+	if w.Effects == nil {
 		return // the run failed before its end
 	}
-	byKey, writes := make(map[string][]*operation), make(map[uint64]*operation)
-	for _, o := range stateOf[history](w).operations() {
-		if o.writes() {
-			checkEffect(w, o, w.effects[o.Token])
+	byKey, writes := make(map[string][]*Operation), make(map[uint64]*Operation)
+	for _, o := range StateOf[History](w).Operations() {
+		if o.Writes() {
+			CheckEffect(w, o, w.Effects[o.Token])
 			if other := writes[o.Effect]; o.Effect > 0 && other != nil {
-				w.fail("revisions", "operations %d and %d were both executed at revision %d", other.Number, o.Number, o.Effect)
+				w.Fail("revisions", "operations %d and %d were both executed at revision %d", other.Number, o.Number, o.Effect)
 			}
 			writes[o.Effect] = o
-		} else if o.Outcome == answered {
+		} else if o.Outcome == Answered {
 			o.Effect = o.Answer.Index
 		}
 		if o.Effect > 0 {
@@ -55,49 +55,50 @@ func checkEffects(w *simulation) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
-		if wrong := checkOrder(byKey[key]); wrong != "" {
-			w.fail("revisions", "key %s: %s", key, wrong)
+		if wrong := CheckOrder(byKey[key]); wrong != "" {
+			w.Fail("revisions", "key %s: %s", key, wrong)
 		}
 	}
 }
 
-func checkEffect(w *simulation, o *operation, revisions []uint64) {
+// CheckEffect compares the outcome of a write with the revisions of its marks, and sets its Effect.
+func CheckEffect(w *World, o *Operation, revisions []uint64) {
 	if len(revisions) > 0 {
 		o.Effect = revisions[0]
 	}
-	applied := o.Outcome == answered && o.Answer.Code == ""
+	applied := o.Outcome == Answered && o.Answer.Code == ""
 	switch {
 	case len(revisions) > 1:
-		w.fail("once", "operation %d took effect at each of the revisions %d", o.Number, revisions)
-	case o.Outcome == notApplied && o.Effect > 0:
-		w.fail("outcome", "operation %d was reported as not applied and took effect at revision %d", o.Number, o.Effect)
-	case o.Outcome == answered && !applied && o.Effect > 0:
-		w.fail("outcome", "operation %d failed with %s and took effect at revision %d", o.Number, o.Answer.Code, o.Effect)
+		w.Fail("once", "operation %d took effect at each of the revisions %d", o.Number, revisions)
+	case o.Outcome == NotApplied && o.Effect > 0:
+		w.Fail("outcome", "operation %d was reported as not applied and took effect at revision %d", o.Number, o.Effect)
+	case o.Outcome == Answered && !applied && o.Effect > 0:
+		w.Fail("outcome", "operation %d failed with %s and took effect at revision %d", o.Number, o.Answer.Code, o.Effect)
 	case applied && o.Effect != o.Answer.Index:
-		w.fail("durability", "operation %d was acknowledged at revision %d; in the final state its revision is %d (0: no effect)",
+		w.Fail("durability", "operation %d was acknowledged at revision %d; in the final state its revision is %d (0: no effect)",
 			o.Number, o.Answer.Index, o.Effect)
 	}
-	if o.Outcome == answered {
+	if o.Outcome == Answered {
 		o.Effect = o.Answer.Index
 	}
 }
 
-// checkOrder describes the first wrong reply among the operations of one key, or returns "".
+// CheckOrder describes the first wrong reply among the operations of one key, or returns "".
 // Executed in the order of their revisions, each must lead to its reply, also a stale read. It
 // sorts operations.
-func checkOrder(operations []*operation) string {
-	place := func(o *operation) uint64 {
-		if o.writes() {
+func CheckOrder(operations []*Operation) string {
+	place := func(o *Operation) uint64 {
+		if o.Writes() {
 			return 2 * o.Effect
 		}
 		return 2*o.Effect + 1 // a read sees the write of its revision
 	}
-	slices.SortStableFunc(operations, func(a, b *operation) int { return cmp.Compare(place(a), place(b)) })
-	var state content
+	slices.SortStableFunc(operations, func(a, b *Operation) int { return cmp.Compare(place(a), place(b)) })
+	var state Content
 	for _, o := range operations {
 		now, reply := step(state, o)
 		reply.Index = o.Answer.Index
-		if o.Outcome == answered && reply != o.Answer {
+		if o.Outcome == Answered && reply != o.Answer {
 			return fmt.Sprintf("operation %d, %s, was answered %+v, but on %.24q the answer is %+v", o.Number, o.Name, o.Answer, state, reply)
 		}
 		state = now

@@ -14,31 +14,31 @@ import (
 //   - When the faults end and all nodes have the new release, the upgrade can be finished.
 
 // checkLevel checks the level in the status of a node.
-func checkLevel(w *simulation, l *process, s node.Status) {
-	switch u := w.upgradeNow(); {
+func checkLevel(w *World, l *Process, s node.Status) {
+	switch u := w.UpgradeNow(); {
 	case s.Cluster == "":
-	case !w.plan.Levels && s.Level != level.Wanted(w.plan.sizeLimit()):
-		w.fail("level", "n%d of a new cluster is at level %d", l.machine.index, s.Level)
-	case w.plan.Levels && u.open == 0 && s.Level != level.First:
-		w.fail("level", "n%d is at level %d, although the upgrade was not finished", l.machine.index, s.Level)
-	case u.revision > 0 && s.Revision >= u.revision && s.Level != level.Wanted(w.plan.sizeLimit()):
-		w.fail("level", "n%d has revision %d at level %d, although the upgrade was finished before revision %d", l.machine.index, s.Revision, s.Level, u.revision)
+	case !w.Plan.Levels && s.Level != level.Wanted(w.Plan.SizeLimit()):
+		w.Fail("level", "n%d of a new cluster is at level %d", l.Machine.Index, s.Level)
+	case w.Plan.Levels && u.Open == 0 && s.Level != level.First:
+		w.Fail("level", "n%d is at level %d, although the upgrade was not finished", l.Machine.Index, s.Level)
+	case u.Revision > 0 && s.Revision >= u.Revision && s.Level != level.Wanted(w.Plan.SizeLimit()):
+		w.Fail("level", "n%d has revision %d at level %d, although the upgrade was finished before revision %d", l.Machine.Index, s.Revision, s.Level, u.Revision)
 	}
 }
 
-// checkUpgrade gives all nodes the new release, and finishes the upgrade.
-func checkUpgrade(w *simulation) {
-	if !w.plan.Levels || w.ctx.Err() != nil {
+// CheckUpgrade gives all nodes the new release, and finishes the upgrade.
+func CheckUpgrade(w *World) {
+	if !w.Plan.Levels || w.Ctx.Err() != nil {
 		return
 	}
-	for _, p := range w.machines {
-		p.install(false)
+	for _, p := range w.Machines {
+		p.Install(false)
 	}
-	checkRecovery(w)
-	if w.ctx.Err() != nil {
+	CheckRecovery(w)
+	if w.Ctx.Err() != nil {
 		return
 	}
-	if err := w.finishUpgrade(w.survivors()[0], 3*recoverMax+w.slack()); err != nil {
-		w.fail("level", "the upgrade cannot be finished: %v: %+v", err, w.statuses())
+	if err := w.FinishUpgrade(w.Survivors()[0], 3*RecoverMax+w.Slack()); err != nil {
+		w.Fail("level", "the upgrade cannot be finished: %v: %+v", err, w.Statuses())
 	}
 }

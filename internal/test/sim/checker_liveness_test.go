@@ -26,46 +26,46 @@ const (
 	observeTimeouts = 10 + 2
 )
 
-// liveness is what the samples have shown in the current period. Only sampleNodes uses it.
+// liveness is what the samples have shown in the current period. Only SampleNodes uses it.
 type liveness struct {
-	period
+	Period
 	// campaigning is for how long a node that must serve has been a candidate.
 	campaigning time.Duration
 	// misleading is for how long each node has said that it is ready, while the probe that began at waitingSince waits.
-	misleading, waitingSince [machinesMax]time.Duration
+	misleading, waitingSince [MachinesMax]time.Duration
 	// unready is for how long each node has said that it is not ready, although it must be.
-	unready [machinesMax]time.Duration
+	unready [MachinesMax]time.Duration
 	// electedAt is when the leader was first seen to lead. elected holds the nodes that took over in this period.
 	electedAt time.Duration
-	elected   machineSet
+	elected   MachineSet
 }
 
 // checkLiveness checks that nodes serve while there are faults. statuses holds the sample of each running node.
-func checkLiveness(w *simulation, statuses map[*process]node.Status) {
-	disturbed := w.disturbanceEnd()
-	p := stateOf[liveness](w)
-	if c := w.condition(); c != p.condition || disturbed > p.began {
-		*p = liveness{period: period{condition: c, must: c.mustServe(), began: w.now(), leader: p.leader, term: p.term}, electedAt: p.electedAt}
+func checkLiveness(w *World, statuses map[*Process]node.Status) {
+	disturbed := w.DisturbanceEnd()
+	p := StateOf[liveness](w)
+	if c := w.Condition(); c != p.Condition || disturbed > p.Began {
+		*p = liveness{Period: Period{Condition: c, Must: c.MustServe(), Began: w.Now(), Leader: p.Leader, Term: p.Term}, electedAt: p.electedAt}
 	}
-	if w.plan.Ailing && p.must == 0 {
-		w.servingSince.Store(int64(w.now())) // a leader may confirm reads, and yet commit nothing
+	if w.Plan.Ailing && p.Must == 0 {
+		w.ServingSince.Store(int64(w.Now())) // a leader may confirm reads, and yet commit nothing
 	}
 	campaigns := false
 	for l, s := range statuses {
-		campaigns = campaigns || s.Role == node.Candidate && p.must.has(l.machine.index)
+		campaigns = campaigns || s.Role == node.Candidate && p.Must.Has(l.Machine.Index)
 		if s.Role == node.Leader {
-			l.machine.led = w.now()
+			l.Machine.Led = w.Now()
 		}
-		if s.Role == node.Leader && s.Term > p.term {
+		if s.Role == node.Leader && s.Term > p.Term {
 			checkElection(w, l, s.Term)
 		}
 	}
 	if campaigns {
-		p.campaigning = min(p.campaigning+sampleInterval, campaignTimeouts*w.plan.ElectionTimeout)
+		p.campaigning = min(p.campaigning+SampleInterval, campaignTimeouts*w.Plan.ElectionTimeout)
 	}
 	for l := range statuses {
 		checkHonesty(w, l)
-		if p.must.has(l.machine.index) {
+		if p.Must.Has(l.Machine.Index) {
 			checkServes(w, l)
 			checkPreferred(w, l)
 		}
@@ -73,99 +73,99 @@ func checkLiveness(w *simulation, statuses map[*process]node.Status) {
 }
 
 // bound returns a number of election timeouts, plus the time that calls need in this period.
-func bound(w *simulation, timeouts float64) time.Duration {
-	d := time.Duration(timeouts * float64(w.plan.ElectionTimeout))
-	if p := stateOf[liveness](w); p.uniform {
-		d += callSteps * p.slowest
+func bound(w *World, timeouts float64) time.Duration {
+	d := time.Duration(timeouts * float64(w.Plan.ElectionTimeout))
+	if p := StateOf[liveness](w); p.Uniform {
+		d += CallSteps * p.Slowest
 	}
-	if !w.plan.Ailing {
-		d += pausesMax + 2*callSteps*(w.plan.Links.Delay+w.plan.Links.Jitter)
+	if !w.Plan.Ailing {
+		d += PausesMax + 2*CallSteps*(w.Plan.Links.Delay+w.Plan.Links.Jitter)
 	}
 	return d
 }
 
 // checkServes checks that a node of a healthy majority answers its probes, and says that it is ready.
-func checkServes(w *simulation, l *process) {
-	p, i := stateOf[liveness](w), l.machine.index
-	settled := p.began + p.campaigning + bound(w, serveTimeouts)
-	if w.now() <= settled {
+func checkServes(w *World, l *Process) {
+	p, i := StateOf[liveness](w), l.Machine.Index
+	settled := p.Began + p.campaigning + bound(w, serveTimeouts)
+	if w.Now() <= settled {
 		return
 	}
-	w.stats.countLiveness(sampleInterval)
+	w.Stats.CountLiveness(SampleInterval)
 	// In other plans a leader may stay that is slow at times.
 	limit := bound(w, serveTimeouts) + p.campaigning
-	if w.plan.Ailing {
+	if w.Plan.Ailing {
 		limit = bound(w, callTimeouts)
 	}
-	if name, since := l.oldestProbe(); since > 0 && w.now()-since > limit {
-		w.fail("serves", "n%d has belonged to a healthy majority since %v, and a %s through it has not succeeded since %v: %q", i, p.began, name, since, w.statuses())
+	if name, since := l.OldestProbe(); since > 0 && w.Now()-since > limit {
+		w.Fail("serves", "n%d has belonged to a healthy majority since %v, and a %s through it has not succeeded since %v: %q", i, p.Began, name, since, w.Statuses())
 	}
-	if err := l.node.Health(); err != nil {
-		p.unready[i] += sampleInterval
+	if err := l.Node.Health(); err != nil {
+		p.unready[i] += SampleInterval
 		if p.unready[i] > bound(w, unreadyTimeouts) {
-			w.fail("ready", "n%d has belonged to a healthy majority since %v, and was not ready for %v after %v: %v: %q", i, p.began, p.unready[i], settled, err, w.statuses())
+			w.Fail("ready", "n%d has belonged to a healthy majority since %v, and was not ready for %v after %v: %v: %q", i, p.Began, p.unready[i], settled, err, w.Statuses())
 		}
 	}
 }
 
 // checkHonesty checks that a node which says that it is ready answers its probes.
-func checkHonesty(w *simulation, l *process) {
-	p, i := stateOf[liveness](w), l.machine.index
-	name, since := l.oldestProbe()
+func checkHonesty(w *World, l *Process) {
+	p, i := StateOf[liveness](w), l.Machine.Index
+	name, since := l.OldestProbe()
 	if since != p.waitingSince[i] {
 		p.waitingSince[i], p.misleading[i] = since, 0
 	}
-	if since == 0 || l.node.Health() != nil {
+	if since == 0 || l.Node.Health() != nil {
 		return
 	}
-	p.misleading[i] += sampleInterval
+	p.misleading[i] += SampleInterval
 	limit := bound(w, detectTimeouts)
-	if p.must == 0 {
-		limit += callSteps * p.slowest // a slow node may be needed
+	if p.Must == 0 {
+		limit += CallSteps * p.Slowest // a slow node may be needed
 	}
 	if p.misleading[i] > limit {
-		w.fail("honest", "n%d has said for %v that it is ready, and a %s through it has not succeeded since %v: %q", i, p.misleading[i], name, since, w.statuses())
+		w.Fail("honest", "n%d has said for %v that it is ready, and a %s through it has not succeeded since %v: %q", i, p.misleading[i], name, since, w.Statuses())
 	}
 }
 
 // checkElection checks that the election of a node had a reason.
-func checkElection(w *simulation, l *process, term uint64) {
-	p, i := stateOf[liveness](w), l.machine.index
-	w.logEvent("n%d leads term %d", i, term)
+func checkElection(w *World, l *Process, term uint64) {
+	p, i := StateOf[liveness](w), l.Machine.Index
+	w.LogEvent("n%d leads term %d", i, term)
 	switch {
-	case p.uniform && p.leader != nil && p.processes[p.leader.machine.index] == p.leader:
-		w.fail("stable", "n%d is elected in term %d, although all nodes have been equally slow since %v", i, term, p.began)
-	case w.plan.Ailing && p.must != 0 && p.elected.has(i):
-		w.fail("stable", "n%d is elected again in term %d, although no fault has begun or ended since %v", i, term, p.began)
+	case p.Uniform && p.Leader != nil && p.Processes[p.Leader.Machine.Index] == p.Leader:
+		w.Fail("stable", "n%d is elected in term %d, although all nodes have been equally slow since %v", i, term, p.Began)
+	case w.Plan.Ailing && p.Must != 0 && p.elected.Has(i):
+		w.Fail("stable", "n%d is elected again in term %d, although no fault has begun or ended since %v", i, term, p.Began)
 	}
-	p.leader, p.term, p.electedAt = l, term, w.now()
+	p.Leader, p.Term, p.electedAt = l, term, w.Now()
 	p.elected |= 1 << i
 }
 
 // preferredBy returns the time from which the priority of a machine must have taken effect.
-func preferredBy(w *simulation, m *machine) time.Duration {
-	p := stateOf[liveness](w)
-	due := p.began + p.campaigning + bound(w, priorityTimeouts)
-	if m.led > 0 {
-		cooled := m.led + bound(w, cooldownTimeouts)
+func preferredBy(w *World, m *Machine) time.Duration {
+	p := StateOf[liveness](w)
+	due := p.Began + p.campaigning + bound(w, PriorityTimeouts)
+	if m.Led > 0 {
+		cooled := m.Led + bound(w, cooldownTimeouts)
 		due = max(due, cooled)
 		if p.electedAt <= cooled { // a node with a lower priority may have taken over meanwhile
 			due = max(due, p.electedAt+bound(w, observeTimeouts))
 		}
 	}
-	if slices.Contains(w.plan.Kinds, largeLost) && p.must != p.voters {
-		due += lostSnapshotTime // the leader waits for one attempt
+	if slices.Contains(w.Plan.Kinds, LargeLost) && p.Must != p.Voters {
+		due += LostSnapshotTime // the leader waits for one attempt
 	}
 	return due
 }
 
 // checkPreferred checks that a node of a healthy majority has no higher priority than the leader.
-func checkPreferred(w *simulation, l *process) {
-	p, priorities := stateOf[liveness](w), w.plan.Priorities
-	if priorities == nil || p.leader == nil || w.now() <= preferredBy(w, l.machine) {
+func checkPreferred(w *World, l *Process) {
+	p, priorities := StateOf[liveness](w), w.Plan.Priorities
+	if priorities == nil || p.Leader == nil || w.Now() <= preferredBy(w, l.Machine) {
 		return
 	}
-	if i, leader := l.machine.index, p.leader.machine.index; priorities[i] > priorities[leader] {
-		w.fail("priority", "n%d has belonged to a healthy majority since %v, and n%d leads; the priorities are %d", i, p.began, leader, priorities)
+	if i, leader := l.Machine.Index, p.Leader.Machine.Index; priorities[i] > priorities[leader] {
+		w.Fail("priority", "n%d has belonged to a healthy majority since %v, and n%d leads; the priorities are %d", i, p.Began, leader, priorities)
 	}
 }

@@ -13,34 +13,34 @@ import (
 type unusedLock struct {
 	Lock    string
 	Holder  lease.Holder
-	Program holderProgram
+	Program HolderProgram
 	// For counts only the time in which the cluster was calm.
 	For, TTL  time.Duration
 	FullDisks int
 }
 
-var freedCheck = newCheck(check[unusedLock]{
-	name: "lock-freed", promise: 5, rule: "a lock passes on when its holder has died, has released it, or does not learn of the grant",
-	holds: func(e unusedLock) bool { return e.For <= e.TTL+lockMargin },
-	sound: unusedLock{For: time.Second, TTL: time.Second}, broken: unusedLock{For: time.Minute, TTL: time.Second},
+var freedCheck = NewCheck(Check[unusedLock]{
+	Name: "lock-freed", Promise: 5, Rule: "a lock passes on when its holder has died, has released it, or does not learn of the grant",
+	Holds: func(e unusedLock) bool { return e.For <= e.TTL+LockMargin },
+	Sound: unusedLock{For: time.Second, TTL: time.Second}, Broken: unusedLock{For: time.Minute, TTL: time.Second},
 })
 
 // The checker abandons a lock of its own, so that it has work in a plan without locks too.
-var _ = register(feature{
-	name: "lock-freed", class: classChecker, lasting: true,
-	run: func(a *actor) {
+var _ = Register(Feature{
+	Name: "lock-freed", Class: ClassChecker, Lasting: true,
+	Run: func(a *Actor) {
 		var all sync.WaitGroup
 		defer all.Wait()
-		p := settingOf[holdersPlan](a.plan, "locks")
+		p := SettingOf[HoldersPlan](a.Plan, "locks")
 		for number := range p.Locks {
-			all.Go(func() { followLock(a, jobLock(number), p.TTL, false) })
+			all.Go(func() { followLock(a, JobLock(number), p.TTL, false) })
 		}
 		const name, ttl = "abandoned", 4 * time.Second
-		a.awaitMoment()
-		_ = a.onNode(func(n *node.Node) error { // it may fail during faults
-			id, err := quorate.Do(a.quit, n, lease.Open{TTL: ttl})
+		a.AwaitMoment()
+		_ = a.OnNode(func(n *node.Node) error { // it may fail during faults
+			id, err := quorate.Do(a.Quit, n, lease.Open{TTL: ttl})
 			if err == nil {
-				_, err = quorate.Do(a.quit, n, lease.Acquire{Name: name, Session: id})
+				_, err = quorate.Do(a.Quit, n, lease.Acquire{Name: name, Session: id})
 			}
 			return err
 		})
@@ -49,12 +49,12 @@ var _ = register(feature{
 })
 
 // followLock compares the holder of a lock with the programs, until quit or, if untilFree is set, until the lock is free.
-func followLock(a *actor, name string, ttl time.Duration, untilFree bool) {
+func followLock(a *Actor, name string, ttl time.Duration, untilFree bool) {
 	var last lease.Holder
-	for since := a.now(); a.wait(2 * time.Second); {
+	for since := a.Now(); a.Wait(2 * time.Second); {
 		var roster lease.Roster
-		err := a.onNode(func(n *node.Node) (err error) {
-			roster, err = quorate.Ask(a.quit, n, lease.Holders{Name: name})
+		err := a.OnNode(func(n *node.Node) (err error) {
+			roster, err = quorate.Ask(a.Quit, n, lease.Holders{Name: name})
 			return err
 		})
 		if err == nil && len(roster.Holders) == 0 && untilFree {
@@ -63,13 +63,13 @@ func followLock(a *actor, name string, ttl time.Duration, untilFree bool) {
 		if len(roster.Holders) == 0 {
 			continue
 		}
-		o := a.observed()
-		program, used := stateOf[contenders](a.simulation).describe(roster.Holders[0])
-		e := unusedLock{Lock: name, Holder: roster.Holders[0], Program: program, TTL: ttl, FullDisks: o.full.len()}
+		o := a.Observed()
+		program, used := StateOf[Contenders](a.World).Describe(roster.Holders[0])
+		e := unusedLock{Lock: name, Holder: roster.Holders[0], Program: program, TTL: ttl, FullDisks: o.Full.Len()}
 		if used || e.Holder != last {
-			last, since = e.Holder, a.now()
+			last, since = e.Holder, a.Now()
 		}
-		e.For = min(a.now()-since, o.calm(), o.now-o.changed)
-		freedCheck.on(a.simulation, e)
+		e.For = min(a.Now()-since, o.Calm(), o.Now-o.Changed)
+		freedCheck.On(a.World, e)
 	}
 }

@@ -11,20 +11,20 @@ import (
 
 // indexLookup compares the index of the ledger with its table, on one snapshot.
 type indexLookup struct {
-	ByIndex, ByRange map[string]ledgerRow
+	ByIndex, ByRange map[string]LedgerRow
 	Refused          bool
 }
 
-var lookupCheck = newCheck(check[indexLookup]{
-	name: "lookups", promise: 10, rule: "a node of any release that can read a small table finds the same rows through its index",
-	holds: func(e indexLookup) bool { return !e.Refused && maps.Equal(e.ByIndex, e.ByRange) }, broken: indexLookup{Refused: true},
+var lookupCheck = NewCheck(Check[indexLookup]{
+	Name: "lookups", Promise: 10, Rule: "a node of any release that can read a small table finds the same rows through its index",
+	Holds: func(e indexLookup) bool { return !e.Refused && maps.Equal(e.ByIndex, e.ByRange) }, Broken: indexLookup{Refused: true},
 })
 
-var _ = register(feature{
-	name: "lookups", class: classChecker,
-	run: func(a *actor) {
-		for a.plan.has("releases") && a.think(300*time.Millisecond) {
-			if l := pick(a.random, a.machines...).running(); l != nil {
+var _ = Register(Feature{
+	Name: "lookups", Class: ClassChecker,
+	Run: func(a *Actor) {
+		for a.Plan.Has("releases") && a.Think(300*time.Millisecond) {
+			if l := Pick(a.Random, a.Machines...).Running(); l != nil {
 				checkLookup(a, l)
 			}
 		}
@@ -32,16 +32,16 @@ var _ = register(feature{
 })
 
 // checkLookup uses View, which is neither retried nor forwarded.
-func checkLookup(a *actor, l *process) {
+func checkLookup(a *Actor, l *Process) {
 	var e indexLookup
-	err := l.node.View(a.quit, func(view *quorate.View) error {
-		r := releaseOf(view)
-		e.ByRange = maps.Collect(r.table.Range(view))
-		e.ByIndex = maps.Collect(r.index.Range(view))
+	err := l.Node.View(a.Quit, func(view *quorate.View) error {
+		r := ReleaseOf(view)
+		e.ByRange = maps.Collect(r.Table.Range(view))
+		e.ByIndex = maps.Collect(r.Index.Range(view))
 		return nil
 	})
 	_, e.Refused = errors.AsType[index.NotReady](err)
 	if err == nil || e.Refused {
-		lookupCheck.on(a.simulation, e)
+		lookupCheck.On(a.World, e)
 	}
 }

@@ -5,67 +5,67 @@ import (
 	"slices"
 )
 
-// checkMembership checks all committed configurations: a node that was removed never returns or
+// CheckMembership checks all committed configurations: a node that was removed never returns or
 // leads, and the machines with a vote become fewer only if a person wants it, or if others are about to
 // get one. A removal that was answered not_applied never takes effect. It is called after the run.
-func checkMembership(w *simulation) {
-	var before configuration
+func CheckMembership(w *World) {
+	var before Configuration
 	removed := make(map[string]uint64) // the term of the removal, of nodes that had a vote
 	had := make(map[string]bool)       // who had a vote
 	most := 0                          // machines with a vote, without those that a person removed
-	for _, index := range slices.Sorted(maps.Keys(w.committed)) {
-		r := w.committed[index]
-		if r.kind != configurationKind {
+	for _, index := range slices.Sorted(maps.Keys(w.Committed)) {
+		r := w.Committed[index]
+		if r.Kind != ConfigurationKind {
 			continue
 		}
-		c, err := readConfiguration(r)
+		c, err := ReadConfiguration(r)
 		if err != nil {
 			continue // was reported
 		}
 		for id := range removed {
-			if c.has(id) {
-				w.fail("members", "%s was removed, and is a member again at %d", id, index)
+			if c.Has(id) {
+				w.Fail("members", "%s was removed, and is a member again at %d", id, index)
 			}
 		}
-		for _, id := range c.voters {
+		for _, id := range c.Voters {
 			had[id] = true
 		}
-		machines := machinesOf(w, c.voters)
-		for _, id := range slices.Concat(before.voters, before.learners) {
-			if c.has(id) {
+		machines := machinesOf(w, c.Voters)
+		for _, id := range slices.Concat(before.Voters, before.Learners) {
+			if c.Has(id) {
 				continue
 			}
 			if had[id] { // one that never heard of its admission may ask again
-				removed[id] = c.term
+				removed[id] = c.Term
 			}
-			replaced := w.plan.has("quick-replacement") && w.countEvents(never, "replaced by another member member="+id) > 0
-			if mayApply, asked := w.requested[id]; asked && !mayApply && !replaced && w.nodesIn(before, w.machines[w.disks[id].machine]) == 1 {
-				w.fail("outcome", "the removal of %s was answered not_applied, and took effect at %d", id, index)
+			replaced := w.Plan.Has("quick-replacement") && w.CountEvents(Never, "replaced by another member member="+id) > 0
+			if mayApply, asked := w.Requested[id]; asked && !mayApply && !replaced && w.NodesIn(before, w.Machines[w.Disks[id].Machine]) == 1 {
+				w.Fail("outcome", "the removal of %s was answered not_applied, and took effect at %d", id, index)
 			}
-			switch gone := !machines[w.disks[id].machine]; {
-			case !gone, !slices.Contains(before.voters, id):
-			case w.requested[id]:
+			switch gone := !machines[w.Disks[id].Machine]; {
+			case !gone, !slices.Contains(before.Voters, id):
+			case w.Requested[id]:
 				most--
-			case len(before.learners) == 0, len(machinesOf(w, slices.Concat(c.voters, c.learners))) < most:
-				w.fail("members", "nobody asked to remove the voter %s at %d; %d machines of %d have a vote, and %d members can take its place",
-					id, index, len(machines), most, len(before.learners))
+			case len(before.Learners) == 0, len(machinesOf(w, slices.Concat(c.Voters, c.Learners))) < most:
+				w.Fail("members", "nobody asked to remove the voter %s at %d; %d machines of %d have a vote, and %d members can take its place",
+					id, index, len(machines), most, len(before.Learners))
 			}
 		}
 		most = max(most, len(machines))
 		before = c
 	}
-	for term, id := range w.leaders {
+	for term, id := range w.Leaders {
 		if at, gone := removed[id]; gone && term > at {
-			w.fail("members", "%s leads in term %d, and was removed in term %d", id, term, at)
+			w.Fail("members", "%s leads in term %d, and was removed in term %d", id, term, at)
 		}
 	}
 }
 
 // machinesOf returns the machines on which some nodes ran.
-func machinesOf(w *simulation, ids []string) map[int]bool {
+func machinesOf(w *World, ids []string) map[int]bool {
 	machines := make(map[int]bool)
 	for _, id := range ids {
-		machines[w.disks[id].machine] = true
+		machines[w.Disks[id].Machine] = true
 	}
 	return machines
 }

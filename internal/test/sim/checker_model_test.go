@@ -16,41 +16,41 @@ import (
 
 // step applies an operation to the value of its key and returns the answer: a model of the kv
 // service.
-func step(was content, o *operation) (now content, reply answer) {
+func step(was Content, o *Operation) (now Content, reply Answer) {
 	switch o.Name {
 	case "get":
 		if was == "" {
-			return was, answer{Code: quorate.CodeNotFound}
+			return was, Answer{Code: quorate.CodeNotFound}
 		}
-		return was, answer{Value: was}
+		return was, Answer{Value: was}
 	case "put":
-		return o.Put, answer{Value: o.Put}
+		return o.Put, Answer{Value: o.Put}
 	case "cas":
 		if was != o.Expect {
-			return was, answer{Code: quorate.CodeConflict, There: was}
+			return was, Answer{Code: quorate.CodeConflict, There: was}
 		}
-		return o.Put, answer{Value: o.Put}
+		return o.Put, Answer{Value: o.Put}
 	case "delete":
-		return "", answer{Value: content(fmt.Sprintf("b%v", was != ""))}
+		return "", Answer{Value: Content(fmt.Sprintf("b%v", was != ""))}
 	}
 	if was != "" && was[0] != 'i' {
-		return was, answer{Code: quorate.CodeWrongType}
+		return was, Answer{Code: quorate.CodeWrongType}
 	}
 	n := o.By
 	if was != "" {
 		held, _ := strconv.ParseInt(string(was[1:]), 10, 64)
 		n += held
 	}
-	now = content("i" + strconv.FormatInt(n, 10))
-	return now, answer{Value: now}
+	now = Content("i" + strconv.FormatInt(n, 10))
+	return now, Answer{Value: now}
 }
 
-// model is the kv service for porcupine, for the operations of one key.
-var model = porcupine.Model{
-	Init: func() any { return content("") },
+// Model is the kv service for porcupine, for the operations of one key.
+var Model = porcupine.Model{
+	Init: func() any { return Content("") },
 	Step: func(state, input, output any) (bool, any) {
-		now, reply := step(state.(content), input.(*operation))
-		got, known := output.(answer)
+		now, reply := step(state.(Content), input.(*Operation))
+		got, known := output.(Answer)
 		if !known {
 			return true, now
 		}
@@ -58,7 +58,7 @@ var model = porcupine.Model{
 		return got == reply, now
 	},
 	DescribeOperation: func(input, output any) string {
-		o := input.(*operation)
+		o := input.(*Operation)
 		call := o.Name
 		switch o.Name {
 		case "inc":
@@ -68,7 +68,7 @@ var model = porcupine.Model{
 		case "cas":
 			call += fmt.Sprintf(" %.12s for %.12s", o.Put, o.Expect)
 		}
-		if got, known := output.(answer); known {
+		if got, known := output.(Answer); known {
 			return fmt.Sprintf("%s: %.12s%s %.12s @%d", call, got.Value, got.Code, got.There, got.Index)
 		}
 		return call + ": unknown"
@@ -79,16 +79,16 @@ var model = porcupine.Model{
 // porcupineMax bounds the real time that porcupine may take for one key.
 const porcupineMax = 10 * time.Second
 
-// linearizable checks the history of every key. It returns how many operations it checked and, for
+// Linearizable checks the history of every key. It returns how many operations it checked and, for
 // the first key that fails, the reason and the drawing.
-func linearizable(all []*operation) (checked int, wrong string, drawing *porcupine.LinearizationInfo) {
+func Linearizable(all []*Operation) (checked int, wrong string, drawing *porcupine.LinearizationInfo) {
 	byKey := make(map[string][]porcupine.Operation)
 	for _, o := range all {
 		op := porcupine.Operation{ClientId: o.Client, Input: o, Call: o.Called, Output: o.Answer, Return: o.Returned}
 		switch {
-		case o.Stale > 0 || o.Outcome == notApplied || o.Outcome == unknown && !o.writes():
+		case o.Stale > 0 || o.Outcome == NotApplied || o.Outcome == Unknown && !o.Writes():
 			continue
-		case o.Outcome == unknown:
+		case o.Outcome == Unknown:
 			op.Output, op.Return = nil, math.MaxInt64
 		}
 		byKey[o.Key] = append(byKey[o.Key], op)
@@ -99,14 +99,14 @@ func linearizable(all []*operation) (checked int, wrong string, drawing *porcupi
 		// Each write of unknown outcome multiplies the search. Any of them may never happen, so an order without
 		// those that left no mark is one of the whole history.
 		likely := slices.DeleteFunc(slices.Clone(operations), func(op porcupine.Operation) bool {
-			return op.Output == nil && op.Input.(*operation).Effect == 0
+			return op.Output == nil && op.Input.(*Operation).Effect == 0
 		})
-		result := porcupine.CheckOperationsTimeout(model, likely, porcupineMax)
+		result := porcupine.CheckOperationsTimeout(Model, likely, porcupineMax)
 		if result != porcupine.Ok {
-			result = porcupine.CheckOperationsTimeout(model, operations, porcupineMax)
+			result = porcupine.CheckOperationsTimeout(Model, operations, porcupineMax)
 		}
 		if result != porcupine.Ok && wrong == "" {
-			_, info := porcupine.CheckOperationsVerbose(model, operations, porcupineMax)
+			_, info := porcupine.CheckOperationsVerbose(Model, operations, porcupineMax)
 			wrong = fmt.Sprintf("the %d operations on key %s: porcupine reports %s", len(operations), key, strings.ToLower(string(result)))
 			drawing = &info
 		}

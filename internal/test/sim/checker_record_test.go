@@ -9,44 +9,44 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 )
 
-// checkRecord checks the log and the history after the bubble has ended. It returns the drawing of a history that is not
+// CheckRecord checks the log and the history after the bubble has ended. It returns the drawing of a history that is not
 // linearizable, or nil.
-func checkRecord(w *simulation) *porcupine.LinearizationInfo {
-	w.checking.Store(true)
-	all := stateOf[history](w).operations()
-	countOperations(w.stats, all)
-	w.completeCommitted()
-	w.stats.skipped = checkMerges(w)
+func CheckRecord(w *World) *porcupine.LinearizationInfo {
+	w.Checking.Store(true)
+	all := StateOf[History](w).Operations()
+	CountOperations(w.Stats, all)
+	w.CompleteCommitted()
+	w.Stats.Skipped = CheckMerges(w)
 	checkBases(w)
 	checkEffects(w)
 	checkVotes(w)
 	checkLoggedAlarms(w)
-	checkMembership(w)
-	checkLogTime(w)
-	checked, wrong, drawing := linearizable(all)
-	w.stats.checked = checked
+	CheckMembership(w)
+	CheckLogTime(w)
+	checked, wrong, drawing := Linearizable(all)
+	w.Stats.Checked = checked
 	if wrong != "" {
-		w.fail("linearizability", "%s", wrong)
+		w.Fail("linearizability", "%s", wrong)
 	}
 	return drawing
 }
 
-// checkMerges applies the merge rule to the committed log: an entry takes effect only on the state
+// CheckMerges applies the merge rule to the committed log: an entry takes effect only on the state
 // on which it was executed. It compares the revisions with those of the nodes, and returns the
 // number of skipped entries.
-func checkMerges(w *simulation) (skipped int) {
+func CheckMerges(w *World) (skipped int) {
 	var revision, before uint64
 	known := true // revision is the one after the previous entry
-	for _, index := range slices.Sorted(maps.Keys(w.committed)) {
-		r := w.committed[index]
+	for _, index := range slices.Sorted(maps.Keys(w.Committed)) {
+		r := w.Committed[index]
 		known = known && index == before+1 // an entry that was truncated at once may be missing
 		before = index
-		h, _, err := entry.Read(r.data)
-		if r.kind != 0 || err != nil {
+		h, _, err := entry.Read(r.Data)
+		if r.Kind != 0 || err != nil {
 			continue
 		}
 		switch {
-		case h.Term != r.term || known && !h.NoOp && h.Base != revision:
+		case h.Term != r.Term || known && !h.NoOp && h.Base != revision:
 			skipped++
 		case h.NoOp:
 			revision++
@@ -55,8 +55,8 @@ func checkMerges(w *simulation) (skipped int) {
 			// other.
 			revision, known = h.Base+h.Count, true
 		}
-		if had, seen := w.revisions[index]; seen && known && had != revision {
-			w.fail("merge", "after entry %d a node had revision %d; by the merge rule it is %d", index, had, revision)
+		if had, seen := w.Revisions[index]; seen && known && had != revision {
+			w.Fail("merge", "after entry %d a node had revision %d; by the merge rule it is %d", index, had, revision)
 			return skipped
 		}
 	}
@@ -65,17 +65,17 @@ func checkMerges(w *simulation) (skipped int) {
 
 // checkBases checks that each entry of a term was executed on the state that the one before it leaves. Watches and
 // restores find revisions in the log by that.
-func checkBases(w *simulation) {
+func checkBases(w *World) {
 	var before entry.Header
 	var at uint64
-	for _, index := range slices.Sorted(maps.Keys(w.committed)) {
-		r := w.committed[index]
-		h, _, err := entry.Read(r.data)
-		if r.kind != 0 || err != nil || h.NoOp || h.Term != r.term {
+	for _, index := range slices.Sorted(maps.Keys(w.Committed)) {
+		r := w.Committed[index]
+		h, _, err := entry.Read(r.Data)
+		if r.Kind != 0 || err != nil || h.NoOp || h.Term != r.Term {
 			continue
 		}
 		if at == index-1 && h.Term == before.Term && h.Base != before.Base+before.Count {
-			w.fail("bases", "entry %d was executed on revision %d, and the one before it leaves %d", index, h.Base, before.Base+before.Count)
+			w.Fail("bases", "entry %d was executed on revision %d, and the one before it leaves %d", index, h.Base, before.Base+before.Count)
 			return
 		}
 		before, at = h, index
@@ -84,11 +84,11 @@ func checkBases(w *simulation) {
 
 // checkVotes checks that every vote names a member by its id: its address may belong to another
 // member tomorrow. It is called after the run.
-func checkVotes(w *simulation) {
-	for id, state := range w.disks {
-		for term, candidate := range state.votes {
-			if w.disks[candidate] == nil {
-				w.fail("vote", "%s voted in term %d for %q, which is not the id of a member", id, term, candidate)
+func checkVotes(w *World) {
+	for id, state := range w.Disks {
+		for term, candidate := range state.Votes {
+			if w.Disks[candidate] == nil {
+				w.Fail("vote", "%s voted in term %d for %q, which is not the id of a member", id, term, candidate)
 			}
 		}
 	}

@@ -8,113 +8,113 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// checkRecovery ends all faults and checks that the cluster accepts writes through every node.
-func checkRecovery(w *simulation) {
-	limit := recoverMax + w.slack()
-	if w.plan.Members && w.plan.Links.Stalls > 0 {
+// CheckRecovery ends all faults and checks that the cluster accepts writes through every node.
+func CheckRecovery(w *World) {
+	limit := RecoverMax + w.Slack()
+	if w.Plan.Members && w.Plan.Links.Stalls > 0 {
 		limit *= 3 // while a lost voter is replaced, all others may be needed, and each stall ends a term
 	}
-	w.endFaults()
-	w.faults.Wait()
-	began := w.now()
-	for _, p := range w.survivors() {
-		p.exclusive(p.start)
+	w.EndFaults()
+	w.Faults.Wait()
+	began := w.Now()
+	for _, p := range w.Survivors() {
+		p.Exclusive(p.Start)
 	}
-	for _, p := range w.survivors() {
-		for w.ctx.Err() == nil && !p.isOut() && !acceptsWrites(w, p) {
-			p.exclusive(p.start)
-			if w.now()-began > limit {
-				w.fail("progress", "%v after the last fault n%d accepts no writes: %+v", limit, p.index, w.statuses())
+	for _, p := range w.Survivors() {
+		for w.Ctx.Err() == nil && !p.IsOut() && !AcceptsWrites(w, p) {
+			p.Exclusive(p.Start)
+			if w.Now()-began > limit {
+				w.Fail("progress", "%v after the last fault n%d accepts no writes: %+v", limit, p.Index, w.Statuses())
 				return
 			}
-			w.sleep(20 * time.Millisecond)
+			w.Sleep(20 * time.Millisecond)
 		}
 	}
-	w.stats.countRecovery(w.now() - began)
-	w.checkMembers()
+	w.Stats.CountRecovery(w.Now() - began)
+	w.CheckMembers()
 	checkReleases(w)
 }
 
-// acceptsWrites reports whether a write through a machine is acknowledged.
-func acceptsWrites(w *simulation, p *machine) bool {
-	l := p.running()
+// AcceptsWrites reports whether a write through a machine is acknowledged.
+func AcceptsWrites(w *World, p *Machine) bool {
+	l := p.Running()
 	if l == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_, err := quorate.Do(ctx, l.node, hold{"sign of life", time.Second})
+	_, err := quorate.Do(ctx, l.Node, Hold{Key: "sign of life", TTL: time.Second})
 	return err == nil
 }
 
-// checkReads checks that reads wait neither for a running command nor for a skipped entry. There
+// CheckReads checks that reads wait neither for a running command nor for a skipped entry. There
 // are no other calls, so that entry stays the last one until the command has been executed again.
-func checkReads(w *simulation) {
-	if len(w.survivors()) < 2 || w.plan.CallTimeout < commandTimeMax || w.plan.IdlePeriods != nil || w.plan.Ailing {
+func CheckReads(w *World) {
+	if len(w.Survivors()) < 2 || w.Plan.CallTimeout < CommandTimeMax || w.Plan.IdlePeriods != nil || w.Plan.Ailing {
 		return
 	}
-	w.sleep(leaseMax + commandTimeMax) // afterwards no key expires, which would add an entry
-	leader := w.leader()
+	w.Sleep(LeaseMax + CommandTimeMax) // afterwards no key expires, which would add an entry
+	leader := w.Leader()
 	if leader < 0 {
 		return
 	}
-	end := w.now() + commandTimeMax
-	if !proposeAfterOthersLed(w.ctx, w, w.machines[leader], commandTimeMax, source(w.plan.Seed, "reads")) || end-w.now() < time.Second {
+	end := w.Now() + CommandTimeMax
+	if !ProposeAfterOthersLed(w.Ctx, w, w.Machines[leader], CommandTimeMax, Source(w.Plan.Seed, "reads")) || end-w.Now() < time.Second {
 		return
 	}
-	w.sleep(end - w.now() + commandTimeMax/8)
-	for _, p := range w.survivors() {
+	w.Sleep(end - w.Now() + CommandTimeMax/8)
+	for _, p := range w.Survivors() {
 		// One read may fail because of lost packets, or of an election that they caused, but not
 		// three in a row: the command runs for longer than all of them wait.
 		var replies []quorate.Reply
 		for range 3 {
-			ctx, cancel := context.WithTimeout(context.Background(), commandTimeMax/4)
-			replies, _, _ = w.execute(ctx, p.index, []quorate.Call{mustCall(held{"missing"})})
+			ctx, cancel := context.WithTimeout(context.Background(), CommandTimeMax/4)
+			replies, _, _ = w.Execute(ctx, p.Index, []quorate.Call{MustCall(Held{Key: "missing"})})
 			cancel()
-			if w.ctx.Err() != nil || len(replies) == 1 && replies[0].Err == nil {
+			if w.Ctx.Err() != nil || len(replies) == 1 && replies[0].Err == nil {
 				break
 			}
 		}
-		if w.ctx.Err() == nil && (len(replies) == 0 || replies[0].Err != nil) {
-			w.fail("progress", "during a command n%d answers a read with %+v: %+v", p.index, replies, w.statuses())
+		if w.Ctx.Err() == nil && (len(replies) == 0 || replies[0].Err != nil) {
+			w.Fail("progress", "during a command n%d answers a read with %+v: %+v", p.Index, replies, w.Statuses())
 		}
 	}
 }
 
-// checkConvergence checks that all nodes reach the same state when no client calls.
-func checkConvergence(w *simulation) {
-	began := w.now()
-	for w.ctx.Err() == nil && !converged(w) {
-		if limit := recoverMax + w.slack(); w.now()-began > limit {
-			w.fail("progress", "%v after the last call the nodes differ: %q", limit, w.statuses())
+// CheckConvergence checks that all nodes reach the same state when no client calls.
+func CheckConvergence(w *World) {
+	began := w.Now()
+	for w.Ctx.Err() == nil && !converged(w) {
+		if limit := RecoverMax + w.Slack(); w.Now()-began > limit {
+			w.Fail("progress", "%v after the last call the nodes differ: %q", limit, w.Statuses())
 			return
 		}
-		w.sleep(20 * time.Millisecond)
+		w.Sleep(20 * time.Millisecond)
 	}
 	for !compareContents(w) {
-		if w.now()-began > 2*(recoverMax+w.slack()) {
-			w.fail("progress", "the nodes are never at the same index: %q", w.statuses())
+		if w.Now()-began > 2*(RecoverMax+w.Slack()) {
+			w.Fail("progress", "the nodes are never at the same index: %q", w.Statuses())
 		}
-		w.sleep(7 * time.Millisecond)
+		w.Sleep(7 * time.Millisecond)
 	}
 }
 
 // compareContents checks that all nodes have the same content. It returns false if a session of a product plan has
 // written meanwhile.
-func compareContents(w *simulation) (done bool) {
+func compareContents(w *World) (done bool) {
 	var hash string
 	var at uint64
-	for _, p := range w.survivors() {
-		l := p.running()
-		if w.ctx.Err() != nil || l == nil {
+	for _, p := range w.Survivors() {
+		l := p.Running()
+		if w.Ctx.Err() != nil || l == nil {
 			break
 		}
-		got, index, err := l.node.ContentHash(context.Background())
-		if err == nil && hash != "" && index != at && w.plan.Product != nil {
+		got, index, err := l.Node.ContentHash(context.Background())
+		if err == nil && hash != "" && index != at && w.Plan.Product != nil {
 			return false
 		}
 		if err != nil || hash != "" && got != hash {
-			w.fail("state", "n%d has content %s at index %d (%v), another node %s", p.index, got, index, err, hash)
+			w.Fail("state", "n%d has content %s at index %d (%v), another node %s", p.Index, got, index, err, hash)
 		}
 		hash, at = got, index
 	}
@@ -122,15 +122,15 @@ func compareContents(w *simulation) (done bool) {
 }
 
 // converged reports whether all nodes have the same indexes.
-func converged(w *simulation) bool {
-	places := w.survivors()
+func converged(w *World) bool {
+	places := w.Survivors()
 	var first node.Status
 	for i, p := range places {
-		l := p.running()
+		l := p.Running()
 		if l == nil {
 			return false
 		}
-		s := l.status()
+		s := l.Status()
 		if i == 0 {
 			first = s
 		}

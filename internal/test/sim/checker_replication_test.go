@@ -10,9 +10,9 @@ type stuckFollower struct {
 	Received float64
 }
 
-var catchUpCheck = newCheck(check[stuckFollower]{
-	name: "catch-up", promise: 8, rule: "a follower makes progress on any link",
-	holds: func(e stuckFollower) bool { return e.For <= e.Limit }, sound: stuckFollower{For: 1, Limit: 2}, broken: stuckFollower{For: 3, Limit: 2},
+var catchUpCheck = NewCheck(Check[stuckFollower]{
+	Name: "catch-up", Promise: 8, Rule: "a follower makes progress on any link",
+	Holds: func(e stuckFollower) bool { return e.For <= e.Limit }, Sound: stuckFollower{For: 1, Limit: 2}, Broken: stuckFollower{For: 3, Limit: 2},
 })
 
 // followerProgress is the last moment at which a follower advanced, or did not have to.
@@ -22,29 +22,29 @@ type followerProgress struct {
 	received    int64
 }
 
-var _ = register(feature{name: "catch-up", class: classChecker, observe: func(w *simulation) func(*observation) {
-	var progress [machinesMax]followerProgress
-	return func(o *observation) {
-		for l, s := range o.statuses {
-			i := l.machine.index
-			_, received := w.net.Traffic(host(i))
+var _ = Register(Feature{Name: "catch-up", Class: ClassChecker, Observe: func(w *World) func(*Observation) {
+	var progress [MachinesMax]followerProgress
+	return func(o *Observation) {
+		for l, s := range o.Statuses {
+			i := l.Machine.Index
+			_, received := w.Net.Traffic(Host(i))
 			last := &progress[i]
-			if !mustCatchUp(o, l) || s.LastIndex != last.index || o.term != last.term || o.changed == o.now {
-				*last = followerProgress{o.now, o.term, s.LastIndex, received}
+			if !mustCatchUp(o, l) || s.LastIndex != last.index || o.Term != last.term || o.Changed == o.Now {
+				*last = followerProgress{o.Now, o.Term, s.LastIndex, received}
 			}
 			// One append or snapshot may also consist of small values, but has no more bytes than the whole log.
-			receiving := time.Duration(min(received-last.received, w.entryBytes.Load())) * time.Second / time.Duration(w.plan.slowestRate())
-			limit := serveMax + 20*o.slowest + max(receiving, w.plan.transferTime(stateOf[largeValues](w).offered.Load()))
-			catchUpCheck.on(w, stuckFollower{i, o.now - last.at, limit, mebibytes(received - last.received)})
+			receiving := time.Duration(min(received-last.received, w.EntryBytes.Load())) * time.Second / time.Duration(w.Plan.SlowestRate())
+			limit := ServeMax + 20*o.Slowest + max(receiving, w.Plan.TransferTime(StateOf[LargeValues](w).Offered.Load()))
+			catchUpCheck.On(w, stuckFollower{i, o.Now - last.at, limit, mebibytes(received - last.received)})
 		}
 	}
 }})
 
 // mustCatchUp reports whether a node lags behind its leader, and no fault excuses that.
-func mustCatchUp(o *observation, l *process) bool {
-	if o.leader == nil {
+func mustCatchUp(o *Observation, l *Process) bool {
+	if o.Leader == nil {
 		return false
 	}
-	s, both := o.statuses[l], machineSet(1<<l.machine.index|1<<o.leader.machine.index)
-	return s.Leader == o.leader.id && s.LastIndex < o.statuses[o.leader].LastIndex && o.isConnected(both) && (o.full|o.stalled|o.unsourced)&both == 0
+	s, both := o.Statuses[l], MachineSet(1<<l.Machine.Index|1<<o.Leader.Machine.Index)
+	return s.Leader == o.Leader.ID && s.LastIndex < o.Statuses[o.Leader].LastIndex && o.IsConnected(both) && (o.Full|o.Stalled|o.Unsourced)&both == 0
 }

@@ -24,23 +24,23 @@ type (
 	bytesRead leaderTraffic
 )
 
-var sentCheck = newCheck(check[bytesSent]{
-	name: "bytes-sent", promise: 7, rule: "a leader sends each follower at most a snapshot and the log, one of them twice",
+var sentCheck = NewCheck(Check[bytesSent]{
+	Name: "bytes-sent", Promise: 7, Rule: "a leader sends each follower at most a snapshot and the log, one of them twice",
 	// An entry counts as work only once it is synced, and is sent before that.
-	holds: func(e bytesSent) bool {
+	Holds: func(e bytesSent) bool {
 		return e.Sent <= float64(e.Followers)*(2+e.Largest+3*e.Work+0.02*e.During.Seconds())
 	},
-	sound: bytesSent{Work: 6, Sent: 12, Followers: 2}, broken: bytesSent{Work: 6, Sent: 79, Followers: 2},
+	Sound: bytesSent{Work: 6, Sent: 12, Followers: 2}, Broken: bytesSent{Work: 6, Sent: 79, Followers: 2},
 })
 
-var readCheck = newCheck(check[bytesRead]{
-	name: "bytes-read", promise: 7, rule: "a leader reads about as much of its log as it sends, applies and serves",
-	holds: func(e bytesRead) bool {
+var readCheck = NewCheck(Check[bytesRead]{
+	Name: "bytes-read", Promise: 7, Rule: "a leader reads about as much of its log as it sends, applies and serves",
+	Holds: func(e bytesRead) bool {
 		oldest := e.Largest * e.During.Seconds() / 10     // raft reads the oldest entry every 10 s (log.go: emitLogStoreMetrics)
 		queued := max(16, float64(e.Followers)*e.Largest) // each follower's append is read before its link carries it
 		return e.Read <= queued+1.5*e.Sent+float64(1+e.Readers)*e.Work+oldest
 	},
-	sound: bytesRead{Work: 200, Sent: 286, Read: 300}, broken: bytesRead{Work: 200, Sent: 286, Read: 6100},
+	Sound: bytesRead{Work: 200, Sent: 286, Read: 300}, Broken: bytesRead{Work: 200, Sent: 286, Read: 6100},
 })
 
 // bytesHeld is the live heap of the process in MiB. It includes the disks, which hold each byte twice, and the backups.
@@ -49,10 +49,10 @@ type bytesHeld struct {
 	Machines   int
 }
 
-var heldCheck = newCheck(check[bytesHeld]{
-	name: "bytes-held", promise: 7, rule: "memory stays in proportion to the work",
-	holds: func(e bytesHeld) bool { return e.Heap <= float64(1+e.Machines)*(64+10*e.Work) },
-	sound: bytesHeld{Heap: 200, Work: 1, Machines: 3}, broken: bytesHeld{Heap: 2000, Work: 1, Machines: 3},
+var heldCheck = NewCheck(Check[bytesHeld]{
+	Name: "bytes-held", Promise: 7, Rule: "memory stays in proportion to the work",
+	Holds: func(e bytesHeld) bool { return e.Heap <= float64(1+e.Machines)*(64+10*e.Work) },
+	Sound: bytesHeld{Heap: 200, Work: 1, Machines: 3}, Broken: bytesHeld{Heap: 2000, Work: 1, Machines: 3},
 })
 
 // bytesStored is the size in MiB of a node's state after all large values were deleted.
@@ -61,66 +61,67 @@ type bytesStored struct {
 	State float64
 }
 
-var storedCheck = newCheck(check[bytesStored]{
-	name: "bytes-stored", promise: 7, rule: "the disk space of deleted data is freed",
+var storedCheck = NewCheck(Check[bytesStored]{
+	Name: "bytes-stored", Promise: 7, Rule: "the disk space of deleted data is freed",
 	// docs/reference/health.md allows 4 MiB of deleted data to stay. The other workloads store less than 1 MiB.
-	holds: func(e bytesStored) bool { return e.State <= 5 }, sound: bytesStored{State: 1}, broken: bytesStored{State: 20},
+	Holds: func(e bytesStored) bool { return e.State <= 5 }, Sound: bytesStored{State: 1}, Broken: bytesStored{State: 20},
 })
 
 func mebibytes(bytes int64) float64 { return math.Round(float64(bytes)/(1<<20)*10) / 10 }
 
-var _ = register(feature{name: "resources", class: classChecker, observe: observeResources, verify: verifySpace})
+var _ = Register(Feature{Name: "resources", Class: ClassChecker, Observe: observeResources, Verify: VerifySpace})
 
-func observeResources(w *simulation) func(*observation) {
-	var leader *process
+func observeResources(w *World) func(*Observation) {
+	var leader *Process
 	var began time.Duration
 	var sent, read int64
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	large, readers := settingOf[largePlan](w.plan, "large-values"), 0
-	if w.plan.has("watches") {
+	large, readers := SettingOf[LargePlan](w.Plan, "large-values"), 0
+	if w.Plan.Has("watches") {
 		readers += 2
 	}
-	if w.plan.has("scheduled-backups") {
+	if w.Plan.Has("scheduled-backups") {
 		readers++
 	}
-	return func(o *observation) {
-		work := mebibytes(w.entryBytes.Load())
+	return func(o *Observation) {
+		work := mebibytes(w.EntryBytes.Load())
 		metrics.Read(heap)
-		heldCheck.on(w, bytesHeld{mebibytes(int64(heap[0].Value.Uint64())), work, len(w.machines)})
-		if o.leader == nil || w.restored.Load() {
+		heldCheck.On(w, bytesHeld{mebibytes(int64(heap[0].Value.Uint64())), work, len(w.Machines)})
+		if o.Leader == nil || w.Restored.Load() {
 			leader = nil
 			return
 		}
-		nowSent, nowRead := o.leader.machine.peerBytes.Load(), o.leader.disk.logReads.Load()
-		if o.leader != leader || o.changed == o.now || w.damage.Load() != nil { // damaged entries are sent again
-			leader, began, sent, read = o.leader, o.now, nowSent, nowRead
+		nowSent, nowRead := o.Leader.Machine.PeerBytes.Load(), o.Leader.Disk.LogReads.Load()
+		if o.Leader != leader || o.Changed == o.Now || w.Damage.Load() != nil { // damaged entries are sent again
+			leader, began, sent, read = o.Leader, o.Now, nowSent, nowRead
 		}
 		e := leaderTraffic{
-			Leader: leader.machine.index, During: o.now - began, Work: work, Sent: mebibytes(nowSent - sent), Read: mebibytes(nowRead - read),
-			Largest: mebibytes(int64(large.Values * large.ValueBytes)), Followers: len(w.machines) - 1, Readers: readers,
+			Leader: leader.Machine.Index, During: o.Now - began, Work: work, Sent: mebibytes(nowSent - sent), Read: mebibytes(nowRead - read),
+			Largest: mebibytes(int64(large.Values * large.ValueBytes)), Followers: len(w.Machines) - 1, Readers: readers,
 		}
-		if !sentCheck.on(w, bytesSent(e)) || !readCheck.on(w, bytesRead(e)) {
+		if !sentCheck.On(w, bytesSent(e)) || !readCheck.On(w, bytesRead(e)) {
 			leader = nil
 		}
 	}
 }
 
-func verifySpace(a *actor) {
-	if !stateOf[largeValues](a.simulation).deleted {
+// VerifySpace checks that each node frees the disk space of the large values, if they were deleted.
+func VerifySpace(a *Actor) {
+	if !StateOf[LargeValues](a.World).Deleted {
 		return
 	}
-	a.sleep(30 * time.Second)
-	for _, p := range a.survivors() {
-		l := p.running()
+	a.Sleep(30 * time.Second)
+	for _, p := range a.Survivors() {
+		l := p.Running()
 		if l == nil {
 			continue
 		}
 		var size int64
-		for _, path := range tableFiles(l.disk.mem) {
-			if info, err := l.disk.mem.Stat(path); err == nil {
+		for _, path := range TableFiles(l.Disk.Mem) {
+			if info, err := l.Disk.Mem.Stat(path); err == nil {
 				size += info.Size()
 			}
 		}
-		storedCheck.on(a.simulation, bytesStored{p.index, mebibytes(size)})
+		storedCheck.On(a.World, bytesStored{p.Index, mebibytes(size)})
 	}
 }

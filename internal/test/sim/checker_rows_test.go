@@ -16,9 +16,9 @@ type rowMeaning struct {
 	Got, Want int64
 }
 
-var rowCheck = newCheck(check[rowMeaning]{
-	name: "rows", promise: 10, rule: "in every release, a row means what was written",
-	holds: func(e rowMeaning) bool { return e.Got == e.Want }, sound: rowMeaning{Got: 12, Want: 12}, broken: rowMeaning{Got: 12, Want: 1200},
+var rowCheck = NewCheck(Check[rowMeaning]{
+	Name: "rows", Promise: 10, Rule: "in every release, a row means what was written",
+	Holds: func(e rowMeaning) bool { return e.Got == e.Want }, Sound: rowMeaning{Got: 12, Want: 12}, Broken: rowMeaning{Got: 12, Want: 1200},
 })
 
 // fixedAmounts returns the rows that the first release writes, and that never change.
@@ -30,41 +30,41 @@ func fixedAmounts() map[string]int64 {
 	return amounts
 }
 
-var _ = register(feature{
-	name: "rows", class: classChecker,
-	parts: []quorate.Part{quorate.Write[putAmount]("SIM.AMOUNT", ""), quorate.Read[readAmounts]("SIM.AMOUNTS", "")},
-	prepare: func(a *actor) {
-		a.mustUpdate("store the fixed rows", func(tx *quorate.Tx) (err error) {
+var _ = Register(Feature{
+	Name: "rows", Class: ClassChecker,
+	Parts: []quorate.Part{quorate.Write[PutAmount]("SIM.AMOUNT", ""), quorate.Read[ReadAmounts]("SIM.AMOUNTS", "")},
+	Prepare: func(a *Actor) {
+		a.MustUpdate("store the fixed rows", func(tx *quorate.Tx) (err error) {
 			for key, amount := range fixedAmounts() {
-				if _, err := (putAmount{Key: key, Amount: amount}).Apply(tx); err != nil {
+				if _, err := (PutAmount{Key: key, Amount: amount}).Apply(tx); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
 	},
-	run: func(a *actor) {
+	Run: func(a *Actor) {
 		model, paths := fixedAmounts(), []string{"key", "range", "index"}
-		for a.think(500 * time.Millisecond) {
-			command := putAmount{Key: fmt.Sprint(a.name, "/", a.random.IntN(8)), Amount: max(0, a.random.Int64N(1000)-200)}
-			if _, err := settle(a, command); err == nil {
+		for a.Think(500 * time.Millisecond) {
+			command := PutAmount{Key: fmt.Sprint(a.Name, "/", a.Random.IntN(8)), Amount: max(0, a.Random.Int64N(1000)-200)}
+			if _, err := Settle(a, command); err == nil {
 				model[command.Key] = command.Amount
 			}
-			_ = compareRows(a, a.program().client, model, pick(a.random, paths...)) // it may fail during faults
+			_ = compareRows(a, a.Program().Client, model, Pick(a.Random, paths...)) // it may fail during faults
 		}
-		a.awaitRecovery()
+		a.AwaitRecovery()
 		for _, path := range paths {
-			a.insist("read rows by "+path, func() error { return a.onNode(func(n *node.Node) error { return compareRows(a, n, model, path) }) })
+			a.Insist("read rows by "+path, func() error { return a.OnNode(func(n *node.Node) error { return compareRows(a, n, model, path) }) })
 		}
 	},
 })
 
 // compareRows reads the rows of a model. It returns the error of the read.
-func compareRows(a *actor, on quorate.Executor, model map[string]int64, path string) error {
+func compareRows(a *Actor, on quorate.Executor, model map[string]int64, path string) error {
 	keys := slices.Sorted(maps.Keys(model))
-	got, err := quorate.Ask(a.ctx, on, readAmounts{path, keys})
+	got, err := quorate.Ask(a.Ctx, on, ReadAmounts{Path: path, Keys: keys})
 	for _, key := range keys {
-		if err != nil || !rowCheck.on(a.simulation, rowMeaning{key, path, got[key], model[key]}) {
+		if err != nil || !rowCheck.On(a.World, rowMeaning{key, path, got[key], model[key]}) {
 			break
 		}
 	}

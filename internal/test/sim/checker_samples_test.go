@@ -8,67 +8,67 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// sampleNodes checks the status of all nodes until quit ends.
-func sampleNodes(quit context.Context, w *simulation) {
+// SampleNodes checks the status of all nodes until quit ends.
+func SampleNodes(quit context.Context, w *World) {
 	observe := newObserver(w)
 	for quit.Err() == nil {
-		interval := w.plan.sampleStep()
-		if w.plan.IdlePeriods != nil || w.resting.Load() {
+		interval := w.Plan.SampleStep()
+		if w.Plan.IdlePeriods != nil || w.Resting.Load() {
 			interval = time.Second // most of the time nothing happens
 		}
-		sleep(quit, interval)
+		Sleep(quit, interval)
 		// All other goroutines are idle, so nothing changes between two samples of one node.
 		synctest.Wait()
-		statuses := make(map[*process]node.Status)
-		for _, p := range w.machines {
-			if l := p.running(); l != nil {
-				statuses[l] = l.status()
+		statuses := make(map[*Process]node.Status)
+		for _, p := range w.Machines {
+			if l := p.Running(); l != nil {
+				statuses[l] = l.Status()
 				sample(w, p, l, statuses[l])
 			}
 		}
-		if w.plan.IdlePeriods != nil {
+		if w.Plan.IdlePeriods != nil {
 			continue
 		}
-		w.timeline.noteCommits(w.now(), statuses)
-		if w.plan.Product != nil {
+		w.Timeline.NoteCommits(w.Now(), statuses)
+		if w.Plan.Product != nil {
 			observe(statuses)
-		} else if w.faultsDone.Err() == nil {
+		} else if w.FaultsDone.Err() == nil {
 			checkLiveness(w, statuses)
 		}
-		if w.faultsDone.Err() == nil {
-			w.timeline.noteSteadiness(w.now(), &stateOf[liveness](w).period, statuses)
+		if w.FaultsDone.Err() == nil {
+			w.Timeline.NoteSteadiness(w.Now(), &StateOf[liveness](w).Period, statuses)
 		}
 	}
 }
 
 // sample checks the status of one node.
-func sample(w *simulation, p *machine, l *process, s node.Status) {
+func sample(w *World, p *Machine, l *Process, s node.Status) {
 	checkAlarms(w, l, s.Integrity)
-	if w.restored.Load() {
+	if w.Restored.Load() {
 		return
 	}
-	w.stats.countSample()
-	w.checkCluster(p, s.Cluster)
+	w.Stats.CountSample()
+	w.CheckCluster(p, s.Cluster)
 	checkLevel(w, l, s)
-	w.recordStatus(p, s)
+	w.RecordStatus(p, s)
 }
 
 // newObserver returns a function that turns each sample into an observation, and passes it to the features.
-func newObserver(w *simulation) func(map[*process]node.Status) {
-	var observers []func(*observation)
-	for _, f := range featuresOf(w.plan) {
-		if f.observe != nil {
-			observers = append(observers, f.observe(w))
+func newObserver(w *World) func(map[*Process]node.Status) {
+	var observers []func(*Observation)
+	for _, f := range Of(w.Plan) {
+		if f.Observe != nil {
+			observers = append(observers, f.Observe(w))
 		}
 	}
-	return func(statuses map[*process]node.Status) {
-		o, p := w.observe(statuses), stateOf[liveness](w)
+	return func(statuses map[*Process]node.Status) {
+		o, p := w.Observe(statuses), StateOf[liveness](w)
 		// The checks of waiters, sessions and TTLs take their bounds from the period.
-		p.period = period{condition: o.condition, began: max(o.changed, o.calmSince), leader: o.leader, term: o.term}
-		if o.calm() > 0 && o.full == 0 {
-			p.must = o.mustServe()
+		p.Period = Period{Condition: o.Condition, Began: max(o.Changed, o.CalmSince), Leader: o.Leader, Term: o.Term}
+		if o.Calm() > 0 && o.Full == 0 {
+			p.Must = o.MustServe()
 		} else {
-			w.servingSince.Store(int64(o.now))
+			w.ServingSince.Store(int64(o.Now))
 		}
 		for _, observe := range observers {
 			observe(o)

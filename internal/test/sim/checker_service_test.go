@@ -15,77 +15,77 @@ type unserved struct {
 	FullDisks, StalledDisks int
 }
 
-var commitsCheck = newCheck(check[unserved]{
-	name: "commits", promise: 8, rule: "a majority that can commit serves, however slowly",
-	holds: func(e unserved) bool { return e.For <= e.Limit }, sound: unserved{For: 1, Limit: 2}, broken: unserved{For: 3, Limit: 2},
+var commitsCheck = NewCheck(Check[unserved]{
+	Name: "commits", Promise: 8, Rule: "a majority that can commit serves, however slowly",
+	Holds: func(e unserved) bool { return e.For <= e.Limit }, Sound: unserved{For: 1, Limit: 2}, Broken: unserved{For: 3, Limit: 2},
 })
 
 // falseReadiness is a time in which a node has reported that it is ready, while one probe through it has waited.
 type falseReadiness unserved
 
-var readinessCheck = newCheck(check[falseReadiness]{
-	name: "readiness", promise: 8, rule: "a node that cannot serve says so",
-	holds: func(e falseReadiness) bool { return e.For <= e.Limit }, sound: falseReadiness{For: 1, Limit: 2}, broken: falseReadiness{For: 3, Limit: 2},
+var readinessCheck = NewCheck(Check[falseReadiness]{
+	Name: "readiness", Promise: 8, Rule: "a node that cannot serve says so",
+	Holds: func(e falseReadiness) bool { return e.For <= e.Limit }, Sound: falseReadiness{For: 1, Limit: 2}, Broken: falseReadiness{For: 3, Limit: 2},
 })
 
 // serviceMonitor judges the probes.
 type serviceMonitor struct {
-	sim *simulation
+	sim *World
 	// led is when a node last led, and firstTerm the highest term when the faults last changed.
 	led       time.Duration
 	firstTerm uint64
 	// unready is when each node last reported that it is not ready.
-	unready [machinesMax]time.Duration
+	unready [MachinesMax]time.Duration
 }
 
-var _ = register(feature{name: "commits", class: classChecker, observe: func(w *simulation) func(*observation) {
+var _ = Register(Feature{Name: "commits", Class: ClassChecker, Observe: func(w *World) func(*Observation) {
 	return (&serviceMonitor{sim: w}).observe
 }})
 
-func (m *serviceMonitor) observe(o *observation) {
+func (m *serviceMonitor) observe(o *Observation) {
 	w := m.sim
-	if o.now < formingTime || w.faultsDone.Err() != nil { // there are no probes
+	if o.Now < FormingTime || w.FaultsDone.Err() != nil { // there are no probes
 		return
 	}
 	e := m.describe(o)
-	slow := o.condition
-	slow.healthy = o.able
-	if slow.mustServe() != 0 {
-		e.Node, e.For = -1, o.now-max(o.changed, formingTime, time.Duration(w.probeWritten.Load()))
-		commitsCheck.on(w, e)
+	slow := o.Condition
+	slow.Healthy = o.Able
+	if slow.MustServe() != 0 {
+		e.Node, e.For = -1, o.Now-max(o.Changed, FormingTime, time.Duration(w.ProbeWritten.Load()))
+		commitsCheck.On(w, e)
 	}
-	for l, s := range o.statuses {
-		i := l.machine.index
+	for l, s := range o.Statuses {
+		i := l.Machine.Index
 		if s.NotReady != "" {
-			m.unready[i] = o.now
+			m.unready[i] = o.Now
 		}
-		_, since := l.oldestProbe()
+		_, since := l.OldestProbe()
 		if since == 0 {
 			continue
 		}
-		e.Node, e.For = i, o.now-max(o.changed, since)
-		if o.mustServe().has(i) {
-			commitsCheck.on(w, e)
+		e.Node, e.For = i, o.Now-max(o.Changed, since)
+		if o.MustServe().Has(i) {
+			commitsCheck.On(w, e)
 		}
-		e.For = min(e.For, o.now-m.unready[i])
-		readinessCheck.on(w, falseReadiness(e))
+		e.For = min(e.For, o.Now-m.unready[i])
+		readinessCheck.On(w, falseReadiness(e))
 	}
 }
 
 // describe returns the evidence that is the same for all nodes.
-func (m *serviceMonitor) describe(o *observation) unserved {
+func (m *serviceMonitor) describe(o *Observation) unserved {
 	term := m.firstTerm
-	for _, s := range o.statuses {
+	for _, s := range o.Statuses {
 		term = max(term, s.Term)
 	}
-	if o.changed == o.now {
+	if o.Changed == o.Now {
 		m.firstTerm = term
 	}
-	if o.leader != nil {
-		m.led = o.now
+	if o.Leader != nil {
+		m.led = o.Now
 	}
 	return unserved{
-		Limit: serveMax + 20*o.slowest + min(2*o.busy, m.sim.backlogTime()), Leaderless: o.now - m.led, Terms: term - m.firstTerm,
-		Slowest: o.slowest, FullDisks: o.full.len(), StalledDisks: o.stalled.len(),
+		Limit: ServeMax + 20*o.Slowest + min(2*o.Busy, m.sim.BacklogTime()), Leaderless: o.Now - m.led, Terms: term - m.firstTerm,
+		Slowest: o.Slowest, FullDisks: o.Full.Len(), StalledDisks: o.Stalled.Len(),
 	}
 }

@@ -5,35 +5,36 @@ import (
 	"slices"
 )
 
-// configurationKind is the type of log entries with a configuration.
-const configurationKind = 5
+// ConfigurationKind is the type of log entries with a configuration.
+const ConfigurationKind = 5
 
-// configuration is a log entry that lists the members.
-type configuration struct {
-	logEntry
-	voters, learners []string
+// Configuration is a log entry that lists the members.
+type Configuration struct {
+	LogEntry
+	Voters, Learners []string
 }
 
-func (c configuration) has(id string) bool {
-	return slices.Contains(c.voters, id) || slices.Contains(c.learners, id)
+// Has reports whether a node is a voter or a learner.
+func (c Configuration) Has(id string) bool {
+	return slices.Contains(c.Voters, id) || slices.Contains(c.Learners, id)
 }
 
-// readConfiguration decodes {Servers: [{Suffrage, ID, Address}]} in MessagePack. Suffrage 0 is a
+// ReadConfiguration decodes {Servers: [{Suffrage, ID, Address}]} in MessagePack. Suffrage 0 is a
 // voter.
-func readConfiguration(r logEntry) (c configuration, err error) {
+func ReadConfiguration(r LogEntry) (c Configuration, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%v is no configuration: %v", r, p)
 		}
 	}()
-	value, _ := readMessagePack(r.data)
-	c.logEntry = r
+	value, _ := readMessagePack(r.Data)
+	c.LogEntry = r
 	for _, one := range value.(map[string]any)["Servers"].([]any) {
 		server := one.(map[string]any)
 		if id := server["ID"].(string); server["Suffrage"].(int) == 0 {
-			c.voters = append(c.voters, id)
+			c.Voters = append(c.Voters, id)
 		} else {
-			c.learners = append(c.learners, id)
+			c.Learners = append(c.Learners, id)
 		}
 	}
 	return c, nil

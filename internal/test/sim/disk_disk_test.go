@@ -12,35 +12,35 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// dataDir is the data directory on a node's disk, and logDir its raft log.
+// DataDir is the data directory on a node's disk, and LogDir its raft log.
 const (
-	dataDir = "data"
-	logDir  = dataDir + "/wal"
+	DataDir = "data"
+	LogDir  = DataDir + "/wal"
 )
 
 var errDisk = errors.New("the disk is broken")
 
-// disk is the disk of one process: a file system in memory that reports which log records become
+// Disk is the disk of one process: a file system in memory that reports which log records become
 // durable, and on which the log can be slow or fail.
 //
 // Of Pebble's files, only the reads of tables can hang. Pebble writes under locks, and a sleeping goroutine
 // that holds a lock stops virtual time; Pebble also leaks goroutines when its files fail.
-type disk struct {
+type Disk struct {
 	vfs.FS
-	mem *vfs.MemFS
-	// onSync is called for each log record that became durable, in order.
-	onSync func(walRecord)
-	// onVote is called for each vote that became durable; it may be nil.
-	onVote func(vote)
-	// onBadWrite is called for writes to the log that are not records.
-	onBadWrite func(error)
-	// faulted is set once the disk has failed.
-	faulted atomic.Bool
-	// hardware belongs to the machine. hasSize means that the disk tells its free space.
-	hardware *hardware
-	hasSize  bool
-	// logReads counts the bytes that were read from the log, except by its verification.
-	logReads atomic.Int64
+	Mem *vfs.MemFS
+	// OnSync is called for each log record that became durable, in order.
+	OnSync func(WALRecord)
+	// OnVote is called for each vote that became durable; it may be nil.
+	OnVote func(Vote)
+	// OnBadWrite is called for writes to the log that are not records.
+	OnBadWrite func(error)
+	// Faulted is set once the disk has failed.
+	Faulted atomic.Bool
+	// Hardware belongs to the machine. HasSize means that the disk tells its free space.
+	Hardware *Hardware
+	HasSize  bool
+	// LogReads counts the bytes that were read from the log, except by its verification.
+	LogReads atomic.Int64
 	// waiting counts the syncs that take long now.
 	waiting atomic.Int32
 
@@ -58,29 +58,30 @@ type disk struct {
 	// awaitReads waits while reads of tables hang; nil if they do not.
 	awaitReads func()
 	// failing is what fails from the next operation of its kind on.
-	failing failure
+	failing Failure
 }
 
-// failure is how a disk fails.
-type failure struct {
-	syncs, writes bool
-	// once means that only one operation fails and later ones succeed.
-	once bool
+// Failure is how a disk fails.
+type Failure struct {
+	Syncs, Writes bool
+	// Once means that only one operation fails and later ones succeed.
+	Once bool
 }
 
-func newDisk(mem *vfs.MemFS, random *rand.Rand) *disk {
-	return &disk{FS: mem, mem: mem, hardware: new(hardware), random: random}
+// Mount returns a disk without faults on a file system. The caller sets OnSync and OnBadWrite.
+func Mount(mem *vfs.MemFS, random *rand.Rand) *Disk {
+	return &Disk{FS: mem, Mem: mem, Hardware: new(Hardware), random: random}
 }
 
-// slowDown makes every sync of the log take up to the given time.
-func (d *disk) slowDown(by time.Duration) {
+// SlowDown makes every sync of the log take up to the given time.
+func (d *Disk) SlowDown(by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.slow = by
 }
 
-// hang makes every sync of the log wait until resume is called.
-func (d *disk) hang() (resume func()) {
+// Hang makes every sync of the log wait until resume is called.
+func (d *Disk) Hang() (resume func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	hanging := make(chan struct{})
@@ -97,8 +98,8 @@ func (d *disk) hang() (resume func()) {
 	}
 }
 
-// recentHang returns how long ago the disk began to hang, or 0 if it has not hung within some time.
-func (d *disk) recentHang(within time.Duration) time.Duration {
+// RecentHang returns how long ago the disk began to hang, or 0 if it has not hung within some time.
+func (d *Disk) RecentHang(within time.Duration) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.hangs == 0 && time.Since(d.hangEnded) > within {
@@ -107,18 +108,18 @@ func (d *disk) recentHang(within time.Duration) time.Duration {
 	return time.Since(d.hangBegan)
 }
 
-// isStalled reports whether syncs hang or fail.
-func (d *disk) isStalled() bool {
+// IsStalled reports whether syncs hang or fail.
+func (d *Disk) IsStalled() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.hangs > 0 || d.failing != failure{} || d.faulted.Load()
+	return d.hangs > 0 || d.failing != Failure{} || d.Faulted.Load()
 }
 
 // delay returns the least that a fault adds to a sync.
-func (d *disk) delay() time.Duration { return time.Duration(d.hardware.extraSync.Load()) }
+func (d *Disk) delay() time.Duration { return time.Duration(d.Hardware.ExtraSync.Load()) }
 
-// hangReads makes every read of a table wait until resume is called. The first one calls hit.
-func (d *disk) hangReads(hit func()) (resume func()) {
+// HangReads makes every read of a table wait until resume is called. The first one calls hit.
+func (d *Disk) HangReads(hit func()) (resume func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	hanging, first := make(chan struct{}), sync.OnceFunc(hit)
@@ -134,16 +135,16 @@ func (d *disk) hangReads(hit func()) (resume func()) {
 	}
 }
 
-// ailment returns how long a sync may take, unless it hangs, and whether the disk has any fault.
-func (d *disk) ailment() (syncTime time.Duration, ails bool) {
+// Ailment returns how long a sync may take, unless it hangs, and whether the disk has any fault.
+func (d *Disk) Ailment() (syncTime time.Duration, ails bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	syncTime = d.delay() + d.slow
-	return syncTime, syncTime > 0 || d.waiting.Load() > 0 || d.awaitReads != nil || d.failing != failure{} || d.faulted.Load() || d.hardware.free.Load() > 0
+	return syncTime, syncTime > 0 || d.waiting.Load() > 0 || d.awaitReads != nil || d.failing != Failure{} || d.Faulted.Load() || d.Hardware.Free.Load() > 0
 }
 
 // awaitResume waits while the disk hangs.
-func (d *disk) awaitResume() {
+func (d *Disk) awaitResume() {
 	d.mu.Lock()
 	hanging := d.hanging
 	d.mu.Unlock()
@@ -152,15 +153,15 @@ func (d *disk) awaitResume() {
 	}
 }
 
-// fail makes the log fail as f says. The zero value repairs the disk.
-func (d *disk) fail(f failure) {
+// Fail makes the log fail as f says. The zero value repairs the disk.
+func (d *Disk) Fail(f Failure) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.failing = f
 }
 
 // pause returns how long the next sync takes.
-func (d *disk) pause() time.Duration {
+func (d *Disk) pause() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.slow <= 0 {
@@ -170,34 +171,34 @@ func (d *disk) pause() time.Duration {
 }
 
 // broken returns an error if an operation must fail.
-func (d *disk) broken(sync bool) error {
+func (d *Disk) broken(sync bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if sync && !d.failing.syncs || !sync && !d.failing.writes {
+	if sync && !d.failing.Syncs || !sync && !d.failing.Writes {
 		return nil
 	}
-	if d.failing.once {
-		d.failing = failure{}
+	if d.failing.Once {
+		d.failing = Failure{}
 	}
-	d.faulted.Store(true)
+	d.Faulted.Store(true)
 	return errDisk
 }
 
 // isLog reports whether a file belongs to the raft log.
-func isLog(name string) bool { return strings.Contains(name, logDir) }
+func isLog(name string) bool { return strings.Contains(name, LogDir) }
 
 // GetDiskUsage implements vfs.FS. A full disk has less than the node reserves, and writes still succeed.
-func (d *disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
-	if !d.hasSize {
+func (d *Disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
+	if !d.HasSize {
 		return d.FS.GetDiskUsage(path)
 	}
 	const total = 16 << 30
-	free := uint64(cmp.Or(d.hardware.free.Load(), total/2))
+	free := uint64(cmp.Or(d.Hardware.Free.Load(), total/2))
 	return vfs.DiskUsage{AvailBytes: free, UsedBytes: total - free, TotalBytes: total}, nil
 }
 
 // Open implements vfs.FS.
-func (d *disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+func (d *Disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.FS.Open(name, options...)
 	if err != nil || !strings.HasSuffix(name, ".sst") {
 		return f, err // the log opens a file for reading only to scan or verify it
@@ -208,7 +209,7 @@ func (d *disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 // tableFile is an open table of Pebble.
 type tableFile struct {
 	vfs.File
-	disk *disk
+	disk *Disk
 }
 
 // ReadAt implements vfs.File.
@@ -223,8 +224,8 @@ func (f tableFile) ReadAt(b []byte, offset int64) (int, error) {
 }
 
 // Create implements vfs.FS.
-func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if category == "pebble-compaction" && d.hardware.damaged.Load() {
+func (d *Disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == "pebble-compaction" && d.Hardware.Damaged.Load() {
 		time.Sleep(10 * time.Millisecond) // Pebble retries a failed compaction without a pause, which would stop virtual time
 	}
 	f, err := d.FS.Create(name, category)
@@ -232,12 +233,12 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 }
 
 // OpenReadWrite implements vfs.FS.
-func (d *disk) OpenReadWrite(name string, category vfs.DiskWriteCategory, options ...vfs.OpenOption) (vfs.File, error) {
+func (d *Disk) OpenReadWrite(name string, category vfs.DiskWriteCategory, options ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.FS.OpenReadWrite(name, category, options...)
 	return d.wrap(name, f, err)
 }
 
-func (d *disk) wrap(name string, f vfs.File, err error) (vfs.File, error) {
+func (d *Disk) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 	if err != nil || !isLog(name) {
 		return f, err
 	}
@@ -247,13 +248,13 @@ func (d *disk) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 // logFile is an open file of the raft log.
 type logFile struct {
 	vfs.File
-	disk    *disk
+	disk    *Disk
 	segment bool
 
 	mu sync.Mutex
 	// pending holds the written records that are not synced, and ballots the votes.
-	pending []walRecord
-	ballots []vote
+	pending []WALRecord
+	ballots []Vote
 	// rewritten holds the pieces of a batch that a start has not written completely again yet.
 	rewritten []byte
 }
@@ -269,7 +270,7 @@ func (f *logFile) Write(b []byte) (int, error) {
 // ReadAt implements vfs.File.
 func (f *logFile) ReadAt(b []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(b, offset)
-	f.disk.logReads.Add(int64(n))
+	f.disk.LogReads.Add(int64(n))
 	return n, err
 }
 
@@ -287,7 +288,7 @@ func (f *logFile) has(b []byte, offset int64) bool {
 const rewriteBytes = 1 << 20
 
 // recordsOf returns the records that a write to a segment completes.
-func (f *logFile) recordsOf(b []byte, offset int64) []walRecord {
+func (f *logFile) recordsOf(b []byte, offset int64) []WALRecord {
 	f.mu.Lock()
 	batch := append(f.rewritten, b...)
 	f.rewritten = nil
@@ -304,7 +305,7 @@ func (f *logFile) recordsOf(b []byte, offset int64) []walRecord {
 		}
 	}
 	if err != nil {
-		f.disk.onBadWrite(err)
+		f.disk.OnBadWrite(err)
 	}
 	return records
 }
@@ -314,7 +315,7 @@ func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
 	if err := f.disk.broken(false); err != nil {
 		return 0, err
 	}
-	var marks []walRecord
+	var marks []WALRecord
 	if f.segment {
 		marks = f.recordsOf(b, offset)
 	}
@@ -337,7 +338,7 @@ func (f *logFile) Sync() error { return f.sync(f.File.Sync) }
 func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *logFile) sync(inner func() error) error {
-	time.Sleep(time.Duration(f.disk.hardware.usualSync.Load()))
+	time.Sleep(time.Duration(f.disk.Hardware.UsualSync.Load()))
 	f.disk.waiting.Add(1)
 	f.disk.awaitResume()
 	if wait := f.disk.pause(); wait > 0 {
@@ -356,22 +357,22 @@ func (f *logFile) sync(inner func() error) error {
 		return err
 	}
 	for _, m := range pending {
-		f.disk.onSync(m)
+		f.disk.OnSync(m)
 	}
 	for _, v := range ballots {
-		if f.disk.onVote != nil {
-			f.disk.onVote(v)
+		if f.disk.OnVote != nil {
+			f.disk.OnVote(v)
 		}
 	}
 	return nil
 }
 
-// hardware is the properties of a machine's disk that outlast a process.
-type hardware struct {
-	// usualSync is how long a sync takes without a fault, and extraSync how much a fault adds.
-	usualSync, extraSync atomic.Int64
-	// free is the free space in bytes while other programs have nearly filled the disk; otherwise 0.
-	free atomic.Int64
-	// damaged is set once the state has been damaged.
-	damaged atomic.Bool
+// Hardware is the properties of a machine's disk that outlast a process.
+type Hardware struct {
+	// UsualSync is how long a sync takes without a fault, and ExtraSync how much a fault adds.
+	UsualSync, ExtraSync atomic.Int64
+	// Free is the free space in bytes while other programs have nearly filled the disk; otherwise 0.
+	Free atomic.Int64
+	// Damaged is set once the state has been damaged.
+	Damaged atomic.Bool
 }

@@ -13,16 +13,16 @@ import (
 
 // The journal must equal the log after every operation, although it sees only writes and syncs.
 func TestJournal_MatchesTheWAL(t *testing.T) {
-	j := newJournal()
-	d := newDisk(vfs.NewCrashableMem(), source(1, "disk"))
-	d.onSync = func(m walRecord) { j.apply(m, func() uint64 { return 0 }) }
-	d.onBadWrite = func(err error) { t.Error(err) }
-	log, err := wal.Open(wal.Options{FS: d, Dir: logDir, Group: 1, SegmentBytes: 4 << 10})
+	j := NewJournal()
+	d := Mount(vfs.NewCrashableMem(), Source(1, "disk"))
+	d.OnSync = func(m WALRecord) { j.Apply(m, func() uint64 { return 0 }) }
+	d.OnBadWrite = func(err error) { t.Error(err) }
+	log, err := wal.Open(wal.Options{FS: d, Dir: LogDir, Group: 1, SegmentBytes: 4 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	random := source(1, "operations")
+	random := Source(1, "operations")
 	for range 400 {
 		first, last := log.FirstIndex(), log.LastIndex()
 		switch n := random.IntN(10); {
@@ -45,22 +45,22 @@ func TestJournal_MatchesTheWAL(t *testing.T) {
 		}
 		mustHold(t, j, log)
 	}
-	d.fail(failure{syncs: true}) // not once: the log also syncs its next segment, in the background
+	d.Fail(Failure{Syncs: true}) // not once: the log also syncs its next segment, in the background
 	if err := log.Append([]wal.Entry{{Index: log.LastIndex() + 1, Term: 1000}}); !errors.Is(err, errDisk) {
 		t.Fatalf("Append on a broken disk = %v", err)
 	}
-	if _, last := j.bounds(); last > log.LastIndex() {
+	if _, last := j.Bounds(); last > log.LastIndex() {
 		t.Errorf("the journal holds entry %d, whose sync failed", last)
 	}
 }
 
 // mustHold checks that a journal and a log hold the same entries.
-func mustHold(t *testing.T, j *journal, log *wal.Log) {
+func mustHold(t *testing.T, j *Journal, log *wal.Log) {
 	t.Helper()
 	if len(j.live) == 0 && log.LastIndex() == 0 {
 		return
 	}
-	if first, last := j.bounds(); first != log.FirstIndex() || last != log.LastIndex() || uint64(len(j.live)) != last-first+1 {
+	if first, last := j.Bounds(); first != log.FirstIndex() || last != log.LastIndex() || uint64(len(j.live)) != last-first+1 {
 		t.Fatalf("the journal holds %d entries, %d to %d; the log %d to %d", len(j.live), first, last, log.FirstIndex(), log.LastIndex())
 	}
 	for i := log.FirstIndex(); i <= log.LastIndex(); i++ {
@@ -68,44 +68,44 @@ func mustHold(t *testing.T, j *journal, log *wal.Log) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r, _, _ := j.at(i); !r.same(newRecord(e.Index, e.Term, e.Kind, e.Data, e.Extensions)) {
+		if r, _, _ := j.At(i); !r.Same(NewRecord(e.Index, e.Term, e.Kind, e.Data, e.Extensions)) {
 			t.Fatalf("the journal holds %v at %d", r, i)
 		}
 	}
 }
 
 func TestJournal_Restart_FindsLostEntries(t *testing.T) {
-	j := newJournal()
-	var all []logEntry
+	j := NewJournal()
+	var all []LogEntry
 	for i := uint64(1); i <= 5; i++ {
-		r := newRecord(i, 1, 0, []byte{byte(i)}, nil)
+		r := NewRecord(i, 1, 0, []byte{byte(i)}, nil)
 		all = append(all, r)
-		j.apply(walRecord{recordEntry, r}, nil)
+		j.Apply(WALRecord{RecordEntry, r}, nil)
 	}
-	if lost, ok := j.restart(all[:4], 0); ok || lost.index != 5 {
+	if lost, ok := j.Restart(all[:4], 0); ok || lost.Index != 5 {
 		t.Errorf("a disk without entry 5: lost %v, %v", lost, ok)
 	}
 	for _, r := range all[4:] {
-		j.apply(walRecord{recordEntry, r}, nil)
+		j.Apply(WALRecord{RecordEntry, r}, nil)
 	}
-	if lost, ok := j.restart(all[2:], 2); !ok {
+	if lost, ok := j.Restart(all[2:], 2); !ok {
 		t.Errorf("a disk with a snapshot at 2: lost %v", lost)
 	}
-	if lost, ok := j.restart(nil, 4); ok || lost.index != 5 {
+	if lost, ok := j.Restart(nil, 4); ok || lost.Index != 5 {
 		t.Errorf("a disk with nothing but a snapshot at 4: lost %v, %v", lost, ok)
 	}
 }
 
 func TestDisk_ReportsVotes(t *testing.T) {
-	d := newDisk(vfs.NewCrashableMem(), source(1, "disk"))
-	d.onSync, d.onBadWrite = func(walRecord) {}, func(err error) { t.Error(err) }
-	votes := make(votes)
-	d.onVote = func(v vote) {
-		if other := votes.add(v); other != "" {
-			t.Errorf("term %d: %s and %s", v.term, other, v.candidate)
+	d := Mount(vfs.NewCrashableMem(), Source(1, "disk"))
+	d.OnSync, d.OnBadWrite = func(WALRecord) {}, func(err error) { t.Error(err) }
+	votes := make(Votes)
+	d.OnVote = func(v Vote) {
+		if other := votes.Add(v); other != "" {
+			t.Errorf("term %d: %s and %s", v.Term, other, v.Candidate)
 		}
 	}
-	log, err := wal.Open(wal.Options{FS: d, Dir: logDir, Group: 1, SegmentBytes: 4 << 10})
+	log, err := wal.Open(wal.Options{FS: d, Dir: LogDir, Group: 1, SegmentBytes: 4 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestDisk_ReportsVotes(t *testing.T) {
 	if err != nil || len(votes) != 2 || votes[2] != "a" || votes[5] != "b" {
 		t.Errorf("the votes are %v (%v)", votes, err)
 	}
-	if other := votes.add(vote{5, "a"}); other != "b" {
+	if other := votes.Add(Vote{5, "a"}); other != "b" {
 		t.Errorf("a second candidate of term 5 is noticed beside %q", other)
 	}
 }
@@ -126,11 +126,11 @@ func TestReadConfiguration(t *testing.T) {
 	server := func(suffrage, id string) string {
 		return "\x83\xa8Suffrage" + suffrage + "\xa2ID\xa1" + id + "\xa7Address\xa1" + id
 	}
-	c, err := readConfiguration(logEntry{data: []byte("\x81\xa7Servers\x92" + server("\x00", "a") + server("\x01", "b"))})
-	if err != nil || !slices.Equal(c.voters, []string{"a"}) || !slices.Equal(c.learners, []string{"b"}) {
-		t.Errorf("voters %v, learners %v (%v)", c.voters, c.learners, err)
+	c, err := ReadConfiguration(LogEntry{Data: []byte("\x81\xa7Servers\x92" + server("\x00", "a") + server("\x01", "b"))})
+	if err != nil || !slices.Equal(c.Voters, []string{"a"}) || !slices.Equal(c.Learners, []string{"b"}) {
+		t.Errorf("voters %v, learners %v (%v)", c.Voters, c.Learners, err)
 	}
-	if _, err := readConfiguration(logEntry{data: []byte("\x81\xa7Servers")}); err == nil {
+	if _, err := ReadConfiguration(LogEntry{Data: []byte("\x81\xa7Servers")}); err == nil {
 		t.Error("half a configuration is read")
 	}
 }

@@ -12,15 +12,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// removedDir is where the files of a removed data directory go.
-const removedDir = "elsewhere"
+// RemovedDir is where the files of a removed data directory go.
+const RemovedDir = "elsewhere"
 
-// copyOf returns a disk with everything that was written, synced or not.
-func copyOf(disk *vfs.MemFS) *vfs.MemFS {
+// CopyOf returns a disk with everything that was written, synced or not.
+func CopyOf(disk *vfs.MemFS) *vfs.MemFS {
 	return disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(0, 0))})
 }
 
-func readAll(fs vfs.FS, path string) ([]byte, error) {
+// ReadAll returns the contents of a file.
+func ReadAll(fs vfs.FS, path string) ([]byte, error) {
 	file, err := fs.Open(path)
 	if err != nil {
 		return nil, err
@@ -29,13 +30,14 @@ func readAll(fs vfs.FS, path string) ([]byte, error) {
 	return data, errors.Join(err, file.Close())
 }
 
-func readJSON(fs vfs.FS, path string, into any) bool {
-	data, err := readAll(fs, path)
+// ReadJSON decodes a file, and reports whether it could.
+func ReadJSON(fs vfs.FS, path string, into any) bool {
+	data, err := ReadAll(fs, path)
 	return err == nil && json.Unmarshal(data, into) == nil
 }
 
-// stateFolders returns the folders of a data directory that hold a state.
-func stateFolders(disk vfs.FS) []string { return filesWith(disk, dataDir, "state-") }
+// StateFolders returns the folders of a data directory that hold a state.
+func StateFolders(disk vfs.FS) []string { return filesWith(disk, DataDir, "state-") }
 
 // filesWith returns the sorted paths of the files in a folder whose name has a prefix.
 func filesWith(disk vfs.FS, folder, prefix string) (paths []string) {
@@ -48,8 +50,8 @@ func filesWith(disk vfs.FS, folder, prefix string) (paths []string) {
 	return paths
 }
 
-// newestFile returns the last result of filesWith, or "".
-func newestFile(disk vfs.FS, folder, prefix string) string {
+// NewestFile returns the last result of filesWith, or "".
+func NewestFile(disk vfs.FS, folder, prefix string) string {
 	paths := filesWith(disk, folder, prefix)
 	if len(paths) == 0 {
 		return ""
@@ -57,14 +59,14 @@ func newestFile(disk vfs.FS, folder, prefix string) string {
 	return paths[len(paths)-1]
 }
 
-// isSuperseded reports whether a file is an earlier manifest, which Pebble keeps and never reads.
-func isSuperseded(disk vfs.FS, file string) bool {
-	return strings.HasPrefix(path.Base(file), "MANIFEST-") && file != newestFile(disk, path.Dir(file), "MANIFEST-")
+// IsSuperseded reports whether a file is an earlier manifest, which Pebble keeps and never reads.
+func IsSuperseded(disk vfs.FS, file string) bool {
+	return strings.HasPrefix(path.Base(file), "MANIFEST-") && file != NewestFile(disk, path.Dir(file), "MANIFEST-")
 }
 
-// tableFiles returns the paths of Pebble's tables.
-func tableFiles(disk vfs.FS) (paths []string) {
-	for _, folder := range stateFolders(disk) {
+// TableFiles returns the paths of Pebble's tables.
+func TableFiles(disk vfs.FS) (paths []string) {
+	for _, folder := range StateFolders(disk) {
 		paths = append(paths, filesWith(disk, folder, "")...)
 	}
 	return slices.DeleteFunc(paths, func(path string) bool { return !strings.HasSuffix(path, ".sst") })

@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// flippedBit is a bit of a file that the simulator has flipped.
-type flippedBit struct {
-	path string
+// FlippedBit is a bit of a file that the simulator has flipped.
+type FlippedBit struct {
+	Path string
 	at   int64
 	bit  int
 	// context is the damaged bytes around the bit, from an offset on. A file that has other bytes there was written again.
@@ -19,18 +19,19 @@ type flippedBit struct {
 	from    int64
 }
 
-func (f *flippedBit) String() string { return fmt.Sprintf("a flipped bit in %s at %d", f.path, f.at) }
+// String names the file and the position.
+func (f *FlippedBit) String() string { return fmt.Sprintf("a flipped bit in %s at %d", f.Path, f.at) }
 
-// contextBytes is how far flippedBit.context reaches in each direction: to the checksum of a small file, but not to the
+// contextBytes is how far FlippedBit.context reaches in each direction: to the checksum of a small file, but not to the
 // other copy of the vote. In a log segment, it reaches no further than the next record.
 const contextBytes = 2 << 10
 
-// damageFile flips a bit of a file, and returns a description by which the damage can be found again.
-func damageFile(disk vfs.FS, path string, at int64, bit int) (*flippedBit, error) {
-	if err := flipBit(disk, path, at, bit); err != nil {
+// DamageFile flips a bit of a file, and returns a description by which the damage can be found again.
+func DamageFile(disk vfs.FS, path string, at int64, bit int) (*FlippedBit, error) {
+	if err := FlipBit(disk, path, at, bit); err != nil {
 		return nil, err
 	}
-	data, err := readAll(disk, path)
+	data, err := ReadAll(disk, path)
 	if err != nil {
 		return nil, err
 	}
@@ -39,12 +40,12 @@ func damageFile(disk vfs.FS, path string, at int64, bit int) (*flippedBit, error
 		reach = recordBytes
 	}
 	from := max(0, at-reach)
-	return &flippedBit{path, at, bit, bytes.Clone(data[from:min(at+reach, int64(len(data)))]), from}, nil
+	return &FlippedBit{path, at, bit, bytes.Clone(data[from:min(at+reach, int64(len(data)))]), from}, nil
 }
 
-// isIn reports whether a disk has the damage.
-func (f *flippedBit) isIn(disk vfs.FS) bool {
-	file, err := disk.Open(f.path)
+// IsIn reports whether a disk has the damage.
+func (f *FlippedBit) IsIn(disk vfs.FS) bool {
+	file, err := disk.Open(f.Path)
 	if err != nil {
 		return false
 	}
@@ -54,15 +55,16 @@ func (f *flippedBit) isIn(disk vfs.FS) bool {
 	return bytes.Equal(stored[:n], f.context)
 }
 
-// undo flips the bit back if a disk has the damage.
-func (f *flippedBit) undo(disk vfs.FS) error {
-	if !f.isIn(disk) {
+// Undo flips the bit back if a disk has the damage.
+func (f *FlippedBit) Undo(disk vfs.FS) error {
+	if !f.IsIn(disk) {
 		return nil
 	}
-	return flipBit(disk, f.path, f.at, f.bit)
+	return FlipBit(disk, f.Path, f.at, f.bit)
 }
 
-func flipBit(fs vfs.FS, path string, at int64, bit int) error {
+// FlipBit flips one bit of a file, and syncs the file.
+func FlipBit(fs vfs.FS, path string, at int64, bit int) error {
 	file, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err

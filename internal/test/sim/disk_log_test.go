@@ -14,12 +14,12 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// readLog reads all entries of the log on a disk. It may change the disk.
-func readLog(fs vfs.FS, segmentBytes int64) (found []logEntry, err error) {
-	if names, err := fs.List(logDir); errors.Is(err, os.ErrNotExist) || len(names) == 0 {
+// ReadLog reads all entries of the log on a disk. It may change the disk.
+func ReadLog(fs vfs.FS, segmentBytes int64) (found []LogEntry, err error) {
+	if names, err := fs.List(LogDir); errors.Is(err, os.ErrNotExist) || len(names) == 0 {
 		return nil, nil
 	}
-	log, err := wal.Open(wal.Options{FS: fs, Dir: logDir, Group: 1, SegmentBytes: segmentBytes})
+	log, err := wal.Open(wal.Options{FS: fs, Dir: LogDir, Group: 1, SegmentBytes: segmentBytes})
 	if err != nil {
 		return nil, err
 	}
@@ -32,17 +32,17 @@ func readLog(fs vfs.FS, segmentBytes int64) (found []logEntry, err error) {
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, newRecord(e.Index, e.Term, e.Kind, e.Data, e.Extensions))
+		found = append(found, NewRecord(e.Index, e.Term, e.Kind, e.Data, e.Extensions))
 	}
 	return found, nil
 }
 
-// snapshotIndex returns the index of the snapshot on a disk, or 0. The file is drawn in
+// SnapshotIndex returns the index of the snapshot on a disk, or 0. The file is drawn in
 // internal/replication/raftgroup.
-func snapshotIndex(fs vfs.FS) (uint64, error) {
-	file, err := fs.Open(dataDir + "/snapshot")
+func SnapshotIndex(fs vfs.FS) (uint64, error) {
+	file, err := fs.Open(DataDir + "/snapshot")
 	if errors.Is(err, os.ErrNotExist) {
-		file, err = fs.Open(removedDir + "/snapshot") // the directory was taken away
+		file, err = fs.Open(RemovedDir + "/snapshot") // the directory was taken away
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
@@ -60,26 +60,26 @@ func snapshotIndex(fs vfs.FS) (uint64, error) {
 	return binary.LittleEndian.Uint64(data[16:]), nil
 }
 
-// recordPosition is the position of a record in the log.
-type recordPosition struct {
-	path          string
-	offset, bytes int64
-	batch         uint64
-	// entry is that of the record; zero for another kind of record.
-	entry position
+// RecordPosition is the position of a record in the log.
+type RecordPosition struct {
+	Path          string
+	Offset, Bytes int64
+	Batch         uint64
+	// Entry is that of the record; zero for another kind of record.
+	Entry Position
 }
 
-// recordPositions returns the records of a log in order.
-func recordPositions(fs vfs.FS) (spots []recordPosition, err error) {
-	names, err := fs.List(logDir)
+// RecordPositions returns the records of a log in order.
+func RecordPositions(fs vfs.FS) (spots []RecordPosition, err error) {
+	names, err := fs.List(LogDir)
 	if err != nil {
 		return nil, err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })
 	slices.Sort(names)
 	for _, name := range names {
-		path := logDir + "/" + name
-		data, err := readAll(fs, path)
+		path := LogDir + "/" + name
+		data, err := ReadAll(fs, path)
 		if err != nil {
 			return nil, err
 		}
@@ -87,15 +87,15 @@ func recordPositions(fs vfs.FS) (spots []recordPosition, err error) {
 			b := data[offset:]
 			size := recordBytes + (int(binary.LittleEndian.Uint32(b[8:]))+7)&^7
 			batch := binary.LittleEndian.Uint64(b[24:])
-			if b[16] < recordEntry || b[16] > recordKindMax || size > len(b) {
+			if b[16] < RecordEntry || b[16] > recordKindMax || size > len(b) {
 				break
 			}
-			if n := len(spots); n > 0 && batch != spots[n-1].batch && batch != spots[n-1].batch+1 {
+			if n := len(spots); n > 0 && batch != spots[n-1].Batch && batch != spots[n-1].Batch+1 {
 				break // from an earlier use of the file
 			}
-			spot := recordPosition{path: path, offset: int64(offset), bytes: int64(size), batch: batch}
-			if b[16] == recordEntry {
-				spot.entry = position{binary.LittleEndian.Uint64(b[32:]), binary.LittleEndian.Uint64(b[40:])}
+			spot := RecordPosition{Path: path, Offset: int64(offset), Bytes: int64(size), Batch: batch}
+			if b[16] == RecordEntry {
+				spot.Entry = Position{binary.LittleEndian.Uint64(b[32:]), binary.LittleEndian.Uint64(b[40:])}
 			}
 			spots = append(spots, spot)
 			offset += size

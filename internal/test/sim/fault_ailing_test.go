@@ -9,126 +9,126 @@ import (
 )
 
 // injectAilment starts a lasting fault.
-func injectAilment(w *simulation, f fault, p *machine, dice *rand.Rand) {
-	l := p.running()
+func injectAilment(w *World, f Fault, p *Machine, dice *rand.Rand) {
+	l := p.Running()
 	if l == nil {
 		return
 	}
 	switch f.Kind {
-	case hungReads:
-		w.faults.Go(func() { hangReads(w, f, l) })
+	case HungReads:
+		w.Faults.Go(func() { hangReads(w, f, l) })
 		return
-	case higherTerm:
-		w.faults.Go(func() { returnWithHigherTerm(w, f, l, dice) })
+	case HigherTerm:
+		w.Faults.Go(func() { returnWithHigherTerm(w, f, l, dice) })
 		return
-	case ailingDisk:
-		delaySyncs(w, f, pick(dice, 400*time.Millisecond, time.Second, 2*time.Second, 3*time.Second, 3*time.Second), p)
-	case allDisksSlow:
-		delaySyncs(w, f, pick(dice, 400*time.Millisecond, time.Second, 3*time.Second), w.machines...)
-	case ailingLinks:
-		delayLinks(w, f, pick(dice, 200*time.Millisecond, 400*time.Millisecond, 700*time.Millisecond), p)
-	case allLinksSlow:
-		delayLinks(w, f, pick(dice, 100*time.Millisecond, 200*time.Millisecond, 300*time.Millisecond), w.machines...)
-	case fullDisk:
-		p.hardware.free.Store(10 << 20)
-		w.afterFault(f.For, func() { p.hardware.free.Store(0) })
-	case packetsLost:
-		w.cutFor(f, cutLinks(w, oneWay, p.index, dice))
+	case AilingDisk:
+		delaySyncs(w, f, Pick(dice, 400*time.Millisecond, time.Second, 2*time.Second, 3*time.Second, 3*time.Second), p)
+	case AllDisksSlow:
+		delaySyncs(w, f, Pick(dice, 400*time.Millisecond, time.Second, 3*time.Second), w.Machines...)
+	case AilingLinks:
+		delayLinks(w, f, Pick(dice, 200*time.Millisecond, 400*time.Millisecond, 700*time.Millisecond), p)
+	case AllLinksSlow:
+		delayLinks(w, f, Pick(dice, 100*time.Millisecond, 200*time.Millisecond, 300*time.Millisecond), w.Machines...)
+	case FullDisk:
+		p.Hardware.Free.Store(10 << 20)
+		w.AfterFault(f.For, func() { p.Hardware.Free.Store(0) })
+	case PacketsLost:
+		w.CutFor(f, cutLinks(w, OneWay, p.Index, dice))
 		return
-	case firewall:
-		w.impairFor(f, cutLinks(w, oneWay, p.index, dice), func(from, to string, on bool) {
-			w.net.BlockDials(from, to, on)
+	case Firewall:
+		w.ImpairFor(f, cutLinks(w, OneWay, p.Index, dice), func(from, to string, on bool) {
+			w.Net.BlockDials(from, to, on)
 			if on {
-				w.net.Break(from, to)
+				w.Net.Break(from, to)
 			}
 		})
-	case largeLost:
-		ways := cutLinks(w, isolate, p.index, dice)
+	case LargeLost:
+		ways := cutLinks(w, Isolate, p.Index, dice)
 		if f.Dice%2 == 1 {
-			ways = w.linksFrom(p.index)
+			ways = w.LinksFrom(p.Index)
 		}
-		w.impairFor(f, ways, func(from, to string, on bool) {
+		w.ImpairFor(f, ways, func(from, to string, on bool) {
 			if on {
-				w.net.LimitWrites(from, to, packetBytesMax)
+				w.Net.LimitWrites(from, to, PacketBytesMax)
 			} else {
-				w.net.LimitWrites(from, to, 0)
+				w.Net.LimitWrites(from, to, 0)
 			}
 		})
-	case refusedEntry:
+	case RefusedEntry:
 		damageEntries(w, f, l)
 		return
 	}
-	w.stats.countFault(f.Kind)
+	w.Stats.CountFault(f.Kind)
 }
 
 // delaySyncs makes each sync of some logs take the same long time.
-func delaySyncs(w *simulation, f fault, each time.Duration, machines ...*machine) {
-	w.logEvent("each sync takes %v", each)
+func delaySyncs(w *World, f Fault, each time.Duration, machines ...*Machine) {
+	w.LogEvent("each sync takes %v", each)
 	for _, p := range machines {
-		p.hardware.extraSync.Store(int64(each))
-		w.afterFault(f.For, func() { p.hardware.extraSync.Store(0) })
+		p.Hardware.ExtraSync.Store(int64(each))
+		w.AfterFault(f.For, func() { p.Hardware.ExtraSync.Store(0) })
 	}
 }
 
 // delayLinks adds a delay to each direction of all links of some machines.
-func delayLinks(w *simulation, f fault, each time.Duration, machines ...*machine) {
-	w.logEvent("each message takes %v longer", each)
+func delayLinks(w *World, f Fault, each time.Duration, machines ...*Machine) {
+	w.LogEvent("each message takes %v longer", each)
 	for _, p := range machines {
-		p.lag.Store(int64(each))
-		w.afterFault(f.For, func() { p.lag.Store(0) })
+		p.Lag.Store(int64(each))
+		w.AfterFault(f.For, func() { p.Lag.Store(0) })
 	}
 }
 
-// hangReads stores rows, waits until a node has them on its disk only, and makes its reads hang. The
+// HangReads stores rows, waits until a node has them on its disk only, and makes its reads hang. The
 // next probes read these rows.
-func hangReads(w *simulation, f fault, l *process) {
-	if _, err := quorate.Do(w.faultsDone, l.node, storeColdRows{}); err != nil {
+func hangReads(w *World, f Fault, l *Process) {
+	if _, err := quorate.Do(w.FaultsDone, l.Node, StoreColdRows{}); err != nil {
 		return
 	}
-	sleep(w.faultsDone, w.plan.ElectionTimeout) // until a follower has merged them
-	for stored := l.status().AppliedIndex; l.status().SnapshotIndex < stored && w.faultsDone.Err() == nil; {
-		sleep(w.faultsDone, 100*time.Millisecond)
+	Sleep(w.FaultsDone, w.Plan.ElectionTimeout) // until a follower has merged them
+	for stored := l.Status().AppliedIndex; l.Status().SnapshotIndex < stored && w.FaultsDone.Err() == nil; {
+		Sleep(w.FaultsDone, 100*time.Millisecond)
 	}
-	w.logEvent("the reads of n%d hang", l.machine.index)
-	resume := l.disk.hangReads(func() { w.stats.countFault(f.Kind) })
-	w.coldRowsLeft.Store(coldRows)
-	w.afterFault(f.For, resume)
+	w.LogEvent("the reads of n%d hang", l.Machine.Index)
+	resume := l.Disk.HangReads(func() { w.Stats.CountFault(f.Kind) })
+	w.ColdRowsLeft.Store(ColdRows)
+	w.AfterFault(f.For, resume)
 }
 
 // returnWithHigherTerm transfers leadership to a follower, which raises its term and loses power before
 // its requests for votes leave. It returns, and then another follower dies.
-func returnWithHigherTerm(w *simulation, f fault, target *process, dice *rand.Rand) {
-	p, end := target.machine, w.now()+f.For
-	at := w.leader()
+func returnWithHigherTerm(w *World, f Fault, target *Process, dice *rand.Rand) {
+	p, end := target.Machine, w.Now()+f.For
+	at := w.Leader()
 	if at < 0 {
 		return
 	}
-	leader, ways := w.machines[at].running(), w.linksFrom(p.index)
+	leader, ways := w.Machines[at].Running(), w.LinksFrom(p.Index)
 	if leader == nil {
 		return
 	}
 	// The links stay open until the target campaigns, because MakeLeader first asks whether it can serve.
-	awaitCandidate(w, at, func(l *process) {
-		ctx, cancel := context.WithTimeout(w.faultsDone, w.plan.ElectionTimeout/2)
+	AwaitCandidate(w, at, func(l *Process) {
+		ctx, cancel := context.WithTimeout(w.FaultsDone, w.Plan.ElectionTimeout/2)
 		defer cancel()
-		l.node.MakeLeader(ctx, target.id)
+		l.Node.MakeLeader(ctx, target.ID)
 	})
-	w.cut(ways, 1)
-	sleep(w.faultsDone, w.plan.ElectionTimeout/2)
-	if target.status().Term > leader.status().Term {
-		w.stats.countFault(f.Kind)
+	w.Cut(ways, 1)
+	Sleep(w.FaultsDone, w.Plan.ElectionTimeout/2)
+	if target.Status().Term > leader.Status().Term {
+		w.Stats.CountFault(f.Kind)
 	}
-	p.exclusive(func() { p.crash(target, 100) })
-	for _, q := range w.machines {
-		w.net.Break(host(p.index), host(q.index))
+	p.Exclusive(func() { p.Crash(target, 100) })
+	for _, q := range w.Machines {
+		w.Net.Break(Host(p.Index), Host(q.Index))
 	}
-	w.cut(ways, -1)
-	sleep(w.faultsDone, 2*time.Second+within(dice, time.Second))
-	p.exclusive(p.start)
-	sleep(w.faultsDone, between(dice, 100*time.Millisecond, 3*time.Second))
-	for _, q := range w.machines {
-		if q != p && q.index != at && q.running() != nil {
-			restartNode(w, fault{Kind: pick(dice, crash, kill), For: end - w.now()}, q, dice)
+	w.Cut(ways, -1)
+	Sleep(w.FaultsDone, 2*time.Second+Within(dice, time.Second))
+	p.Exclusive(p.Start)
+	Sleep(w.FaultsDone, Between(dice, 100*time.Millisecond, 3*time.Second))
+	for _, q := range w.Machines {
+		if q != p && q.Index != at && q.Running() != nil {
+			restartNode(w, Fault{Kind: Pick(dice, Crash, Kill), For: end - w.Now()}, q, dice)
 			return
 		}
 	}

@@ -22,7 +22,7 @@ const archiveCount, archiveRowBytes = 12, 4 << 10
 const flippedRow, missingRow, appendedRow, rottenRow = 2, 4, 6, 8
 
 // archiveRow returns the content with which a row of archiveRows is stored.
-func archiveRow(key int) []byte { return randomBytes(-1-key, archiveRowBytes) }
+func archiveRow(key int) []byte { return Bytes(-1-key, archiveRowBytes) }
 
 // archive is what the clients know of archiveRows.
 type archive struct {
@@ -32,14 +32,14 @@ type archive struct {
 	appends sync.Map
 }
 
-func storeArchive(a *actor) {
-	state := stateOf[archive](a.simulation)
+func storeArchive(a *Actor) {
+	state := StateOf[archive](a.World)
 	if state.stored {
 		return
 	}
 	state.stored = true
 	for key := range archiveCount {
-		a.mustUpdate("store the archive", func(tx *quorate.Tx) error {
+		a.MustUpdate("store the archive", func(tx *quorate.Tx) error {
 			archiveRows.Put(tx, key, archiveRow(key))
 			return nil
 		})
@@ -59,28 +59,28 @@ func (c appendLine) Apply(tx *quorate.Tx) (bool, error) {
 type appendOutcome struct{ least, most int }
 
 // appendToArchive sends one appendLine, and records its outcome.
-func appendToArchive(a *actor) {
-	ctx, cancel := context.WithTimeout(a.ctx, 5*time.Second)
+func appendToArchive(a *Actor) {
+	ctx, cancel := context.WithTimeout(a.Ctx, 5*time.Second)
 	defer cancel()
-	id := a.newID()
+	id := a.NewID()
 	line, outcome := fmt.Sprintf("<%s>", id), appendOutcome{}
-	switch _, err := quorate.Do(ctx, a.program().client, appendLine{line}, quorate.Once(id)); {
+	switch _, err := quorate.Do(ctx, a.Program().Client, appendLine{line}, quorate.Once(id)); {
 	case err == nil:
 		outcome = appendOutcome{1, 1}
 	case quorate.OutcomeUnknown(err):
 		outcome = appendOutcome{0, 1}
 	}
-	stateOf[archive](a.simulation).appends.Store(line, outcome)
+	StateOf[archive](a.World).appends.Store(line, outcome)
 }
 
-// archiveFaults is how the archive of a node differs from what the clients have stored.
-type archiveFaults struct {
+// ArchiveFaults is how the archive of a node differs from what the clients have stored.
+type ArchiveFaults struct {
 	// Rows lists the keys of rows that are wrong, missing or extra, and Appends the lines that are lost or repeated.
 	Rows    []int
 	Appends []string
 }
 
-func (state *archive) compare(view *quorate.View) (faults archiveFaults) {
+func (state *archive) compare(view *quorate.View) (faults ArchiveFaults) {
 	rows := make(map[int][]byte)
 	for key, row := range archiveRows.Range(view) {
 		rows[key] = row
@@ -103,16 +103,16 @@ func (state *archive) compare(view *quorate.View) (faults archiveFaults) {
 	return faults
 }
 
-// readArchive compares the archive in the state of a node with what the clients have stored.
-func readArchive(p *machine) (faults archiveFaults, err error) {
-	state, l := stateOf[archive](p.sim), p.running()
+// ReadArchive compares the archive in the state of a node with what the clients have stored.
+func ReadArchive(p *Machine) (faults ArchiveFaults, err error) {
+	state, l := StateOf[archive](p.World), p.Running()
 	if l == nil {
-		return faults, fmt.Errorf("n%d is down", p.index)
+		return faults, fmt.Errorf("n%d is down", p.Index)
 	}
 	if !state.stored {
 		return faults, nil
 	}
-	err = l.node.View(p.sim.ctx, func(view *quorate.View) error {
+	err = l.Node.View(p.World.Ctx, func(view *quorate.View) error {
 		faults = state.compare(view)
 		return nil
 	})
@@ -120,7 +120,7 @@ func readArchive(p *machine) (faults archiveFaults, err error) {
 }
 
 // findRow returns the position of the middle of a row of archiveRows in a table, or -1.
-func findRow(disk vfs.FS, path string, key int) int64 {
-	data, _ := readAll(disk, path) // a running node may have just deleted it
+func findRow(fs vfs.FS, path string, key int) int64 {
+	data, _ := ReadAll(fs, path) // a running node may have just deleted it
 	return int64(bytes.Index(data, archiveRow(key)[archiveRowBytes/2:][:32]))
 }

@@ -3,21 +3,21 @@ package sim_test
 import "time"
 
 // Again and again, the replies of a node are lost for a moment, and then the connections of all programs to it break.
-var _ = register(feature{
-	name: "lost-replies", class: classFault,
-	inject: func(a *actor, f fault, target *machine) {
-		a.activate()
-		from := host(target.index)
-		for end := a.now() + min(f.For, 20*time.Second); a.now() < end && a.wait(between(a.random, 50*time.Millisecond, time.Second)); {
-			names, lost := a.programNames(), between(a.random, 100*time.Millisecond, 2*time.Second)
-			a.disturb(lost)
+var _ = Register(Feature{
+	Name: "lost-replies", Class: ClassFault,
+	Inject: func(a *Actor, f Fault, target *Machine) {
+		a.Activate()
+		from := Host(target.Index)
+		for end := a.Now() + min(f.For, 20*time.Second); a.Now() < end && a.Wait(Between(a.Random, 50*time.Millisecond, time.Second)); {
+			names, lost := a.ProgramNames(), Between(a.Random, 100*time.Millisecond, 2*time.Second)
+			a.Disturb(lost)
 			for _, name := range names {
-				a.net.CutOneWay(from, name)
+				a.Net.CutOneWay(from, name)
 			}
-			a.wait(lost)
+			a.Wait(lost)
 			for _, name := range names {
-				a.net.Break(from, name)
-				a.net.HealOneWay(from, name)
+				a.Net.Break(from, name)
+				a.Net.HealOneWay(from, name)
 			}
 		}
 	},

@@ -38,65 +38,65 @@ var (
 	}}
 )
 
-var _ = register(feature{
-	name: "damaged-value", class: classFault, nodesMin: 3, needs: "verification", prepare: storeArchive,
-	parts: []quorate.Part{archiveRows, quorate.Write[appendLine]("SIM.APPEND", "")},
-	inject: func(a *actor, f fault, target *machine) {
-		damageContents(a, f, target, pick(a.random, wrongValue, lostRow, extraRow))
+var _ = Register(Feature{
+	Name: "damaged-value", Class: ClassFault, NodesMin: 3, Needs: "verification", Prepare: storeArchive,
+	Parts: []quorate.Part{archiveRows, quorate.Write[appendLine]("SIM.APPEND", "")},
+	Inject: func(a *Actor, f Fault, target *Machine) {
+		damageContents(a, f, target, Pick(a.Random, wrongValue, lostRow, extraRow))
 	},
 })
 
-var _ = register(feature{
-	name: "patched-value", class: classFault, nodesMin: 3, needs: "verification", prepare: storeArchive,
-	inject: func(a *actor, f fault, target *machine) {
+var _ = Register(Feature{
+	Name: "patched-value", Class: ClassFault, NodesMin: 3, Needs: "verification", Prepare: storeArchive,
+	Inject: func(a *Actor, f Fault, target *Machine) {
 		appendToArchive(a)
 		damageContents(a, f, target, patchedValue)
-		for range 1 + a.random.IntN(8) {
+		for range 1 + a.Random.IntN(8) {
 			appendToArchive(a)
-			a.wait(pick(a.random, 0, 10*time.Millisecond, time.Second))
+			a.Wait(Pick(a.Random, 0, 10*time.Millisecond, time.Second))
 		}
 	},
 })
 
 // damageContents changes a row during a restart. If the fault aims at the leader, the node then becomes the leader again.
-func damageContents(a *actor, f fault, target *machine, change *rowChange) {
-	done := injure(a, target, false, func(p *machine, disk vfs.FS) (*injury, error) {
-		folders := stateFolders(disk)
-		if len(folders) != 1 || len(p.openInjuries(partContents, partState)) > 0 {
+func damageContents(a *Actor, f Fault, target *Machine, change *rowChange) {
+	done := injure(a, target, false, func(p *Machine, fs vfs.FS) (*Injury, error) {
+		folders := StateFolders(fs)
+		if len(folders) != 1 || len(p.OpenInjuries(PartContents, PartState)) > 0 {
 			return nil, nil
 		}
 		// Two nodes get the same change. With three different contents, one snapshot could leave no majority at all.
-		for _, other := range a.findInjuries(func(i *injury) bool { return i.isContents() && i.isOpen() }) {
-			change = other.change.(*rowChange)
+		for _, other := range a.FindInjuries(func(i *Injury) bool { return i.IsContents() && i.IsOpen() }) {
+			change = other.Change.(*rowChange)
 		}
-		changed, err := change.apply(disk, folders[0])
+		changed, err := change.apply(fs, folders[0])
 		if !changed {
 			return nil, err
 		}
-		return &injury{part: partContents, folder: folders[0], change: change}, err
+		return &Injury{Part: PartContents, Folder: folders[0], Change: change}, err
 	})
 	if done != nil && f.Aim == "leader" {
-		makeLeader(a, done.machine)
+		makeLeader(a, done.Machine)
 	}
 }
 
 // makeLeader moves leadership to a machine once its node has caught up, unless other faults prevent that.
-func makeLeader(a *actor, p *machine) {
-	a.wait(a.plan.ElectionTimeout)
-	if l := p.running(); l != nil {
-		ctx, cancel := context.WithTimeout(a.quit, 3*time.Second)
+func makeLeader(a *Actor, p *Machine) {
+	a.Wait(a.Plan.ElectionTimeout)
+	if l := p.Running(); l != nil {
+		ctx, cancel := context.WithTimeout(a.Quit, 3*time.Second)
 		defer cancel()
-		a.disturb(0)
-		a.logEvent("n%d is made the leader: %v", p.index, l.node.MakeLeader(ctx, l.id))
+		a.Disturb(0)
+		a.LogEvent("n%d is made the leader: %v", p.Index, l.Node.MakeLeader(ctx, l.ID))
 	}
 }
 
 // apply makes the change through the store of a stopped node, and reports whether that store has the row.
-func (c *rowChange) apply(disk vfs.FS, folder string) (changed bool, err error) {
-	if !slices.ContainsFunc(tableFiles(disk), func(path string) bool { return findRow(disk, path, c.row) >= 0 }) {
+func (c *rowChange) apply(fs vfs.FS, folder string) (changed bool, err error) {
+	if !slices.ContainsFunc(TableFiles(fs), func(path string) bool { return findRow(fs, path, c.row) >= 0 }) {
 		return false, nil // the folder may be an incomplete state
 	}
-	store, err := storage.Open(storage.Options{FS: disk, Dir: folder, Log: slog.New(slog.DiscardHandler)})
+	store, err := storage.Open(storage.Options{FS: fs, Dir: folder, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return false, err
 	}

@@ -7,34 +7,34 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
-// injectFaults runs the faults of the plan, and ends them when their time is over.
-func injectFaults(w *simulation) {
-	for _, f := range w.plan.Faults {
-		sleep(w.ctx, f.At-w.now())
-		if w.ctx.Err() != nil {
+// InjectAll runs the faults of the plan, and ends them when their time is over.
+func InjectAll(w *World) {
+	for _, f := range w.Plan.Faults {
+		Sleep(w.Ctx, f.At-w.Now())
+		if w.Ctx.Err() != nil {
 			return
 		}
 		target := aim(w, f)
-		w.logEvent("fault: %s, n%d", f, target)
-		if of := featureNamed(string(f.Kind)); of != nil {
-			injectFeature(w, of, f, w.machines[target])
+		w.LogEvent("fault: %s, n%d", f, target)
+		if of := Named(string(f.Kind)); of != nil {
+			Start(w, of, f, w.Machines[target])
 			continue
 		}
-		w.disturb(0)
-		inject(w, f, w.machines[target], rand.New(rand.NewPCG(f.Dice, 0)))
+		w.Disturb(0)
+		inject(w, f, w.Machines[target], rand.New(rand.NewPCG(f.Dice, 0)))
 	}
-	sleep(w.ctx, w.plan.Safety-w.now())
+	Sleep(w.Ctx, w.Plan.Safety-w.Now())
 }
 
 // aim returns the machine that a fault hits now.
-func aim(w *simulation, f fault) int {
-	leader := w.leader()
+func aim(w *World, f Fault) int {
+	leader := w.Leader()
 	if f.Aim == "leader" && leader >= 0 {
 		return leader
 	}
-	for i := range w.machines {
-		at := (f.Target + i) % len(w.machines)
-		if f.Aim == "follower" && at != leader && w.machines[at].running() != nil {
+	for i := range w.Machines {
+		at := (f.Target + i) % len(w.Machines)
+		if f.Aim == "follower" && at != leader && w.Machines[at].Running() != nil {
 			return at
 		}
 	}
@@ -42,88 +42,88 @@ func aim(w *simulation, f fault) int {
 }
 
 // inject starts one fault.
-func inject(w *simulation, f fault, p *machine, dice *rand.Rand) {
+func inject(w *World, f Fault, p *Machine, dice *rand.Rand) {
 	switch f.Kind {
-	case isolate, oneWay, split, partial, bridged, ring:
-		w.cutFor(f, cutLinks(w, f.Kind, p.index, dice))
-	case reset:
-		w.stats.countFault(f.Kind)
-		for _, q := range w.machines {
+	case Isolate, OneWay, Split, Partial, Bridged, Ring:
+		w.CutFor(f, cutLinks(w, f.Kind, p.Index, dice))
+	case Reset:
+		w.Stats.CountFault(f.Kind)
+		for _, q := range w.Machines {
 			if q != p && dice.IntN(2) == 0 {
-				w.net.Break(host(p.index), host(q.index))
+				w.Net.Break(Host(p.Index), Host(q.Index))
 			}
 		}
-	case slowLink:
-		w.stats.countFault(f.Kind)
+	case SlowLink:
+		w.Stats.CountFault(f.Kind)
 		stretch := int64(2 + dice.IntN(20))
-		p.slowdown.Store(stretch)
-		w.afterFault(f.For, func() { p.slowdown.CompareAndSwap(stretch, 1) })
-	case setClock:
-		if w.plan.Clocks[p.index].Set {
-			w.stats.countFault(f.Kind)
-			p.clock.set(within(dice, pick(dice, 10*time.Second, time.Hour, offsetMax)))
+		p.Slowdown.Store(stretch)
+		w.AfterFault(f.For, func() { p.Slowdown.CompareAndSwap(stretch, 1) })
+	case SetClock:
+		if w.Plan.Clocks[p.Index].Set {
+			w.Stats.CountFault(f.Kind)
+			p.Clock.Set(Within(dice, Pick(dice, 10*time.Second, time.Hour, OffsetMax)))
 		}
-	case suspend:
+	case Suspend:
 		// Its goroutines continue, because all share one clock, but the node is cut off.
-		if len(w.machines) > 1 {
-			w.cutFor(f, cutLinks(w, isolate, p.index, dice))
+		if len(w.Machines) > 1 {
+			w.CutFor(f, cutLinks(w, Isolate, p.Index, dice))
 		}
 		suspendMachine(w, f, p)
-	case slowDisk:
+	case SlowDisk:
 		slowDownDisk(w, f, p, dice)
-	case failDisk:
+	case FailDisk:
 		breakDisk(w, f, p, dice)
-	case transferLeader:
-		if l := p.running(); l != nil {
+	case TransferLeader:
+		if l := p.Running(); l != nil {
 			transferLeadership(w, f, l, dice)
 		}
-	case lostWindow, stuckTransfer:
+	case LostWindow, StuckTransfer:
 		injectWindowFault(w, f, p, dice)
-	case staleProposal:
-		w.stats.countFault(f.Kind)
-		w.faults.Go(func() {
-			proposeAfterOthersLed(w.faultsDone, w, p, commandTimeMax/4+time.Duration(dice.Int64N(int64(commandTimeMax*3/4))), dice)
+	case StaleProposal:
+		w.Stats.CountFault(f.Kind)
+		w.Faults.Go(func() {
+			ProposeAfterOthersLed(w.FaultsDone, w, p, CommandTimeMax/4+time.Duration(dice.Int64N(int64(CommandTimeMax*3/4))), dice)
 		})
-	case hanging:
-		w.stats.countFault(f.Kind)
-		w.faults.Go(func() { clientsOf(w).hang(p.index, dice.IntN(2) == 0) })
-	case crash, kill, restart:
-		w.faults.Go(func() { restartNode(w, f, p, dice) })
-	case outage:
-		w.faults.Go(func() { powerOutage(w, f, dice) })
-	case rollback:
-		w.faults.Go(func() { rollBack(w, p) })
-	case loseDirectory:
-		w.faults.Go(func() { removeDirectory(w, p) })
-	case replace, loseWAL, corrupt:
-		w.faults.Go(func() { destroyDisk(w, f.Kind, p, dice) })
-	case join:
-		w.faults.Go(func() { joinMachine(w, f, dice) })
-	case remove:
-		w.faults.Go(func() { removeMember(w, f, p, dice) })
-	case move:
-		w.faults.Go(func() { moveMachines(w, p, dice) })
-	case newRelease, oldRelease, finish:
-		w.faults.Go(func() { injectLevelFault(w, f, p, dice) })
-	case standby:
-		w.faults.Go(func() { awaitStandby(w, f, p, dice) })
+	case Hanging:
+		w.Stats.CountFault(f.Kind)
+		w.Faults.Go(func() { ClientsOf(w).Hang(p.Index, dice.IntN(2) == 0) })
+	case Crash, Kill, Restart:
+		w.Faults.Go(func() { restartNode(w, f, p, dice) })
+	case Outage:
+		w.Faults.Go(func() { powerOutage(w, f, dice) })
+	case Rollback:
+		w.Faults.Go(func() { rollBack(w, p) })
+	case LoseDirectory:
+		w.Faults.Go(func() { removeDirectory(w, p) })
+	case Replace, LoseWAL, Corrupt:
+		w.Faults.Go(func() { destroyDisk(w, f.Kind, p, dice) })
+	case Join:
+		w.Faults.Go(func() { joinMachine(w, f, dice) })
+	case Remove:
+		w.Faults.Go(func() { removeMember(w, f, p, dice) })
+	case Move:
+		w.Faults.Go(func() { moveMachines(w, p, dice) })
+	case NewRelease, OldRelease, Finish:
+		w.Faults.Go(func() { injectLevelFault(w, f, p, dice) })
+	case Standby:
+		w.Faults.Go(func() { awaitStandby(w, f, p, dice) })
 	default:
 		injectAilment(w, f, p, dice)
 	}
 }
 
 // The faults of core plans, in groups that a product plan draws together.
-var _ = []*feature{
-	register(feature{name: "partitions", class: classFault, nodesMin: 2, kinds: []kind{isolate, isolate, oneWay, split, partial, bridged, ring}}),
-	register(feature{name: "broken-links", class: classFault, nodesMin: 2, kinds: []kind{reset, firewall, largeLost, refusedEntry}}),
-	register(feature{name: "latency", class: classFault, nodesMin: 2, kinds: []kind{slowLink, ailingLinks, allLinksSlow}}),
-	register(feature{name: "crashes", class: classFault, kinds: []kind{crash, crash, kill, kill, outage, failDisk}}),
-	register(feature{name: "clocks", class: classFault, kinds: []kind{setClock, suspend}}),
-	register(feature{name: "lost-logs", class: classFault, nodesMin: 3, kinds: []kind{replace, loseWAL, corrupt, rollback, loseDirectory}}),
-	register(feature{
-		name: "entries-in-flight", class: classFault, nodesMin: 3, kinds: windowKinds,
-		draw: func(p *plan, r *rand.Rand) any {
-			p.Window = pick(r, 2, statemachine.WindowMax)
+var _ = []*Feature{
+	Register(Feature{Name: "partitions", Class: ClassFault, NodesMin: 2, Kinds: []Kind{Isolate, Isolate, OneWay, Split, Partial, Bridged, Ring}}),
+	Register(Feature{Name: "broken-links", Class: ClassFault, NodesMin: 2, Kinds: []Kind{Reset, Firewall, LargeLost, RefusedEntry}}),
+	Register(Feature{Name: "latency", Class: ClassFault, NodesMin: 2, Kinds: []Kind{SlowLink, AilingLinks, AllLinksSlow}}),
+	Register(Feature{Name: "crashes", Class: ClassFault, Kinds: []Kind{Crash, Crash, Kill, Kill, Outage, FailDisk}}),
+	Register(Feature{Name: "clocks", Class: ClassFault, Kinds: []Kind{SetClock, Suspend}}),
+	Register(Feature{Name: "lost-logs", Class: ClassFault, NodesMin: 3, Kinds: []Kind{Replace, LoseWAL, Corrupt, Rollback, LoseDirectory}}),
+	Register(Feature{
+		Name: "entries-in-flight", Class: ClassFault, NodesMin: 3, Kinds: WindowKinds,
+		Draw: func(p *Plan, r *rand.Rand) any {
+			p.Window = Pick(r, 2, statemachine.WindowMax)
 			return p.Window
 		},
 	}),

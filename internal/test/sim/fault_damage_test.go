@@ -13,35 +13,35 @@ import (
 
 // These faults flip one bit of a file, while its node runs or during a restart.
 
-var _ = register(feature{
-	name: "damaged-file", class: classFault, nodesMin: 3, needs: "verification", prepare: storeArchive,
-	inject: func(a *actor, _ fault, target *machine) {
-		if l := target.running(); l != nil { // a backup makes the node write its tables
-			ctx, cancel := context.WithTimeout(a.quit, time.Second)
+var _ = Register(Feature{
+	Name: "damaged-file", Class: ClassFault, NodesMin: 3, Needs: "verification", Prepare: storeArchive,
+	Inject: func(a *Actor, _ Fault, target *Machine) {
+		if l := target.Running(); l != nil { // a backup makes the node write its tables
+			ctx, cancel := context.WithTimeout(a.Quit, time.Second)
 			defer cancel()
-			_ = l.node.Backup(ctx, io.Discard)
+			_ = l.Node.Backup(ctx, io.Discard)
 		}
-		flipIn(a, target, partState, pick(a.random, inColdRow, inTable, inTable, inNewest("MANIFEST-"), inNewest("OPTIONS-")))
+		flipIn(a, target, PartState, Pick(a.Random, inColdRow, inTable, inTable, inNewest("MANIFEST-"), inNewest("OPTIONS-")))
 	},
 })
 
-var _ = register(feature{
-	name: "damaged-log", class: classFault, nodesMin: 3, needs: "verification",
-	inject: func(a *actor, _ fault, target *machine) { flipIn(a, target, partPromises, inLog) },
+var _ = Register(Feature{
+	Name: "damaged-log", Class: ClassFault, NodesMin: 3, Needs: "verification",
+	Inject: func(a *Actor, _ Fault, target *Machine) { flipIn(a, target, PartPromises, inLog) },
 })
 
-var _ = register(feature{
-	name: "damaged-small-file", class: classFault, nodesMin: 3, needs: "verification",
-	inject: func(a *actor, _ fault, target *machine) {
-		switch choice := a.random.IntN(5); {
-		case choice == 0 && !a.plan.has("founder"): // a founder has no other list of the members
-			flipIn(a, target, partMembers, inMembers)
+var _ = Register(Feature{
+	Name: "damaged-small-file", Class: ClassFault, NodesMin: 3, Needs: "verification",
+	Inject: func(a *Actor, _ Fault, target *Machine) {
+		switch choice := a.Random.IntN(5); {
+		case choice == 0 && !a.Plan.Has("founder"): // a founder has no other list of the members
+			flipIn(a, target, PartMembers, inMembers)
 		case choice == 1:
-			flipIn(a, target, partPromises, inIdentity)
+			flipIn(a, target, PartPromises, inIdentity)
 		case choice == 2:
-			flipIn(a, target, partPromises, inFile(dataDir+"/snapshot"))
+			flipIn(a, target, PartPromises, inFile(DataDir+"/snapshot"))
 		default:
-			flipIn(a, target, partPromises, inFile(logDir+"/vote"))
+			flipIn(a, target, PartPromises, inFile(LogDir+"/vote"))
 		}
 	},
 })
@@ -49,15 +49,15 @@ var _ = register(feature{
 // bytePicker chooses a byte on a disk. It returns an empty path if there is none.
 type bytePicker func(r *rand.Rand, disk vfs.FS) (path string, at int64)
 
-func flipIn(a *actor, target *machine, part dataPart, choose bytePicker) {
-	injure(a, target, a.random.IntN(2) == 0, func(p *machine, disk vfs.FS) (*injury, error) {
-		path, at := choose(a.random, disk)
-		// A second bit could hide the first one from flippedBit.isIn.
-		if path == "" || slices.ContainsFunc(p.openInjuries(part), func(i *injury) bool { return i.flip.path == path }) {
+func flipIn(a *Actor, target *Machine, part DataPart, choose bytePicker) {
+	injure(a, target, a.Random.IntN(2) == 0, func(p *Machine, fs vfs.FS) (*Injury, error) {
+		path, at := choose(a.Random, fs)
+		// A second bit could hide the first one from FlippedBit.IsIn.
+		if path == "" || slices.ContainsFunc(p.OpenInjuries(part), func(i *Injury) bool { return i.Flip.Path == path }) {
 			return nil, nil
 		}
-		flip, err := damageFile(disk, path, at, a.random.IntN(8))
-		return &injury{part: part, flip: flip}, err
+		flip, err := DamageFile(fs, path, at, a.Random.IntN(8))
+		return &Injury{Part: part, Flip: flip}, err
 	})
 }
 
@@ -76,9 +76,9 @@ func beforeEnd(r *rand.Rand, disk vfs.FS, path string, except int64) (string, in
 }
 
 // inColdRow chooses a byte that only a verification, a comparison, a compaction or a snapshot reads.
-func inColdRow(_ *rand.Rand, disk vfs.FS) (string, int64) {
-	for _, path := range slices.Backward(tableFiles(disk)) {
-		if at := findRow(disk, path, rottenRow); at >= 0 {
+func inColdRow(_ *rand.Rand, fs vfs.FS) (string, int64) {
+	for _, path := range slices.Backward(TableFiles(fs)) {
+		if at := findRow(fs, path, rottenRow); at >= 0 {
 			return path, at
 		}
 	}
@@ -88,45 +88,45 @@ func inColdRow(_ *rand.Rand, disk vfs.FS) (string, int64) {
 // footerBytesMax bounds the footer of a table, whose padding nothing reads.
 const footerBytesMax = 64
 
-func inTable(r *rand.Rand, disk vfs.FS) (string, int64) {
-	tables := tableFiles(disk)
+func inTable(r *rand.Rand, fs vfs.FS) (string, int64) {
+	tables := TableFiles(fs)
 	if len(tables) == 0 {
 		return "", 0
 	}
-	return beforeEnd(r, disk, pick(r, tables...), footerBytesMax)
+	return beforeEnd(r, fs, Pick(r, tables...), footerBytesMax)
 }
 
 // inNewest chooses a byte of the newest of Pebble's files with a prefix.
 func inNewest(prefix string) bytePicker {
-	return func(r *rand.Rand, disk vfs.FS) (string, int64) {
-		folders := stateFolders(disk)
+	return func(r *rand.Rand, fs vfs.FS) (string, int64) {
+		folders := StateFolders(fs)
 		if len(folders) == 0 {
 			return "", 0
 		}
-		return beforeEnd(r, disk, newestFile(disk, folders[0], prefix), 0)
+		return beforeEnd(r, fs, NewestFile(fs, folders[0], prefix), 0)
 	}
 }
 
 // inLog chooses a byte of any record, or of a recent one. Damage to the last batch of a log that was not closed looks like
 // a torn write (package wal), and a power failure may still remove the batch that is last now.
-func inLog(r *rand.Rand, disk vfs.FS) (string, int64) {
-	spots, err := recordPositions(disk)
+func inLog(r *rand.Rand, fs vfs.FS) (string, int64) {
+	spots, err := RecordPositions(fs)
 	if err != nil || len(spots) == 0 {
 		return "", 0
 	}
-	last := spots[len(spots)-1].batch
-	spots = slices.DeleteFunc(spots, func(s recordPosition) bool { return s.batch+2 > last })
+	last := spots[len(spots)-1].Batch
+	spots = slices.DeleteFunc(spots, func(s RecordPosition) bool { return s.Batch+2 > last })
 	if len(spots) == 0 {
 		return "", 0
 	}
-	s := pick(r, pick(r, spots...), spots[len(spots)-1])
-	return s.path, s.offset + r.Int64N(s.bytes)
+	s := Pick(r, Pick(r, spots...), spots[len(spots)-1])
+	return s.Path, s.Offset + r.Int64N(s.Bytes)
 }
 
 // inIdentity chooses a byte of node.json after its version. A file with a higher version belongs to a newer release.
-func inIdentity(r *rand.Rand, disk vfs.FS) (string, int64) {
-	const path = dataDir + "/node.json"
-	data, _ := readAll(disk, path)
+func inIdentity(r *rand.Rand, fs vfs.FS) (string, int64) {
+	const path = DataDir + "/node.json"
+	data, _ := ReadAll(fs, path)
 	from := bytes.IndexByte(data, ',')
 	if from < 0 {
 		return "", 0
@@ -135,9 +135,9 @@ func inIdentity(r *rand.Rand, disk vfs.FS) (string, int64) {
 }
 
 // inMembers chooses the first byte of members.json. The file has no checksum, so a start notices only a wrong syntax.
-func inMembers(_ *rand.Rand, disk vfs.FS) (string, int64) {
-	const path = dataDir + "/members.json"
-	if data, _ := readAll(disk, path); len(data) == 0 {
+func inMembers(_ *rand.Rand, fs vfs.FS) (string, int64) {
+	const path = DataDir + "/members.json"
+	if data, _ := ReadAll(fs, path); len(data) == 0 {
 		return "", 0
 	}
 	return path, 0

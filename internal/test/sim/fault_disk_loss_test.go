@@ -14,64 +14,64 @@ import (
 // destroyDisk destroys what a node has promised on its disk. A node on the rest of its disk must not
 // take part as if nothing had happened: it is refused. On an empty disk it joins as a new member and
 // takes the place of the old one.
-func destroyDisk(w *simulation, k kind, p *machine, dice *rand.Rand) {
-	if !w.lockMembers() {
+func destroyDisk(w *World, k Kind, p *Machine, dice *rand.Rand) {
+	if !w.LockMembers() {
 		return
 	}
-	defer w.unlockMembers()
+	defer w.UnlockMembers()
 	lost := false
-	p.exclusive(func() {
-		l := p.running()
-		if l == nil || !w.mayLose(l.id) || p.mayRejoin() {
+	p.Exclusive(func() {
+		l := p.Running()
+		if l == nil || !w.MayLose(l.ID) || p.MayRejoin() {
 			return
 		}
-		p.crash(l, 0)
-		damaged := p.currentDisk()
+		p.Crash(l, 0)
+		damaged := p.CurrentDisk()
 		switch k {
-		case loseWAL:
-			if err := damaged.RemoveAll(logDir); err != nil {
-				w.fail("simulator", "remove the log of n%d: %v", p.index, err)
+		case LoseWAL:
+			if err := damaged.RemoveAll(LogDir); err != nil {
+				w.Fail("simulator", "remove the log of n%d: %v", p.Index, err)
 			}
-		case corrupt:
-			where, err := flipLogBit(damaged, p.currentJournal(), dice)
+		case Corrupt:
+			where, err := flipLogBit(damaged, p.CurrentJournal(), dice)
 			if err != nil {
-				w.fail("simulator", "flip a bit of n%d: %v", p.index, err)
+				w.Fail("simulator", "flip a bit of n%d: %v", p.Index, err)
 			}
 			if where == "" {
-				p.start() // the log has no record in which a flipped bit is certain to show
+				p.Start() // the log has no record in which a flipped bit is certain to show
 				return
 			}
-			w.logEvent("n%d: a bit is flipped in %s", p.index, where)
+			w.LogEvent("n%d: a bit is flipped in %s", p.Index, where)
 		}
-		w.stats.countFault(k)
+		w.Stats.CountFault(k)
 		lost = true
-		p.loseDisk(l.id)
+		p.LoseDisk(l.ID)
 		switch {
-		case k != replace:
+		case k != Replace:
 			startDamaged(p, damaged, string(k))
 		case dice.IntN(2) == 0:
 			startForgotten(p)
 		}
-		p.replaceDisk()
+		p.ReplaceDisk()
 	})
 	if lost {
-		untilSilent(w)
+		UntilSilent(w)
 	}
 }
 
-// untilSilent waits until the leader has noticed that a member does not answer.
-func untilSilent(w *simulation) { sleep(w.ctx, 2*w.plan.ElectionTimeout) }
+// UntilSilent waits until the leader has noticed that a member does not answer.
+func UntilSilent(w *World) { Sleep(w.Ctx, 2*w.Plan.ElectionTimeout) }
 
 // startDamaged starts a node on a disk whose log is missing or damaged, as an operator might who does
 // not know. Its repair is switched off, so it must be refused.
-func startDamaged(p *machine, image *vfs.MemFS, why string) {
+func startDamaged(p *Machine, image *vfs.MemFS, why string) {
 	var id struct{ Removed bool }
-	if readJSON(image, dataDir+"/node.json", &id) && id.Removed {
+	if ReadJSON(image, DataDir+"/node.json", &id) && id.Removed {
 		return // it sets that log aside and joins anew
 	}
-	if n, h, err := p.startGhost(image, func(c *node.Config) { c.NoRepair = true }); err == nil {
-		p.sim.fail("refuse", "n%d starts on a disk that lost durable data (%s)", p.index, why)
-		n.Close(canceled())
+	if n, h, err := p.StartGhost(image, func(c *node.Config) { c.NoRepair = true }); err == nil {
+		p.World.Fail("refuse", "n%d starts on a disk that lost durable data (%s)", p.Index, why)
+		n.Close(Canceled())
 		h.PowerOff()
 	}
 }
@@ -81,44 +81,44 @@ const forgottenMax = time.Second
 
 // startForgotten starts a node on an empty disk without the list of members. It must not form a
 // cluster of its own.
-func startForgotten(p *machine) {
-	w := p.sim
-	w.logEvent("n%d: the list of members is also lost", p.index)
-	n, h, err := p.startGhost(vfs.NewCrashableMem(), func(c *node.Config) { c.Join = nil })
+func startForgotten(p *Machine) {
+	w := p.World
+	w.LogEvent("n%d: the list of members is also lost", p.Index)
+	n, h, err := p.StartGhost(vfs.NewCrashableMem(), func(c *node.Config) { c.Join = nil })
 	if err != nil {
 		return
 	}
-	sleep(w.ctx, forgottenMax)
-	w.checkCluster(p, n.Cluster())
-	n.Close(canceled())
+	Sleep(w.Ctx, forgottenMax)
+	w.CheckCluster(p, n.Cluster())
+	n.Close(Canceled())
 	h.PowerOff()
 }
 
 // flipLogBit flips a bit of a log on a disk. It chooses the record of an entry that the node needs, because no snapshot
 // covers it. Another batch follows it, because damage to the last batch looks like a torn tail. It returns the
 // position, or "" if there is no such record.
-func flipLogBit(fs vfs.FS, j *journal, dice *rand.Rand) (string, error) {
-	all, err := recordPositions(fs)
+func flipLogBit(fs vfs.FS, j *Journal, dice *rand.Rand) (string, error) {
+	all, err := RecordPositions(fs)
 	if err != nil || len(all) == 0 {
 		return "", err
 	}
-	covered, err := snapshotIndex(fs)
+	covered, err := SnapshotIndex(fs)
 	if err != nil {
 		return "", err
 	}
-	newest := make(map[position]recordPosition) // an entry may have been truncated and stored again
+	newest := make(map[Position]RecordPosition) // an entry may have been truncated and stored again
 	for _, s := range all {
-		newest[s.entry] = s
+		newest[s.Entry] = s
 	}
-	last := all[len(all)-1].batch
-	spots := slices.DeleteFunc(all, func(s recordPosition) bool {
-		held, found, _ := j.at(s.entry.index)
-		return s.batch == last || s.entry.index <= covered || !found || held.term != s.entry.term || newest[s.entry] != s
+	last := all[len(all)-1].Batch
+	spots := slices.DeleteFunc(all, func(s RecordPosition) bool {
+		held, found, _ := j.At(s.Entry.Index)
+		return s.Batch == last || s.Entry.Index <= covered || !found || held.Term != s.Entry.Term || newest[s.Entry] != s
 	})
 	if len(spots) == 0 {
 		return "", nil
 	}
 	s := spots[dice.IntN(len(spots))]
-	at, bit := s.offset+dice.Int64N(s.bytes), dice.IntN(8)
-	return fmt.Sprintf("%s at %d", s.path, at), flipBit(fs, s.path, at, bit)
+	at, bit := s.Offset+dice.Int64N(s.Bytes), dice.IntN(8)
+	return fmt.Sprintf("%s at %d", s.Path, at), FlipBit(fs, s.Path, at, bit)
 }

@@ -9,94 +9,94 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// runIdlePeriods runs the idle periods of the plan.
-func runIdlePeriods(w *simulation) {
-	s := newIdleClients(w)
-	for i, n := range w.plan.IdlePeriods {
+// RunIdlePeriods runs the idle periods of the plan.
+func RunIdlePeriods(w *World) {
+	s := NewIdleClients(w)
+	for i, n := range w.Plan.IdlePeriods {
 		waitForReads(w)
-		s.lock(n.TTL)
-		s.makeCall(i)
-		w.logEvent("idle for %v, then %s, all %v, down for %v", n.Idle, n.End, n.All, n.Down)
-		w.sleep(n.Idle)
-		w.servingSince.Store(math.MaxInt64)
+		s.Lock(n.TTL)
+		s.MakeCall(i)
+		w.LogEvent("idle for %v, then %s, all %v, down for %v", n.Idle, n.End, n.All, n.Down)
+		w.Sleep(n.Idle)
+		w.ServingSince.Store(math.MaxInt64)
 		endIdlePeriod(w, n)
-		if n.End == suspend && n.All {
-			s.lock(n.After)
-			restartNode(w, fault{Kind: crash, For: time.Second}, w.machines[max(w.leader(), 0)], s.random)
+		if n.End == Suspend && n.All {
+			s.Lock(n.After)
+			restartNode(w, Fault{Kind: Crash, For: time.Second}, w.Machines[max(w.Leader(), 0)], s.Random)
 		}
 		waitForReads(w)
-		w.servingSince.Store(int64(w.now()))
-		s.lock(n.After)
-		s.makeCall(i + 100)
-		s.repeatCalls()
+		w.ServingSince.Store(int64(w.Now()))
+		s.Lock(n.After)
+		s.MakeCall(i + 100)
+		s.RepeatCalls()
 	}
-	s.watching.Wait()
+	s.Watching.Wait()
 }
 
 // clockChangeMax is how long nodes may take to notice changed clocks and to rewrite their notes.
 const clockChangeMax = 3 * time.Second
 
 // waitForReads waits until the cluster answers reads.
-func waitForReads(w *simulation) {
-	began := w.now()
-	for w.ctx.Err() == nil {
-		for _, p := range w.machines {
+func waitForReads(w *World) {
+	began := w.Now()
+	for w.Ctx.Err() == nil {
+		for _, p := range w.Machines {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			replies, sent, received := w.execute(ctx, p.index, []quorate.Call{mustCall(held{"missing"})})
+			replies, sent, received := w.Execute(ctx, p.Index, []quorate.Call{MustCall(Held{Key: "missing"})})
 			cancel()
 			if sent && received && replies[0].Err == nil {
 				return
 			}
 		}
-		if w.now()-began > recoverMax {
-			w.fail("progress", "%v after an idle period no node answers: %+v", recoverMax, w.statuses())
+		if w.Now()-began > RecoverMax {
+			w.Fail("progress", "%v after an idle period no node answers: %+v", RecoverMax, w.Statuses())
 		}
-		w.sleep(20 * time.Millisecond)
+		w.Sleep(20 * time.Millisecond)
 	}
 }
 
 // endIdlePeriod causes the event at the end of an idle period.
-func endIdlePeriod(w *simulation, n idlePeriod) {
+func endIdlePeriod(w *World, n IdlePeriod) {
 	dice := rand.New(rand.NewPCG(n.Dice, 0))
-	f := fault{Kind: n.End, For: n.Down}
-	w.leaderChanges.Add(1) // before anything checks who leads
-	leader := max(w.leader(), 0)
+	f := Fault{Kind: n.End, For: n.Down}
+	w.LeaderChanges.Add(1) // before anything checks who leads
+	leader := max(w.Leader(), 0)
 	switch {
-	case n.End == transferLeader:
-		if l := w.machines[leader].running(); l != nil {
-			w.stats.countFault(transferLeader)
-			l.node.TransferLeadership(w.ctx)
+	case n.End == TransferLeader:
+		if l := w.Machines[leader].Running(); l != nil {
+			w.Stats.CountFault(TransferLeader)
+			l.Node.TransferLeadership(w.Ctx)
 		}
-	case n.End == setClock:
-		w.stats.countFault(setClock)
-		for _, p := range w.machines {
-			p.clock.set(within(dice, offsetMax))
+	case n.End == SetClock:
+		w.Stats.CountFault(SetClock)
+		for _, p := range w.Machines {
+			p.Clock.Set(Within(dice, OffsetMax))
 		}
-		w.sleep(clockChangeMax)
-	case n.End == suspend:
-		for _, p := range w.machines {
-			if !n.All || p.index == leader {
-				w.stats.countFault(suspend)
-				p.clock.suspend(n.All)
+		w.Sleep(clockChangeMax)
+	case n.End == Suspend:
+		for _, p := range w.Machines {
+			if !n.All || p.Index == leader {
+				w.Stats.CountFault(Suspend)
+				p.Clock.Suspend(n.All)
 			}
 		}
-		w.suspendedTime.Add(int64(n.Down))
-		w.sleep(n.Down)
-		for _, p := range w.machines {
-			p.clock.resume()
+		w.SuspendedTime.Add(int64(n.Down))
+		w.Sleep(n.Down)
+		for _, p := range w.Machines {
+			p.Clock.Resume()
 		}
-		w.sleep(clockChangeMax)
-	case n.End == outage:
+		w.Sleep(clockChangeMax)
+	case n.End == Outage:
 		powerOutage(w, f, dice)
 	case n.All:
-		for _, p := range w.machines {
-			p.exclusive(func() { p.closeNode(2 * time.Second) })
+		for _, p := range w.Machines {
+			p.Exclusive(func() { p.CloseNode(2 * time.Second) })
 		}
-		w.sleep(n.Down)
-		for _, p := range w.machines {
-			p.exclusive(p.start)
+		w.Sleep(n.Down)
+		for _, p := range w.Machines {
+			p.Exclusive(p.Start)
 		}
 	default:
-		restartNode(w, f, w.machines[leader], dice)
+		restartNode(w, f, w.Machines[leader], dice)
 	}
 }

@@ -10,43 +10,43 @@ import (
 
 // injure calls damage with the disk of a machine, while its node runs or during a restart. If the budget does not allow
 // the target, it takes a machine that is damaged already. damage returns nil if the disk has nothing that it can damage.
-func injure(a *actor, target *machine, running bool, damage func(*machine, vfs.FS) (*injury, error)) (done *injury) {
-	if !a.lockMembers() {
+func injure(a *Actor, target *Machine, running bool, damage func(*Machine, vfs.FS) (*Injury, error)) (done *Injury) {
+	if !a.LockMembers() {
 		return nil
 	}
-	defer a.unlockMembers()
-	for _, i := range a.findInjuries((*injury).isOpen) {
-		if !a.mayInjure(target) {
-			target = i.machine
+	defer a.UnlockMembers()
+	for _, i := range a.FindInjuries((*Injury).IsOpen) {
+		if !a.MayInjure(target) {
+			target = i.Machine
 		}
 	}
-	if !a.mayInjure(target) {
+	if !a.MayInjure(target) {
 		return nil
 	}
 	inflict := func() {
-		if !target.hasJoined() {
+		if !target.HasJoined() {
 			return
 		}
 		var err error
-		if done, err = damage(target, target.currentDisk()); err != nil {
-			a.fail("simulator", "%s on n%d: %v", a.feature.name, target.index, err)
+		if done, err = damage(target, target.CurrentDisk()); err != nil {
+			a.Fail("simulator", "%s on n%d: %v", a.Feature.Name, target.Index, err)
 		} else if done != nil {
 			recordInjury(a, target, done)
 		}
 	}
 	if running {
-		target.exclusive(inflict)
+		target.Exclusive(inflict)
 	} else {
-		target.restartWith(inflict)
+		target.RestartWith(inflict)
 	}
 	return done
 }
 
-func recordInjury(a *actor, p *machine, i *injury) {
-	p.addInjury(i)
-	a.activate()
-	a.logEvent("%s: %v, running %v", a.feature.name, i, p.running() != nil)
-	a.background.Go(func() { watchInjury(a.simulation, i) })
+func recordInjury(a *Actor, p *Machine, i *Injury) {
+	p.AddInjury(i)
+	a.Activate()
+	a.LogEvent("%s: %v, running %v", a.Feature.Name, i, p.Running() != nil)
+	a.Background.Go(func() { watchInjury(a.World, i) })
 }
 
 // damagedSource is a backup that was requested from a node which knew of its damage before and afterwards.
@@ -56,40 +56,40 @@ type damagedSource struct {
 	Made  bool
 }
 
-var sourceCheck = newCheck(check[damagedSource]{
-	name: "damaged-source", promise: 11, rule: "a node that knows of damage to its state makes no backup",
-	holds: func(e damagedSource) bool { return !e.Made }, broken: damagedSource{Made: true},
+var sourceCheck = NewCheck(Check[damagedSource]{
+	Name: "damaged-source", Promise: 11, Rule: "a node that knows of damage to its state makes no backup",
+	Holds: func(e damagedSource) bool { return !e.Made }, Broken: damagedSource{Made: true},
 })
 
 // watchInterval is shorter than most refills.
 const watchInterval = 20 * time.Millisecond
 
 // watchInjury follows an injury until it is repaired.
-func watchInjury(w *simulation, i *injury) {
-	p := i.machine
-	for ; w.ctx.Err() == nil && !w.closing.Load(); w.sleep(watchInterval) {
-		l := p.running()
-		if l == nil && p.isOut() || l != nil && !i.isOnDisk() && l.node.Integrity().Damage == nil {
-			w.logEvent("repaired after %v: %v", w.now()-i.at, i)
-			i.repaired.Store(true)
+func watchInjury(w *World, i *Injury) {
+	p := i.Machine
+	for ; w.Ctx.Err() == nil && !w.Closing.Load(); w.Sleep(watchInterval) {
+		l := p.Running()
+		if l == nil && p.IsOut() || l != nil && !i.IsOnDisk() && l.Node.Integrity().Damage == nil {
+			w.LogEvent("repaired after %v: %v", w.Now()-i.At, i)
+			i.Repaired.Store(true)
 			return
 		}
-		if l != nil && (i.isContents() || i.part == partState) {
+		if l != nil && (i.IsContents() || i.Part == PartState) {
 			checkSource(w, l, i)
 		}
 	}
 }
 
 // checkSource requests a backup if a node knows of damage to its state.
-func checkSource(w *simulation, l *process, i *injury) {
-	before := l.stateDamage()
+func checkSource(w *World, l *Process, i *Injury) {
+	before := l.StateDamage()
 	if before == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+	ctx, cancel := context.WithTimeout(w.Ctx, time.Second)
 	defer cancel()
-	err := l.node.Backup(ctx, io.Discard)
-	if after := l.stateDamage(); after != nil && after.Found.Equal(before.Found) && i.isOnDisk() {
-		sourceCheck.on(w, damagedSource{l.machine.index, before.Cause, err == nil})
+	err := l.Node.Backup(ctx, io.Discard)
+	if after := l.StateDamage(); after != nil && after.Found.Equal(before.Found) && i.IsOnDisk() {
+		sourceCheck.On(w, damagedSource{l.Machine.Index, before.Cause, err == nil})
 	}
 }

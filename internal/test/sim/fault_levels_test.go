@@ -5,40 +5,40 @@ import (
 	"time"
 )
 
-func injectLevelFault(w *simulation, f fault, p *machine, dice *rand.Rand) {
-	if !w.hasFormed() {
+func injectLevelFault(w *World, f Fault, p *Machine, dice *rand.Rand) {
+	if !w.HasFormed() {
 		return // with the new release it would begin at the next level
 	}
-	w.stats.countFault(f.Kind)
+	w.Stats.CountFault(f.Kind)
 	switch f.Kind {
-	case newRelease:
+	case NewRelease:
 		all := dice.IntN(2) == 0
-		for _, q := range w.machines {
+		for _, q := range w.Machines {
 			if all || q == p {
-				q.install(false)
+				q.Install(false)
 			}
 		}
-	case oldRelease:
-		p.install(true)
-	case finish:
+	case OldRelease:
+		p.Install(true)
+	case Finish:
 		// The entry is proposed after one to three round trips, and committed after another one.
-		after, interrupt, percent := time.Duration(dice.Int64N(int64(10*w.plan.Links.Delay))), dice.IntN(3), dice.IntN(101)
-		other := w.machines[dice.IntN(len(w.machines))]
-		w.faults.Go(func() {
-			sleep(w.faultsDone, after)
-			if leader := w.leader(); interrupt == 0 && leader >= 0 {
-				other = w.machines[leader]
+		after, interrupt, percent := time.Duration(dice.Int64N(int64(10*w.Plan.Links.Delay))), dice.IntN(3), dice.IntN(101)
+		other := w.Machines[dice.IntN(len(w.Machines))]
+		w.Faults.Go(func() {
+			Sleep(w.FaultsDone, after)
+			if leader := w.Leader(); interrupt == 0 && leader >= 0 {
+				other = w.Machines[leader]
 			}
 			if interrupt < 2 {
-				other.exclusive(func() {
-					other.crash(other.running(), percent)
+				other.Exclusive(func() {
+					other.Crash(other.Running(), percent)
 					if interrupt == 1 {
-						other.firstLevel.Store(true)
+						other.FirstLevel.Store(true)
 					}
-					other.start()
+					other.Start()
 				})
 			}
 		})
-		_ = w.finishUpgrade(p, f.For) // it may fail during faults
+		_ = w.FinishUpgrade(p, f.For) // it may fail during faults
 	}
 }

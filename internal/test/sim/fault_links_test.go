@@ -3,8 +3,8 @@ package sim_test
 import "math/rand/v2"
 
 // cutLinks returns the links that a partition cuts.
-func cutLinks(w *simulation, k kind, target int, dice *rand.Rand) (ways []link) {
-	n := len(w.machines)
+func cutLinks(w *World, k Kind, target int, dice *rand.Rand) (ways []Link) {
+	n := len(w.Machines)
 	order := dice.Perm(n)
 	side := dice.IntN(1<<n-2) + 1
 	outwards := dice.IntN(2) == 0
@@ -12,7 +12,7 @@ func cutLinks(w *simulation, k kind, target int, dice *rand.Rand) (ways []link) 
 	for a := range n {
 		for b := range n {
 			if a != b && isCut(w, k, a, b, target, other, side, outwards, order) {
-				ways = append(ways, link{a, b})
+				ways = append(ways, Link{From: a, To: b})
 			}
 		}
 	}
@@ -20,22 +20,22 @@ func cutLinks(w *simulation, k kind, target int, dice *rand.Rand) (ways []link) 
 }
 
 // isCut reports whether a partition cuts the link from a to b.
-func isCut(w *simulation, k kind, a, b, target, other, side int, outwards bool, order []int) bool {
+func isCut(w *World, k Kind, a, b, target, other, side int, outwards bool, order []int) bool {
 	n := len(order)
 	switch k {
-	case isolate:
+	case Isolate:
 		return a == target || b == target
-	case oneWay:
+	case OneWay:
 		return outwards && a == target || !outwards && b == target
-	case partial:
+	case Partial:
 		return a == target && b == other || a == other && b == target
-	case split:
+	case Split:
 		return side>>a&1 != side>>b&1
-	case bridged:
+	case Bridged:
 		// The first machine in the order sees both halves.
 		x, y := order[a], order[b]
 		return x != 0 && y != 0 && (x <= n/2) != (y <= n/2)
-	case ring:
+	case Ring:
 		distance := (order[a] - order[b] + n) % n
 		return distance != 1 && distance != n-1
 	}
@@ -43,17 +43,17 @@ func isCut(w *simulation, k kind, a, b, target, other, side int, outwards bool, 
 }
 
 // damageEntries makes all followers refuse the entries of a leader, or a follower those of any leader.
-func damageEntries(w *simulation, f fault, l *process) {
-	d := &damage{ways: w.linksTo(l.machine.index)}
-	if w.leader() == l.machine.index {
-		d = &damage{w.linksFrom(l.machine.index), l.status().Term}
+func damageEntries(w *World, f Fault, l *Process) {
+	d := &EntryDamage{Ways: w.LinksTo(l.Machine.Index)}
+	if w.Leader() == l.Machine.Index {
+		d = &EntryDamage{Ways: w.LinksFrom(l.Machine.Index), Term: l.Status().Term}
 	}
-	w.stats.countFault(f.Kind)
-	w.impairFor(f, d.ways, func(_, _ string, on bool) {
+	w.Stats.CountFault(f.Kind)
+	w.ImpairFor(f, d.Ways, func(_, _ string, on bool) {
 		if on {
-			w.damage.Store(d)
+			w.Damage.Store(d)
 		} else {
-			w.damage.Store(nil)
+			w.Damage.Store(nil)
 		}
 	})
 }

@@ -13,37 +13,37 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// loseMajority is the last fault of a run: all nodes lose power while clients write, and most of them do not
+// LoseMajority is the last fault of a run: all nodes lose power while clients write, and most of them do not
 // come back. A person recovers the cluster from the others.
 //
 // Only the newest writes may be lost, and none that was acknowledged before the time up to which the log of
 // the survivors is said to be complete. When the lost nodes come back all the same, they are a majority of the
 // old cluster. They must not serve it, and stop.
-func loseMajority(w *simulation) {
-	all := w.survivors()
-	if len(all) < 3 || w.plan.Product != nil || w.plan.Members || w.plan.Ailing || w.plan.IdlePeriods != nil || w.ctx.Err() != nil {
+func LoseMajority(w *World) {
+	all := w.Survivors()
+	if len(all) < 3 || w.Plan.Product != nil || w.Plan.Members || w.Plan.Ailing || w.Plan.IdlePeriods != nil || w.Ctx.Err() != nil {
 		return
 	}
-	dice := source(w.plan.Seed, "majority")
+	dice := Source(w.Plan.Seed, "majority")
 	dice.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	left := 1 + dice.IntN((len(all)-1)/2)
 	writes := startWriters(w, all)
-	writes.runFor(w.ctx, time.Duration(dice.Int64N(int64(2*time.Second))))
+	writes.runFor(w.Ctx, time.Duration(dice.Int64N(int64(2*time.Second))))
 	for i, p := range all {
 		if i == left && dice.IntN(2) == 0 { // meanwhile the others acknowledge what the survivors lack
-			writes.runFor(w.ctx, time.Duration(dice.Int64N(int64(3*w.plan.ElectionTimeout))))
+			writes.runFor(w.Ctx, time.Duration(dice.Int64N(int64(3*w.Plan.ElectionTimeout))))
 		}
-		p.exclusive(func() { p.crash(p.running(), dice.IntN(101)) })
+		p.Exclusive(func() { p.Crash(p.Running(), dice.IntN(101)) })
 	}
 	acknowledged := writes.stop()
-	w.logEvent("%d of %d nodes are lost, after %d writes", len(all)-left, len(all), len(acknowledged))
+	w.LogEvent("%d of %d nodes are lost, after %d writes", len(all)-left, len(all), len(acknowledged))
 
 	survivors := startAgain(w, all[:left])
 	defer survivors.close()
 	var found node.Recovery
 	survivors.await("recovers the cluster", func(n *node.Node) (err error) {
 		if found.Cluster == "" { // once is enough
-			found, err = n.Recover(w.ctx)
+			found, err = n.Recover(w.Ctx)
 		}
 		return err
 	})
@@ -53,7 +53,7 @@ func loseMajority(w *simulation) {
 		if n.Cluster() == old {
 			return errors.New("it is still in the old cluster")
 		}
-		kept, err = quorate.Ask(w.ctx, n, marks{})
+		kept, err = quorate.Ask(w.Ctx, n, Marks{})
 		return err
 	})
 	checkKept(w, kept, acknowledged, found)
@@ -65,21 +65,21 @@ func loseMajority(w *simulation) {
 		if err := n.Err(); errors.Is(err, node.ErrRecovered) {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(w.ctx, 100*time.Millisecond)
+		ctx, cancel := context.WithTimeout(w.Ctx, 100*time.Millisecond)
 		defer cancel()
-		_, err := quorate.Do(ctx, n, hold{"lost", time.Second})
+		_, err := quorate.Do(ctx, n, Hold{Key: "lost", TTL: time.Second})
 		if err == nil {
-			w.fail("recovery", "lost nodes serve the cluster %s, which was recovered without them", n.Cluster())
+			w.Fail("recovery", "lost nodes serve the cluster %s, which was recovered without them", n.Cluster())
 		}
 		return fmt.Errorf("it runs: %v", err)
 	})
 }
 
 // checkKept checks which writes a recovered cluster has.
-func checkKept(w *simulation, kept map[int64][]uint64, acknowledged []write, found node.Recovery) {
-	for token, revisions := range w.effects {
+func checkKept(w *World, kept map[int64][]uint64, acknowledged []write, found node.Recovery) {
+	for token, revisions := range w.Effects {
 		if len(kept[token]) != len(revisions) {
-			w.fail("recovery", "operation with token %d had effects at %d, and now at %d", token, revisions, kept[token])
+			w.Fail("recovery", "operation with token %d had effects at %d, and now at %d", token, revisions, kept[token])
 		}
 	}
 	firstLost := ^uint64(0)
@@ -87,28 +87,28 @@ func checkKept(w *simulation, kept map[int64][]uint64, acknowledged []write, fou
 		if len(kept[a.token]) == 0 {
 			firstLost = min(firstLost, a.revision)
 			if a.at.Before(found.Complete) {
-				w.fail("recovery", "a write of %v is lost, and the log should be complete up to %v", a.at, found.Complete)
+				w.Fail("recovery", "a write of %v is lost, and the log should be complete up to %v", a.at, found.Complete)
 			}
 		}
 	}
 	for _, a := range acknowledged {
 		if at := kept[a.token]; len(at) > 1 || len(at) == 1 && (at[0] != a.revision || at[0] > firstLost) {
-			w.fail("recovery", "the write of revision %d is now at %d, and that of %d is lost", a.revision, at, firstLost)
+			w.Fail("recovery", "the write of revision %d is now at %d, and that of %d is lost", a.revision, at, firstLost)
 		}
 	}
 }
 
 // checkRevisions checks that a recovered cluster continues above all revisions of the old one, also those that it lost.
-func checkRevisions(w *simulation, survivors *revived, acknowledged []write) {
+func checkRevisions(w *World, survivors *revived, acknowledged []write) {
 	var revision uint64
 	survivors.await("answers a read", func(n *node.Node) error {
-		reply := n.Execute(w.ctx, []quorate.Call{mustCall(marks{})})[0]
+		reply := n.Execute(w.Ctx, []quorate.Call{MustCall(Marks{})})[0]
 		revision = reply.Revision
 		return reply.Err
 	})
 	for _, a := range acknowledged {
-		if w.ctx.Err() == nil && (revision <= a.revision || revision >= 1<<53) {
-			w.fail("recovery", "the recovered cluster is at revision %d, and the old one has acknowledged %d", revision, a.revision)
+		if w.Ctx.Err() == nil && (revision <= a.revision || revision >= 1<<53) {
+			w.Fail("recovery", "the recovered cluster is at revision %d, and the old one has acknowledged %d", revision, a.revision)
 		}
 	}
 }
@@ -132,14 +132,14 @@ type writers struct {
 	acknowledged []write
 }
 
-func startWriters(w *simulation, machines []*machine) *writers {
-	ctx, quit := context.WithCancel(w.ctx)
+func startWriters(w *World, machines []*Machine) *writers {
+	ctx, quit := context.WithCancel(w.Ctx)
 	all := &writers{quit: quit}
 	for i, p := range machines {
 		all.tasks.Go(func() {
 			for token := int64(-1 - i); ctx.Err() == nil; token -= int64(len(machines)) { // those of clients are positive
 				calling, cancel := context.WithTimeout(ctx, time.Second)
-				replies, sent, received := w.execute(calling, p.index, []quorate.Call{mustCall(del{Key: "last", Token: token})})
+				replies, sent, received := w.Execute(calling, p.Index, []quorate.Call{MustCall(Del{Key: "last", Token: token})})
 				cancel()
 				if !sent {
 					return
@@ -150,7 +150,7 @@ func startWriters(w *simulation, machines []*machine) *writers {
 					all.mu.Unlock()
 				}
 				if all.paced.Load() {
-					sleep(ctx, writerPause)
+					Sleep(ctx, writerPause)
 				}
 			}
 		})
@@ -164,9 +164,9 @@ const writerPause = 10 * time.Millisecond
 // runFor lets the writers work with pauses, and then briefly without. So writes are in flight when it returns.
 func (a *writers) runFor(ctx context.Context, length time.Duration) {
 	a.paced.Store(true)
-	sleep(ctx, length)
+	Sleep(ctx, length)
 	a.paced.Store(false)
-	sleep(ctx, 2*writerPause)
+	Sleep(ctx, 2*writerPause)
 }
 
 func (a *writers) stop() []write {
@@ -177,13 +177,13 @@ func (a *writers) stop() []write {
 
 // revived is nodes that run again after the last fault. The checks of a run know nothing of them.
 type revived struct {
-	sim      *simulation
-	machines []*machine
+	sim      *World
+	machines []*Machine
 	nodes    []*node.Node
 	hosts    []*memnet.Host
 }
 
-func startAgain(w *simulation, machines []*machine) *revived {
+func startAgain(w *World, machines []*Machine) *revived {
 	r := &revived{w, machines, make([]*node.Node, len(machines)), make([]*memnet.Host, len(machines))}
 	for i := range machines {
 		r.start(i)
@@ -193,33 +193,33 @@ func startAgain(w *simulation, machines []*machine) *revived {
 
 func (r *revived) start(i int) {
 	var err error
-	if r.nodes[i], r.hosts[i], err = r.machines[i].startGhost(r.machines[i].currentDisk(), nil); err != nil {
-		r.sim.fail("recovery", "n%d does not start: %v", r.machines[i].index, err)
+	if r.nodes[i], r.hosts[i], err = r.machines[i].StartGhost(r.machines[i].CurrentDisk(), nil); err != nil {
+		r.sim.Fail("recovery", "n%d does not start: %v", r.machines[i].Index, err)
 	}
 }
 
 // await waits until a condition is true for each node. Nodes that stop to be restarted are.
 func (r *revived) await(what string, done func(*node.Node) error) {
-	began := r.sim.now()
+	began := r.sim.Now()
 	for i := range r.nodes {
-		for r.sim.ctx.Err() == nil {
+		for r.sim.Ctx.Err() == nil {
 			for j, n := range r.nodes {
 				if errors.Is(n.Err(), node.ErrRestart) {
-					n.Close(canceled())
+					n.Close(Canceled())
 					r.start(j)
 				}
 			}
-			if r.sim.ctx.Err() != nil {
+			if r.sim.Ctx.Err() != nil {
 				return
 			}
 			err := done(r.nodes[i])
 			if err == nil {
 				break
 			}
-			if r.sim.now()-began > 3*recoverMax {
-				r.sim.fail("recovery", "after %v it is not true that n%d %s: %v", 3*recoverMax, r.machines[i].index, what, err)
+			if r.sim.Now()-began > 3*RecoverMax {
+				r.sim.Fail("recovery", "after %v it is not true that n%d %s: %v", 3*RecoverMax, r.machines[i].Index, what, err)
 			}
-			r.sim.sleep(50 * time.Millisecond)
+			r.sim.Sleep(50 * time.Millisecond)
 		}
 	}
 }
@@ -227,7 +227,7 @@ func (r *revived) await(what string, done func(*node.Node) error) {
 func (r *revived) close() {
 	for i, n := range r.nodes {
 		if n != nil {
-			n.Close(canceled())
+			n.Close(Canceled())
 			r.hosts[i].PowerOff()
 		}
 	}

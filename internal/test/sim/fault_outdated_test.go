@@ -20,48 +20,48 @@ import (
 // member of a minority, as after a wipe. If one member had not seen the start, the two could be the
 // majority that elects a leader without acknowledged entries, and no node could know. So the fault
 // waits until all have seen the start, and gives up otherwise.
-func rollBack(w *simulation, p *machine) {
-	if !w.lockMembers() {
+func rollBack(w *World, p *Machine) {
+	if !w.LockMembers() {
 		return
 	}
-	defer w.unlockMembers()
+	defer w.UnlockMembers()
 	var older *vfs.MemFS
 	id := ""
-	p.exclusive(func() {
-		l := p.running()
-		if l == nil || !w.mayLose(l.id) || w.damagedMachines().has(p.index) {
+	p.Exclusive(func() {
+		l := p.Running()
+		if l == nil || !w.MayLose(l.ID) || w.DamagedMachines().Has(p.Index) {
 			return
 		}
-		id = l.id
-		p.closeNode(2 * time.Second)
-		older = copyOf(p.currentDisk())
-		p.start()
+		id = l.ID
+		p.CloseNode(2 * time.Second)
+		older = CopyOf(p.CurrentDisk())
+		p.Start()
 	})
-	l := p.running()
-	if older == nil || l == nil || l.id != id { // a node that was removed joins anew
+	l := p.Running()
+	if older == nil || l == nil || l.ID != id { // a node that was removed joins anew
 		return
 	}
-	for deadline := w.now() + startSeenMax; !startSeenByAll(w, p, l.id); w.sleep(20 * time.Millisecond) {
-		if w.now() > deadline || w.ctx.Err() != nil {
-			w.logEvent("n%d keeps its disk: not all others have seen its start", p.index)
+	for deadline := w.Now() + startSeenMax; !startSeenByAll(w, p, l.ID); w.Sleep(20 * time.Millisecond) {
+		if w.Now() > deadline || w.Ctx.Err() != nil {
+			w.LogEvent("n%d keeps its disk: not all others have seen its start", p.Index)
 			return
 		}
 	}
 	lost := false
-	p.exclusive(func() {
-		if p.running() != l || !startSeenByAll(w, p, l.id) || !w.mayLose(l.id) {
+	p.Exclusive(func() {
+		if p.Running() != l || !startSeenByAll(w, p, l.ID) || !w.MayLose(l.ID) {
 			return
 		}
-		p.crash(l, 0)
-		w.stats.countFault(rollback)
-		p.loseDisk(l.id)
-		p.keepOut(l, string(rollback))
+		p.Crash(l, 0)
+		w.Stats.CountFault(Rollback)
+		p.LoseDisk(l.ID)
+		p.KeepOut(l, string(Rollback))
 		lost = true
 	})
 	if lost {
 		startOutdated(p, older)
-		p.exclusive(p.replaceDisk)
-		untilSilent(w)
+		p.Exclusive(p.ReplaceDisk)
+		UntilSilent(w)
 	}
 }
 
@@ -70,10 +70,10 @@ const startSeenMax = 10 * time.Second
 
 // startSeenByAll reports whether all other members that can still take part have the newest start
 // of the node on their disks.
-func startSeenByAll(w *simulation, p *machine, id string) bool {
+func startSeenByAll(w *World, p *Machine, id string) bool {
 	starts, ok := startsOf(p, id)
-	for _, q := range w.machines {
-		if q == p || q.isOut() {
+	for _, q := range w.Machines {
+		if q == p || q.IsOut() {
 			continue
 		}
 		if met, known := startSeenBy(q, id); !ok || !known || met != starts {
@@ -90,7 +90,7 @@ type start struct {
 }
 
 // startsOf returns the newest start in the node.json of a machine.
-func startsOf(p *machine, id string) (start, bool) {
+func startsOf(p *Machine, id string) (start, bool) {
 	var file struct {
 		Node   string
 		Starts struct {
@@ -98,20 +98,20 @@ func startsOf(p *machine, id string) (start, bool) {
 			Newest []string
 		}
 	}
-	if !readJSON(p.durableDisk(), dataDir+"/node.json", &file) || file.Node != id || len(file.Starts.Newest) == 0 {
+	if !ReadJSON(p.DurableDisk(), DataDir+"/node.json", &file) || file.Node != id || len(file.Starts.Newest) == 0 {
 		return start{}, false
 	}
 	return start{file.Starts.Count, file.Starts.Newest[0]}, true
 }
 
 // startSeenBy returns the newest start of a node that another machine has recorded.
-func startSeenBy(p *machine, id string) (start, bool) {
+func startSeenBy(p *Machine, id string) (start, bool) {
 	var file []struct {
 		Node  string
 		Start uint64
 		ID    string
 	}
-	readJSON(p.durableDisk(), dataDir+"/members.json", &file)
+	ReadJSON(p.DurableDisk(), DataDir+"/members.json", &file)
 	for _, m := range file {
 		if m.Node == id {
 			return start{m.Start, m.ID}, true
@@ -122,50 +122,50 @@ func startSeenBy(p *machine, id string) (start, bool) {
 
 // startOutdated starts a node on an older image of its disk. It must take no part, and stop with the
 // reason when all faults are over, if not before. It returns then.
-func startOutdated(p *machine, image *vfs.MemFS) {
-	w := p.sim
-	d := newOutdatedDisk(image, w.plan, func(action string) {
-		w.fail("outdated", "n%d has an older image of its disk and %s", p.index, action)
+func startOutdated(p *Machine, image *vfs.MemFS) {
+	w := p.World
+	d := NewOutdatedDisk(image, w.Plan, func(action string) {
+		w.Fail("outdated", "n%d has an older image of its disk and %s", p.Index, action)
 	})
-	h := w.net.Host(host(p.index))
-	n, err := node.Start(p.program(), w.config(p, d, h))
+	h := w.Net.Host(Host(p.Index))
+	n, err := node.Start(p.Program(), w.Config(p, d, h))
 	if err != nil {
-		w.fail("restart", "n%d does not start on an older image of its disk: %v", p.index, err)
+		w.Fail("restart", "n%d does not start on an older image of its disk: %v", p.Index, err)
 		return
 	}
-	w.logEvent("n%d restarts with an older image of its disk", p.index)
+	w.LogEvent("n%d restarts with an older image of its disk", p.Index)
 	select {
 	case <-n.Done():
-	case <-w.faultsDone.Done():
+	case <-w.FaultsDone.Done():
 		select {
 		case <-n.Done():
-		case <-time.After(recoverMax / 2):
+		case <-time.After(RecoverMax / 2):
 		}
 	}
-	if err := n.Err(); !errors.Is(err, node.ErrOutdated) && w.ctx.Err() == nil {
-		w.fail("outdated", "n%d has an older image of its disk and is not refused: %v", p.index, err)
+	if err := n.Err(); !errors.Is(err, node.ErrOutdated) && w.Ctx.Err() == nil {
+		w.Fail("outdated", "n%d has an older image of its disk and is not refused: %v", p.Index, err)
 	}
-	n.Close(canceled())
+	n.Close(Canceled())
 	h.PowerOff()
 }
 
-// newOutdatedDisk returns a disk that reports each new entry and vote. It ignores those in the image,
+// NewOutdatedDisk returns a disk that reports each new entry and vote. It ignores those in the image,
 // because each start writes the last batch and the last vote again.
-func newOutdatedDisk(image *vfs.MemFS, p plan, report func(action string)) *disk {
-	oldEntries, _ := readLog(copyOf(image), p.SegmentBytes) // after an error, all entries count as new
-	oldVotes := votesOn(image)
-	d := newDisk(image, source(p.Seed, "outdated"))
-	d.onSync = func(m walRecord) {
-		if m.kind == recordEntry && !slices.ContainsFunc(oldEntries, m.same) {
-			report(fmt.Sprint("stores ", m.logEntry))
+func NewOutdatedDisk(image *vfs.MemFS, p Plan, report func(action string)) *Disk {
+	oldEntries, _ := ReadLog(CopyOf(image), p.SegmentBytes) // after an error, all entries count as new
+	oldVotes := VotesOn(image)
+	d := Mount(image, Source(p.Seed, "outdated"))
+	d.OnSync = func(m WALRecord) {
+		if m.Kind == RecordEntry && !slices.ContainsFunc(oldEntries, m.Same) {
+			report(fmt.Sprint("stores ", m.LogEntry))
 		}
 	}
-	d.onVote = func(v vote) {
+	d.OnVote = func(v Vote) {
 		if !slices.Contains(oldVotes, v) {
-			report(fmt.Sprintf("votes in term %d for %s", v.term, v.candidate))
+			report(fmt.Sprintf("votes in term %d for %s", v.Term, v.Candidate))
 		}
 	}
-	d.onBadWrite = func(error) {}
+	d.OnBadWrite = func(error) {}
 	return d
 }
 
@@ -175,18 +175,18 @@ const removedMax = time.Second
 // moveAway moves all files out of a data directory, except Pebble's: Pebble retries a failed flush
 // without a pause, which stops virtual time.
 func moveAway(fs vfs.FS) error {
-	names, err := fs.List(dataDir)
+	names, err := fs.List(DataDir)
 	if err != nil {
 		return err
 	}
-	if err := fs.MkdirAll(removedDir, 0o755); err != nil {
+	if err := fs.MkdirAll(RemovedDir, 0o755); err != nil {
 		return err
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, "state-") {
 			continue
 		}
-		if err := fs.Rename(dataDir+"/"+name, removedDir+"/"+name); err != nil {
+		if err := fs.Rename(DataDir+"/"+name, RemovedDir+"/"+name); err != nil {
 			return err
 		}
 	}
@@ -195,42 +195,42 @@ func moveAway(fs vfs.FS) error {
 
 // removeDirectory removes the data directory of a running node. What the node stores until it
 // notices counts, as on a disk that is about to be destroyed.
-func removeDirectory(w *simulation, p *machine) {
-	if !w.lockMembers() {
+func removeDirectory(w *World, p *Machine) {
+	if !w.LockMembers() {
 		return
 	}
-	defer w.unlockMembers()
-	p.startStop <- struct{}{}
-	defer func() { <-p.startStop }()
-	l := p.running()
-	if l == nil || l.node.Cluster() == "" || !w.mayLose(l.id) { // a node in no cluster has promised nothing
+	defer w.UnlockMembers()
+	p.StartStop <- struct{}{}
+	defer func() { <-p.StartStop }()
+	l := p.Running()
+	if l == nil || l.Node.Cluster() == "" || !w.MayLose(l.ID) { // a node in no cluster has promised nothing
 		return
 	}
-	w.stats.countFault(loseDirectory)
-	p.loseDisk(l.id)
-	l.removed.Store(true)
-	if err := moveAway(l.disk.mem); err != nil {
-		w.fail("simulator", "move the directory of n%d: %v", p.index, err)
+	w.Stats.CountFault(LoseDirectory)
+	p.LoseDisk(l.ID)
+	l.Removed.Store(true)
+	if err := moveAway(l.Disk.Mem); err != nil {
+		w.Fail("simulator", "move the directory of n%d: %v", p.Index, err)
 	}
-	w.logEvent("the data directory of n%d is gone", p.index)
+	w.LogEvent("the data directory of n%d is gone", p.Index)
 	select {
-	case <-l.node.Done():
+	case <-l.Node.Done():
 	case <-time.After(removedMax):
 		// It may have stopped serving and wait for calls in flight.
 	}
 	// A node that was removed from its cluster may have stopped for that reason first.
-	if err := l.node.Err(); err == nil || !strings.Contains(err.Error(), dataDir) && !errors.Is(err, node.ErrRemoved) {
-		w.fail("directory", "%v after the data directory of n%d was removed, its error is: %v", removedMax, p.index, err)
+	if err := l.Node.Err(); err == nil || !strings.Contains(err.Error(), DataDir) && !errors.Is(err, node.ErrRemoved) {
+		w.Fail("directory", "%v after the data directory of n%d was removed, its error is: %v", removedMax, p.Index, err)
 	}
-	p.forgetProcess()
-	l.ended.Store(true)
-	l.host.PowerOff()
-	w.background.Go(func() {
-		l.close(canceled())
-		if _, err := l.disk.mem.Stat(dataDir + "/node.json"); err == nil {
-			w.fail("directory", "n%d has created its data directory again", p.index)
+	p.ForgetProcess()
+	l.Ended.Store(true)
+	l.Host.PowerOff()
+	w.Background.Go(func() {
+		l.Close(Canceled())
+		if _, err := l.Disk.Mem.Stat(DataDir + "/node.json"); err == nil {
+			w.Fail("directory", "n%d has created its data directory again", p.Index)
 		}
 	})
-	p.replaceDisk()
-	untilSilent(w)
+	p.ReplaceDisk()
+	UntilSilent(w)
 }

@@ -6,64 +6,64 @@ import (
 )
 
 // restartNode stops a node and starts another one on its disk.
-func restartNode(w *simulation, f fault, p *machine, dice *rand.Rand) {
+func restartNode(w *World, f Fault, p *Machine, dice *rand.Rand) {
 	percent := dice.IntN(101)
-	p.exclusive(func() {
-		l := p.running()
+	p.Exclusive(func() {
+		l := p.Running()
 		if l == nil {
 			return
 		}
-		w.stats.countFault(f.Kind)
+		w.Stats.CountFault(f.Kind)
 		switch f.Kind {
-		case crash:
-			p.crash(l, percent)
-		case kill:
-			p.crash(l, 100)
-			for _, q := range w.machines {
-				w.net.Break(host(p.index), host(q.index))
+		case Crash:
+			p.Crash(l, percent)
+		case Kill:
+			p.Crash(l, 100)
+			for _, q := range w.Machines {
+				w.Net.Break(Host(p.Index), Host(q.Index))
 			}
-		case restart:
-			p.closeNode(2 * time.Second)
+		case Restart:
+			p.CloseNode(2 * time.Second)
 		}
 	})
-	sleep(w.faultsDone, f.For)
-	p.exclusive(p.start)
+	Sleep(w.FaultsDone, f.For)
+	p.Exclusive(p.Start)
 }
 
 // powerOutage cuts the power of all nodes at once.
-func powerOutage(w *simulation, f fault, dice *rand.Rand) {
-	for _, p := range w.machines {
-		p.startStop <- struct{}{}
+func powerOutage(w *World, f Fault, dice *rand.Rand) {
+	for _, p := range w.Machines {
+		p.StartStop <- struct{}{}
 	}
-	w.stats.countFault(f.Kind)
-	for _, p := range w.machines {
-		if l := p.running(); l != nil {
-			l.ended.Store(true)
+	w.Stats.CountFault(f.Kind)
+	for _, p := range w.Machines {
+		if l := p.Running(); l != nil {
+			l.Ended.Store(true)
 		}
 	}
-	for _, p := range w.machines {
-		p.crash(p.running(), dice.IntN(101))
-		<-p.startStop
+	for _, p := range w.Machines {
+		p.Crash(p.Running(), dice.IntN(101))
+		<-p.StartStop
 	}
-	if w.plan.IdlePeriods == nil {
+	if w.Plan.IdlePeriods == nil {
 		// Some nodes may lack a note of the newest stamp.
-		w.outageTime.Add(int64(f.For + time.Minute))
+		w.OutageTime.Add(int64(f.For + time.Minute))
 	}
-	sleep(w.faultsDone, f.For)
-	for _, p := range w.machines {
+	Sleep(w.FaultsDone, f.For)
+	for _, p := range w.Machines {
 		wait := time.Duration(dice.Int64N(int64(time.Second)))
-		w.faults.Go(func() {
-			sleep(w.faultsDone, wait)
-			p.exclusive(p.start)
+		w.Faults.Go(func() {
+			Sleep(w.FaultsDone, wait)
+			p.Exclusive(p.Start)
 		})
 	}
 }
 
 // suspendMachine stops the boot clock of a machine, unless it counts suspension.
-func suspendMachine(w *simulation, f fault, p *machine) {
-	w.stats.countFault(f.Kind)
-	p.clock.suspend(false)
-	w.disturb(f.For)
-	w.suspendedTime.Add(int64(f.For))
-	w.afterFault(f.For, p.clock.resume)
+func suspendMachine(w *World, f Fault, p *Machine) {
+	w.Stats.CountFault(f.Kind)
+	p.Clock.Suspend(false)
+	w.Disturb(f.For)
+	w.SuspendedTime.Add(int64(f.For))
+	w.AfterFault(f.For, p.Clock.Resume)
 }

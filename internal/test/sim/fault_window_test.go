@@ -10,12 +10,12 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
-func injectWindowFault(w *simulation, f fault, p *machine, dice *rand.Rand) {
-	l := p.running()
-	if l == nil || l.status().Role != "leader" {
+func injectWindowFault(w *World, f Fault, p *Machine, dice *rand.Rand) {
+	l := p.Running()
+	if l == nil || l.Status().Role != "leader" {
 		return
 	}
-	if f.Kind == lostWindow {
+	if f.Kind == LostWindow {
 		loseWindow(w, f, l, dice)
 	} else {
 		stallTransfer(w, f, l)
@@ -24,50 +24,50 @@ func injectWindowFault(w *simulation, f fault, p *machine, dice *rand.Rand) {
 
 // loseWindow leaves a leader with several entries in flight whose outcome it does not learn until the fault ends. The
 // others commit them if they still hear it, and may have a snapshot by then.
-func loseWindow(w *simulation, f fault, l *process, dice *rand.Rand) {
-	ways := w.linksTo(l.machine.index)
+func loseWindow(w *World, f Fault, l *Process, dice *rand.Rand) {
+	ways := w.LinksTo(l.Machine.Index)
 	if f.Dice%3 == 0 {
-		ways = cutLinks(w, isolate, l.machine.index, dice)
+		ways = cutLinks(w, Isolate, l.Machine.Index, dice)
 	}
-	w.cutFor(f, ways)
-	w.afterFault(f.For-time.Millisecond, func() { // or an append that waits in a connection would tell the outcome
+	w.CutFor(f, ways)
+	w.AfterFault(f.For-time.Millisecond, func() { // or an append that waits in a connection would tell the outcome
 		for _, way := range ways {
-			w.net.Break(host(way.from), host(way.to))
+			w.Net.Break(Host(way.From), Host(way.To))
 		}
 	})
-	w.faults.Go(func() {
+	w.Faults.Go(func() {
 		for range 3 {
 			incrementOnce(w, l, f.For)
-			sleep(w.ctx, 2*windowSpacing)
-			w.faults.Go(func() { clientsOf(w).executeFor(l.machine.index, 0) })
-			sleep(w.ctx, 2*windowSpacing)
+			Sleep(w.Ctx, 2*WindowSpacing)
+			w.Faults.Go(func() { ClientsOf(w).ExecuteFor(l.Machine.Index, 0) })
+			Sleep(w.Ctx, 2*WindowSpacing)
 		}
 	})
 }
 
 // stallTransfer lets a leadership transfer time out between two entries, while an earlier one waits for the disk of
 // the leader. The leader refuses the first of the two, and would accept the second.
-func stallTransfer(w *simulation, f fault, l *process) {
-	target := w.machines[(l.machine.index+1)%len(w.machines)].running()
+func stallTransfer(w *World, f Fault, l *Process) {
+	target := w.Machines[(l.Machine.Index+1)%len(w.Machines)].Running()
 	if target == nil {
 		return
 	}
-	timeout := w.plan.ElectionTimeout
+	timeout := w.Plan.ElectionTimeout
 	f.For = 5 * timeout / 4
-	w.faults.Go(func() {
-		ctx, cancel := context.WithTimeout(w.ctx, timeout)
+	w.Faults.Go(func() {
+		ctx, cancel := context.WithTimeout(w.Ctx, timeout)
 		defer cancel()
-		err := l.node.MakeLeader(ctx, target.id)
-		w.logEvent("the transfer ends, outcome unknown: %v: %v", quorate.OutcomeUnknown(err), err)
+		err := l.Node.MakeLeader(ctx, target.ID)
+		w.LogEvent("the transfer ends, outcome unknown: %v: %v", quorate.OutcomeUnknown(err), err)
 	})
-	w.faults.Go(func() {
-		w.afterFault(f.For, l.disk.hang())
+	w.Faults.Go(func() {
+		w.AfterFault(f.For, l.Disk.Hang())
 		incrementOnce(w, l, f.For)
 		// That entry and the question of MakeLeader must reach the target. Otherwise the leader never stops writes.
-		sleep(w.ctx, 2*w.plan.Links.Delay+windowSpacing)
-		w.cutFor(f, []link{{l.machine.index, target.machine.index}, {target.machine.index, l.machine.index}})
+		Sleep(w.Ctx, 2*w.Plan.Links.Delay+WindowSpacing)
+		w.CutFor(f, []Link{{From: l.Machine.Index, To: target.Machine.Index}, {From: target.Machine.Index, To: l.Machine.Index}})
 		for range 8 {
-			sleep(w.ctx, timeout/8)
+			Sleep(w.Ctx, timeout/8)
 			incrementOnce(w, l, f.For)
 		}
 	})
@@ -75,15 +75,15 @@ func stallTransfer(w *simulation, f fault, l *process) {
 
 // incrementOnce increments a new counter in the background, by a call without an id. That waits for its outcome until
 // long after a fault of the given length.
-func incrementOnce(w *simulation, l *process, fault time.Duration) {
-	key := kv.Key(fmt.Sprint("once/", clientsOf(w).tokens.Add(1)))
-	w.faults.Go(func() {
+func incrementOnce(w *World, l *Process, fault time.Duration) {
+	key := kv.Key(fmt.Sprint("once/", ClientsOf(w).Tokens.Add(1)))
+	w.Faults.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), fault+5*time.Second)
 		defer cancel()
-		n, err := quorate.Do(ctx, l.node, kv.Inc{Key: key})
-		w.logEvent("the increment of %s returns %d, %v", key, n, err)
-		if err == nil && n != 1 && !l.ended.Load() {
-			w.fail("once", "the only increment of %s has made it %d", key, n)
+		n, err := quorate.Do(ctx, l.Node, kv.Inc{Key: key})
+		w.LogEvent("the increment of %s returns %d, %v", key, n, err)
+		if err == nil && n != 1 && !l.Ended.Load() {
+			w.Fail("once", "the only increment of %s has made it %d", key, n)
 		}
 	})
 }

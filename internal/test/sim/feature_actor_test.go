@@ -12,70 +12,72 @@ import (
 	"github.com/quorate/quorate/lease"
 )
 
-// actor is one goroutine of a feature.
-type actor struct {
-	*simulation
-	feature *feature
-	// name is unique in a run, and is the prefix of the actor's keys and call ids.
-	name   string
-	random *rand.Rand
-	quit   context.Context
-	// calls counts the ids that newID has returned.
+// Actor is one goroutine of a feature.
+type Actor struct {
+	*World
+	Feature *Feature
+	// Name is unique in a run, and is the prefix of the actor's keys and call ids.
+	Name   string
+	Random *rand.Rand
+	Quit   context.Context
+	// calls counts the ids that NewID has returned.
 	calls int
 }
 
-func newActor(quit context.Context, w *simulation, f *feature, role any) *actor {
-	name := fmt.Sprint(f.name, "/", role)
-	return &actor{simulation: w, feature: f, name: name, random: source(w.plan.Seed, name), quit: quit}
+// NewActor returns an actor that works until quit ends. Its role must be unique among the actors of the feature.
+func NewActor(quit context.Context, w *World, f *Feature, role any) *Actor {
+	name := fmt.Sprint(f.Name, "/", role)
+	return &Actor{World: w, Feature: f, Name: name, Random: Source(w.Plan.Seed, name), Quit: quit}
 }
 
-// parallel runs several actors of the same feature, and waits for them.
-func (a *actor) parallel(count int, run func(a *actor)) {
+// Parallel runs several actors of the same feature, and waits for them.
+func (a *Actor) Parallel(count int, run func(a *Actor)) {
 	var all sync.WaitGroup
 	for i := range count {
-		one := newActor(a.quit, a.simulation, a.feature, fmt.Sprint(a.newID(), "/", i))
+		one := NewActor(a.Quit, a.World, a.Feature, fmt.Sprint(a.NewID(), "/", i))
 		all.Go(func() { run(one) })
 	}
 	all.Wait()
 }
 
-// activate records that the feature has had an effect in this run.
-func (a *actor) activate() { a.activateFeature(a.feature.name) }
+// Activate records that the feature has had an effect in this run.
+func (a *Actor) Activate() { a.ActivateFeature(a.Feature.Name) }
 
-// wait sleeps, and reports whether the actor should continue.
-func (a *actor) wait(d time.Duration) bool {
-	sleep(a.quit, d)
-	return a.quit.Err() == nil
+// Wait sleeps, and reports whether the actor should continue.
+func (a *Actor) Wait(d time.Duration) bool {
+	Sleep(a.Quit, d)
+	return a.Quit.Err() == nil
 }
 
-// think waits for a random time. The mean is for a short plan; it grows so that a long plan costs no more calls.
-func (a *actor) think(mean time.Duration) bool {
-	return a.wait(time.Millisecond + a.plan.pace()*(mean+within(a.random, mean)))
+// Think waits for a random time. The mean is for a short plan; it grows so that a long plan costs no more calls.
+func (a *Actor) Think(mean time.Duration) bool {
+	return a.Wait(time.Millisecond + a.Plan.Pace()*(mean+Within(a.Random, mean)))
 }
 
-// awaitMoment waits for a random moment of the plan.
-func (a *actor) awaitMoment() bool { return a.wait(a.plan.drawMoment(a.random) - a.now()) }
+// AwaitMoment waits for a random moment of the plan.
+func (a *Actor) AwaitMoment() bool { return a.Wait(a.Plan.DrawMoment(a.Random) - a.Now()) }
 
-func (a *actor) newID() quorate.CallID {
+// NewID returns a call id that is unique in the run.
+func (a *Actor) NewID() quorate.CallID {
 	a.calls++
-	return quorate.CallID(fmt.Sprint(a.name, "#", a.calls))
+	return quorate.CallID(fmt.Sprint(a.Name, "#", a.calls))
 }
 
-// settle sends a command until its outcome is known, even after quit. Unless the run has failed, an error means that
+// Settle sends a command until its outcome is known, even after quit. Unless the run has failed, an error means that
 // the command was not applied.
-func settle[R any](a *actor, command quorate.Command[R]) (R, error) {
-	once := quorate.Once(a.newID())
-	result, err := quorate.Do(a.ctx, a.program().client, command, once)
-	for uncertain := quorate.OutcomeUnknown(err); uncertain && err != nil && a.ctx.Err() == nil; {
-		a.sleep(retryPause)
-		result, err = quorate.Do(a.ctx, a.program().client, command, once)
+func Settle[R any](a *Actor, command quorate.Command[R]) (R, error) {
+	once := quorate.Once(a.NewID())
+	result, err := quorate.Do(a.Ctx, a.Program().Client, command, once)
+	for uncertain := quorate.OutcomeUnknown(err); uncertain && err != nil && a.Ctx.Err() == nil; {
+		a.Sleep(RetryPause)
+		result, err = quorate.Do(a.Ctx, a.Program().Client, command, once)
 		if errors.Is(err, lease.ErrEnded) && !quorate.OutcomeUnknown(err) { // the command's own answer, which each retry gets
-			a.logEvent("a command of unknown outcome was refused: %v", err)
+			a.LogEvent("a command of unknown outcome was refused: %v", err)
 			break
 		}
 	}
 	return result, err
 }
 
-// program returns the program in which an actor runs.
-func (a *actor) program() *program { return a.programFor(a.feature.name) }
+// Program returns the program in which an actor runs.
+func (a *Actor) Program() *Program { return a.ProgramFor(a.Feature.Name) }

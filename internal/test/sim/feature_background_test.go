@@ -8,19 +8,19 @@ type backgroundWork struct {
 	After      time.Duration
 }
 
-// backgroundMax is far more than the few rows of a run need. It includes one retry of a failed backup.
-const backgroundMax = 2 * time.Minute
+// BackgroundMax is far more than the few rows of a run need. It includes one retry of a failed backup.
+const BackgroundMax = 2 * time.Minute
 
-var backgroundCheck = newCheck(check[backgroundWork]{
-	name: "background", promise: 10, rule: "migrations, indexes, triggers and backups finish once the faults have ended",
-	holds: func(e backgroundWork) bool { return len(e.Unfinished) == 0 || e.After <= backgroundMax },
-	sound: backgroundWork{After: time.Hour}, broken: backgroundWork{[]string{"an index"}, time.Hour},
+var backgroundCheck = NewCheck(Check[backgroundWork]{
+	Name: "background", Promise: 10, Rule: "migrations, indexes, triggers and backups finish once the faults have ended",
+	Holds: func(e backgroundWork) bool { return len(e.Unfinished) == 0 || e.After <= BackgroundMax },
+	Sound: backgroundWork{After: time.Hour}, Broken: backgroundWork{[]string{"an index"}, time.Hour},
 })
 
-// awaitBackground waits until no work is left.
-func awaitBackground(w *simulation, unfinished func() []string) {
-	for began := w.now(); w.ctx.Err() == nil; w.sleep(time.Second) {
-		if work := unfinished(); len(work) == 0 || !backgroundCheck.on(w, backgroundWork{work, w.now() - began}) {
+// AwaitBackground waits until no work is left.
+func AwaitBackground(w *World, unfinished func() []string) {
+	for began := w.Now(); w.Ctx.Err() == nil; w.Sleep(time.Second) {
+		if work := unfinished(); len(work) == 0 || !backgroundCheck.On(w, backgroundWork{work, w.Now() - began}) {
 			return
 		}
 	}

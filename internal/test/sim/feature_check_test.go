@@ -1,41 +1,43 @@
 package sim_test
 
-// check is a rule that follows from one promise. It judges evidence of type E, which its caller has gathered from
+// Check is a rule that follows from one promise. It judges evidence of type E, which its caller has gathered from
 // outside the nodes.
-type check[E any] struct {
-	name string
-	// promise is a number in the list of docs/internals/testing.md.
-	promise int
-	// rule says what must hold, and holds decides whether it does.
-	rule  string
-	holds func(E) bool
-	// sound and broken are examples that the check must accept and refuse.
-	sound, broken E
+type Check[E any] struct {
+	Name string
+	// Promise is a number in the list of docs/internals/testing.md.
+	Promise int
+	// Rule says what must hold, and Holds decides whether it does.
+	Rule  string
+	Holds func(E) bool
+	// Sound and Broken are examples that the check must accept and refuse.
+	Sound, Broken E
 }
 
-// checkExample lets a test run the examples of a check of any type.
-type checkExample struct {
-	name          string
-	promise       int
-	sound, broken func(*simulation) bool
+// Example lets a test run the examples of a check of any type.
+type Example struct {
+	Name          string
+	Promise       int
+	Sound, Broken func(*World) bool
 }
 
-var checkExamples []checkExample
+// Examples holds the examples of all checks.
+var Examples []Example
 
-func newCheck[E any](c check[E]) check[E] {
-	checkExamples = append(checkExamples, checkExample{
-		name: c.name, promise: c.promise,
-		sound:  func(w *simulation) bool { return c.on(w, c.sound) },
-		broken: func(w *simulation) bool { return c.on(w, c.broken) },
+// NewCheck adds the examples of a check to Examples, and returns the check. It initializes a variable of a package.
+func NewCheck[E any](c Check[E]) Check[E] {
+	Examples = append(Examples, Example{
+		Name: c.Name, Promise: c.Promise,
+		Sound:  func(w *World) bool { return c.On(w, c.Sound) },
+		Broken: func(w *World) bool { return c.On(w, c.Broken) },
 	})
 	return c
 }
 
-// on judges evidence, records a failure, and reports whether the check holds.
-func (c check[E]) on(w *simulation, evidence E) bool {
-	if c.holds(evidence) {
+// On judges evidence, records a failure, and reports whether the check holds.
+func (c Check[E]) On(w *World, evidence E) bool {
+	if c.Holds(evidence) {
 		return true
 	}
-	w.fail(c.name, "%s, but: %+v", c.rule, evidence)
+	w.Fail(c.Name, "%s, but: %+v", c.Rule, evidence)
 	return false
 }

@@ -9,74 +9,76 @@ import (
 	"github.com/quorate/quorate/server"
 )
 
-// class groups features that a seed draws with the same probability.
-type class string
+// Class groups features that a seed draws with the same probability.
+type Class string
 
+// The classes. Each has a package of its name.
 const (
-	classSetting  class = "setting"
-	classWorkload class = "workload"
-	classFault    class = "fault"
-	classAction   class = "action"
-	classChecker  class = "checker" // part of every product plan
+	ClassSetting  Class = "setting"
+	ClassWorkload Class = "workload"
+	ClassFault    Class = "fault"
+	ClassAction   Class = "action"
+	ClassChecker  Class = "checker" // part of every product plan
 )
 
-// feature is one setting, workload, fault, operator action or checker of product plans. Its file registers it, and
+// Feature is one setting, workload, fault, operator action or checker of product plans. Its file registers it, and
 // sets only the fields that it needs.
-type feature struct {
-	name  string
-	class class
-	// needs is another feature that is always drawn with this feature.
-	needs string
-	// nodesMin is the smallest cluster to which it applies.
-	nodesMin int
-	// parts are added to the service of every plan, and partsIfDrawn only if the plan has the feature.
-	parts, partsIfDrawn []quorate.Part
+type Feature struct {
+	Name  string
+	Class Class
+	// Needs is another feature that is always drawn with this feature.
+	Needs string
+	// NodesMin is the smallest cluster to which it applies.
+	NodesMin int
+	// Parts are added to the service of every plan, and PartsIfDrawn only if the plan has the feature.
+	Parts, PartsIfDrawn []quorate.Part
 
-	// draw returns the feature's own setting, for settingOf. It may change the plan.
-	draw func(p *plan, r *rand.Rand) any
-	// configure is called before each start of a server.
-	configure func(l *process, config *server.Config)
-	// prepare is called when the cluster has formed, before the first fault.
-	prepare func(a *actor)
-	// run is a workload. It returns soon after a.quit has ended, and is called again after a restore. If lasting is
+	// Draw returns the feature's own setting, for SettingOf. It may change the plan.
+	Draw func(p *Plan, r *rand.Rand) any
+	// Configure is called before each start of a server.
+	Configure func(l *Process, config *server.Config)
+	// Prepare is called when the cluster has formed, before the first fault.
+	Prepare func(a *Actor)
+	// Run is a workload. It returns soon after a.Quit has ended, and is called again after a restore. If Lasting is
 	// set, it is called once, and continues through the restore.
-	run     func(a *actor)
-	lasting bool
-	// inject runs one fault or action from start to end. Instead, kinds may list faults that core plans have too.
-	inject func(a *actor, f fault, target *machine)
-	kinds  []kind
-	// observe returns a function that receives each observation of a run.
-	observe func(w *simulation) func(*observation)
-	// verify is called when the faults have ended and the cluster has recovered.
-	verify func(a *actor)
+	Run     func(a *Actor)
+	Lasting bool
+	// Inject runs one fault or action from start to end. Instead, Kinds may list faults that core plans have too.
+	Inject func(a *Actor, f Fault, target *Machine)
+	Kinds  []Kind
+	// Observe returns a function that receives each observation of a run.
+	Observe func(w *World) func(*Observation)
+	// Verify is called when the faults have ended and the cluster has recovered.
+	Verify func(a *Actor)
 }
 
-// features holds all features, sorted by name.
-var features []*feature
+// All holds all features, sorted by name.
+var All []*Feature
 
-func register(f feature) *feature {
-	if f.inject != nil {
-		f.kinds = []kind{kind(f.name)}
+// Register adds a feature to All. It initializes a variable of a package, which is usually blank.
+func Register(f Feature) *Feature {
+	if f.Inject != nil {
+		f.Kinds = []Kind{Kind(f.Name)}
 	}
-	at, _ := slices.BinarySearchFunc(features, f.name, func(other *feature, name string) int { return cmp.Compare(other.name, name) })
-	features = slices.Insert(features, at, &f)
+	at, _ := slices.BinarySearchFunc(All, f.Name, func(other *Feature, name string) int { return cmp.Compare(other.Name, name) })
+	All = slices.Insert(All, at, &f)
 	return &f
 }
 
-// featureNamed returns a feature, or nil.
-func featureNamed(name string) *feature {
-	at := slices.IndexFunc(features, func(f *feature) bool { return f.name == name })
+// Named returns a feature, or nil.
+func Named(name string) *Feature {
+	at := slices.IndexFunc(All, func(f *Feature) bool { return f.Name == name })
 	if at < 0 {
 		return nil
 	}
-	return features[at]
+	return All[at]
 }
 
-// drawableFeatures returns the names of all features except the checkers.
-func drawableFeatures() (names []string) {
-	for _, f := range features {
-		if f.class != classChecker {
-			names = append(names, f.name)
+// Drawable returns the names of all features except the checkers.
+func Drawable() (names []string) {
+	for _, f := range All {
+		if f.Class != ClassChecker {
+			names = append(names, f.Name)
 		}
 	}
 	return names

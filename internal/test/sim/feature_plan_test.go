@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// selection identifies a product plan.
-type selection struct {
+// Selection identifies a product plan.
+type Selection struct {
 	Seed uint64
 	// Only replaces the features that the seed draws, unless it is nil. Without lists faults to leave out, by fault.Name.
 	Only, Without []string
 }
 
-// command returns the command that runs the plan.
-func (s selection) command() string {
+// Command returns the command that runs the plan.
+func (s Selection) Command() string {
 	line := fmt.Sprintf("go test ./internal/test/sim -run '^TestProduct$' -count=1 -seed=%d -seeds=1", s.Seed)
 	if s.Only != nil {
-		line += " -only=" + cmp.Or(strings.Join(s.Only, ","), noFeatures)
+		line += " -only=" + cmp.Or(strings.Join(s.Only, ","), NoFeatures)
 	}
 	if len(s.Without) > 0 {
 		line += " -without=" + strings.Join(s.Without, ",")
@@ -27,80 +27,80 @@ func (s selection) command() string {
 	return line
 }
 
-// noFeatures is the value of -only for an empty list.
-const noFeatures = "none"
+// NoFeatures is the value of -only for an empty list.
+const NoFeatures = "none"
 
-// newProductPlan draws a plan. Each feature has its own generator, so leaving one out does not change the others.
-func newProductPlan(s selection) plan {
-	p := newBarePlan(s.Seed)
+// NewPlan draws a plan. Each feature has its own generator, so leaving one out does not change the others.
+func NewPlan(s Selection) Plan {
+	p := NewBare(s.Seed)
 	names := s.Only
 	if names == nil {
 		names = drawFeatures(s.Seed)
 	}
-	for _, f := range features {
-		isNeeded := slices.ContainsFunc(names, func(name string) bool { return featureNamed(name).needs == f.name })
-		if (isNeeded || slices.Contains(names, f.name)) && p.Nodes >= f.nodesMin {
-			p.Product.Features = append(p.Product.Features, f.name)
+	for _, f := range All {
+		isNeeded := slices.ContainsFunc(names, func(name string) bool { return Named(name).Needs == f.Name })
+		if (isNeeded || slices.Contains(names, f.Name)) && p.Nodes >= f.NodesMin {
+			p.Product.Features = append(p.Product.Features, f.Name)
 		}
 	}
-	for _, f := range featuresOf(p) {
-		if f.draw != nil {
-			p.Product.Settings[f.name] = f.draw(&p, source(s.Seed, "setting "+f.name))
+	for _, f := range Of(p) {
+		if f.Draw != nil {
+			p.Product.Settings[f.Name] = f.Draw(&p, Source(s.Seed, "setting "+f.Name))
 		}
 		p.Faults = append(p.Faults, drawFaults(p, f)...)
 	}
-	p.Clocks = drawRightClocks(p)
-	p.Faults = slices.DeleteFunc(p.Faults, func(f fault) bool { return slices.Contains(s.Without, f.Name) })
-	slices.SortStableFunc(p.Faults, func(a, b fault) int { return cmp.Compare(a.At, b.At) })
+	p.Clocks = DrawRightClocks(p)
+	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return slices.Contains(s.Without, f.Name) })
+	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 	return p
 }
 
 // drawFeatures draws a probability for each class, and then each feature with the probability of its class. Sparse
 // plans leave a fault time to show, and dense plans have many pairs.
 func drawFeatures(seed uint64) (names []string) {
-	r := source(seed, "densities")
-	percent := map[class]int{
-		classSetting: pick(r, 20, 35, 55), classWorkload: pick(r, 15, 30, 50), classFault: pick(r, 4, 10, 16, 35), classAction: pick(r, 15, 30, 50),
+	r := Source(seed, "densities")
+	percent := map[Class]int{
+		ClassSetting: Pick(r, 20, 35, 55), ClassWorkload: Pick(r, 15, 30, 50), ClassFault: Pick(r, 4, 10, 16, 35), ClassAction: Pick(r, 15, 30, 50),
 	}
-	for _, f := range features {
-		if source(seed, "feature "+f.name).IntN(100) < percent[f.class] {
-			names = append(names, f.name)
+	for _, f := range All {
+		if Source(seed, "feature "+f.Name).IntN(100) < percent[f.Class] {
+			names = append(names, f.Name)
 		}
 	}
 	return names
 }
 
 // drawFaults returns the faults or actions of a feature. Half of them are brief.
-func drawFaults(p plan, of *feature) (faults []fault) {
-	if of.kinds == nil {
+func drawFaults(p Plan, of *Feature) (faults []Fault) {
+	if of.Kinds == nil {
 		return nil
 	}
-	r, length := source(p.Seed, "faults "+of.name), p.Safety-formingTime
+	r, length := Source(p.Seed, "faults "+of.Name), p.Safety-FormingTime
 	for i := range 1 + r.IntN(3) {
-		faults = append(faults, fault{
-			Name: fmt.Sprint(of.name, ".", i), Kind: pick(r, of.kinds...), At: p.drawMoment(r),
-			For:    pick(r, between(r, 200*time.Millisecond, 8*time.Second), length/2+within(r, length/3)),
-			Target: r.IntN(p.Nodes), Aim: pick(r, "", "leader", "follower"), Dice: r.Uint64(),
+		faults = append(faults, Fault{
+			Name: fmt.Sprint(of.Name, ".", i), Kind: Pick(r, of.Kinds...), At: p.DrawMoment(r),
+			For:    Pick(r, Between(r, 200*time.Millisecond, 8*time.Second), length/2+Within(r, length/3)),
+			Target: r.IntN(p.Nodes), Aim: Pick(r, "", "leader", "follower"), Dice: r.Uint64(),
 		})
 	}
 	return faults
 }
 
-// featuresOf returns the features of a product plan, including the checkers.
-func featuresOf(p plan) (drawn []*feature) {
-	for _, f := range features {
-		if p.has(f.name) || p.Product != nil && f.class == classChecker {
+// Of returns the features of a product plan, including the checkers.
+func Of(p Plan) (drawn []*Feature) {
+	for _, f := range All {
+		if p.Has(f.Name) || p.Product != nil && f.Class == ClassChecker {
 			drawn = append(drawn, f)
 		}
 	}
 	return drawn
 }
 
-// describe returns a product plan with one line for each feature and fault.
-func describe(p plan) string {
+// Describe returns a product plan with one line for each feature and fault.
+func Describe(p Plan) string {
 	lines := []string{fmt.Sprintf("%d nodes, election timeout %v, latency %v, faults until %v", p.Nodes, p.ElectionTimeout, p.Links.Delay, p.Safety)}
 	for _, name := range p.Product.Features {
-		line := fmt.Sprint(featureNamed(name).class, " ", name)
+		line := fmt.Sprint(Named(name).Class, " ", name)
 		if setting := p.Product.Settings[name]; setting != nil {
 			line += fmt.Sprintf(": %+v", setting)
 		}

@@ -9,98 +9,98 @@ import (
 	"github.com/quorate/quorate/server"
 )
 
-// installFeatures adds the parts and the configuration of the features to the servers. It precedes their first start.
-func installFeatures(w *simulation) {
-	for _, f := range features {
-		w.parts = append(w.parts, f.parts...)
-		if w.plan.has(f.name) {
-			w.parts = append(w.parts, f.partsIfDrawn...)
+// Install adds the parts and the configuration of the features to the servers. It precedes their first start.
+func Install(w *World) {
+	for _, f := range All {
+		w.Parts = append(w.Parts, f.Parts...)
+		if w.Plan.Has(f.Name) {
+			w.Parts = append(w.Parts, f.PartsIfDrawn...)
 		}
 	}
-	w.configure = func(l *process, config *server.Config) {
-		for _, f := range featuresOf(w.plan) {
-			if f.configure != nil {
-				f.configure(l, config)
+	w.Configure = func(l *Process, config *server.Config) {
+		for _, f := range Of(w.Plan) {
+			if f.Configure != nil {
+				f.Configure(l, config)
 			}
 		}
 	}
 }
 
-// workloads is the actors that run until one context ends.
-type workloads struct {
-	sim     *simulation
+// Workloads is the actors that run until one context ends.
+type Workloads struct {
+	sim     *World
 	end     context.CancelFunc
 	running sync.WaitGroup
 	// unfinished has the name of each feature that has not returned.
 	unfinished sync.Map
 }
 
-// startWorkloads starts either the lasting workloads of the plan or the others. A core plan has none.
-func startWorkloads(until context.Context, w *simulation, lasting bool, round int) *workloads {
+// StartWorkloads starts either the lasting workloads of the plan or the others. A core plan has none.
+func StartWorkloads(until context.Context, w *World, lasting bool, round int) *Workloads {
 	quit, end := context.WithCancel(until)
-	all := &workloads{sim: w, end: end}
-	for _, f := range featuresOf(w.plan) {
-		if f.run == nil || f.lasting != lasting {
+	all := &Workloads{sim: w, end: end}
+	for _, f := range Of(w.Plan) {
+		if f.Run == nil || f.Lasting != lasting {
 			continue
 		}
-		all.unfinished.Store(f.name, nil)
+		all.unfinished.Store(f.Name, nil)
 		all.running.Go(func() {
-			defer all.unfinished.Delete(f.name)
-			f.run(newActor(quit, w, f, round))
+			defer all.unfinished.Delete(f.Name)
+			f.Run(NewActor(quit, w, f, round))
 		})
 	}
 	return all
 }
 
-// finish ends the workloads. No fault is active, so their last calls must be answered.
-func (all *workloads) finish() {
+// Finish ends the workloads. No fault is active, so their last calls must be answered.
+func (all *Workloads) Finish() {
 	w := all.sim
 	all.end()
-	late := time.AfterFunc(2*time.Minute+w.slack(), func() {
+	late := time.AfterFunc(2*time.Minute+w.Slack(), func() {
 		for name := range all.unfinished.Range {
-			w.fail("progress", "without any fault, the calls of workload %s do not end: %q", name, w.statuses())
+			w.Fail("progress", "without any fault, the calls of workload %s do not end: %q", name, w.Statuses())
 		}
 	})
 	defer late.Stop()
 	all.running.Wait()
 }
 
-// prepareProduct waits until the cluster of a product plan has formed, and creates its users and first rows.
-func prepareProduct(w *simulation) {
-	if w.plan.Product == nil {
+// Prepare waits until the cluster of a product plan has formed, and creates its users and first rows.
+func Prepare(w *World) {
+	if w.Plan.Product == nil {
 		return
 	}
-	w.checkMembers()
-	w.createUser()
-	for _, f := range featuresOf(w.plan) {
-		a := newActor(w.ctx, w, f, "prepare")
-		if f.class == classSetting {
-			a.activate()
+	w.CheckMembers()
+	w.CreateUser()
+	for _, f := range Of(w.Plan) {
+		a := NewActor(w.Ctx, w, f, "prepare")
+		if f.Class == ClassSetting {
+			a.Activate()
 		}
-		if f.prepare != nil {
-			f.prepare(a)
-		}
-	}
-}
-
-// injectFeature starts a fault or action that a feature has registered.
-func injectFeature(w *simulation, of *feature, f fault, target *machine) {
-	w.faults.Go(func() { of.inject(newActor(w.faultsDone, w, of, f.Name), f, target) })
-}
-
-// verifyProduct runs the final checks of all features.
-func verifyProduct(w *simulation) {
-	for _, f := range featuresOf(w.plan) {
-		if f.verify != nil && w.ctx.Err() == nil {
-			f.verify(newActor(w.ctx, w, f, "verify"))
+		if f.Prepare != nil {
+			f.Prepare(a)
 		}
 	}
 }
 
-// activeFeatures returns the features that have had an effect.
-func activeFeatures(w *simulation) (names []string) {
-	for _, name := range w.plan.Product.Features {
-		if w.stats.hasHappened(kind(name)) || slices.ContainsFunc(featureNamed(name).kinds, w.stats.hasHappened) {
+// Start starts a fault or action that a feature has registered.
+func Start(w *World, of *Feature, f Fault, target *Machine) {
+	w.Faults.Go(func() { of.Inject(NewActor(w.FaultsDone, w, of, f.Name), f, target) })
+}
+
+// Verify runs the final checks of all features.
+func Verify(w *World) {
+	for _, f := range Of(w.Plan) {
+		if f.Verify != nil && w.Ctx.Err() == nil {
+			f.Verify(NewActor(w.Ctx, w, f, "verify"))
+		}
+	}
+}
+
+// Active returns the features that have had an effect.
+func Active(w *World) (names []string) {
+	for _, name := range w.Plan.Product.Features {
+		if w.Stats.HasHappened(Kind(name)) || slices.ContainsFunc(Named(name).Kinds, w.Stats.HasHappened) {
 			names = append(names, name)
 		}
 	}

@@ -12,48 +12,48 @@ import (
 const ailingOneIn = 5
 
 // newAilingPlan turns a plan into the ailing one with a number.
-func newAilingPlan(r *rand.Rand, p plan, number uint64) plan {
+func newAilingPlan(r *rand.Rand, p Plan, number uint64) Plan {
 	k := ailingKinds[number%uint64(len(ailingKinds))]
-	p.Ailing, p.Kinds = true, []kind{k}
-	p.Nodes, p.ElectionTimeout = pick(r, 3, 3, 5), time.Second
+	p.Ailing, p.Kinds = true, []Kind{k}
+	p.Nodes, p.ElectionTimeout = Pick(r, 3, 3, 5), time.Second
 	p.Clocks = newClocks(r, p.Nodes)
 	p.Load.Clients, p.Load.Think, p.Load.Slow = min(p.Load.Clients, 3), 500*time.Millisecond, false
 	// The run is long, and frequent flushes would take most of its real time.
 	p.SnapshotEntries, p.SegmentBytes, p.MemtableBytes = max(p.SnapshotEntries, 100), 1<<20, 32<<20
-	p.Links = links{Delay: between(r, 50*time.Microsecond, 10*time.Millisecond)}
+	p.Links = Links{Delay: Between(r, 50*time.Microsecond, 10*time.Millisecond)}
 	p.Links.Jitter = p.Links.Delay * time.Duration(r.IntN(3)) / 2
-	f := fault{
-		At: 6*time.Second + within(r, time.Second), For: 17*time.Second + within(r, 2*time.Second), Kind: k,
-		Target: r.IntN(p.Nodes), Aim: pick(r, "leader", "leader", "follower"), Dice: r.Uint64(),
+	f := Fault{
+		At: 6*time.Second + Within(r, time.Second), For: 17*time.Second + Within(r, 2*time.Second), Kind: k,
+		Target: r.IntN(p.Nodes), Aim: Pick(r, "leader", "leader", "follower"), Dice: r.Uint64(),
 	}
-	everywhere := k == allDisksSlow || k == allLinksSlow
+	everywhere := k == AllDisksSlow || k == AllLinksSlow
 	if r.IntN(3) == 0 && !everywhere {
 		for range p.Nodes {
 			p.Priorities = append(p.Priorities, r.IntN(3))
 		}
 		// The preferred node leads before the fault, and has time to return after it.
-		f.At, f.For, p.Safety = f.At+priorityTimeouts*p.ElectionTimeout, f.For+6*time.Second, (priorityTimeouts+1)*p.ElectionTimeout
-		if k == largeLost {
-			f.For += lostSnapshotTime
+		f.At, f.For, p.Safety = f.At+PriorityTimeouts*p.ElectionTimeout, f.For+6*time.Second, (PriorityTimeouts+1)*p.ElectionTimeout
+		if k == LargeLost {
+			f.For += LostSnapshotTime
 		}
 	} else {
 		p.Safety = 8 * time.Second
 	}
 	switch k {
-	case hungReads:
+	case HungReads:
 		p.SnapshotEntries = 40 // each snapshot moves the rows to the disk
 		// The leader checks the time of a command 200 times in this period, under a mutex that a read
 		// holds. Waiting for a mutex stops virtual time, so no check may happen during the fault.
 		p.CallTimeout = 200 * time.Minute
 		p.Safety += 5 * time.Second // until the rows are on the disk
-	case higherTerm:
+	case HigherTerm:
 		f.Aim, f.For = "follower", f.For+8*time.Second
 	}
 	// One of three nodes leaves no healthy majority, but the rest must still be honest about it.
-	if p.Nodes == 5 && r.IntN(2) == 0 || k != higherTerm && k != fullDisk && r.IntN(8) == 0 {
-		before := between(r, 100*time.Millisecond, 2*time.Second)
-		p.Faults = append(p.Faults, fault{
-			At: f.At - before, For: f.For + before, Kind: pick(r, crash, kill), Target: r.IntN(p.Nodes), Aim: "follower", Dice: r.Uint64(),
+	if p.Nodes == 5 && r.IntN(2) == 0 || k != HigherTerm && k != FullDisk && r.IntN(8) == 0 {
+		before := Between(r, 100*time.Millisecond, 2*time.Second)
+		p.Faults = append(p.Faults, Fault{
+			At: f.At - before, For: f.For + before, Kind: Pick(r, Crash, Kill), Target: r.IntN(p.Nodes), Aim: "follower", Dice: r.Uint64(),
 		})
 	}
 	p.Faults = append(p.Faults, f)
@@ -61,5 +61,5 @@ func newAilingPlan(r *rand.Rand, p plan, number uint64) plan {
 	return p
 }
 
-// packetBytesMax is the largest write that passes a path that loses large ones.
-const packetBytesMax = 1400
+// PacketBytesMax is the largest write that passes a path that loses large ones.
+const PacketBytesMax = 1400

@@ -8,49 +8,50 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
-func newPlan(seed uint64) plan {
-	r := source(seed, "plan")
-	p := plan{
-		Seed: seed, Nodes: pick(r, 1, 3, 3, 3, 3, 5, 5), Safety: between(r, 4*time.Second, 30*time.Second),
-		ElectionTimeout: pick(r, 150*time.Millisecond, 300*time.Millisecond, 600*time.Millisecond, time.Second),
-		SnapshotEntries: pick[uint64](r, 5, 5, 12, 40, 200, 10_000),
-		TrailingEntries: pick[uint64](r, 0, 1, 3, 10, 50),
-		SegmentBytes:    pick[int64](r, 4<<10, 8<<10, 32<<10, 128<<10),
-		MemtableBytes:   pick(source(seed, "layers"), 1, 16<<10, 64<<10, 32<<20),
-		CallTimeout:     pick(source(seed, "calls"), 200*time.Millisecond, time.Second, commandTimeMax+time.Second),
+// NewCore returns the core plan of a seed.
+func NewCore(seed uint64) Plan {
+	r := Source(seed, "plan")
+	p := Plan{
+		Seed: seed, Nodes: Pick(r, 1, 3, 3, 3, 3, 5, 5), Safety: Between(r, 4*time.Second, 30*time.Second),
+		ElectionTimeout: Pick(r, 150*time.Millisecond, 300*time.Millisecond, 600*time.Millisecond, time.Second),
+		SnapshotEntries: Pick[uint64](r, 5, 5, 12, 40, 200, 10_000),
+		TrailingEntries: Pick[uint64](r, 0, 1, 3, 10, 50),
+		SegmentBytes:    Pick[int64](r, 4<<10, 8<<10, 32<<10, 128<<10),
+		MemtableBytes:   Pick(Source(seed, "layers"), 1, 16<<10, 64<<10, 32<<20),
+		CallTimeout:     Pick(Source(seed, "calls"), 200*time.Millisecond, time.Second, CommandTimeMax+time.Second),
 	}
-	p.Load = newLoad(source(seed, "load"))
-	p.Links = newLinks(source(seed, "links"), p.ElectionTimeout)
-	p.Clocks = newClocks(source(seed, "clocks"), p.Nodes)
-	p.Window = newWindow(source(seed, "window"))
-	p.Verification = newCoreVerification(source(seed, "verification"))
-	p.Queue, p.Locks = true, newLockPlan(source(seed, "locks"))
+	p.Load = newLoad(Source(seed, "load"))
+	p.Links = newLinks(Source(seed, "links"), p.ElectionTimeout)
+	p.Clocks = newClocks(Source(seed, "clocks"), p.Nodes)
+	p.Window = newWindow(Source(seed, "window"))
+	p.Verification = newCoreVerification(Source(seed, "verification"))
+	p.Queue, p.Locks = true, newLockPlan(Source(seed, "locks"))
 	if seed%ailingOneIn == ailingOneIn-1 {
-		return newAilingPlan(source(seed, "ailing"), p, seed/ailingOneIn)
+		return newAilingPlan(Source(seed, "ailing"), p, seed/ailingOneIn)
 	}
-	if r := source(seed, "nights"); r.IntN(idleOneIn) == 0 {
+	if r := Source(seed, "nights"); r.IntN(idleOneIn) == 0 {
 		p.Queue, p.Locks = false, nil
-		p.Verification = verificationPlan{} // the default, because the plan lasts for hours
+		p.Verification = Verification{} // the default, because the plan lasts for hours
 		return newIdlePlan(r, p)
 	}
-	members := source(seed, "members")
+	members := Source(seed, "members")
 	if members.IntN(membersOneIn) == 0 {
 		p = newMembersPlan(members, p)
 	}
-	p.Kinds = newKinds(source(seed, "kinds"), p)
-	p.Faults = append(newFaults(source(seed, "faults"), p), newMemberFaults(members, p)...)
-	if r := source(seed, "levels"); r.IntN(levelsOneIn) == 0 {
+	p.Kinds = newKinds(Source(seed, "kinds"), p)
+	p.Faults = append(newFaults(Source(seed, "faults"), p), newMemberFaults(members, p)...)
+	if r := Source(seed, "levels"); r.IntN(levelsOneIn) == 0 {
 		p.Levels = true
 		p.Faults = append(p.Faults, newLevelFaults(r, p)...)
 	}
-	p.Faults = append(p.Faults, newWindowFaults(source(seed, "window faults"), p)...)
-	slices.SortStableFunc(p.Faults, func(a, b fault) int { return int(a.At - b.At) })
-	p.Upgrades = newUpgrades(source(seed, "upgrades"), p)
+	p.Faults = append(p.Faults, newWindowFaults(Source(seed, "window faults"), p)...)
+	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return int(a.At - b.At) })
+	p.Upgrades = newUpgrades(Source(seed, "upgrades"), p)
 	return p
 }
 
 // newUpgrades returns a cluster with two releases, one in three times.
-func newUpgrades(r *rand.Rand, p plan) (upgrades []upgrade) {
+func newUpgrades(r *rand.Rand, p Plan) (upgrades []Upgrade) {
 	if r.IntN(3) > 0 {
 		return nil
 	}
@@ -60,39 +61,39 @@ func newUpgrades(r *rand.Rand, p plan) (upgrades []upgrade) {
 			at = -1
 		}
 		if r.IntN(4) > 0 {
-			upgrades = append(upgrades, upgrade{i, at})
+			upgrades = append(upgrades, Upgrade{i, at})
 		}
 	}
 	return upgrades
 }
 
-func newLoad(r *rand.Rand) load {
-	return load{
+func newLoad(r *rand.Rand) Load {
+	return Load{
 		Clients: 1 + r.IntN(7), Keys: 1 + r.IntN(6), KeyOps: 20 + r.IntN(60),
-		Think:      pick(r, 10*time.Millisecond, 50*time.Millisecond, 200*time.Millisecond),
-		Timeout:    pick(r, 300*time.Millisecond, time.Second, 3*time.Second),
-		ValueBytes: pick(r, 8, 8, 100, 1000, 10_000),
-		IDs:        pick(r, 0, 30, 70, 100), Slices: pick(r, 0, 10, 40), Reads: pick(r, 20, 40, 60), Stale: pick(r, 0, 0, 20), Slow: r.IntN(3) == 0,
+		Think:      Pick(r, 10*time.Millisecond, 50*time.Millisecond, 200*time.Millisecond),
+		Timeout:    Pick(r, 300*time.Millisecond, time.Second, 3*time.Second),
+		ValueBytes: Pick(r, 8, 8, 100, 1000, 10_000),
+		IDs:        Pick(r, 0, 30, 70, 100), Slices: Pick(r, 0, 10, 40), Reads: Pick(r, 20, 40, 60), Stale: Pick(r, 0, 0, 20), Slow: r.IntN(3) == 0,
 	}
 }
 
 // newLinks returns links on which a cluster with this election timeout can work.
-func newLinks(r *rand.Rand, election time.Duration) links {
-	l := links{Delay: between(r, 20*time.Microsecond, election/20)}
+func newLinks(r *rand.Rand, election time.Duration) Links {
+	l := Links{Delay: Between(r, 20*time.Microsecond, election/20)}
 	l.Jitter = l.Delay * time.Duration(r.IntN(3)) / 2
 	if r.IntN(3) == 0 {
-		l.Stalls, l.Stall = 1+r.IntN(20), between(r, 50*time.Millisecond, 400*time.Millisecond)
+		l.Stalls, l.Stall = 1+r.IntN(20), Between(r, 50*time.Millisecond, 400*time.Millisecond)
 	}
 	return l
 }
 
 // newClocks returns the clocks, some of them years off.
-func newClocks(r *rand.Rand, nodes int) []clockPlan {
-	apart := pick(r, 0, time.Second, offsetMax)
-	clocks := make([]clockPlan, nodes)
+func newClocks(r *rand.Rand, nodes int) []Clock {
+	apart := Pick(r, 0, time.Second, OffsetMax)
+	clocks := make([]Clock, nodes)
 	for i, place := range r.Perm(nodes) {
-		clocks[place] = clockPlan{
-			Offset: within(r, apart), Drift: r.IntN(2*driftMax+1) - driftMax, BootDrift: r.IntN(2*bootDriftMax+1) - bootDriftMax,
+		clocks[place] = Clock{
+			Offset: Within(r, apart), Drift: r.IntN(2*driftMax+1) - driftMax, BootDrift: r.IntN(2*bootDriftMax+1) - bootDriftMax,
 			CountsSleep: i >= (nodes-1)/2 || r.IntN(2) == 0, Set: i < (nodes-1)/2,
 		}
 	}
@@ -101,17 +102,17 @@ func newClocks(r *rand.Rand, nodes int) []clockPlan {
 
 // newKinds enables about half of the kinds of faults that apply to a cluster of this size. One plan
 // in ten has none.
-func newKinds(r *rand.Rand, p plan) []kind {
-	var on []kind
+func newKinds(r *rand.Rand, p Plan) []Kind {
+	var on []Kind
 	calm := r.IntN(10) == 0
-	for _, k := range kinds {
+	for _, k := range Kinds {
 		chance := 2
 		switch {
-		case slices.Contains(memberKinds, k), slices.Contains(levelKinds, k), slices.Contains(ailingKinds, k), slices.Contains(windowKinds, k):
+		case slices.Contains(memberKinds, k), slices.Contains(levelKinds, k), slices.Contains(ailingKinds, k), slices.Contains(WindowKinds, k):
 			continue
 		case k.losesDisk():
 			chance = 3
-		case k == bridged, k == ring:
+		case k == Bridged, k == Ring:
 			chance = 1 // because few clusters are large enough
 		}
 		if strike := r.IntN(chance) == 0; strike && !calm && k.fits(p) {
@@ -121,18 +122,18 @@ func newKinds(r *rand.Rand, p plan) []kind {
 	return on
 }
 
-func newFaults(r *rand.Rand, p plan) []fault {
+func newFaults(r *rand.Rand, p Plan) []Fault {
 	if len(p.Kinds) == 0 {
 		return nil
 	}
-	var faults []fault
-	pause := between(r, 200*time.Millisecond, 4*time.Second)
+	var faults []Fault
+	pause := Between(r, 200*time.Millisecond, 4*time.Second)
 	for at := time.Duration(r.Int64N(int64(3 * time.Second))); at < p.Safety; at += pause/4 + time.Duration(r.Int64N(int64(2*pause))) {
-		f := fault{
-			At: at, For: between(r, 50*time.Millisecond, 6*time.Second), Kind: pick(r, p.Kinds...),
-			Target: r.IntN(p.machines()), Aim: pick(r, "", "", "leader"), Dice: r.Uint64(),
+		f := Fault{
+			At: at, For: Between(r, 50*time.Millisecond, 6*time.Second), Kind: Pick(r, p.Kinds...),
+			Target: r.IntN(p.Machines()), Aim: Pick(r, "", "", "leader"), Dice: r.Uint64(),
 		}
-		if f.Kind == transferLeader || f.Kind == staleProposal {
+		if f.Kind == TransferLeader || f.Kind == StaleProposal {
 			f.Aim = "leader"
 		}
 		if f.Kind.losesDisk() {
@@ -144,31 +145,31 @@ func newFaults(r *rand.Rand, p plan) []fault {
 }
 
 // newLockPlan returns nil for half of the plans. Sessions add two entries a second, and so cost more than other clients.
-func newLockPlan(r *rand.Rand) *lockPlan {
-	ttl := pick(r, 2*time.Second, 2700*time.Millisecond, 4*time.Second)
-	return pick(r, nil, nil, nil, &lockPlan{1, false, ttl}, &lockPlan{1, true, ttl}, &lockPlan{2, false, ttl})
+func newLockPlan(r *rand.Rand) *Locks {
+	ttl := Pick(r, 2*time.Second, 2700*time.Millisecond, 4*time.Second)
+	return Pick(r, nil, nil, nil, &Locks{1, false, ttl}, &Locks{1, true, ttl}, &Locks{2, false, ttl})
 }
 
 // newCoreVerification returns the setting of a core plan, which is short and must see many verifications.
-func newCoreVerification(r *rand.Rand) verificationPlan {
-	return verificationPlan{Interval: pick(r, 500*time.Millisecond, 2*time.Second, 5*time.Second)}
+func newCoreVerification(r *rand.Rand) Verification {
+	return Verification{Interval: Pick(r, 500*time.Millisecond, 2*time.Second, 5*time.Second)}
 }
 
-// windowSpacing is the time between the entries of a forced window, unless the links are faster.
-const windowSpacing = 200 * time.Microsecond
+// WindowSpacing is the time between the entries of a forced window, unless the links are faster.
+const WindowSpacing = 200 * time.Microsecond
 
 // Half of the seeds force a window above one. The others measure theirs, which is above one on slow links.
 func newWindow(r *rand.Rand) int {
-	return pick(r, 0, 0, 0, 2, statemachine.WindowMax, statemachine.WindowMax)
+	return Pick(r, 0, 0, 0, 2, statemachine.WindowMax, statemachine.WindowMax)
 }
 
 // newWindowFaults returns faults that hit a forced window, half of the time.
-func newWindowFaults(r *rand.Rand, p plan) (faults []fault) {
+func newWindowFaults(r *rand.Rand, p Plan) (faults []Fault) {
 	if p.Window == 0 || p.Nodes < 3 || r.IntN(2) == 0 {
 		return nil
 	}
-	for at := 2 * time.Second; at < p.Safety; at += between(r, 3*time.Second, 10*time.Second) {
-		faults = append(faults, fault{At: at, For: 8 * p.ElectionTimeout, Kind: pick(r, windowKinds...), Aim: "leader", Dice: r.Uint64()})
+	for at := 2 * time.Second; at < p.Safety; at += Between(r, 3*time.Second, 10*time.Second) {
+		faults = append(faults, Fault{At: at, For: 8 * p.ElectionTimeout, Kind: Pick(r, WindowKinds...), Aim: "leader", Dice: r.Uint64()})
 	}
 	return faults
 }

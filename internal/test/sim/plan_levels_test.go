@@ -9,12 +9,12 @@ import (
 const levelsOneIn = 3
 
 // newLevelFaults returns the faults of an upgrade.
-func newLevelFaults(r *rand.Rand, p plan) (faults []fault) {
-	pause := between(r, 300*time.Millisecond, 2*time.Second)
+func newLevelFaults(r *rand.Rand, p Plan) (faults []Fault) {
+	pause := Between(r, 300*time.Millisecond, 2*time.Second)
 	for at := time.Second; at < p.Safety; at += pause/2 + time.Duration(r.Int64N(int64(pause))) {
-		faults = append(faults, fault{
-			At: at, For: between(r, 50*time.Millisecond, 2*time.Second), Kind: pick(r, newRelease, newRelease, oldRelease, finish, finish),
-			Target: r.IntN(p.machines()), Dice: r.Uint64(),
+		faults = append(faults, Fault{
+			At: at, For: Between(r, 50*time.Millisecond, 2*time.Second), Kind: Pick(r, NewRelease, NewRelease, OldRelease, Finish, Finish),
+			Target: r.IntN(p.Machines()), Dice: r.Uint64(),
 		})
 	}
 	return faults

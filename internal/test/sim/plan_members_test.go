@@ -13,44 +13,44 @@ import (
 const membersOneIn = 3
 
 // newMembersPlan makes a plan in which the members change. Its faults are added later.
-func newMembersPlan(r *rand.Rand, p plan) plan {
+func newMembersPlan(r *rand.Rand, p Plan) Plan {
 	p.Members = true
-	p.Nodes, p.Spares = pick(r, 1, 3, 3, 4, 4, 5), r.IntN(3)
-	p.Safety = between(r, 10*time.Second, 30*time.Second)
+	p.Nodes, p.Spares = Pick(r, 1, 3, 3, 4, 4, 5), r.IntN(3)
+	p.Safety = Between(r, 10*time.Second, 30*time.Second)
 	p.ReplaceAfter = time.Hour
-	p.Clocks = newClocks(r, p.machines())
+	p.Clocks = newClocks(r, p.Machines())
 	for i := range p.Clocks {
 		// Which machines are a minority changes.
 		p.Clocks[i].Set, p.Clocks[i].CountsSleep = false, true
 	}
 	for _, k := range memberKinds {
-		if r.IntN(3) > 0 && (k != join || p.Spares > 0) && (k != standby || p.Nodes == 4) {
+		if r.IntN(3) > 0 && (k != Join || p.Spares > 0) && (k != Standby || p.Nodes == 4) {
 			p.MemberKinds = append(p.MemberKinds, k)
 		}
 	}
-	if slices.Contains(p.MemberKinds, standby) {
+	if slices.Contains(p.MemberKinds, Standby) {
 		// Four machines are three voters and a standby.
-		p.MemberKinds = slices.DeleteFunc(p.MemberKinds, func(k kind) bool { return k == remove || k == join })
-		p.ReplaceAfter = pick(r, 3*p.ElectionTimeout, 4*time.Second)
+		p.MemberKinds = slices.DeleteFunc(p.MemberKinds, func(k Kind) bool { return k == Remove || k == Join })
+		p.ReplaceAfter = Pick(r, 3*p.ElectionTimeout, 4*time.Second)
 	}
 	return p
 }
 
 // newMemberFaults returns the faults that change the members.
-func newMemberFaults(r *rand.Rand, p plan) (faults []fault) {
+func newMemberFaults(r *rand.Rand, p Plan) (faults []Fault) {
 	if len(p.MemberKinds) == 0 {
 		return nil
 	}
-	pause := between(r, time.Second, 4*time.Second)
+	pause := Between(r, time.Second, 4*time.Second)
 	for at := time.Second + time.Duration(r.Int64N(int64(3*time.Second))); at < p.Safety; at += pause/2 + time.Duration(r.Int64N(int64(pause))) {
-		f := fault{
-			At: at, For: between(r, 50*time.Millisecond, 4*time.Second), Kind: pick(r, p.MemberKinds...),
-			Target: r.IntN(p.machines()), Aim: pick(r, "", "", "leader"), Dice: r.Uint64(),
+		f := Fault{
+			At: at, For: Between(r, 50*time.Millisecond, 4*time.Second), Kind: Pick(r, p.MemberKinds...),
+			Target: r.IntN(p.Machines()), Aim: Pick(r, "", "", "leader"), Dice: r.Uint64(),
 		}
-		if f.Kind == join {
+		if f.Kind == Join {
 			f.Aim = ""
 		}
-		if f.Kind == standby {
+		if f.Kind == Standby {
 			f.For += p.ReplaceAfter + 3*p.ElectionTimeout
 		}
 		faults = append(faults, f)

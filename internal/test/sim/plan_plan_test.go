@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// plan is everything that a seed decides.
-type plan struct {
+// Plan is everything that a seed decides.
+type Plan struct {
 	Seed  uint64
 	Nodes int
 	// Members means that the members change. Spares is how many further machines join then, and
@@ -25,15 +25,15 @@ type plan struct {
 	CallTimeout time.Duration
 	// Window is how many entries a leader has in flight at most; 0 if it measures that.
 	Window       int
-	Verification verificationPlan
-	Load         load
-	Links        links
-	Clocks       []clockPlan
-	Kinds        []kind
-	MemberKinds  []kind
-	Faults       []fault
+	Verification Verification
+	Load         Load
+	Links        Links
+	Clocks       []Clock
+	Kinds        []Kind
+	MemberKinds  []Kind
+	Faults       []Fault
 	// Upgrades lists the nodes that begin with the older release of the service.
-	Upgrades []upgrade
+	Upgrades []Upgrade
 	// Levels means that all machines begin with a release that supports only the first level.
 	Levels bool
 	// Ailing means that one fault lasts long. Priorities holds the node.Config.LeaderPriority of each
@@ -41,32 +41,32 @@ type plan struct {
 	Ailing     bool  `json:",omitempty"`
 	Priorities []int `json:",omitempty"`
 	// Queue means that calls wait for the items of a queue. Locks is nil if there are no sessions.
-	Queue bool      `json:",omitempty"`
-	Locks *lockPlan `json:",omitempty"`
+	Queue bool   `json:",omitempty"`
+	Locks *Locks `json:",omitempty"`
 	// IdlePeriods are times without writes. In a plan that has some, there are only clients with
 	// locks.
-	IdlePeriods []idlePeriod `json:",omitempty"`
+	IdlePeriods []IdlePeriod `json:",omitempty"`
 	// Product is nil in a core plan.
-	Product *productPlan `json:",omitempty"`
+	Product *Product `json:",omitempty"`
 }
 
-// machinesMax is the most machines of a plan.
-const machinesMax = 8
+// MachinesMax is the most machines of a plan.
+const MachinesMax = 8
 
-// upgrade is a node that restarts with the newer release, at the latest when all faults end.
-type upgrade struct {
+// Upgrade is a node that restarts with the newer release, at the latest when all faults end.
+type Upgrade struct {
 	Node int
 	At   time.Duration // negative: it keeps the older release
 }
 
-// mixed reports whether some nodes begin with the older release.
-func (p plan) mixed() bool { return len(p.Upgrades) > 0 }
+// Mixed reports whether some nodes begin with the older release.
+func (p Plan) Mixed() bool { return len(p.Upgrades) > 0 }
 
-// machines returns the number of machines.
-func (p plan) machines() int { return p.Nodes + p.Spares }
+// Machines returns the number of machines.
+func (p Plan) Machines() int { return p.Nodes + p.Spares }
 
-// load is the behaviour of clients.
-type load struct {
+// Load is the behaviour of clients.
+type Load struct {
 	Clients    int
 	Keys       int
 	KeyOps     int // operations before a key is replaced
@@ -77,31 +77,31 @@ type load struct {
 	Slices     int  // percent of calls that send several operations at once
 	Reads      int  // percent of calls that read
 	Stale      int  // percent of reads that may be stale
-	Slow       bool // commands take time, some up to commandTimeMax
+	Slow       bool // commands take time, some up to CommandTimeMax
 }
 
 const (
-	// commandTimeMax is the longest that a command runs, several times an election timeout.
+	// CommandTimeMax is the longest that a command runs, several times an election timeout.
 	// Everything else waits for it.
-	commandTimeMax = 4 * time.Second
-	// commandTimeUsual bounds the duration of most slow commands.
-	commandTimeUsual = 30 * time.Millisecond
+	CommandTimeMax = 4 * time.Second
+	// CommandTimeUsual bounds the duration of most slow commands.
+	CommandTimeUsual = 30 * time.Millisecond
 )
 
-// hangs returns when hanging commands return, counted from the beginning: later than any run ends.
-func (p plan) hangs() time.Duration { return p.Safety + 2*time.Minute }
+// Hangs returns when hanging commands return, counted from the beginning: later than any run ends.
+func (p Plan) Hangs() time.Duration { return p.Safety + 2*time.Minute }
 
-// links describes the network without faults.
-type links struct {
+// Links describes the network without faults.
+type Links struct {
 	Delay, Jitter time.Duration
 	// Stalls is how many of 1000 writes are lost and sent again after Stall.
 	Stalls int
 	Stall  time.Duration
 }
 
-// draw returns how long some bytes take, and whether they are sent again. No two durations are equal,
+// Draw returns how long some bytes take, and whether they are sent again. No two durations are equal,
 // because the order of events at one instant is undefined.
-func (l links) draw(r *rand.Rand) (d time.Duration, stalls bool) {
+func (l Links) Draw(r *rand.Rand) (d time.Duration, stalls bool) {
 	d = l.Delay + time.Duration(r.Int64N(int64(l.Jitter)+1000))
 	if l.Stalls > 0 && r.IntN(1000) < l.Stalls {
 		return d + l.Stall, true
@@ -109,8 +109,8 @@ func (l links) draw(r *rand.Rand) (d time.Duration, stalls bool) {
 	return d, false
 }
 
-// clockPlan describes the clocks of one machine.
-type clockPlan struct {
+// Clock describes the clocks of one machine.
+type Clock struct {
 	Offset time.Duration // of the wall clock
 	// Drift and BootDrift are microseconds gained in each second.
 	Drift, BootDrift int
@@ -123,22 +123,22 @@ type clockPlan struct {
 }
 
 const (
-	// offsetMax bounds the offset of a wall clock.
-	offsetMax = 20 * 365 * 24 * time.Hour
+	// OffsetMax bounds the offset of a wall clock.
+	OffsetMax = 20 * 365 * 24 * time.Hour
 	// driftMax and bootDriftMax bound how many microseconds a clock gains or loses per second. A
 	// wall clock may be under correction; a boot clock is a quartz.
 	driftMax, bootDriftMax = 500, 100
 )
 
-// lockPlan describes what the sessions of a plan contend for: a lock, an election, or a semaphore if Limit is over 1.
-type lockPlan struct {
+// Locks describes what the sessions of a plan contend for: a lock, an election, or a semaphore if Limit is over 1.
+type Locks struct {
 	Limit    int
 	Election bool
 	TTL      time.Duration
 }
 
-// verificationPlan is the fields VerifyInterval and VerifyBytesPerSecond of node.Config. Zero selects the default.
-type verificationPlan struct {
+// Verification is the fields VerifyInterval and VerifyBytesPerSecond of node.Config. Zero selects the default.
+type Verification struct {
 	Interval       time.Duration
 	BytesPerSecond int64
 }

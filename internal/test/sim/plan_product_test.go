@@ -9,8 +9,8 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// productPlan is the part of a plan that only product plans have.
-type productPlan struct {
+// Product is the part of a plan that only product plans have.
+type Product struct {
 	// Features lists the features that the seed has drawn, and Settings what they have drawn.
 	Features []string
 	Settings map[string]any
@@ -18,36 +18,36 @@ type productPlan struct {
 	Peaks []time.Duration
 }
 
-// formingTime is the time before the first fault of a product plan, and lengthMin its shortest time with faults.
-const formingTime, lengthMin = 15 * time.Second, 30 * time.Second
+// FormingTime is the time before the first fault of a product plan, and lengthMin its shortest time with faults.
+const FormingTime, lengthMin = 15 * time.Second, 30 * time.Second
 
-// newBarePlan returns a product plan without features.
-func newBarePlan(seed uint64) plan {
-	r := source(seed, "product")
-	length := lengthMin * pick[time.Duration](r, 1, 2, 2, 3, 5, 8)
-	p := plan{
-		Seed: seed, Nodes: pick(r, 1, 3, 3, 3, 3, 3, 3, 3, 4, 5), Safety: formingTime + length,
-		ElectionTimeout: pick(r, 500*time.Millisecond, time.Second, time.Second), CallTimeout: time.Second, ReplaceAfter: time.Hour,
-		SegmentBytes: 64 << 10, Load: newLoad(r), Links: links{Delay: between(r, 100*time.Microsecond, 5*time.Millisecond)},
-		Product: &productPlan{Features: []string{}, Settings: make(map[string]any)},
+// NewBare returns a product plan without features.
+func NewBare(seed uint64) Plan {
+	r := Source(seed, "product")
+	length := lengthMin * Pick[time.Duration](r, 1, 2, 2, 3, 5, 8)
+	p := Plan{
+		Seed: seed, Nodes: Pick(r, 1, 3, 3, 3, 3, 3, 3, 3, 4, 5), Safety: FormingTime + length,
+		ElectionTimeout: Pick(r, 500*time.Millisecond, time.Second, time.Second), CallTimeout: time.Second, ReplaceAfter: time.Hour,
+		SegmentBytes: 64 << 10, Load: newLoad(r), Links: Links{Delay: Between(r, 100*time.Microsecond, 5*time.Millisecond)},
+		Product: &Product{Features: []string{}, Settings: make(map[string]any)},
 	}
 	p.Links.Jitter = p.Links.Delay * time.Duration(r.IntN(3)) / 2
-	p.Load.Clients, p.Load.Think, p.Load.Slow, p.Load.ValueBytes = 1, p.pace()*time.Second, false, min(p.Load.ValueBytes, 1000)
+	p.Load.Clients, p.Load.Think, p.Load.Slow, p.Load.ValueBytes = 1, p.Pace()*time.Second, false, min(p.Load.ValueBytes, 1000)
 	for range 2 {
-		p.Product.Peaks = append(p.Product.Peaks, formingTime+time.Duration(r.Int64N(int64(length/2))))
+		p.Product.Peaks = append(p.Product.Peaks, FormingTime+time.Duration(r.Int64N(int64(length/2))))
 	}
 	return p
 }
 
-// drawMoment returns a time before the faults end. Half of the results are shortly after a peak.
-func (p plan) drawMoment(r *rand.Rand) time.Duration {
-	anyTime := formingTime + time.Duration(r.Int64N(int64(p.Safety-formingTime)*9/10))
-	return pick(r, anyTime, pick(r, p.Product.Peaks...)+time.Duration(r.Int64N(int64(5*time.Second))))
+// DrawMoment returns a time before the faults end. Half of the results are shortly after a peak.
+func (p Plan) DrawMoment(r *rand.Rand) time.Duration {
+	anyTime := FormingTime + time.Duration(r.Int64N(int64(p.Safety-FormingTime)*9/10))
+	return Pick(r, anyTime, Pick(r, p.Product.Peaks...)+time.Duration(r.Int64N(int64(5*time.Second))))
 }
 
-// drawRightClocks returns clocks that drift, but begin with the right time, as backups and restores require.
-func drawRightClocks(p plan) []clockPlan {
-	clocks := newClocks(source(p.Seed, "clocks"), p.machines())
+// DrawRightClocks returns clocks that drift, but begin with the right time, as backups and restores require.
+func DrawRightClocks(p Plan) []Clock {
+	clocks := newClocks(Source(p.Seed, "clocks"), p.Machines())
 	for i := range clocks {
 		clocks[i].Offset = 0
 		if p.Members { // which machines are a minority changes
@@ -57,54 +57,54 @@ func drawRightClocks(p plan) []clockPlan {
 	return clocks
 }
 
-// has reports whether a product plan has a feature.
-func (p plan) has(name string) bool {
+// Has reports whether a product plan has a feature.
+func (p Plan) Has(name string) bool {
 	return p.Product != nil && slices.Contains(p.Product.Features, name)
 }
 
-// runs reports whether a plan has one of the workloads that all core plans have.
-func (p plan) runs(workload string) bool { return p.Product == nil || p.has(workload) }
+// Runs reports whether a plan has one of the workloads that all core plans have.
+func (p Plan) Runs(workload string) bool { return p.Product == nil || p.Has(workload) }
 
-// settingOf returns what a feature has drawn, or the zero value if the plan lacks the feature.
-func settingOf[T any](p plan, name string) (setting T) {
-	if p.has(name) {
+// SettingOf returns what a feature has drawn, or the zero value if the plan lacks the feature.
+func SettingOf[T any](p Plan, name string) (setting T) {
+	if p.Has(name) {
 		return p.Product.Settings[name].(T)
 	}
 	return setting
 }
 
-// pace returns the factor for the pauses of workloads.
-func (p plan) pace() time.Duration {
+// Pace returns the factor for the pauses of workloads.
+func (p Plan) Pace() time.Duration {
 	if p.Product == nil {
 		return 1
 	}
-	return 1 + (p.Safety-formingTime)/lengthMin
+	return 1 + (p.Safety-FormingTime)/lengthMin
 }
 
-// sizeLimit does not depend on the order in which the features draw their settings.
-func (p plan) sizeLimit() int {
-	if !p.has("size-limit") {
+// SizeLimit does not depend on the order in which the features draw their settings.
+func (p Plan) SizeLimit() int {
+	if !p.Has("size-limit") {
 		return quorate.ArgsBytesMax
 	}
-	return pick(source(p.Seed, "size limit"), 3<<19, 4<<20, quorate.SizeLimitMax)
+	return Pick(Source(p.Seed, "size limit"), 3<<19, 4<<20, quorate.SizeLimitMax)
 }
 
-// usualSyncMax bounds syncTimes.
-const usualSyncMax = 20 * time.Millisecond
+// UsualSyncMax bounds syncTimes.
+const UsualSyncMax = 20 * time.Millisecond
 
-// mbit is 1 Mbit/s in bytes a second.
-const mbit = 125_000
+// Mbit is 1 Mbit/s in bytes a second.
+const Mbit = 125_000
 
-// bandwidths holds the Mbit/s of each machine.
-type bandwidths [machinesMax]int64
+// Bandwidths holds the Mbit/s of each machine.
+type Bandwidths [MachinesMax]int64
 
-// slowestRate returns the bytes a second of the slowest link; 10 Gbit/s if there is no limit.
-func (p plan) slowestRate() int64 {
-	all := settingOf[bandwidths](p, "bandwidth")
-	return cmp.Or(slices.Min(all[:]), 10_000) * mbit
+// SlowestRate returns the bytes a second of the slowest link; 10 Gbit/s if there is no limit.
+func (p Plan) SlowestRate() int64 {
+	all := SettingOf[Bandwidths](p, "bandwidth")
+	return cmp.Or(slices.Min(all[:]), 10_000) * Mbit
 }
 
-// transferTime returns how long the slowest machine needs to send some bytes to every machine.
-func (p plan) transferTime(bytes int64) time.Duration {
-	return time.Duration(float64(bytes) * float64(p.machines()) / float64(p.slowestRate()) * float64(time.Second))
+// TransferTime returns how long the slowest machine needs to send some bytes to every machine.
+func (p Plan) TransferTime(bytes int64) time.Duration {
+	return time.Duration(float64(bytes) * float64(p.Machines()) / float64(p.SlowestRate()) * float64(time.Second))
 }

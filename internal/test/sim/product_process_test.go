@@ -37,7 +37,7 @@ type report struct {
 }
 
 // runSelection runs a plan in a new process. A failure, or the only seed of a run, leaves its files in dir.
-func runSelection(t *testing.T, s selection, dir string) (r report) {
+func runSelection(t *testing.T, s Selection, dir string) (r report) {
 	encoded, _ := json.Marshal(s) // it has only numbers and strings
 	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProduct$", "-failures="+dir, fmt.Sprint("-seeds=", seeds.Count()))
 	command.Env = append(os.Environ(), selectionVariable+"="+string(encoded), "GOMAXPROCS=1", "GOGC=200")
@@ -57,12 +57,12 @@ func runSelection(t *testing.T, s selection, dir string) (r report) {
 
 // runInThisProcess runs the plan that runSelection has passed, prints its report, and ends the process.
 func runInThisProcess(t *testing.T, encoded string) {
-	var s selection
+	var s Selection
 	if err := json.Unmarshal([]byte(encoded), &s); err != nil {
 		t.Fatal(err)
 	}
-	started, ended := make(chan *simulation, 1), make(chan result, 1)
-	go func() { ended <- runPlanWith(t, newProductPlan(s), func(w *simulation) { started <- w }) }()
+	started, ended := make(chan *World, 1), make(chan result, 1)
+	go func() { ended <- runPlanWith(t, NewPlan(s), func(w *World) { started <- w }) }()
 	r := awaitResult(<-started, ended)
 	summary := summarize(r.sim)
 	if summary.Check != "" || seeds.Count() == 1 {
@@ -82,34 +82,34 @@ const haltMax = testkit.Timeout
 const runMax = 2 * time.Hour
 
 // awaitResult waits outside the bubble until a run has ended or failed, or its virtual time has halted.
-func awaitResult(w *simulation, ended <-chan result) result {
+func awaitResult(w *World, ended <-chan result) result {
 	for seen, moved := int64(0), time.Now(); time.Since(moved) < haltMax; {
 		select {
 		case r := <-ended:
 			return r
 		case <-time.After(50 * time.Millisecond):
 		}
-		if w.stopped.Load() && !w.checking.Load() {
+		if w.Stopped.Load() && !w.Checking.Load() {
 			return result{sim: w}
 		}
-		if now := w.reached.Load(); now > int64(runMax) {
-			w.addFinding(finding{"progress", "the run does not end", runMax})
+		if now := w.Reached.Load(); now > int64(runMax) {
+			w.AddFinding(Finding{Check: "progress", Message: "the run does not end", At: runMax})
 			return result{sim: w}
-		} else if now != seen || w.checking.Load() { // the checks after the run have their own limit
+		} else if now != seen || w.Checking.Load() { // the checks after the run have their own limit
 			seen, moved = now, time.Now()
 		}
 	}
-	w.addFinding(finding{"halt", "virtual time stands still: a goroutine spins, or waits for a mutex", time.Duration(w.reached.Load())})
+	w.AddFinding(Finding{Check: "halt", Message: "virtual time stands still: a goroutine spins, or waits for a mutex", At: time.Duration(w.Reached.Load())})
 	return result{sim: w}
 }
 
-func summarize(w *simulation) report {
-	r := report{Stopped: w.stopped.Load(), Active: activeFeatures(w), Virtual: time.Duration(w.reached.Load())}
-	for message := range w.logged.Range {
+func summarize(w *World) report {
+	r := report{Stopped: w.Stopped.Load(), Active: Active(w), Virtual: time.Duration(w.Reached.Load())}
+	for message := range w.Logged.Range {
 		r.Logged = append(r.Logged, message.(string))
 	}
-	if all := w.findings(); len(all) > 0 {
-		r.Check, r.Message = all[0].check, all[0].String()
+	if all := w.Findings(); len(all) > 0 {
+		r.Check, r.Message = all[0].Check, all[0].String()
 	}
 	return r
 }

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	onlyFlag      = flag.String("only", "", "run product plans with exactly these features, separated by commas, or "+noFeatures)
+	onlyFlag      = flag.String("only", "", "run product plans with exactly these features, separated by commas, or "+NoFeatures)
 	withFlag      = flag.String("with", "", "add these features to those that each product plan draws, separated by commas")
 	withoutFlag   = flag.String("without", "", "leave these faults out of product plans, separated by commas")
 	shrinkFlag    = flag.Int("shrink", 40, "number of runs in which a failed product plan is made smaller")
@@ -47,7 +47,7 @@ func TestProduct(t *testing.T) {
 		s := flagged
 		s.Seed = seed
 		if added.Only != nil {
-			s.Only = slices.Concat(newProductPlan(s).Product.Features, added.Only)
+			s.Only = slices.Concat(NewPlan(s).Product.Features, added.Only)
 		}
 		dir := filepath.Join(*failuresFlag, fmt.Sprint("product-", seed))
 		r := runSelection(t, s, dir)
@@ -58,7 +58,7 @@ func TestProduct(t *testing.T) {
 		if !*keepGoingFlag && (*checkFlag == "" || r.Check == *checkFlag) {
 			queue.stop()
 		}
-		t.Errorf("%s\nrun it again: %s\nits files are in %s", r.Message, s.command(), dir)
+		t.Errorf("%s\nrun it again: %s\nits files are in %s", r.Message, s.Command(), dir)
 		if *shrinkFlag > 0 {
 			explain(t, s, r, dir)
 		}
@@ -72,9 +72,9 @@ func TestProduct(t *testing.T) {
 }
 
 // explain shrinks a failed plan, and logs the result.
-func explain(t *testing.T, s selection, failed report, dir string) {
+func explain(t *testing.T, s Selection, failed report, dir string) {
 	runs := 0
-	smallest := shrink(s, func(smaller selection) bool {
+	smallest := shrink(s, func(smaller Selection) bool {
 		if runs >= *shrinkFlag {
 			return false
 		}
@@ -87,14 +87,14 @@ func explain(t *testing.T, s selection, failed report, dir string) {
 		return r.Check == failed.Check
 	})
 	t.Logf("the smallest failing plan of %d runs:\n%s\n%s\nrun it again: %s -shrink=0",
-		runs, describe(newProductPlan(smallest)), failed.Message, smallest.command())
+		runs, Describe(NewPlan(smallest)), failed.Message, smallest.Command())
 }
 
 // parseSelection checks the values of the flags, and returns their selection without a seed.
-func parseSelection(only, without string) (s selection, err error) {
+func parseSelection(only, without string) (s Selection, err error) {
 	switch only {
 	case "":
-	case noFeatures:
+	case NoFeatures:
 		s.Only = []string{}
 	default:
 		s.Only = strings.Split(only, ",")
@@ -111,8 +111,8 @@ func parseSelection(only, without string) (s selection, err error) {
 		names = append(names, name)
 	}
 	for _, name := range names {
-		if !slices.Contains(drawableFeatures(), name) {
-			return s, fmt.Errorf("there is no feature %q; the features are %s", name, strings.Join(drawableFeatures(), ", "))
+		if !slices.Contains(Drawable(), name) {
+			return s, fmt.Errorf("there is no feature %q; the features are %s", name, strings.Join(Drawable(), ", "))
 		}
 	}
 	return s, nil

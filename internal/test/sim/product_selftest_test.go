@@ -14,14 +14,14 @@ const promiseCount = 11
 
 func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {
 	covered := map[int]bool{1: true, 2: true} // see TestSimulation_CheckEffect and TestLinearizable
-	for _, c := range checkExamples {
-		covered[c.promise] = true
-		w := newSimulation(plan{})
-		if !c.sound(w) || len(w.findings()) > 0 {
-			t.Errorf("check %s refuses sound input: %v", c.name, w.findings())
+	for _, c := range Examples {
+		covered[c.Promise] = true
+		w := New(Plan{})
+		if !c.Sound(w) || len(w.Findings()) > 0 {
+			t.Errorf("check %s refuses sound input: %v", c.Name, w.Findings())
 		}
-		if c.broken(w) || len(w.findings()) != 1 || w.findings()[0].check != c.name || w.ctx.Err() == nil {
-			t.Errorf("on broken input, check %s finds %v", c.name, w.findings())
+		if c.Broken(w) || len(w.Findings()) != 1 || w.Findings()[0].Check != c.Name || w.Ctx.Err() == nil {
+			t.Errorf("on broken input, check %s finds %v", c.Name, w.Findings())
 		}
 	}
 	if len(covered) != promiseCount {
@@ -32,7 +32,7 @@ func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {
 func TestProductPlans_DrawEveryPair(t *testing.T) {
 	drawn := newCoverage()
 	for seed := range uint64(allPairsSeeds / 2) {
-		drawn.add(report{Active: newProductPlan(selection{Seed: seed}).Product.Features})
+		drawn.add(report{Active: NewPlan(Selection{Seed: seed}).Product.Features})
 	}
 	if untried := drawn.untriedPairs(); len(untried) > 0 {
 		t.Errorf("these pairs are never drawn: %s", untried)
@@ -42,21 +42,21 @@ func TestProductPlans_DrawEveryPair(t *testing.T) {
 func TestShrink_KeepsWhatTheFailureNeeds(t *testing.T) {
 	shrunk := 0
 	for seed := range uint64(100) {
-		whole := newProductPlan(selection{Seed: seed})
-		at := slices.IndexFunc(whole.Faults, func(f fault) bool { return f.Name == "restarts.1" })
-		if at < 0 || !whole.has("bandwidth") {
+		whole := NewPlan(Selection{Seed: seed})
+		at := slices.IndexFunc(whole.Faults, func(f Fault) bool { return f.Name == "restarts.1" })
+		if at < 0 || !whole.Has("bandwidth") {
 			continue
 		}
 		shrunk++
-		smallest := shrink(selection{Seed: seed}, func(s selection) bool {
-			p := newProductPlan(s)
-			return slices.Contains(p.Faults, whole.Faults[at]) && settingOf[bandwidths](p, "bandwidth") == settingOf[bandwidths](whole, "bandwidth")
+		smallest := shrink(Selection{Seed: seed}, func(s Selection) bool {
+			p := NewPlan(s)
+			return slices.Contains(p.Faults, whole.Faults[at]) && SettingOf[Bandwidths](p, "bandwidth") == SettingOf[Bandwidths](whole, "bandwidth")
 		})
-		flags := regexp.MustCompile(` -only=(\S+) -without=(\S+)$`).FindStringSubmatch(smallest.command())
+		flags := regexp.MustCompile(` -only=(\S+) -without=(\S+)$`).FindStringSubmatch(smallest.Command())
 		again, err := parseSelection(flags[1], flags[2])
 		again.Seed = seed
-		if p := newProductPlan(again); err != nil || flags[1] != "bandwidth,restarts" || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
-			t.Errorf("%s runs this plan (%v):\n%s", smallest.command(), err, describe(p))
+		if p := NewPlan(again); err != nil || flags[1] != "bandwidth,restarts" || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
+			t.Errorf("%s runs this plan (%v):\n%s", smallest.Command(), err, Describe(p))
 		}
 	}
 	if shrunk == 0 {
@@ -73,7 +73,7 @@ func TestParseSelection_RefusesUnknownNames(t *testing.T) {
 }
 
 func TestCoverage_ReportsWhatWasNotTried(t *testing.T) {
-	c, all, branches := newCoverage(), drawableFeatures(), loggedMessages(t)
+	c, all, branches := newCoverage(), Drawable(), loggedMessages(t)
 	c.add(report{Active: all[1:], Virtual: 3 * time.Hour, CPU: time.Hour})
 	c.add(report{Active: slices.Concat(all[:1], all[2:]), Logged: slices.DeleteFunc(slices.Sorted(maps.Keys(branches)), func(m string) bool { return m == "stopping" })})
 	summary := c.summary(branches)

@@ -3,17 +3,17 @@ package sim_test
 import "slices"
 
 // shrink drops features and then single faults from a failing plan, for as long as it still fails.
-func shrink(s selection, fails func(selection) bool) selection {
-	s.Only = minimize(newProductPlan(s).Product.Features, func(kept []string) bool {
-		return fails(selection{s.Seed, kept, s.Without})
+func shrink(s Selection, fails func(Selection) bool) Selection {
+	s.Only = minimize(NewPlan(s).Product.Features, func(kept []string) bool {
+		return fails(Selection{Seed: s.Seed, Only: kept, Without: s.Without})
 	})
 	var faults []string
-	for _, f := range newProductPlan(s).Faults {
+	for _, f := range NewPlan(s).Faults {
 		faults = append(faults, f.Name)
 	}
-	keeping := func(kept []string) selection {
+	keeping := func(kept []string) Selection {
 		dropped := slices.DeleteFunc(slices.Clone(faults), func(name string) bool { return slices.Contains(kept, name) })
-		return selection{s.Seed, s.Only, append(dropped, s.Without...)}
+		return Selection{Seed: s.Seed, Only: s.Only, Without: append(dropped, s.Without...)}
 	}
 	return keeping(minimize(faults, func(kept []string) bool { return fails(keeping(kept)) }))
 }

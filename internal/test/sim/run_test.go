@@ -17,7 +17,7 @@ import (
 
 // result is the result of one seed.
 type result struct {
-	sim     *simulation
+	sim     *World
 	drawing *porcupine.LinearizationInfo
 }
 
@@ -27,90 +27,90 @@ type result struct {
 const answeredMean = 100
 
 // run runs one seed.
-func run(t *testing.T, seed uint64) result { return runPlan(t, newPlan(seed)) }
+func run(t *testing.T, seed uint64) result { return runPlan(t, NewCore(seed)) }
 
 // runPlan runs one plan. A bubble that does not end is a failure too.
-func runPlan(t *testing.T, p plan) result { return runPlanWith(t, p, func(*simulation) {}) }
+func runPlan(t *testing.T, p Plan) result { return runPlanWith(t, p, func(*World) {}) }
 
 // runPlanWith is runPlan with a function that gets the simulation before it starts.
-func runPlanWith(t *testing.T, p plan, started func(*simulation)) (r result) {
+func runPlanWith(t *testing.T, p Plan, started func(*World)) (r result) {
 	began := time.Now()
 	defer func() {
-		if failure := recover(); failure != nil && (p.Product == nil || !r.sim.stopped.Load()) {
-			r.sim.addFinding(finding{"leaks", fmt.Sprint(failure), 0})
+		if failure := recover(); failure != nil && (p.Product == nil || !r.sim.Stopped.Load()) {
+			r.sim.AddFinding(Finding{Check: "leaks", Message: fmt.Sprint(failure), At: 0})
 		}
-		r.sim.stats.real = time.Since(began)
+		r.sim.Stats.Real = time.Since(began)
 	}()
 	synctest.Test(t, func(t *testing.T) {
-		r.sim = newSimulation(p)
+		r.sim = New(p)
 		started(r.sim)
 		simulate(r.sim)
 	})
-	r.drawing = checkRecord(r.sim)
+	r.drawing = CheckRecord(r.sim)
 	return r
 }
 
 // simulate runs the simulation from start to end.
-func simulate(w *simulation) {
+func simulate(w *World) {
 	quit, end := context.WithCancel(context.Background())
-	installFeatures(w)
-	w.onLog = func(r slog.Record) { checkSuccessor(w, r) }
-	core := newCoreWorkloads(quit, w)
-	w.faults.Add(1)
-	for _, p := range w.machines {
-		p.exclusive(p.start)
+	Install(w)
+	w.OnLog = func(r slog.Record) { CheckSuccessor(w, r) }
+	core := NewCoreWorkloads(quit, w)
+	w.Faults.Add(1)
+	for _, p := range w.Machines {
+		p.Exclusive(p.Start)
 	}
 	watching, blind := context.WithCancel(context.Background())
 	var watch, direct = make(chan struct{}), make(chan struct{})
-	go func() { defer close(watch); sampleNodes(watching, w) }()
-	prepareProduct(w)
-	brief, lasting := startWorkloads(w.faultsDone, w, false, 1), startWorkloads(w.ctx, w, true, 1)
-	go func() { defer close(direct); injectFaults(w) }()
-	for _, u := range w.plan.Upgrades {
+	go func() { defer close(watch); SampleNodes(watching, w) }()
+	Prepare(w)
+	brief, lasting := StartWorkloads(w.FaultsDone, w, false, 1), StartWorkloads(w.Ctx, w, true, 1)
+	go func() { defer close(direct); InjectAll(w) }()
+	for _, u := range w.Plan.Upgrades {
 		if u.At < 0 {
 			continue
 		}
-		w.faults.Go(func() {
-			sleep(w.faultsDone, u.At)
-			w.machines[u.Node].upgrade()
+		w.Faults.Go(func() {
+			Sleep(w.FaultsDone, u.At)
+			w.Machines[u.Node].Upgrade()
 		})
 	}
-	if w.plan.IdlePeriods == nil {
-		core.start()
+	if w.Plan.IdlePeriods == nil {
+		core.Start()
 	} else {
-		runIdlePeriods(w)
+		RunIdlePeriods(w)
 	}
 	<-direct
-	w.faults.Done()
-	checkRecovery(w)
-	checkUpgrade(w)
-	w.recovered.Store(true)
+	w.Faults.Done()
+	CheckRecovery(w)
+	CheckUpgrade(w)
+	w.Recovered.Store(true)
 	end()
-	brief.finish()
-	core.finish()
-	checkReads(w)
-	w.faults.Wait()
-	w.sleep(commandTimeMax) // until running commands have ended
-	awaitRepair(w)
-	checkConvergence(w)
-	clientsOf(w).readAll()
-	readMarks(w)
-	core.check()
-	verifyProduct(w)
-	restoreBackups(w)
-	lasting.finish()
-	w.closePrograms()
+	brief.Finish()
+	core.Finish()
+	CheckReads(w)
+	w.Faults.Wait()
+	w.Sleep(CommandTimeMax) // until running commands have ended
+	AwaitRepair(w)
+	CheckConvergence(w)
+	ClientsOf(w).ReadAll()
+	ReadMarks(w)
+	core.Check()
+	Verify(w)
+	RestoreBackups(w)
+	lasting.Finish()
+	w.ClosePrograms()
 	blind()
 	<-watch
-	loseMajority(w)
-	w.closeAll()
-	w.length.Store(int64(w.now()))
-	w.stats.virtual = w.now()
-	w.cancel()
-	if w.stats.faults[hanging] > 0 {
-		time.Sleep(w.plan.hangs()) // until hanging commands return
+	LoseMajority(w)
+	w.CloseAll()
+	w.Length.Store(int64(w.Now()))
+	w.Stats.Virtual = w.Now()
+	w.Cancel()
+	if w.Stats.Faults[Hanging] > 0 {
+		time.Sleep(w.Plan.Hangs()) // until hanging commands return
 	}
-	time.Sleep(commandTimeMax)
+	time.Sleep(CommandTimeMax)
 }
 
 // rerunCommand returns the command that runs a seed again.
@@ -122,11 +122,11 @@ func rerunCommand(seed uint64) string {
 func (r result) report(dir string) string {
 	w := r.sim
 	var b strings.Builder
-	for _, v := range w.findings() {
+	for _, v := range w.Findings() {
 		fmt.Fprintln(&b, v)
 	}
-	fmt.Fprintf(&b, "seed %d; run it again: %s\n", w.plan.Seed, rerunCommand(w.plan.Seed))
-	dir = filepath.Join(dir, fmt.Sprintf("seed-%d", w.plan.Seed))
+	fmt.Fprintf(&b, "seed %d; run it again: %s\n", w.Plan.Seed, rerunCommand(w.Plan.Seed))
+	dir = filepath.Join(dir, fmt.Sprintf("seed-%d", w.Plan.Seed))
 	if err := r.writeArtifacts(dir, b.String()); err != nil {
 		fmt.Fprintf(&b, "write files to %s: %v\n", dir, err)
 	} else {
@@ -141,17 +141,17 @@ func (r result) writeArtifacts(dir, verdicts string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	plan, err := json.MarshalIndent(r.sim.plan, "", "  ")
+	plan, err := json.MarshalIndent(r.sim.Plan, "", "  ")
 	if err != nil {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(dir, "plan.json"), plan, 0o644); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "events.txt"), []byte(r.sim.eventLog()+verdicts), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "events.txt"), []byte(r.sim.EventLog()+verdicts), 0o644); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "goroutines.txt"), r.sim.stacks, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "goroutines.txt"), r.sim.Stacks, 0o644); err != nil {
 		return err
 	}
 	file, err := os.Create(filepath.Join(dir, "history.jsonl"))
@@ -159,8 +159,8 @@ func (r result) writeArtifacts(dir, verdicts string) error {
 		return err
 	}
 	defer file.Close()
-	if err := stateOf[history](r.sim).write(file); err != nil || r.drawing == nil {
+	if err := StateOf[History](r.sim).Write(file); err != nil || r.drawing == nil {
 		return err
 	}
-	return porcupine.VisualizePath(model, *r.drawing, filepath.Join(dir, "history.html"))
+	return porcupine.VisualizePath(Model, *r.drawing, filepath.Join(dir, "history.html"))
 }

@@ -69,7 +69,7 @@ func (s *seedQueue) take() (uint64, bool) {
 }
 
 // isSelected reports whether a plan has what the flags ask for.
-func isSelected(p plan) bool {
+func isSelected(p Plan) bool {
 	return (!*idleFlag || p.IdlePeriods != nil) && (!*membersFlag || p.Members) && (!*levelsFlag || p.Levels) && (!*ailingFlag || p.Ailing)
 }
 
@@ -100,29 +100,29 @@ func (s *seedQueue) drain(t *testing.T, run func(t *testing.T, seed uint64)) {
 
 func TestSeeds(t *testing.T) {
 	queue := newSeedQueue(t, testkit.Size(seedsSmall, seedsFull))
-	queue.skip = func(seed uint64) bool { return !isSelected(newPlan(seed)) }
-	began, total := time.Now(), newStats()
+	queue.skip = func(seed uint64) bool { return !isSelected(NewCore(seed)) }
+	began, total := time.Now(), NewStats()
 	queue.drain(t, func(t *testing.T, seed uint64) {
 		slow := time.AfterFunc(slowSeed, func() { fmt.Printf("seed %d is still running after %v\n", seed, slowSeed) })
 		defer slow.Stop()
 		r := run(t, seed)
-		total.add(r.sim.stats)
-		if len(r.sim.findings()) > 0 {
+		total.Add(r.sim.Stats)
+		if len(r.sim.Findings()) > 0 {
 			t.Error(r.report(*failuresFlag))
 		}
-		if slices.ContainsFunc(r.sim.findings(), func(f finding) bool { return *checkFlag == "" || f.check == *checkFlag }) {
+		if slices.ContainsFunc(r.sim.Findings(), func(f Finding) bool { return *checkFlag == "" || f.Check == *checkFlag }) {
 			queue.stop()
 		}
 	})
-	t.Log(total.summary(time.Since(began)))
+	t.Log(total.Summary(time.Since(began)))
 	fixed := seeds.First(t) == 1 && !*idleFlag && !*membersFlag && !*levelsFlag && !*ailingFlag
-	if (total.runs >= seedsMany || total.runs >= seedsFull && fixed) && !*idleFlag && total.answered < answeredMean*total.runs && !t.Failed() {
-		t.Errorf("only %d operations were answered in %d seeds", total.answered, total.runs)
+	if (total.Runs >= seedsMany || total.Runs >= seedsFull && fixed) && !*idleFlag && total.Answered < answeredMean*total.Runs && !t.Failed() {
+		t.Errorf("only %d operations were answered in %d seeds", total.Answered, total.Runs)
 	}
-	if total.runs >= seedsMany && fixed && !t.Failed() {
-		for _, k := range kinds {
-			if total.faults[k] == 0 {
-				t.Errorf("no fault of kind %s in %d seeds", k, total.runs)
+	if total.Runs >= seedsMany && fixed && !t.Failed() {
+		for _, k := range Kinds {
+			if total.Faults[k] == 0 {
+				t.Errorf("no fault of kind %s in %d seeds", k, total.Runs)
 			}
 		}
 	}

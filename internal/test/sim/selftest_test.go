@@ -23,11 +23,11 @@ import (
 func TestPlan_DependsOnTheSeedOnly(t *testing.T) {
 	plans := make(map[string]uint64)
 	for seed := uint64(1); seed <= 50; seed++ {
-		first, err := json.Marshal(newPlan(seed))
+		first, err := json.Marshal(NewCore(seed))
 		if err != nil {
 			t.Fatal(err)
 		}
-		second, _ := json.Marshal(newPlan(seed))
+		second, _ := json.Marshal(NewCore(seed))
 		if !bytes.Equal(first, second) {
 			t.Errorf("seed %d makes two plans:\n%s\n%s", seed, first, second)
 		}
@@ -39,17 +39,17 @@ func TestPlan_DependsOnTheSeedOnly(t *testing.T) {
 }
 
 func TestSource_IsSeparateForEachComponent(t *testing.T) {
-	if a, b := source(7, "faults").Uint64(), source(7, "links").Uint64(); a == b {
+	if a, b := Source(7, "faults").Uint64(), Source(7, "links").Uint64(); a == b {
 		t.Errorf("two components draw the same number %d", a)
 	}
-	if a, b := source(7, "faults").Uint64(), source(7, "faults").Uint64(); a != b {
+	if a, b := Source(7, "faults").Uint64(), Source(7, "faults").Uint64(); a != b {
 		t.Errorf("one component draws %d and then %d", a, b)
 	}
 }
 
 func TestPlan_SetsClocksOfAMinorityAtMost(t *testing.T) {
 	for seed := range uint64(2000) {
-		p := newPlan(seed)
+		p := NewCore(seed)
 		set := 0
 		for _, c := range p.Clocks {
 			if c.Set {
@@ -64,32 +64,32 @@ func TestPlan_SetsClocksOfAMinorityAtMost(t *testing.T) {
 
 // historyOf returns the history of one key. An operation that returned at tick 0 has an unknown
 // outcome.
-func historyOf(key string, ops ...*operation) []*operation {
+func historyOf(key string, ops ...*Operation) []*Operation {
 	for i, o := range ops {
 		o.Number, o.Key = i, key
 		if o.Returned == 0 {
-			o.Outcome, o.Returned = unknown, math.MaxInt64
+			o.Outcome, o.Returned = Unknown, math.MaxInt64
 		} else if o.Outcome == "" {
-			o.Outcome = answered
+			o.Outcome = Answered
 		}
 	}
 	return ops
 }
 
 func TestLinearizable(t *testing.T) {
-	inc := func(called, returned int64, value content) *operation {
-		return &operation{Name: "inc", By: 1, Called: called, Returned: returned, Answer: answer{Value: value, Index: 7}}
+	inc := func(called, returned int64, value Content) *Operation {
+		return &Operation{Name: "inc", By: 1, Called: called, Returned: returned, Answer: Answer{Value: value, Index: 7}}
 	}
-	get := func(called, returned int64, value content) *operation {
-		return &operation{Name: "get", Called: called, Returned: returned, Answer: answer{Value: value, Index: 7}}
+	get := func(called, returned int64, value Content) *Operation {
+		return &Operation{Name: "get", Called: called, Returned: returned, Answer: Answer{Value: value, Index: 7}}
 	}
 	denied := inc(1, 2, "")
-	denied.Outcome = notApplied
+	denied.Outcome = NotApplied
 	missing, gone := get(3, 4, ""), get(4, 5, "")
 	missing.Answer.Code, gone.Answer.Code = quorate.CodeNotFound, quorate.CodeNotFound
 	for _, c := range []struct {
 		name string
-		all  []*operation
+		all  []*Operation
 		fine bool
 	}{
 		{"one after the other", historyOf("a", inc(1, 2, "i1"), inc(3, 4, "i2"), get(5, 6, "i2")), true},
@@ -100,25 +100,25 @@ func TestLinearizable(t *testing.T) {
 		{"an unknown write that came and went", historyOf("f", inc(1, 0, ""), get(2, 3, "i1"), gone), false},
 		{"a write that was not applied and took effect", historyOf("g", denied, get(3, 4, "i1")), false},
 	} {
-		if _, wrong, _ := linearizable(c.all); (wrong == "") != c.fine {
+		if _, wrong, _ := Linearizable(c.all); (wrong == "") != c.fine {
 			t.Errorf("%s: %q", c.name, wrong)
 		}
 	}
 }
 
 func TestOutdatedDisk_ReportsOnlyWhatIsNew(t *testing.T) {
-	p, image := plan{SegmentBytes: 4 << 10}, vfs.NewCrashableMem()
+	p, image := Plan{SegmentBytes: 4 << 10}, vfs.NewCrashableMem()
 	for n := uint64(1); n <= 2; n++ {
 		var got []string
-		d := newOutdatedDisk(image, p, func(action string) { got = append(got, action) })
-		log, err := wal.Open(wal.Options{FS: d, Dir: logDir, Group: 1, SegmentBytes: p.SegmentBytes})
+		d := NewOutdatedDisk(image, p, func(action string) { got = append(got, action) })
+		log, err := wal.Open(wal.Options{FS: d, Dir: LogDir, Group: 1, SegmentBytes: p.SegmentBytes})
 		if err != nil {
 			t.Fatal(err)
 		}
 		err = errors.Join(log.Append([]wal.Entry{{Index: n, Term: n}}), log.SaveVote(wal.Vote{Term: n, VotedTerm: n, Candidate: []byte("a")}))
-		image = copyOf(image)     // before Close, so the last batch has the entry
+		image = CopyOf(image)     // before Close, so the last batch has the entry
 		got = slices.Compact(got) // the file has two copies of the vote
-		want := []string{fmt.Sprint("stores ", newRecord(n, n, 0, nil, nil)), fmt.Sprintf("votes in term %d for a", n)}
+		want := []string{fmt.Sprint("stores ", NewRecord(n, n, 0, nil, nil)), fmt.Sprintf("votes in term %d for a", n)}
 		if err = errors.Join(err, log.Close()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("start %d: got %q, %v, want %q", n, got, err, want)
 		}
@@ -126,30 +126,30 @@ func TestOutdatedDisk_ReportsOnlyWhatIsNew(t *testing.T) {
 }
 
 func TestSimulation_CheckEffect(t *testing.T) {
-	success, conflict := answer{Value: "i1", Index: 4}, answer{Code: quorate.CodeConflict, Index: 4}
+	success, conflict := Answer{Value: "i1", Index: 4}, Answer{Code: quorate.CodeConflict, Index: 4}
 	for _, c := range []struct {
 		name      string
-		outcome   outcome
-		answer    answer
+		outcome   Outcome
+		answer    Answer
 		revisions []uint64
 		want      string
 	}{
-		{"answered and there", answered, success, []uint64{4}, ""},
-		{"answered and not there", answered, success, nil, "durability"},
-		{"there at another revision", answered, success, []uint64{5}, "durability"},
-		{"there twice", answered, success, []uint64{4, 9}, "once"},
-		{"unknown and there twice", unknown, answer{}, []uint64{4, 9}, "once"},
-		{"unknown and there", unknown, answer{}, []uint64{4}, ""},
-		{"refused and there", notApplied, answer{}, []uint64{4}, "outcome"},
-		{"refused", notApplied, answer{}, nil, ""},
-		{"an error and there", answered, conflict, []uint64{4}, "outcome"},
-		{"an error", answered, conflict, nil, ""},
+		{"answered and there", Answered, success, []uint64{4}, ""},
+		{"answered and not there", Answered, success, nil, "durability"},
+		{"there at another revision", Answered, success, []uint64{5}, "durability"},
+		{"there twice", Answered, success, []uint64{4, 9}, "once"},
+		{"unknown and there twice", Unknown, Answer{}, []uint64{4, 9}, "once"},
+		{"unknown and there", Unknown, Answer{}, []uint64{4}, ""},
+		{"refused and there", NotApplied, Answer{}, []uint64{4}, "outcome"},
+		{"refused", NotApplied, Answer{}, nil, ""},
+		{"an error and there", Answered, conflict, []uint64{4}, "outcome"},
+		{"an error", Answered, conflict, nil, ""},
 	} {
-		w := newSimulation(plan{})
-		checkEffect(w, &operation{Name: "put", Outcome: c.outcome, Answer: c.answer}, c.revisions)
+		w := New(Plan{})
+		CheckEffect(w, &Operation{Name: "put", Outcome: c.outcome, Answer: c.answer}, c.revisions)
 		got := ""
-		for _, v := range w.findings() {
-			got += v.check
+		for _, v := range w.Findings() {
+			got += v.Check
 		}
 		if got != c.want {
 			t.Errorf("%s: the check that fails is %q, want %q", c.name, got, c.want)
@@ -158,28 +158,28 @@ func TestSimulation_CheckEffect(t *testing.T) {
 }
 
 func TestCheckOrder(t *testing.T) {
-	at := func(revision uint64, o *operation) *operation {
-		o.Effect, o.Answer.Index, o.Outcome = revision, revision, answered
+	at := func(revision uint64, o *Operation) *Operation {
+		o.Effect, o.Answer.Index, o.Outcome = revision, revision, Answered
 		return o
 	}
-	inc := func(revision uint64, value content) *operation {
-		return at(revision, &operation{Name: "inc", By: 1, Answer: answer{Value: value}})
+	inc := func(revision uint64, value Content) *Operation {
+		return at(revision, &Operation{Name: "inc", By: 1, Answer: Answer{Value: value}})
 	}
-	get := func(revision uint64, value content) *operation {
-		return at(revision, &operation{Name: "get", Answer: answer{Value: value}})
+	get := func(revision uint64, value Content) *Operation {
+		return at(revision, &Operation{Name: "get", Answer: Answer{Value: value}})
 	}
-	lost := &operation{Name: "inc", By: 1, Outcome: unknown, Effect: 6}
+	lost := &Operation{Name: "inc", By: 1, Outcome: Unknown, Effect: 6}
 	for _, c := range []struct {
 		name string
-		all  []*operation
+		all  []*Operation
 		fine bool
 	}{
-		{"each sees the ones before it", []*operation{get(7, "i2"), inc(7, "i2"), inc(3, "i1"), get(5, "i1")}, true},
-		{"a lost update", []*operation{inc(3, "i1"), inc(7, "i1")}, false},
-		{"a read of an older state", []*operation{inc(3, "i1"), inc(7, "i2"), get(8, "i1")}, false},
-		{"one of unknown outcome counts", []*operation{inc(3, "i1"), lost, get(8, "i2")}, true},
+		{"each sees the ones before it", []*Operation{get(7, "i2"), inc(7, "i2"), inc(3, "i1"), get(5, "i1")}, true},
+		{"a lost update", []*Operation{inc(3, "i1"), inc(7, "i1")}, false},
+		{"a read of an older state", []*Operation{inc(3, "i1"), inc(7, "i2"), get(8, "i1")}, false},
+		{"one of unknown outcome counts", []*Operation{inc(3, "i1"), lost, get(8, "i2")}, true},
 	} {
-		if wrong := checkOrder(c.all); (wrong == "") != c.fine {
+		if wrong := CheckOrder(c.all); (wrong == "") != c.fine {
 			t.Errorf("%s: %q", c.name, wrong)
 		}
 	}
@@ -189,14 +189,14 @@ func TestFindTimeGoingBack(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	for _, c := range []struct {
 		name string
-		all  []moment
+		all  []Moment
 		fine bool
 	}{
-		{"one after the other", []moment{{2, false, at(6)}, {1, true, at(7)}, {1, false, at(5)}}, true},
-		{"a command before the one before it", []moment{{1, false, at(5)}, {2, false, at(4)}}, false},
-		{"a query before what it saw", []moment{{1, true, at(4)}, {1, false, at(5)}}, false},
+		{"one after the other", []Moment{{Revision: 2, Query: false, Now: at(6)}, {Revision: 1, Query: true, Now: at(7)}, {Revision: 1, Query: false, Now: at(5)}}, true},
+		{"a command before the one before it", []Moment{{Revision: 1, Query: false, Now: at(5)}, {Revision: 2, Query: false, Now: at(4)}}, false},
+		{"a query before what it saw", []Moment{{Revision: 1, Query: true, Now: at(4)}, {Revision: 1, Query: false, Now: at(5)}}, false},
 	} {
-		if two := findTimeGoingBack(c.all); (two == nil) != c.fine {
+		if two := FindTimeGoingBack(c.all); (two == nil) != c.fine {
 			t.Errorf("%s: %+v", c.name, two)
 		}
 	}
@@ -205,20 +205,20 @@ func TestFindTimeGoingBack(t *testing.T) {
 func TestSimulation_CheckLife(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		seen lifetime
+		seen Lifetime
 		want string
 	}{
-		{"as much left as can be", lifetime{Found: true, Left: 6 * time.Second}, ""},
-		{"less than must be left", lifetime{Found: true, Left: 5 * time.Second}, "early"},
-		{"gone", lifetime{}, "early"},
-		{"more left than there was", lifetime{Found: true, Left: 30 * time.Second}, "late"},
+		{"as much left as can be", Lifetime{Found: true, Left: 6 * time.Second}, ""},
+		{"less than must be left", Lifetime{Found: true, Left: 5 * time.Second}, "early"},
+		{"gone", Lifetime{}, "early"},
+		{"more left than there was", Lifetime{Found: true, Left: 30 * time.Second}, "late"},
 	} {
-		w := newSimulation(plan{})
-		w.began = time.Now().Add(-4 * time.Second) // it was asked for then
-		checkLife(w, &timedKey{name: "lease", ttl: 10 * time.Second}, 4*time.Second, c.seen)
+		w := New(Plan{})
+		w.Began = time.Now().Add(-4 * time.Second) // it was asked for then
+		CheckLife(w, &TimedKey{Name: "lease", TTL: 10 * time.Second}, 4*time.Second, c.seen)
 		got := ""
-		for _, v := range w.findings() {
-			got += v.check
+		for _, v := range w.Findings() {
+			got += v.Check
 		}
 		if got != c.want {
 			t.Errorf("%s: the check that fails is %q, want %q", c.name, got, c.want)
@@ -227,7 +227,7 @@ func TestSimulation_CheckLife(t *testing.T) {
 }
 
 func TestSimulation_CheckMerges(t *testing.T) {
-	w := newSimulation(plan{})
+	w := New(Plan{})
 	for _, e := range []struct {
 		index, term uint64
 		entry.Header
@@ -240,15 +240,15 @@ func TestSimulation_CheckMerges(t *testing.T) {
 		{6, 2, entry.Header{Term: 2, Base: 4, Count: 1}},     // made on a state that has passed
 		{57, 2, entry.Header{Term: 2, Base: 100, Count: 10}}, // after a gap
 	} {
-		w.committed[e.index] = newRecord(e.index, e.term, 0, e.Append(nil), nil)
+		w.Committed[e.index] = NewRecord(e.index, e.term, 0, e.Append(nil), nil)
 	}
-	w.revisions = map[uint64]uint64{2: 3, 4: 4, 6: 5, 57: 110}
-	if skipped := checkMerges(w); skipped != 2 || len(w.findings()) > 0 {
-		t.Errorf("%d entries were skipped, want 2: %v", skipped, w.findings())
+	w.Revisions = map[uint64]uint64{2: 3, 4: 4, 6: 5, 57: 110}
+	if skipped := CheckMerges(w); skipped != 2 || len(w.Findings()) > 0 {
+		t.Errorf("%d entries were skipped, want 2: %v", skipped, w.Findings())
 	}
-	w.revisions[6] = 6
-	if checkMerges(w); len(w.findings()) != 1 || w.findings()[0].check != "merge" {
-		t.Errorf("a node that merged what it should skip: %v", w.findings())
+	w.Revisions[6] = 6
+	if CheckMerges(w); len(w.Findings()) != 1 || w.Findings()[0].Check != "merge" {
+		t.Errorf("a node that merged what it should skip: %v", w.Findings())
 	}
 }
 
@@ -266,12 +266,12 @@ func TestSimulation_CheckMembership(t *testing.T) {
 		{"two voters for one standby", []string{"abcde", "abcd", "abc"}, "", false},
 		{"a removed member returns", []string{"abc", "ab", "abc"}, "c", false},
 	} {
-		w := newSimulation(plan{})
+		w := New(Plan{})
 		for i, id := range "abcdef" {
-			w.disks[string(id)] = newDiskState(i)
-			w.machines = append(w.machines, &machine{index: i})
+			w.Disks[string(id)] = NewDiskState(i)
+			w.Machines = append(w.Machines, &Machine{Index: i})
 			if strings.ContainsRune(strings.ToLower(tt.wants), id) {
-				w.requested[string(id)] = strings.ContainsRune(tt.wants, id)
+				w.Requested[string(id)] = strings.ContainsRune(tt.wants, id)
 			}
 		}
 		for i, voters := range tt.voters {
@@ -284,21 +284,21 @@ func TestSimulation_CheckMembership(t *testing.T) {
 				servers.WriteString("\x82\xa8Suffrage" + suffrage + "\xa2ID\xa1" + string(id))
 			}
 			data := append([]byte("\x81\xa7Servers"), 0x90|byte(len(voters)+1))
-			w.committed[uint64(i)] = newRecord(uint64(i), 1, configurationKind, append(data, servers.String()...), nil)
+			w.Committed[uint64(i)] = NewRecord(uint64(i), 1, ConfigurationKind, append(data, servers.String()...), nil)
 		}
-		if checkMembership(w); (len(w.findings()) == 0) != tt.fine {
-			t.Errorf("%s: %v", tt.name, w.findings())
+		if CheckMembership(w); (len(w.Findings()) == 0) != tt.fine {
+			t.Errorf("%s: %v", tt.name, w.Findings())
 		}
 	}
 }
 
 func TestDisplacedEntries_ExplainNoOtherGap(t *testing.T) {
-	var d displacedEntries
-	d.note(0, 10, 10<<20, 0)
-	d.note(0, 20, 10<<20, 100<<20)
-	d.note(0, 30, 1<<20, 100<<20)
+	var d DisplacedEntries
+	d.Note(0, 10, 10<<20, 0)
+	d.Note(0, 20, 10<<20, 100<<20)
+	d.Note(0, 30, 1<<20, 100<<20)
 	for gap, want := range map[string]bool{"10 to 19 are missing": true, "9 to 19 are missing": false, "10 to 20 are missing": false, "10 to 19 are damaged": false} {
-		if got := d.explain(errors.New("memory: the log entries " + gap)); got != want {
+		if got := d.Explain(errors.New("memory: the log entries " + gap)); got != want {
 			t.Errorf("%s: explained is %t", gap, got)
 		}
 	}

@@ -7,60 +7,62 @@ import (
 	"github.com/quorate/quorate/lease"
 )
 
-// ledgerRow is a row of the table that releases change. Each migration changes the meaning of Stored.
-type ledgerRow struct {
+// LedgerRow is a row of the table that releases change. Each migration changes the meaning of Stored.
+type LedgerRow struct {
 	Stored, Group int64
 	// Repaired is set by the operator, and lets the row pass a faulty function.
 	Repaired bool
 }
 
-type ledgerTable = quorate.Table[string, ledgerRow]
+type ledgerTable = quorate.Table[string, LedgerRow]
 
 // ledgerGroups is the number of keys in the index of the ledger.
 const ledgerGroups = 3
 
-// putAmount stores an amount in the form of the release that runs it, and may attach the row to a session. An amount of
+// PutAmount stores an amount in the form of the release that runs it, and may attach the row to a session. An amount of
 // 0 deletes the row.
-type putAmount struct {
+type PutAmount struct {
 	Key     string
 	Amount  int64
 	Session lease.ID
 }
 
-func (c putAmount) Apply(tx *quorate.Tx) (bool, error) {
-	r := releaseOf(&tx.View)
+// Apply implements quorate.Command.
+func (c PutAmount) Apply(tx *quorate.Tx) (bool, error) {
+	r := ReleaseOf(&tx.View)
 	if c.Amount == 0 {
-		r.table.Delete(tx, r.prefix+c.Key)
+		r.Table.Delete(tx, r.prefix+c.Key)
 		return true, nil
 	}
-	r.table.Put(tx, r.prefix+c.Key, ledgerRow{Stored: c.Amount + r.offset, Group: c.Amount % ledgerGroups})
+	r.Table.Put(tx, r.prefix+c.Key, LedgerRow{Stored: c.Amount + r.offset, Group: c.Amount % ledgerGroups})
 	if c.Session != 0 {
-		return true, lease.Attach(tx, c.Session, r.table, r.prefix+c.Key)
+		return true, lease.Attach(tx, c.Session, r.Table, r.prefix+c.Key)
 	}
 	return true, nil
 }
 
-// readAmounts returns the amounts under some keys. Path is "key", "range" or "index".
-type readAmounts struct {
+// ReadAmounts returns the amounts under some keys. Path is "key", "range" or "index".
+type ReadAmounts struct {
 	Path string
 	Keys []string
 }
 
-func (q readAmounts) Read(view *quorate.View) (map[string]int64, error) {
-	r, rows := releaseOf(view), make(map[string]ledgerRow)
+// Read implements quorate.Query.
+func (q ReadAmounts) Read(view *quorate.View) (map[string]int64, error) {
+	r, rows := ReleaseOf(view), make(map[string]LedgerRow)
 	switch q.Path {
 	case "range":
-		maps.Insert(rows, r.table.Range(view))
+		maps.Insert(rows, r.Table.Range(view))
 	case "index":
 		for group := range int64(ledgerGroups) {
-			maps.Insert(rows, r.index.Range(view, quorate.Equal(group+r.indexShift)))
+			maps.Insert(rows, r.Index.Range(view, quorate.Equal(group+r.indexShift)))
 		}
 	}
 	amounts := make(map[string]int64)
 	for _, key := range q.Keys {
 		row, found := rows[r.prefix+key]
 		if q.Path == "key" {
-			row, found = r.table.Get(view, r.prefix+key)
+			row, found = r.Table.Get(view, r.prefix+key)
 		}
 		if found {
 			amounts[key] = row.Stored - r.offset

@@ -10,38 +10,41 @@ import (
 var probeRows = quorate.NewTable[int64, string]("probe")
 
 const (
-	// coldRows is enough for one call of each probe, and for the calls that are repeated.
-	coldRows = 40
+	// ColdRows is enough for one call of each probe, and for the calls that are repeated.
+	ColdRows = 40
 	// coldRowBytes is more than a block of Pebble, so reading one row brings no other into the cache.
 	coldRowBytes = 5 << 10
 )
 
-// storeColdRows stores the rows from 1 to coldRows.
-type storeColdRows struct{}
+// StoreColdRows stores the rows from 1 to ColdRows.
+type StoreColdRows struct{}
 
-func (storeColdRows) Apply(tx *quorate.Tx) (bool, error) {
-	for row := range int64(coldRows) {
+// Apply implements quorate.Command.
+func (StoreColdRows) Apply(tx *quorate.Tx) (bool, error) {
+	for row := range int64(ColdRows) {
 		probeRows.Put(tx, 1+row, strings.Repeat("c", coldRowBytes))
 	}
 	return true, nil
 }
 
-// readProbe reads a row.
-type readProbe struct{ Row int64 }
+// ReadProbe reads a row.
+type ReadProbe struct{ Row int64 }
 
-func (p readProbe) Read(view *quorate.View) (bool, error) {
+// Read implements quorate.Query.
+func (p ReadProbe) Read(view *quorate.View) (bool, error) {
 	_, found := probeRows.Get(view, p.Row)
 	return found, nil
 }
 
-// writeProbe reads a row, and writes row 0.
-type writeProbe struct {
+// WriteProbe reads a row, and writes row 0.
+type WriteProbe struct {
 	Row   int64
 	Value string
 }
 
-func (p writeProbe) Apply(tx *quorate.Tx) (bool, error) {
-	found, err := readProbe{p.Row}.Read(&tx.View)
+// Apply implements quorate.Command.
+func (p WriteProbe) Apply(tx *quorate.Tx) (bool, error) {
+	found, err := ReadProbe{p.Row}.Read(&tx.View)
 	probeRows.Put(tx, 0, p.Value)
 	return found, err
 }

@@ -11,41 +11,41 @@ import (
 	"github.com/quorate/quorate/lease"
 )
 
-// service is the kv service, plus its commands once more with marks, and leases. Its commands do
+// Newer is the kv service, plus its commands once more with marks, and leases. Its commands do
 // what a service may do: they take time, and no two executions write the same.
-var service = quorate.Define("sim", append(slices.Clone(shared), notes, quorate.Write[notedInc]("SIM.INC", ""), quorate.Write[heldCommand]("SIM.HELDIN", ""),
-	lease.Service, quorate.Read[entryDeleted]("SIM.DELETED", ""))...)
+var Newer = quorate.Define("sim", append(slices.Clone(shared), notes, quorate.Write[NotedInc]("SIM.INC", ""), quorate.Write[HeldCommand]("SIM.HELDIN", ""),
+	lease.Service, quorate.Read[EntryDeleted]("SIM.DELETED", ""))...)
 
-// olderService is the release before it, which lacks a table, an operation, an argument and package lease.
-var olderService = quorate.Define("sim", append(slices.Clone(shared), quorate.Write[inc]("SIM.INC", ""))...)
+// Older is the release before it, which lacks a table, an operation, an argument and package lease.
+var Older = quorate.Define("sim", append(slices.Clone(shared), quorate.Write[inc]("SIM.INC", ""))...)
 
 // shared is the part that both releases have.
 var shared = []quorate.Part{
-	kv.Service, markTable, noise, leases, accounts, receipts, probeRows, queuedItems, itemFates,
-	quorate.Write[put]("SIM.PUT", ""),
-	quorate.Write[del]("SIM.DELETE", ""),
-	quorate.Write[cas]("SIM.CAS", ""),
-	quorate.Write[hang]("SIM.HANG", ""),
-	quorate.Read[marks]("SIM.MARKS", ""),
-	quorate.Watch(markTable, "SIM.WATCH", ""),
-	quorate.Write[hold]("SIM.HOLD", ""),
-	quorate.Read[held]("SIM.HELD", ""),
-	quorate.Write[writeProbe]("SIM.PROBE", ""),
-	quorate.Read[readProbe]("SIM.PEEK", ""),
-	quorate.Write[storeColdRows]("SIM.COLD", ""),
-	quorate.Write[enqueue]("SIM.ENQUEUE", ""),
-	quorate.Write[dequeue]("SIM.DEQUEUE", ""),
+	kv.Service, MarkTable, noise, leases, Accounts, Receipts, probeRows, queuedItems, ItemFates,
+	quorate.Write[Put]("SIM.PUT", ""),
+	quorate.Write[Del]("SIM.DELETE", ""),
+	quorate.Write[Cas]("SIM.CAS", ""),
+	quorate.Write[Hang]("SIM.HANG", ""),
+	quorate.Read[Marks]("SIM.MARKS", ""),
+	quorate.Watch(MarkTable, "SIM.WATCH", ""),
+	quorate.Write[Hold]("SIM.HOLD", ""),
+	quorate.Read[Held]("SIM.HELD", ""),
+	quorate.Write[WriteProbe]("SIM.PROBE", ""),
+	quorate.Read[ReadProbe]("SIM.PEEK", ""),
+	quorate.Write[StoreColdRows]("SIM.COLD", ""),
+	quorate.Write[Enqueue]("SIM.ENQUEUE", ""),
+	quorate.Write[Dequeue]("SIM.DEQUEUE", ""),
 }
 
-// markName is the name of markTable.
-const markName = "mark"
+// MarkName is the name of MarkTable.
+const MarkName = "mark"
 
 var (
-	// markTable holds the marks: the revisions at which each operation took effect, by its token.
-	markTable = quorate.NewTable[int64, []uint64](markName)
+	// MarkTable holds the marks: the revisions at which each operation took effect, by its token.
+	MarkTable = quorate.NewTable[int64, []uint64](MarkName)
 	// noise is one row that no two executions write alike.
 	noise = quorate.NewTable[string, random]("noise")
-	// notes holds the notes of notedInc, by token. Nodes with the older release store them without
+	// notes holds the notes of NotedInc, by token. Nodes with the older release store them without
 	// knowing the table.
 	notes = quorate.NewTable[int64, string]("note")
 )
@@ -57,20 +57,23 @@ type random struct {
 
 // The commands of clients. Token identifies the operation, Takes is how long it runs.
 type (
-	put struct {
+	// Put is kv.Put with a mark.
+	Put struct {
 		Key   kv.Key
 		Value quorate.Value
 		Token int64
 		Takes time.Duration
 	}
-	cas struct {
+	// Cas is kv.Cas with a mark.
+	Cas struct {
 		Key    kv.Key
 		Value  quorate.Value
 		Token  int64
 		Takes  time.Duration
 		Expect *quorate.Value
 	}
-	del struct {
+	// Del is kv.Delete with a mark.
+	Del struct {
 		Key   kv.Key
 		Token int64
 		Takes time.Duration
@@ -80,8 +83,8 @@ type (
 		By, Token int64
 		Takes     time.Duration
 	}
-	// notedInc is inc with a note.
-	notedInc struct {
+	// NotedInc is inc with a note.
+	NotedInc struct {
 		Key       kv.Key
 		By, Token int64
 		Takes     time.Duration
@@ -89,15 +92,18 @@ type (
 	}
 )
 
-func (c put) Apply(tx *quorate.Tx) (quorate.Value, error) {
+// Apply implements quorate.Command.
+func (c Put) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	return apply(tx, c.Token, c.Takes, kv.Put{Key: c.Key, Value: c.Value})
 }
 
-func (c cas) Apply(tx *quorate.Tx) (quorate.Value, error) {
+// Apply implements quorate.Command.
+func (c Cas) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	return apply(tx, c.Token, c.Takes, kv.Cas{Key: c.Key, Value: c.Value, Expect: c.Expect})
 }
 
-func (c del) Apply(tx *quorate.Tx) (bool, error) {
+// Apply implements quorate.Command.
+func (c Del) Apply(tx *quorate.Tx) (bool, error) {
 	return apply(tx, c.Token, c.Takes, kv.Delete{Key: c.Key})
 }
 
@@ -105,7 +111,8 @@ func (c inc) Apply(tx *quorate.Tx) (int64, error) {
 	return apply(tx, c.Token, c.Takes, kv.Inc{Key: c.Key, By: &c.By})
 }
 
-func (c notedInc) Apply(tx *quorate.Tx) (int64, error) {
+// Apply implements quorate.Command.
+func (c NotedInc) Apply(tx *quorate.Tx) (int64, error) {
 	if c.Note != nil {
 		notes.Put(tx, c.Token, *c.Note)
 	}
@@ -124,38 +131,41 @@ func apply[R any](tx *quorate.Tx, token int64, takes time.Duration, command quor
 
 // addMark records in the state that an operation took effect. Each time it appends the revision.
 func addMark(tx *quorate.Tx, token int64) {
-	revisions, _ := markTable.Get(tx, token)
-	markTable.Put(tx, token, append(revisions, tx.Revision()))
+	revisions, _ := MarkTable.Get(tx, token)
+	MarkTable.Put(tx, token, append(revisions, tx.Revision()))
 	// A second execution would write something else, and the nodes would diverge.
 	noise.Put(tx, "", random{rand.Uint64(), time.Now()})
 }
 
-// marks returns the revisions at which operations took effect, by token.
-type marks struct{}
+// Marks returns the revisions at which operations took effect, by token.
+type Marks struct{}
 
-func (marks) Read(view *quorate.View) (map[int64][]uint64, error) {
-	return maps.Collect(markTable.Range(view)), nil
+// Read implements quorate.Query.
+func (Marks) Read(view *quorate.View) (map[int64][]uint64, error) {
+	return maps.Collect(MarkTable.Range(view)), nil
 }
 
-// hang is a command that does not return before a certain time. With Reads it uses the state
+// Hang is a command that does not return before a certain time. With Reads it uses the state
 // meanwhile.
-type hang struct {
+type Hang struct {
 	Token int64
 	Until time.Time
 	Reads bool
 }
 
-func (h hang) Apply(tx *quorate.Tx) (bool, error) {
+// Apply implements quorate.Command.
+func (h Hang) Apply(tx *quorate.Tx) (bool, error) {
 	for addMark(tx, h.Token); time.Now().Before(h.Until); time.Sleep(100 * time.Millisecond) {
 		if h.Reads {
-			markTable.Get(tx, h.Token)
+			MarkTable.Get(tx, h.Token)
 		}
 	}
 	return true, nil
 }
 
-func mustCall(operation any, options ...quorate.Option) quorate.Call {
-	call, err := service.Call(operation, options...)
+// MustCall returns the call of an operation of the newer release. It panics if that is invalid.
+func MustCall(operation any, options ...quorate.Option) quorate.Call {
+	call, err := Newer.Call(operation, options...)
 	if err != nil {
 		panic(err) // a bug of the simulator
 	}

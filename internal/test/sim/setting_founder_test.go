@@ -7,11 +7,11 @@ import (
 )
 
 // The cluster grows from n0, which keeps Config.Alone in its command, even on a new disk.
-var _ = register(feature{
-	name: "founder", class: classSetting, nodesMin: 2,
-	configure: func(l *process, config *server.Config) {
-		p := l.machine
-		if p.index == 0 && (p.starts == 1 || canHearCluster(p)) {
+var _ = Register(Feature{
+	Name: "founder", Class: ClassSetting, NodesMin: 2,
+	Configure: func(l *Process, config *server.Config) {
+		p := l.Machine
+		if p.Index == 0 && (p.Starts == 1 || canHearCluster(p)) {
 			config.Node.Alone, config.Node.Join = true, nil
 		}
 	},
@@ -19,11 +19,11 @@ var _ = register(feature{
 
 // canHearCluster reports whether the other members have had time to miss a node, and can reach its address. Otherwise a
 // founder without its disk cannot know of its cluster, and the operator must give it Config.Join.
-func canHearCluster(p *machine) bool {
-	w := p.sim
-	o := w.observed()
-	members, _ := w.newestConfiguration()
-	return !w.restored.Load() && p.address == addr(p.index) && w.nodesIn(members, p) > 0 &&
-		o.processes[p.index] == nil && o.now-o.changed > 3*time.Second && o.condition == w.condition() &&
-		o.leader != nil && o.slowest == 0 && o.stalled == 0 && o.isConnected(o.voters|1<<p.index)
+func canHearCluster(p *Machine) bool {
+	w := p.World
+	o := w.Observed()
+	members, _ := w.NewestConfiguration()
+	return !w.Restored.Load() && p.Address == Addr(p.Index) && w.NodesIn(members, p) > 0 &&
+		o.Processes[p.Index] == nil && o.Now-o.Changed > 3*time.Second && o.Condition == w.Condition() &&
+		o.Leader != nil && o.Slowest == 0 && o.Stalled == 0 && o.IsConnected(o.Voters|1<<p.Index)
 }

@@ -7,52 +7,52 @@ import (
 	"github.com/quorate/quorate/server"
 )
 
-var _ = register(feature{
-	name: "silent-ports", class: classSetting,
-	configure: func(l *process, _ *server.Config) {
-		for i := range machinesMax {
-			l.machine.sim.net.Silence(host(i))
+var _ = Register(Feature{
+	Name: "silent-ports", Class: ClassSetting,
+	Configure: func(l *Process, _ *server.Config) {
+		for i := range MachinesMax {
+			l.Machine.World.Net.Silence(Host(i))
 		}
 	},
 })
 
 // syncTimes holds how long a sync takes on each machine without a fault.
-type syncTimes [machinesMax]time.Duration
+type syncTimes [MachinesMax]time.Duration
 
-var _ = register(feature{
-	name: "unequal-disks", class: classSetting,
-	draw: func(_ *plan, r *rand.Rand) any {
+var _ = Register(Feature{
+	Name: "unequal-disks", Class: ClassSetting,
+	Draw: func(_ *Plan, r *rand.Rand) any {
 		var all syncTimes
 		for i := range all {
-			all[i] = usualSyncMax / pick[time.Duration](r, 1, 2, 2, 4)
+			all[i] = UsualSyncMax / Pick[time.Duration](r, 1, 2, 2, 4)
 		}
 		return all
 	},
-	prepare: func(a *actor) {
-		for i, p := range a.machines {
-			p.hardware.usualSync.Store(int64(settingOf[syncTimes](a.plan, "unequal-disks")[i]))
+	Prepare: func(a *Actor) {
+		for i, p := range a.Machines {
+			p.Hardware.UsualSync.Store(int64(SettingOf[syncTimes](a.Plan, "unequal-disks")[i]))
 		}
 	},
 })
 
-var _ = register(feature{
-	name: "retransmissions", class: classSetting, nodesMin: 2,
-	draw: func(p *plan, r *rand.Rand) any {
+var _ = Register(Feature{
+	Name: "retransmissions", Class: ClassSetting, NodesMin: 2,
+	Draw: func(p *Plan, r *rand.Rand) any {
 		p.Links.Stalls, p.Links.Stall = 1+r.IntN(10), p.ElectionTimeout/5
 		return p.Links
 	},
 })
 
 // Long faults of other features then make a standby replace a voter.
-var _ = register(feature{
-	name: "quick-replacement", class: classSetting,
-	draw: func(p *plan, r *rand.Rand) any {
-		p.ReplaceAfter = pick(r, 5*time.Second, 15*time.Second)
+var _ = Register(Feature{
+	Name: "quick-replacement", Class: ClassSetting,
+	Draw: func(p *Plan, r *rand.Rand) any {
+		p.ReplaceAfter = Pick(r, 5*time.Second, 15*time.Second)
 		return p.ReplaceAfter
 	},
 })
 
-var _ = register(feature{
-	name: "locked-store", class: classSetting, needs: "scheduled-backups",
-	prepare: func(a *actor) { stateOf[backupFiles](a.simulation).locked.Store(new(a.activate)) },
+var _ = Register(Feature{
+	Name: "locked-store", Class: ClassSetting, Needs: "scheduled-backups",
+	Prepare: func(a *Actor) { StateOf[BackupFiles](a.World).Locked.Store(new(a.Activate)) },
 })

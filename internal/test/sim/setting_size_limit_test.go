@@ -8,12 +8,12 @@ import (
 )
 
 // The workload large-values then stores values just below the limit. The old release of an upgrade has the default.
-var _ = register(feature{
-	name: "size-limit", class: classSetting,
-	draw: func(p *plan, _ *rand.Rand) any { return p.sizeLimit() },
-	configure: func(l *process, config *server.Config) {
-		if l.levelMax >= level.LargeRows {
-			config.Node.ArgsBytesMax = l.machine.sim.plan.sizeLimit()
+var _ = Register(Feature{
+	Name: "size-limit", Class: ClassSetting,
+	Draw: func(p *Plan, _ *rand.Rand) any { return p.SizeLimit() },
+	Configure: func(l *Process, config *server.Config) {
+		if l.LevelMax >= level.LargeRows {
+			config.Node.ArgsBytesMax = l.Machine.World.Plan.SizeLimit()
 		}
 	},
 })

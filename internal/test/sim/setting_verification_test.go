@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-var _ = register(feature{
-	name: "verification", class: classSetting,
-	draw: func(p *plan, r *rand.Rand) any {
-		p.Verification = verificationPlan{
-			Interval:       pick(r, 2*time.Second, 5*time.Second, 5*time.Second, 20*time.Second, 0),
-			BytesPerSecond: pick[int64](r, 256<<10, 0, 0, 64<<20),
+var _ = Register(Feature{
+	Name: "verification", Class: ClassSetting,
+	Draw: func(p *Plan, r *rand.Rand) any {
+		p.Verification = Verification{
+			Interval:       Pick(r, 2*time.Second, 5*time.Second, 5*time.Second, 20*time.Second, 0),
+			BytesPerSecond: Pick[int64](r, 256<<10, 0, 0, 64<<20),
 		}
 		return p.Verification
 	},

@@ -28,19 +28,19 @@ type slot struct {
 	operations int
 	unknown    int
 	// seen is the last known value, which cas expects.
-	seen content
+	seen Content
 }
 
 // unknownMax is how many operations of unknown outcome a key may have before it is replaced. Each
 // of them may take effect at any later time.
 const unknownMax = 3
 
-func newKeyring(l load) *keyring {
+func newKeyring(l Load) *keyring {
 	return &keyring{limit: l.KeyOps, slots: make([]slot, l.Keys)}
 }
 
 // next returns a key for one more operation, and its last known value.
-func (k *keyring) next(i int) (key string, seen content) {
+func (k *keyring) next(i int) (key string, seen Content) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s := &k.slots[i]
@@ -56,7 +56,7 @@ func (k *keyring) name(i int) string {
 }
 
 // update records the value that an operation showed.
-func (k *keyring) update(o *operation) {
+func (k *keyring) update(o *Operation) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for i := range k.slots {
@@ -64,9 +64,9 @@ func (k *keyring) update(o *operation) {
 			continue
 		}
 		switch {
-		case o.Outcome == unknown && o.writes():
+		case o.Outcome == Unknown && o.Writes():
 			k.slots[i].unknown++
-		case o.Outcome != answered:
+		case o.Outcome != Answered:
 		case o.Answer.Code == "" && o.Name != "delete":
 			k.slots[i].seen = o.Answer.Value
 		case o.Answer.Code == quorate.CodeConflict:
@@ -88,12 +88,12 @@ func (k *keyring) names() []string {
 	return names
 }
 
-// clients call until they are told to stop.
-type clients struct {
-	sim  *simulation
+// Clients call until they are told to stop.
+type Clients struct {
+	sim  *World
 	ring *keyring
-	// tokens makes every write of a run unique.
-	tokens atomic.Int64
+	// Tokens makes every write of a run unique.
+	Tokens atomic.Int64
 	// count is the number of clients.
 	count atomic.Int64
 	quit  context.Context
@@ -102,67 +102,67 @@ type clients struct {
 
 // client is one client: one goroutine with one call at a time, except for duplicates.
 type client struct {
-	*clients
+	*Clients
 	number int
 	route  route
 	random *rand.Rand
 	// answeredCalls holds answered operations with an id, to be repeated later.
-	answeredCalls []*operation
+	answeredCalls []*Operation
 	made          int
 }
 
-// clientsOf returns the clients of a run. They can be used once newCoreWorkloads has returned.
-func clientsOf(w *simulation) *clients { return stateOf[clients](w) }
+// ClientsOf returns the clients of a run. They can be used once NewCoreWorkloads has returned.
+func ClientsOf(w *World) *Clients { return StateOf[Clients](w) }
 
-func (c *clients) start() {
-	for range c.sim.plan.Load.Clients {
+func (c *Clients) start() {
+	for range c.sim.Plan.Load.Clients {
 		one := c.client()
-		one.route = routeOf(c.sim.plan, one.number)
+		one.route = routeOf(c.sim.Plan, one.number)
 		c.calls.Go(one.run)
 	}
 }
 
 // client returns a new client.
-func (c *clients) client() *client {
+func (c *Clients) client() *client {
 	i := int(c.count.Add(1))
-	return &client{clients: c, number: i, random: source(c.sim.plan.Seed, fmt.Sprintf("client %d", i))}
+	return &client{Clients: c, number: i, random: Source(c.sim.Plan.Seed, fmt.Sprintf("client %d", i))}
 }
 
-// executeFor makes a node, which should lead, execute a command for the given time.
-func (c *clients) executeFor(node int, takes time.Duration) {
+// ExecuteFor makes a node, which should lead, execute a command for the given time.
+func (c *Clients) ExecuteFor(node int, takes time.Duration) {
 	one := c.client()
 	o := one.draw()
-	for !o.writes() {
+	for !o.Writes() {
 		o = one.draw()
 	}
 	o.Takes = takes
 	o.call = callOf(o)
 	one.begin(o)
-	one.attempt(node, []*operation{o})
+	one.attempt(node, []*Operation{o})
 	one.finish(o)
 }
 
-// hang sends a command that does not return before the cluster is closed. It must not be answered
+// Hang sends a command that does not return before the cluster is closed. It must not be answered
 // as if it had.
-func (c *clients) hang(node int, reads bool) {
+func (c *Clients) Hang(node int, reads bool) {
 	one := c.client()
-	o := &operation{Client: one.number, Name: "hang", Token: c.tokens.Add(1), Takes: 2 * c.sim.plan.CallTimeout}
-	o.call = mustCall(hang{o.Token, c.sim.began.Add(c.sim.plan.hangs()), reads})
+	o := &Operation{Client: one.number, Name: "hang", Token: c.Tokens.Add(1), Takes: 2 * c.sim.Plan.CallTimeout}
+	o.call = MustCall(Hang{Token: o.Token, Until: c.sim.Began.Add(c.sim.Plan.Hangs()), Reads: reads})
 	one.begin(o)
-	one.attempt(node, []*operation{o})
-	if o.Outcome == answered {
-		c.sim.fail("answers", "operation %d, which hangs, was answered %+v", o.Number, o.Answer)
+	one.attempt(node, []*Operation{o})
+	if o.Outcome == Answered {
+		c.sim.Fail("answers", "operation %d, which hangs, was answered %+v", o.Number, o.Answer)
 	}
 }
 
 func (c *client) run() {
-	for c.quit.Err() == nil && c.sim.ctx.Err() == nil {
+	for c.quit.Err() == nil && c.sim.Ctx.Err() == nil {
 		c.think()
 		node := c.pickNode()
 		switch n := c.random.IntN(100); {
 		case n < 6 && len(c.answeredCalls) > 0:
 			c.repeatOld(node)
-		case n < 6+c.sim.plan.Load.Slices:
+		case n < 6+c.sim.Plan.Load.Slices:
 			c.slice(node, 2+c.random.IntN(4))
 		default:
 			c.slice(node, 1)
@@ -174,16 +174,16 @@ func (c *client) run() {
 // still. The pause grows with the number of calls: a seed with eager clients would cost as much
 // real time as twenty others.
 func (c *client) think() {
-	pause := c.sim.plan.Load.Think * time.Duration(1+c.made/100)
-	c.sim.sleep(time.Millisecond + time.Duration(c.random.Int64N(int64(pause)+int64(time.Millisecond))))
+	pause := c.sim.Plan.Load.Think * time.Duration(1+c.made/100)
+	c.sim.Sleep(time.Millisecond + time.Duration(c.random.Int64N(int64(pause)+int64(time.Millisecond))))
 }
 
 // pickNode returns a node to call, preferably a running one. It draws one number in any case.
 func (c *client) pickNode() int {
-	n := len(c.sim.machines)
+	n := len(c.sim.Machines)
 	first := c.random.IntN(n)
 	for i := range n {
-		if at := (first + i) % n; c.sim.machines[at].running() != nil {
+		if at := (first + i) % n; c.sim.Machines[at].Running() != nil {
 			return at
 		}
 	}
@@ -192,17 +192,17 @@ func (c *client) pickNode() int {
 
 // slice sends several operations in one call through a node.
 func (c *client) slice(node, count int) {
-	operations := make([]*operation, count)
+	operations := make([]*Operation, count)
 	for i := range operations {
 		operations[i] = c.draw()
 	}
 	// Either all operations of a slice allow stale reads or none.
-	if slices.ContainsFunc(operations, func(o *operation) bool { return o.Stale == 0 }) {
+	if slices.ContainsFunc(operations, func(o *Operation) bool { return o.Stale == 0 }) {
 		for _, o := range operations {
 			o.Stale, o.call.StaleMax = 0, 0
 		}
 	}
-	if count > 1 && operations[0].ID != "" && operations[0].writes() && c.random.IntN(4) == 0 {
+	if count > 1 && operations[0].ID != "" && operations[0].Writes() && c.random.IntN(4) == 0 {
 		operations[count-1] = operations[0] // the same call twice in one slice
 	}
 	double := count == 1 && operations[0].ID != "" && c.random.IntN(8) == 0
@@ -228,21 +228,21 @@ func (c *client) slice(node, count int) {
 }
 
 // draw returns a random operation.
-func (c *client) draw() *operation {
-	r, l := c.random, c.sim.plan.Load
+func (c *client) draw() *Operation {
+	r, l := c.random, c.sim.Plan.Load
 	c.made++
-	o := &operation{Client: c.number}
-	token := c.tokens.Add(1)
-	var seen content
+	o := &Operation{Client: c.number}
+	token := c.Tokens.Add(1)
+	var seen Content
 	o.Key, seen = c.ring.next(r.IntN(l.Keys))
 	switch n := r.IntN(100); {
 	case n < l.Reads:
 		o.Name = "get"
 		if r.IntN(100) < l.Stale && c.route == routeEmbedded { // an age does not include the way to a remote client
-			o.Stale = between(r, time.Millisecond, 2*time.Second)
+			o.Stale = Between(r, time.Millisecond, 2*time.Second)
 		}
 	case n < l.Reads+(100-l.Reads)*4/10:
-		o.Name, o.By, o.Noted = "inc", token, token%3 == 0 && c.sim.plan.mixed()
+		o.Name, o.By, o.Noted = "inc", token, token%3 == 0 && c.sim.Plan.Mixed()
 	case n < l.Reads+(100-l.Reads)*6/10:
 		o.Name, o.Put = "put", c.newValue(token)
 	case n < l.Reads+(100-l.Reads)*9/10:
@@ -253,7 +253,7 @@ func (c *client) draw() *operation {
 	default:
 		o.Name = "delete"
 	}
-	if o.writes() {
+	if o.Writes() {
 		o.Token, o.Takes = token, c.duration()
 		if r.IntN(100) < l.IDs {
 			o.ID = quorate.CallID(fmt.Sprintf("c%d-%d", c.number, c.made))
@@ -267,26 +267,26 @@ func (c *client) draw() *operation {
 // duration returns how long a command runs.
 func (c *client) duration() time.Duration {
 	switch n := c.random.IntN(200); {
-	case !c.sim.plan.Load.Slow || n >= 50:
+	case !c.sim.Plan.Load.Slow || n >= 50:
 		return 0
-	case n == 0 && c.sim.faultsDone.Err() == nil:
-		return time.Duration(c.random.Int64N(int64(commandTimeMax)))
+	case n == 0 && c.sim.FaultsDone.Err() == nil:
+		return time.Duration(c.random.Int64N(int64(CommandTimeMax)))
 	}
-	return time.Duration(c.random.Int64N(int64(commandTimeUsual)))
+	return time.Duration(c.random.Int64N(int64(CommandTimeUsual)))
 }
 
 // newValue returns a value that no other operation stores, mostly an integer, so that inc works on
 // it.
-func (c *client) newValue(token int64) content {
+func (c *client) newValue(token int64) Content {
 	if c.random.IntN(3) > 0 {
-		return content(fmt.Sprintf("i%d", token*1_000_000))
+		return Content(fmt.Sprintf("i%d", token*1_000_000))
 	}
-	return content(fmt.Sprintf("s%d%s", token, strings.Repeat("x", c.random.IntN(c.sim.plan.Load.ValueBytes))))
+	return Content(fmt.Sprintf("s%d%s", token, strings.Repeat("x", c.random.IntN(c.sim.Plan.Load.ValueBytes))))
 }
 
-func (c *client) begin(o *operation) {
-	o.floor = c.sim.replySeen(0)
-	stateOf[history](c.sim).begin(o)
+func (c *client) begin(o *Operation) {
+	o.floor = c.sim.ReplySeen(0)
+	StateOf[History](c.sim).begin(o)
 }
 
 // tries is how often a call of unknown outcome is repeated with its id.
@@ -294,26 +294,26 @@ const tries = 6
 
 // finish repeats an operation with an id through other nodes while its outcome is unknown, and then
 // keeps it for later.
-func (c *client) finish(o *operation) {
+func (c *client) finish(o *Operation) {
 	for range tries {
 		o.mu.Lock()
-		open := o.Outcome == unknown && o.ID != ""
+		open := o.Outcome == Unknown && o.ID != ""
 		o.mu.Unlock()
-		if !open || c.quit.Err() != nil || c.sim.ctx.Err() != nil {
+		if !open || c.quit.Err() != nil || c.sim.Ctx.Err() != nil {
 			break
 		}
 		c.think()
 		// A command that is always abandoned is a fault: each attempt blocks the leader again.
-		if o.Takes >= c.sim.plan.CallTimeout && c.sim.faultsDone.Err() != nil {
+		if o.Takes >= c.sim.Plan.CallTimeout && c.sim.FaultsDone.Err() != nil {
 			break
 		}
-		c.attempt(c.pickNode(), []*operation{o})
+		c.attempt(c.pickNode(), []*Operation{o})
 	}
 	c.ring.update(o)
-	if o.Outcome == answered {
-		c.sim.activateFeature("counters")
+	if o.Outcome == Answered {
+		c.sim.ActivateFeature("counters")
 	}
-	if o.ID != "" && o.Outcome == answered {
+	if o.ID != "" && o.Outcome == Answered {
 		c.answeredCalls = append(c.answeredCalls, o)
 	}
 }
@@ -323,32 +323,32 @@ func (c *client) finish(o *operation) {
 func (c *client) repeatOld(node int) {
 	o := c.answeredCalls[c.random.IntN(len(c.answeredCalls))]
 	if c.random.IntN(3) > 0 {
-		c.attempt(node, []*operation{o})
+		c.attempt(node, []*Operation{o})
 		return
 	}
 	forged := c.draw()
-	token := c.tokens.Add(1)
+	token := c.Tokens.Add(1)
 	forged.Name, forged.By, forged.Token, forged.ID, forged.Put, forged.Expect, forged.Stale = "inc", token, token, o.ID, "", "", 0
 	forged.call = callOf(forged)
 	c.begin(forged)
-	c.attempt(node, []*operation{forged})
-	if forged.Outcome == answered {
-		c.sim.fail("answers", "id %s was accepted for %q although it belongs to %q", o.ID, bridge.Raw(&forged.call).Args, bridge.Raw(&o.call).Args)
+	c.attempt(node, []*Operation{forged})
+	if forged.Outcome == Answered {
+		c.sim.Fail("answers", "id %s was accepted for %q although it belongs to %q", o.ID, bridge.Raw(&forged.call).Args, bridge.Raw(&o.call).Args)
 	}
 }
 
 // attempt sends operations through a node once and records the replies.
-func (c *client) attempt(at int, operations []*operation) {
-	calls, timeout := make([]quorate.Call, len(operations)), c.sim.plan.Load.Timeout
+func (c *client) attempt(at int, operations []*Operation) {
+	calls, timeout := make([]quorate.Call, len(operations)), c.sim.Plan.Load.Timeout
 	for i, o := range operations {
 		calls[i] = o.call
 		timeout += o.Takes
-		if o.Takes > commandTimeUsual {
+		if o.Takes > CommandTimeUsual {
 			// The command may begin at its deadline, and all other writes wait for it.
-			c.sim.disturb(timeout + o.Takes)
+			c.sim.Disturb(timeout + o.Takes)
 		}
 	}
-	floor := c.sim.replySeen(0)
+	floor := c.sim.ReplySeen(0)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	replies, sent, received := c.send(ctx, at, operations, calls)
@@ -364,7 +364,7 @@ func (c *client) attempt(at int, operations []*operation) {
 		}
 		return
 	case len(replies) != len(calls):
-		c.sim.fail("answers", "%d replies to %d calls", len(replies), len(calls))
+		c.sim.Fail("answers", "%d replies to %d calls", len(replies), len(calls))
 		return
 	}
 	newest := uint64(0)
@@ -373,15 +373,15 @@ func (c *client) attempt(at int, operations []*operation) {
 		// Calls without an id take effect in the order of their revisions. The Go client gives each call an id.
 		if o.ID == "" && c.route != routeGoClient && replies[i].Revision > 0 {
 			if replies[i].Revision < newest {
-				c.sim.fail("order", "operation %d took effect at revision %d, before an earlier operation of its slice, at revision %d", o.Number, replies[i].Revision, newest)
+				c.sim.Fail("order", "operation %d took effect at revision %d, before an earlier operation of its slice, at revision %d", o.Number, replies[i].Revision, newest)
 			}
 			newest = replies[i].Revision
 		}
 	}
 }
 
-// retryUnknown draws an operation that runs for a given time, and repeats it as if its first outcome were unknown.
-func (c *clients) retryUnknown(takes time.Duration) {
+// RetryUnknown draws an operation that runs for a given time, and repeats it as if its first outcome were unknown.
+func (c *Clients) RetryUnknown(takes time.Duration) {
 	one := c.client()
 	o := one.draw()
 	o.Takes = takes
@@ -391,38 +391,38 @@ func (c *clients) retryUnknown(takes time.Duration) {
 	c.calls.Go(func() { one.finish(o) })
 }
 
-// readAll reads every key once more through every node.
-func (c *clients) readAll() {
+// ReadAll reads every key once more through every node.
+func (c *Clients) ReadAll() {
 	reader := c.client()
 	for _, key := range c.ring.names() {
-		for _, p := range c.sim.survivors() {
-			if c.sim.ctx.Err() != nil {
+		for _, p := range c.sim.Survivors() {
+			if c.sim.Ctx.Err() != nil {
 				return
 			}
-			o := &operation{Client: reader.number, Name: "get", Key: key}
+			o := &Operation{Client: reader.number, Name: "get", Key: key}
 			o.call = callOf(o)
 			reader.begin(o)
-			reader.attempt(p.index, []*operation{o})
+			reader.attempt(p.Index, []*Operation{o})
 		}
 	}
 }
 
-// readEverywhere reads through each node several times within one round trip.
-func (c *clients) readEverywhere() {
+// ReadEverywhere reads through each node several times within one round trip.
+func (c *Clients) ReadEverywhere() {
 	w := c.sim
 	var reading sync.WaitGroup
 	for range 4 {
-		for _, p := range w.machines {
+		for _, p := range w.Machines {
 			reader := c.client()
-			o := &operation{Client: reader.number, Name: "get"}
+			o := &Operation{Client: reader.number, Name: "get"}
 			o.Key, _ = c.ring.next(0)
 			o.call = callOf(o)
 			reading.Go(func() {
 				reader.begin(o)
-				reader.attempt(p.index, []*operation{o})
+				reader.attempt(p.Index, []*Operation{o})
 			})
 		}
-		w.sleep(w.plan.Links.Delay / 2)
+		w.Sleep(w.Plan.Links.Delay / 2)
 	}
 	reading.Wait()
 }

@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// The workloads of core plans. coreWorkloads starts them, and they activate themselves.
-var _ = []*feature{
-	register(feature{name: "transactions", class: classWorkload}),
-	register(feature{name: "ttls", class: classWorkload}),
-	register(feature{name: "watches", class: classWorkload}),
-	register(feature{name: "waiters", class: classWorkload, draw: func(p *plan, _ *rand.Rand) any {
+// The workloads of core plans. CoreWorkloads starts them, and they activate themselves.
+var _ = []*Feature{
+	Register(Feature{Name: "transactions", Class: ClassWorkload}),
+	Register(Feature{Name: "ttls", Class: ClassWorkload}),
+	Register(Feature{Name: "watches", Class: ClassWorkload}),
+	Register(Feature{Name: "waiters", Class: ClassWorkload, Draw: func(p *Plan, _ *rand.Rand) any {
 		p.Queue = true
 		return nil
 	}}),
-	register(feature{name: "elections", class: classWorkload, draw: func(p *plan, r *rand.Rand) any {
-		p.Locks = pick(r, &lockPlan{1, true, 4 * time.Second}, &lockPlan{1, true, 8 * time.Second}, &lockPlan{2, false, 4 * time.Second})
+	Register(Feature{Name: "elections", Class: ClassWorkload, Draw: func(p *Plan, r *rand.Rand) any {
+		p.Locks = Pick(r, &Locks{Limit: 1, Election: true, TTL: 4 * time.Second}, &Locks{Limit: 1, Election: true, TTL: 8 * time.Second}, &Locks{Limit: 2, Election: false, TTL: 4 * time.Second})
 		return *p.Locks
 	}}),
 }
 
-// coreWorkloads holds the workloads of core plans. A product plan runs those that it has drawn.
-type coreWorkloads struct {
-	sim      *simulation
-	clients  *clients
+// CoreWorkloads holds the workloads of core plans. A product plan runs those that it has drawn.
+type CoreWorkloads struct {
+	sim      *World
+	clients  *Clients
 	leases   *leaseClients
 	bank     *transferClients
 	queue    *queueClients
@@ -32,18 +32,18 @@ type coreWorkloads struct {
 	watchers *watchers
 }
 
-// newCoreWorkloads returns workloads that call until quit ends.
-func newCoreWorkloads(quit context.Context, w *simulation) *coreWorkloads {
-	c := clientsOf(w)
-	c.sim, c.ring, c.quit = w, newKeyring(w.plan.Load), quit
-	return &coreWorkloads{
+// NewCoreWorkloads returns workloads that call until quit ends.
+func NewCoreWorkloads(quit context.Context, w *World) *CoreWorkloads {
+	c := ClientsOf(w)
+	c.sim, c.ring, c.quit = w, newKeyring(w.Plan.Load), quit
+	return &CoreWorkloads{
 		sim: w, clients: c, leases: &leaseClients{sim: w, quit: quit}, bank: &transferClients{sim: w, quit: quit},
 		queue: &queueClients{sim: w, quit: quit}, locks: newLockClients(quit, w), watchers: &watchers{sim: w, stop: func() {}},
 	}
 }
 
-// start starts the workloads and the probes.
-func (all *coreWorkloads) start() {
+// Start starts the workloads and the probes.
+func (all *CoreWorkloads) Start() {
 	all.watchers = startWatchers(all.sim)
 	all.clients.start()
 	all.leases.start()
@@ -53,8 +53,8 @@ func (all *coreWorkloads) start() {
 	startProbes(all.sim)
 }
 
-// finish waits for the last calls after quit has ended.
-func (all *coreWorkloads) finish() {
+// Finish waits for the last calls after quit has ended.
+func (all *CoreWorkloads) Finish() {
 	all.clients.calls.Wait()
 	all.leases.calls.Wait()
 	all.bank.calls.Wait()
@@ -62,8 +62,8 @@ func (all *coreWorkloads) finish() {
 	all.locks.finish()
 }
 
-// check compares what the workloads were told with the final state. It needs simulation.effects.
-func (all *coreWorkloads) check() {
+// Check compares what the workloads were told with the final state. It needs World.Effects.
+func (all *CoreWorkloads) Check() {
 	all.watchers.check()
 	all.bank.check()
 	all.queue.check()

@@ -11,7 +11,7 @@ import (
 )
 
 // Every plan has one client whose history is checked. This workload adds more.
-var _ = register(feature{name: "counters", class: classWorkload, draw: func(p *plan, r *rand.Rand) any {
+var _ = Register(Feature{Name: "counters", Class: ClassWorkload, Draw: func(p *Plan, r *rand.Rand) any {
 	p.Load.Clients, p.Load.Think = 3+r.IntN(4), p.Load.Think/2
 	return p.Load
 }})
@@ -27,21 +27,21 @@ const (
 )
 
 // routeOf returns the route of a client.
-func routeOf(p plan, client int) route {
+func routeOf(p Plan, client int) route {
 	if p.Product == nil {
 		return routeEmbedded
 	}
 	return route((p.Seed + uint64(client)) % uint64(routeCount))
 }
 
-// send sends the calls of some operations on the route of the client. Its results are those of simulation.execute.
-func (c *client) send(ctx context.Context, at int, operations []*operation, calls []quorate.Call) (replies []quorate.Reply, sent, received bool) {
+// send sends the calls of some operations on the route of the client. Its results are those of World.Execute.
+func (c *client) send(ctx context.Context, at int, operations []*Operation, calls []quorate.Call) (replies []quorate.Reply, sent, received bool) {
 	switch c.route {
 	case routeGoClient:
-		return c.sim.programFor("counters").client.Execute(ctx, calls), true, true
+		return c.sim.ProgramFor("counters").Client.Execute(ctx, calls), true, true
 	case routeHTTP:
 		for _, o := range operations {
-			reply, err := post(ctx, c.sim.programFor("counters"), at, o)
+			reply, err := post(ctx, c.sim.ProgramFor("counters"), at, o)
 			if err != nil {
 				reply.Err = &quorate.Error{Code: quorate.CodeUnavailable, Message: err.Error(), OutcomeUnknown: true}
 			}
@@ -49,16 +49,16 @@ func (c *client) send(ctx context.Context, at int, operations []*operation, call
 		}
 		return replies, true, true
 	}
-	return c.sim.execute(ctx, at, calls)
+	return c.sim.Execute(ctx, at, calls)
 }
 
 // post sends an operation over HTTP. It returns an error if there is no response.
-func post(ctx context.Context, g *program, at int, o *operation) (reply quorate.Reply, err error) {
+func post(ctx context.Context, g *Program, at int, o *Operation) (reply quorate.Reply, err error) {
 	body, err := json.Marshal(jsonArguments(o))
 	if err != nil {
 		return reply, err
 	}
-	response, err := g.request(ctx, at, http.MethodPost, "/v1/"+o.call.Name, body, o.ID)
+	response, err := g.Request(ctx, at, http.MethodPost, "/v1/"+o.call.Name, body, o.ID)
 	if err != nil {
 		return reply, err
 	}
@@ -73,7 +73,7 @@ func post(ctx context.Context, g *program, at int, o *operation) (reply quorate.
 		return reply, err
 	}
 	if result.Code == quorate.CodeInvalid {
-		g.sim.fail("answers", "the HTTP API refuses %s: %s", body, result.Error)
+		g.World.Fail("answers", "the HTTP API refuses %s: %s", body, result.Error)
 	}
 	if response.StatusCode != http.StatusOK {
 		return quorate.Reply{Err: &quorate.Error{Code: result.Code, Message: result.Error, OutcomeUnknown: result.Outcome == "unknown"}}, nil
@@ -90,9 +90,9 @@ func post(ctx context.Context, g *program, at int, o *operation) (reply quorate.
 	return reply, nil
 }
 
-func jsonArguments(o *operation) map[string]any {
+func jsonArguments(o *Operation) map[string]any {
 	arguments := map[string]any{"key": o.Key}
-	if o.writes() {
+	if o.Writes() {
 		arguments["token"], arguments["takes"] = o.Token, o.Takes.String()
 	}
 	if o.Name == "inc" {

@@ -18,7 +18,7 @@ const lockName = "lock"
 // lockClients use package lease: two more contenders than may hold the lock, an observer of an election, and a process
 // that abandons its sessions. Their clocks are the true one.
 type lockClients struct {
-	sim  *simulation
+	sim  *World
 	quit context.Context
 	// late ends when a check fails, or when all should have ended after quit.
 	late    context.Context
@@ -48,21 +48,21 @@ type claim struct {
 	hold        *lease.Hold
 }
 
-func newLockClients(quit context.Context, w *simulation) *lockClients {
+func newLockClients(quit context.Context, w *World) *lockClients {
 	c := &lockClients{sim: w, quit: quit}
-	c.late, c.giveUp = context.WithCancel(w.ctx)
+	c.late, c.giveUp = context.WithCancel(w.Ctx)
 	return c
 }
 
 func (c *lockClients) start() {
-	p := c.sim.plan
+	p := c.sim.Plan
 	if p.Locks == nil {
 		return
 	}
 	for i := range p.Locks.Limit + 2 {
-		c.calls.Go(func() { c.contend(i, source(p.Seed, fmt.Sprint("contender ", i))) })
+		c.calls.Go(func() { c.contend(i, Source(p.Seed, fmt.Sprint("contender ", i))) })
 	}
-	c.calls.Go(func() { c.abandonSessions(source(p.Seed, "abandoner")) })
+	c.calls.Go(func() { c.abandonSessions(Source(p.Seed, "abandoner")) })
 	if p.Locks.Election {
 		c.watcher.Go(c.observe)
 	}
@@ -74,10 +74,10 @@ func (c *lockClients) contend(number int, random *rand.Rand) {
 	var current *claim // guarded by c.mu
 	var session *lease.Session
 	var k *sessionLink
-	for round := 0; c.quit.Err() == nil && w.ctx.Err() == nil; round++ {
-		w.sleep(time.Millisecond + time.Duration(random.Int64N(int64(500*time.Millisecond))))
+	for round := 0; c.quit.Err() == nil && w.Ctx.Err() == nil; round++ {
+		w.Sleep(time.Millisecond + time.Duration(random.Int64N(int64(500*time.Millisecond))))
 		if session != nil && session.Err() != nil {
-			_ = session.Close(canceled()) // it has expired
+			_ = session.Close(Canceled()) // it has expired
 			session = nil
 		}
 		if session == nil {
@@ -86,7 +86,7 @@ func (c *lockClients) contend(number int, random *rand.Rand) {
 			session, _ = lease.Keep(c.quit, k, k.ttl) // the next round tries again
 			continue
 		}
-		one := &claim{value: fmt.Sprint(number, "/", round), first: w.replySeen(0)}
+		one := &claim{value: fmt.Sprint(number, "/", round), first: w.ReplySeen(0)}
 		c.mu.Lock()
 		current = one
 		for _, other := range c.granted {
@@ -107,8 +107,8 @@ func (c *lockClients) contend(number int, random *rand.Rand) {
 
 // acquire returns a hold or nil. One caller in five gives up soon.
 func (c *lockClients) acquire(session *lease.Session, value string, random *rand.Rand) (hold *lease.Hold) {
-	ctx, p := c.quit, c.sim.plan.Locks
-	if patience := between(random, time.Millisecond, time.Second); random.IntN(5) == 0 {
+	ctx, p := c.quit, c.sim.Plan.Locks
+	if patience := Between(random, time.Millisecond, time.Second); random.IntN(5) == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
@@ -128,21 +128,21 @@ func (c *lockClients) acquire(session *lease.Session, value string, random *rand
 		hold, err = session.Lock(ctx, lockName)
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, lease.ErrEnded) {
-		c.sim.fail("lock-error", "claim %s has failed: %v", value, err)
+		c.sim.Fail("lock-error", "claim %s has failed: %v", value, err)
 	}
 	return hold
 }
 
 // use holds the lock for a while. One holder in six is cut off from the cluster, for about as long as its session lives.
 func (c *lockClients) use(hold *lease.Hold, k *sessionLink, random *rand.Rand) {
-	sleep(c.quit, time.Duration(random.Int64N(int64(time.Duration(c.sim.plan.Locks.Limit)*2*time.Second))))
+	Sleep(c.quit, time.Duration(random.Int64N(int64(time.Duration(c.sim.Plan.Locks.Limit)*2*time.Second))))
 	if cutFor := k.ttl/2 + time.Duration(random.Int64N(int64(k.ttl+time.Second))); random.IntN(6) == 0 {
 		k.setCut(true)
-		sleep(c.quit, cutFor)
+		Sleep(c.quit, cutFor)
 		k.setCut(false)
 	}
 	if err := hold.Release(c.late); err != nil && c.late.Err() == nil {
-		c.sim.fail("lock-error", "the release of token %d has failed: %v", hold.Token(), err)
+		c.sim.Fail("lock-error", "the release of token %d has failed: %v", hold.Token(), err)
 	}
 }
 
@@ -166,10 +166,10 @@ func (c *lockClients) noteGrant(one *claim, hold *lease.Hold) {
 	w, token := c.sim, hold.Token()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w.stats.countSessions(1, 0)
-	w.activateFeature("elections")
+	w.Stats.CountSessions(1, 0)
+	w.ActivateFeature("elections")
 	if token <= one.floor {
-		w.fail("lock-token", "claim %s has the token %d, and began after token %d was granted", one.value, token, one.floor)
+		w.Fail("lock-token", "claim %s has the token %d, and began after token %d was granted", one.value, token, one.floor)
 	}
 	var holders []uint64
 	for _, other := range c.granted {
@@ -177,15 +177,15 @@ func (c *lockClients) noteGrant(one *claim, hold *lease.Hold) {
 		if other.hold.Context().Err() == nil {
 			holders = append(holders, its)
 		}
-		if its == token || its > token && w.plan.Locks.Limit == 1 && hold.Context().Err() == nil {
-			w.fail("lock-token", "claim %s holds the lock with the token %d after token %d", one.value, token, its)
+		if its == token || its > token && w.Plan.Locks.Limit == 1 && hold.Context().Err() == nil {
+			w.Fail("lock-token", "claim %s holds the lock with the token %d after token %d", one.value, token, its)
 		}
 		if one.last < other.first && its < token || other.last < one.first && token < its {
-			w.fail("lock-order", "the claim of the revisions %d to %d has the token %d, and that of %d to %d has %d", one.first, one.last, token, other.first, other.last, its)
+			w.Fail("lock-order", "the claim of the revisions %d to %d has the token %d, and that of %d to %d has %d", one.first, one.last, token, other.first, other.last, its)
 		}
 	}
-	if len(holders) >= w.plan.Locks.Limit && hold.Context().Err() == nil {
-		w.fail("lock-holders", "token %d holds the lock while the contexts of %d have not ended", token, holders)
+	if len(holders) >= w.Plan.Locks.Limit && hold.Context().Err() == nil {
+		w.Fail("lock-holders", "token %d holds the lock while the contexts of %d have not ended", token, holders)
 	}
 	one.hold = hold
 	c.granted = append(c.granted, one)
@@ -195,9 +195,9 @@ func (c *lockClients) noteGrant(one *claim, hold *lease.Hold) {
 func (c *lockClients) observe() {
 	w := c.sim
 	var newest uint64
-	for leader, err := range lease.Observe(c.late, newSessionLink(w, source(w.plan.Seed, "observer")), lockName) {
+	for leader, err := range lease.Observe(c.late, newSessionLink(w, Source(w.Plan.Seed, "observer")), lockName) {
 		if err != nil && c.late.Err() == nil || leader.Token != 0 && leader.Token <= newest {
-			w.fail("observer", "after token %d the observer gets %+v, %v", newest, leader, err)
+			w.Fail("observer", "after token %d the observer gets %+v, %v", newest, leader, err)
 		}
 		newest = max(newest, leader.Token)
 		if err == nil {
@@ -214,23 +214,23 @@ func (c *lockClients) finish() {
 	w := c.sim
 	defer c.watcher.Wait()
 	defer c.giveUp()
-	if w.plan.Locks == nil {
+	if w.Plan.Locks == nil {
 		return
 	}
-	defer time.AfterFunc(2*releaseTransferMax, c.giveUp).Stop()
+	defer time.AfterFunc(2*ReleaseTransferMax, c.giveUp).Stop()
 	c.calls.Wait()
-	if w.newerNode(0) != nil {
+	if w.NewerNode(0) != nil {
 		c.awaitFreeLock()
 	}
 	for _, session := range c.open {
-		_ = session.Close(w.ctx) // or else it expires
+		_ = session.Close(w.Ctx) // or else it expires
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, leader := range c.observed {
 		for _, one := range c.granted {
 			if (one.hold.Token() == leader.Token) != (one.value == leader.Value) {
-				w.fail("observer", "the observer has seen %+v, and claim %s had the token %d", leader, one.value, one.hold.Token())
+				w.Fail("observer", "the observer has seen %+v, and claim %s had the token %d", leader, one.value, one.hold.Token())
 			}
 		}
 	}
@@ -238,21 +238,21 @@ func (c *lockClients) finish() {
 
 func (c *lockClients) awaitFreeLock() {
 	w := c.sim
-	k := newSessionLink(w, source(w.plan.Seed, "inspector"))
+	k := newSessionLink(w, Source(w.Plan.Seed, "inspector"))
 	roster, err := quorate.Ask(c.late, k, lease.Holders{Name: lockName})
 	for ; err != nil || len(roster.Holders) > 0; roster, err = quorate.Ask(c.late, k, lease.Holders{Name: lockName}) {
-		w.sleep(200 * time.Millisecond)
+		w.Sleep(200 * time.Millisecond)
 		if c.late.Err() != nil {
 			c.failLate("lock-orphan", "all have released the lock or given up, and it has the holders %+v, %v", roster.Holders, err)
 			return
 		}
 	}
-	for w.plan.Locks.Election && !c.observesNoLeader() {
+	for w.Plan.Locks.Election && !c.observesNoLeader() {
 		if c.late.Err() != nil {
 			c.failLate("observer", "the observer does not learn that there is no leader")
 			return
 		}
-		w.sleep(200 * time.Millisecond)
+		w.Sleep(200 * time.Millisecond)
 	}
 }
 
@@ -264,7 +264,7 @@ func (c *lockClients) observesNoLeader() bool {
 
 // failLate fails a check after late has ended, unless another check has ended it, or no node with package lease is left.
 func (c *lockClients) failLate(check, format string, args ...any) {
-	if c.sim.ctx.Err() == nil && c.sim.newerNode(0) != nil {
-		c.sim.fail(check, format+": %q", append(args, c.sim.statuses())...)
+	if c.sim.Ctx.Err() == nil && c.sim.NewerNode(0) != nil {
+		c.sim.Fail(check, format+": %q", append(args, c.sim.Statuses())...)
 	}
 }

@@ -36,44 +36,44 @@ const twoRetries = 2500 * time.Millisecond
 // triggerReport is what a node says about the trigger, after it has been broken or repaired for two retries.
 type triggerReport struct{ Broken, Reported bool }
 
-var reportCheck = newCheck(check[triggerReport]{
-	name: "reported", promise: 6, rule: "each node that reaches the leader reports a trigger while it fails, and only then",
-	holds: func(e triggerReport) bool { return e.Broken == e.Reported }, broken: triggerReport{Broken: true},
+var reportCheck = NewCheck(Check[triggerReport]{
+	Name: "reported", Promise: 6, Rule: "each node that reaches the leader reports a trigger while it fails, and only then",
+	Holds: func(e triggerReport) bool { return e.Broken == e.Reported }, Broken: triggerReport{Broken: true},
 })
 
 // The other workloads show whether the trigger holds up sessions, indexes or other triggers.
-var _ = register(feature{
-	name: "failing-trigger", class: classWorkload,
-	parts: []quorate.Part{triggerFaults, quorate.Write[breakTrigger]("SIM.BREAK", ""), quorate.Trigger("fragile", runFragile)},
-	run: func(a *actor) {
-		for broken := true; a.think(time.Second); broken = !broken {
-			if _, err := settle(a, breakTrigger{broken}); err == nil {
-				a.activate()
+var _ = Register(Feature{
+	Name: "failing-trigger", Class: ClassWorkload,
+	Parts: []quorate.Part{triggerFaults, quorate.Write[breakTrigger]("SIM.BREAK", ""), quorate.Trigger("fragile", runFragile)},
+	Run: func(a *Actor) {
+		for broken := true; a.Think(time.Second); broken = !broken {
+			if _, err := Settle(a, breakTrigger{broken}); err == nil {
+				a.Activate()
 				checkTriggerReport(a, broken)
 			}
 		}
-		a.awaitRecovery()
-		a.mustUpdate("repair the trigger", func(tx *quorate.Tx) error {
+		a.AwaitRecovery()
+		a.MustUpdate("repair the trigger", func(tx *quorate.Tx) error {
 			_, err := breakTrigger{}.Apply(tx)
 			return err
 		})
-		a.sleep(twoRetries) // each retry is a log entry, and the final checks need an idle cluster
+		a.Sleep(twoRetries) // each retry is a log entry, and the final checks need an idle cluster
 	},
 })
 
-func checkTriggerReport(a *actor, broken bool) {
-	if !a.wait(twoRetries) {
+func checkTriggerReport(a *Actor, broken bool) {
+	if !a.Wait(twoRetries) {
 		return
 	}
-	l := pick(a.random, a.machines...).running()
+	l := Pick(a.Random, a.Machines...).Running()
 	if l == nil {
 		return
 	}
-	s := l.node.Status(a.ctx)
-	o := a.observed()
-	reached := slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Role == node.Leader && m.Term == o.term && m.NotReady == "" })
-	if reached && o.calm() >= twoRetries && a.quit.Err() == nil {
+	s := l.Node.Status(a.Ctx)
+	o := a.Observed()
+	reached := slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Role == node.Leader && m.Term == o.Term && m.NotReady == "" })
+	if reached && o.Calm() >= twoRetries && a.Quit.Err() == nil {
 		reported := slices.ContainsFunc(s.Attention, func(c node.Concern) bool { return c.Kind == "job_failing" && strings.Contains(c.Cause, "fragile") })
-		reportCheck.on(a.simulation, triggerReport{broken, reported})
+		reportCheck.On(a.World, triggerReport{broken, reported})
 	}
 }

@@ -16,51 +16,52 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// outcome is the outcome of an operation.
-type outcome string
+// Outcome is the outcome of an operation.
+type Outcome string
 
+// The outcomes.
 const (
-	answered   outcome = "answered"    // by the state machine
-	notApplied outcome = "not_applied" // certainly without effect
-	unknown    outcome = "unknown"
+	Answered   Outcome = "answered"    // by the state machine
+	NotApplied Outcome = "not_applied" // certainly without effect
+	Unknown    Outcome = "unknown"
 )
 
-// content is a value as the model stores it: "" for none, otherwise a letter for the kind and the
+// Content is a value as the model stores it: "" for none, otherwise a letter for the kind and the
 // value as text.
-type content string
+type Content string
 
-func contentOf(v quorate.Value) content {
+func contentOf(v quorate.Value) Content {
 	switch v.Kind() {
 	case values.KindInt:
-		return content(fmt.Sprintf("i%d", v.Int()))
+		return Content(fmt.Sprintf("i%d", v.Int()))
 	case values.KindBytes:
-		return content("s" + v.Text())
+		return Content("s" + v.Text())
 	case values.KindBool:
-		return content(fmt.Sprintf("b%v", v.Bool()))
+		return Content(fmt.Sprintf("b%v", v.Bool()))
 	case values.KindNone:
 		return ""
 	}
-	return content("?" + v.String())
+	return Content("?" + v.String())
 }
 
-// answer is the result of a command or query, with its revision.
-type answer struct {
-	Value content      `json:",omitempty"`
+// Answer is the result of a command or query, with its revision.
+type Answer struct {
+	Value Content      `json:",omitempty"`
 	Code  quorate.Code `json:",omitempty"`
 	// There is the current value that a conflict reports.
-	There content `json:",omitempty"`
+	There Content `json:",omitempty"`
 	Index uint64
 }
 
-// operation is one operation of the history. All attempts with one id are one operation, from the
+// Operation is one operation of the history. All attempts with one id are one operation, from the
 // first call to the first reply.
-type operation struct {
+type Operation struct {
 	Number int
 	Client int
 	Name   string
 	Key    string
-	Put    content `json:",omitempty"` // of put and cas
-	Expect content `json:",omitempty"` // of cas; empty means no value
+	Put    Content `json:",omitempty"` // of put and cas
+	Expect Content `json:",omitempty"` // of cas; empty means no value
 	By     int64   `json:",omitempty"` // of inc
 	Noted  bool    `json:",omitempty"` // inc with an argument that the older release does not know
 	// Token identifies a write in the state. Takes is how long it runs.
@@ -72,8 +73,8 @@ type operation struct {
 	// Called and Returned are ticks of the history: the order in which clients called and received
 	// replies, without ties.
 	Called, Returned int64
-	Outcome          outcome
-	Answer           answer
+	Outcome          Outcome
+	Answer           Answer
 	// Effect is the revision at which it was executed, as far as the final state shows it; 0 if it
 	// was not.
 	Effect uint64 `json:",omitempty"`
@@ -93,35 +94,35 @@ type try struct {
 	Index uint64 `json:",omitempty"`
 }
 
-// writes reports whether the operation may change the state.
-func (o *operation) writes() bool { return o.Name != "get" }
+// Writes reports whether the operation may change the state.
+func (o *Operation) Writes() bool { return o.Name != "get" }
 
-// history holds every operation of a run.
-type history struct {
+// History holds every operation of a run.
+type History struct {
 	tick atomic.Int64
 	mu   sync.Mutex
-	all  []*operation
+	all  []*Operation
 }
 
 // begin records that a client is about to call.
-func (h *history) begin(o *operation) {
+func (h *History) begin(o *Operation) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	o.Number, o.Called, o.Outcome, o.Returned = len(h.all), h.tick.Add(1), unknown, math.MaxInt64
+	o.Number, o.Called, o.Outcome, o.Returned = len(h.all), h.tick.Add(1), Unknown, math.MaxInt64
 	h.all = append(h.all, o)
 }
 
-// operations is a copy of the list.
-func (h *history) operations() []*operation {
+// Operations is a copy of the list.
+func (h *History) Operations() []*Operation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return append([]*operation(nil), h.all...)
+	return append([]*Operation(nil), h.all...)
 }
 
-// write writes the history as lines of JSON.
-func (h *history) write(to io.Writer) error {
+// Write writes the history as lines of JSON.
+func (h *History) Write(to io.Writer) error {
 	encoder := json.NewEncoder(to)
-	for _, o := range h.operations() {
+	for _, o := range h.Operations() {
 		o.mu.Lock()
 		err := encoder.Encode(o)
 		o.mu.Unlock()
@@ -133,37 +134,37 @@ func (h *history) write(to io.Writer) error {
 }
 
 // callOf makes the call of an operation.
-func callOf(o *operation) quorate.Call {
-	call := mustCall(commandOf(o), quorate.Once(o.ID), quorate.Stale(o.Stale))
+func callOf(o *Operation) quorate.Call {
+	call := MustCall(commandOf(o), quorate.Once(o.ID), quorate.Stale(o.Stale))
 	bridge.Raw(&call).Once = o.Once
 	return call
 }
 
-func commandOf(o *operation) any {
+func commandOf(o *Operation) any {
 	key := kv.Key(o.Key)
 	switch o.Name {
 	case "put":
-		return put{key, valueOf(o.Put), o.Token, o.Takes}
+		return Put{Key: key, Value: valueOf(o.Put), Token: o.Token, Takes: o.Takes}
 	case "cas":
-		command := cas{Key: key, Value: valueOf(o.Put), Token: o.Token, Takes: o.Takes}
+		command := Cas{Key: key, Value: valueOf(o.Put), Token: o.Token, Takes: o.Takes}
 		if o.Expect != "" {
 			command.Expect = new(valueOf(o.Expect))
 		}
 		return command
 	case "inc":
-		command := notedInc{Key: key, By: o.By, Token: o.Token, Takes: o.Takes}
+		command := NotedInc{Key: key, By: o.By, Token: o.Token, Takes: o.Takes}
 		if o.Noted {
 			command.Note = new("a note")
 		}
 		return command
 	case "delete":
-		return del{key, o.Token, o.Takes}
+		return Del{Key: key, Token: o.Token, Takes: o.Takes}
 	}
 	return kv.Get{Key: key}
 }
 
 // valueOf is the value that a content stands for.
-func valueOf(c content) quorate.Value {
+func valueOf(c Content) quorate.Value {
 	if c[0] == 's' {
 		return values.Bytes(string(c[1:]))
 	}
@@ -174,20 +175,20 @@ func valueOf(c content) quorate.Value {
 	return values.Int(n)
 }
 
-// countOperations counts the operations of a history. It is called after the run.
-func countOperations(t *stats, all []*operation) {
-	t.calls += len(all)
+// CountOperations counts the operations of a history. It is called after the run.
+func CountOperations(t *Stats, all []*Operation) {
+	t.Calls += len(all)
 	for _, o := range all {
 		if slices.ContainsFunc(o.Tries, func(one try) bool { return one.Said == string(quorate.CodeTooSlow) }) {
-			t.abandoned++
+			t.Abandoned++
 		}
 		switch o.Outcome {
-		case answered:
-			t.answered++
-		case unknown:
-			t.unknown++
+		case Answered:
+			t.Answered++
+		case Unknown:
+			t.Unknown++
 		default:
-			t.notApplied++
+			t.NotApplied++
 		}
 	}
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// idleClients are the clients of a plan with idle periods.
-type idleClients struct {
+// IdleClients are the clients of a plan with idle periods.
+type IdleClients struct {
 	*leaseClients
-	watching sync.WaitGroup
-	random   *rand.Rand
+	Watching sync.WaitGroup
+	Random   *rand.Rand
 	calls    []*idCall
 }
 
-func newIdleClients(w *simulation) *idleClients {
-	return &idleClients{leaseClients: &leaseClients{sim: w, quit: w.ctx}, random: source(w.plan.Seed, "sleepers")}
+// NewIdleClients returns clients that call only when they are told to.
+func NewIdleClients(w *World) *IdleClients {
+	return &IdleClients{leaseClients: &leaseClients{sim: w, quit: w.Ctx}, Random: Source(w.Plan.Seed, "sleepers")}
 }
 
 // idCall is a call with an id.
@@ -30,101 +31,101 @@ type idCall struct {
 	index uint64
 }
 
-// lock takes a lock and checks it until it is gone.
-func (s *idleClients) lock(ttl time.Duration) {
+// Lock takes a lock and checks it until it is gone.
+func (s *IdleClients) Lock(ttl time.Duration) {
 	w := s.sim
 	s.count++
-	one := &timedKey{name: fmt.Sprint("lock", s.count), ttl: ttl}
-	for w.ctx.Err() == nil {
-		one.called, one.before = w.now(), w.lateness()
-		if reply, ok := s.ask(s.random.IntN(len(w.machines)), hold{one.name, ttl}); ok && reply.Err == nil {
+	one := &TimedKey{Name: fmt.Sprint("lock", s.count), TTL: ttl}
+	for w.Ctx.Err() == nil {
+		one.called, one.before = w.Now(), w.Lateness()
+		if reply, ok := s.ask(s.Random.IntN(len(w.Machines)), Hold{Key: one.Name, TTL: ttl}); ok && reply.Err == nil {
 			break
 		}
-		w.sleep(10 * time.Millisecond)
+		w.Sleep(10 * time.Millisecond)
 	}
-	if w.ctx.Err() != nil {
+	if w.Ctx.Err() != nil {
 		return
 	}
-	one.answered = w.now()
-	s.watching.Go(func() {
-		for _, wait := range []time.Duration{ttl / 100, ttl / 4, ttl / 2, ttl * 3 / 4, ttl - ttl/100 - 2*earlyMax} {
-			w.sleep(one.answered + wait - w.now())
+	one.answered = w.Now()
+	s.Watching.Go(func() {
+		for _, wait := range []time.Duration{ttl / 100, ttl / 4, ttl / 2, ttl * 3 / 4, ttl - ttl/100 - 2*EarlyMax} {
+			w.Sleep(one.answered + wait - w.Now())
 			s.findLock(one)
 		}
 		// Check often around the expiry, while the stamp that ends it is in flight.
 		end := one.called + ttl
-		for w.sleep(end - 2*time.Millisecond - w.now()); w.ctx.Err() == nil && w.now() < end+20*time.Millisecond; w.sleep(time.Millisecond / 4) {
+		for w.Sleep(end - 2*time.Millisecond - w.Now()); w.Ctx.Err() == nil && w.Now() < end+20*time.Millisecond; w.Sleep(time.Millisecond / 4) {
 			s.findLock(one)
 		}
-		w.sleep(one.answered + ttl + ttl/100 + w.plan.lateMax() - w.now())
-		for w.ctx.Err() == nil && s.findLock(one) {
-			w.sleep(200 * time.Millisecond)
+		w.Sleep(one.answered + ttl + ttl/100 + w.Plan.LateMax() - w.Now())
+		for w.Ctx.Err() == nil && s.findLock(one) {
+			w.Sleep(200 * time.Millisecond)
 		}
 	})
 }
 
 // findLock looks for a lock through each node. It returns true while any node shows it.
-func (s *idleClients) findLock(one *timedKey) (found bool) {
-	for _, p := range s.sim.machines {
-		began := s.sim.now()
-		if reply, ok := s.ask(p.index, held{one.name}); ok && reply.Err == nil {
+func (s *IdleClients) findLock(one *TimedKey) (found bool) {
+	for _, p := range s.sim.Machines {
+		began := s.sim.Now()
+		if reply, ok := s.ask(p.Index, Held{Key: one.Name}); ok && reply.Err == nil {
 			seen := lifetimeOf(s.sim, reply)
 			found = found || seen.Found
-			checkLife(s.sim, one, began, seen)
+			CheckLife(s.sim, one, began, seen)
 			switch {
 			case seen.Found && one.gone != 0:
-				s.sim.fail("expiry", "%s was gone at %v, and n%d returned it for a call sent at %v", one.name, one.gone, p.index, began)
+				s.sim.Fail("expiry", "%s was gone at %v, and n%d returned it for a call sent at %v", one.Name, one.gone, p.Index, began)
 			case !seen.Found && one.gone == 0:
-				one.gone = s.sim.now()
+				one.gone = s.sim.Now()
 			}
 		} else {
 			found = true // not known
 		}
 	}
 	if !found {
-		s.sim.stats.countExpiredLease()
+		s.sim.Stats.CountExpiredLease()
 	}
 	return found
 }
 
-// makeCall makes a call with a new id.
-func (s *idleClients) makeCall(i int) {
-	one := &idCall{id: fmt.Sprint("night", i), at: s.sim.now()}
+// MakeCall makes a call with a new id.
+func (s *IdleClients) MakeCall(i int) {
+	one := &idCall{id: fmt.Sprint("night", i), at: s.sim.Now()}
 	if one.index = s.callUntilAnswered(one); one.index > 0 {
 		s.calls = append(s.calls, one)
 	}
 }
 
 // callUntilAnswered repeats a call until it is answered, and returns the revision of its effect.
-func (s *idleClients) callUntilAnswered(one *idCall) uint64 {
-	call := mustCall(hold{one.id, time.Second}, quorate.Once(quorate.CallID(one.id)))
-	for s.sim.ctx.Err() == nil {
+func (s *IdleClients) callUntilAnswered(one *idCall) uint64 {
+	call := MustCall(Hold{Key: one.id, TTL: time.Second}, quorate.Once(quorate.CallID(one.id)))
+	for s.sim.Ctx.Err() == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		replies, sent, received := s.sim.execute(ctx, s.random.IntN(len(s.sim.machines)), []quorate.Call{call})
+		replies, sent, received := s.sim.Execute(ctx, s.Random.IntN(len(s.sim.Machines)), []quorate.Call{call})
 		cancel()
 		if sent && received && replies[0].Err == nil {
 			return replies[0].Revision
 		}
-		s.sim.sleep(10 * time.Millisecond)
+		s.sim.Sleep(10 * time.Millisecond)
 	}
 	return 0
 }
 
-// repeatCalls repeats all calls. For an hour they must get the first reply; later they are new.
-func (s *idleClients) repeatCalls() {
+// RepeatCalls repeats all calls. For an hour they must get the first reply; later they are new.
+func (s *IdleClients) RepeatCalls() {
 	const window = time.Hour
 	for _, one := range s.calls {
 		w := s.sim
-		began, late := w.now(), w.lateness()
+		began, late := w.Now(), w.Lateness()
 		index := s.callUntilAnswered(one)
-		if w.ctx.Err() != nil {
+		if w.Ctx.Err() != nil {
 			return
 		}
-		switch age := w.now() - one.at; {
-		case index != one.index && age+time.Duration(float64(age)*clocksApart)+earlyMax < window:
-			w.fail("early", "call %s was executed again after %v, at revision %d instead of %d", one.id, age, index, one.index)
-		case index == one.index && began-one.at > window+time.Duration(float64(age)*clocksApart)+late+w.plan.lateMax():
-			w.fail("late", "call %s still gets its first reply after %v", one.id, began-one.at)
+		switch age := w.Now() - one.at; {
+		case index != one.index && age+time.Duration(float64(age)*ClocksApart)+EarlyMax < window:
+			w.Fail("early", "call %s was executed again after %v, at revision %d instead of %d", one.id, age, index, one.index)
+		case index == one.index && began-one.at > window+time.Duration(float64(age)*ClocksApart)+late+w.Plan.LateMax():
+			w.Fail("late", "call %s still gets its first reply after %v", one.id, began-one.at)
 		}
 		if index != one.index {
 			one.at, one.index = began, index

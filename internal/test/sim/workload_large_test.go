@@ -14,16 +14,17 @@ var largeRows = quorate.NewTable[int, []byte]("large")
 
 const largeStride = 16
 
-// largeEnded is the key of a row that deleteLarge leaves. A call of unknown outcome may arrive after the deletion.
+// largeEnded is the key of a row that DeleteLarge leaves. A call of unknown outcome may arrive after the deletion.
 const largeEnded = -1
 
-// storeLarge stores Count values from the number First on. The first value is Sent, and the leader generates the others.
-type storeLarge struct {
+// StoreLarge stores Count values from the number First on. The first value is Sent, and the leader generates the others.
+type StoreLarge struct {
 	First, Count int
 	Sent         []byte
 }
 
-func (c storeLarge) Apply(tx *quorate.Tx) (bool, error) {
+// Apply implements quorate.Command.
+func (c StoreLarge) Apply(tx *quorate.Tx) (bool, error) {
 	if _, ended := largeRows.Get(tx, largeEnded); ended {
 		tx.Log().Info("a large call has arrived after the deletion")
 		return false, nil
@@ -31,7 +32,7 @@ func (c storeLarge) Apply(tx *quorate.Tx) (bool, error) {
 	for number := c.First; number < c.First+c.Count; number++ {
 		value := c.Sent
 		if number > c.First {
-			value = randomBytes(number, len(c.Sent))
+			value = Bytes(number, len(c.Sent))
 		}
 		largeRows.Put(tx, largeStride*number, value)
 		for i := 1; i < largeStride; i++ {
@@ -41,10 +42,11 @@ func (c storeLarge) Apply(tx *quorate.Tx) (bool, error) {
 	return true, nil
 }
 
-// deleteLarge deletes the values with a number below Count.
-type deleteLarge struct{ Count int }
+// DeleteLarge deletes the values with a number below Count.
+type DeleteLarge struct{ Count int }
 
-func (c deleteLarge) Apply(tx *quorate.Tx) (bool, error) {
+// Apply implements quorate.Command.
+func (c DeleteLarge) Apply(tx *quorate.Tx) (bool, error) {
 	for number := range c.Count {
 		largeRows.Delete(tx, largeStride*number)
 	}
@@ -59,8 +61,8 @@ func (q readLarge) Read(view *quorate.View) ([]byte, error) {
 	return value, nil
 }
 
-// largePlan describes the calls of the workload.
-type largePlan struct{ Calls, Values, ValueBytes int }
+// LargePlan describes the calls of the workload.
+type LargePlan struct{ Calls, Values, ValueBytes int }
 
 // largeCall is the result of a call whose deadline was several times what its bytes need.
 type largeCall struct {
@@ -71,74 +73,74 @@ type largeCall struct {
 	Err         error
 }
 
-var largeCallCheck = newCheck(check[largeCall]{
-	name: "carried", promise: 7, rule: "without faults, a call that the links can carry in time commits",
-	holds: func(e largeCall) bool { return !e.Faultless || quorate.CodeOf(e.Err) != quorate.CodeUnavailable },
-	sound: largeCall{Faultless: true}, broken: largeCall{Faultless: true, Err: quorate.Errorf(quorate.CodeUnavailable, "timeout")},
+var largeCallCheck = NewCheck(Check[largeCall]{
+	Name: "carried", Promise: 7, Rule: "without faults, a call that the links can carry in time commits",
+	Holds: func(e largeCall) bool { return !e.Faultless || quorate.CodeOf(e.Err) != quorate.CodeUnavailable },
+	Sound: largeCall{Faultless: true}, Broken: largeCall{Faultless: true, Err: quorate.Errorf(quorate.CodeUnavailable, "timeout")},
 })
 
-var _ = register(feature{
-	name: "large-values", class: classWorkload,
-	parts: []quorate.Part{largeRows, quorate.Write[storeLarge]("SIM.LARGE", ""), quorate.Write[deleteLarge]("SIM.FREE", ""), quorate.Read[readLarge]("SIM.FETCH", "")},
-	draw: func(p *plan, r *rand.Rand) any {
-		if p.has("unequal-disks") || p.has("slow-disks") {
+var _ = Register(Feature{
+	Name: "large-values", Class: ClassWorkload,
+	Parts: []quorate.Part{largeRows, quorate.Write[StoreLarge]("SIM.LARGE", ""), quorate.Write[DeleteLarge]("SIM.FREE", ""), quorate.Read[readLarge]("SIM.FETCH", "")},
+	Draw: func(p *Plan, r *rand.Rand) any {
+		if p.Has("unequal-disks") || p.Has("slow-disks") {
 			p.SegmentBytes = 1 << 20 // a new segment takes several syncs, and no real node needs one for each entry
 		}
-		total := int(min(pick[int64](r, 4<<20, 16<<20, 40<<20), 30*p.slowestRate()))
-		size := pick(r, 64<<10, 250<<10, 900<<10)
-		if p.has("size-limit") {
-			size = min(p.sizeLimit()-pick(r, 100, 300<<10), total)
+		total := int(min(Pick[int64](r, 4<<20, 16<<20, 40<<20), 30*p.SlowestRate()))
+		size := Pick(r, 64<<10, 250<<10, 900<<10)
+		if p.Has("size-limit") {
+			size = min(p.SizeLimit()-Pick(r, 100, 300<<10), total)
 		}
-		each := min(pick(r, 1, 1, 4, 12), total/size, (quorate.TxBytesMax-64<<10)/size)
-		return largePlan{Calls: total / size / each, Values: each, ValueBytes: size}
+		each := min(Pick(r, 1, 1, 4, 12), total/size, (quorate.TxBytesMax-64<<10)/size)
+		return LargePlan{Calls: total / size / each, Values: each, ValueBytes: size}
 	},
-	run: func(a *actor) {
-		if a.restored.Load() || !a.awaitMoment() {
+	Run: func(a *Actor) {
+		if a.Restored.Load() || !a.AwaitMoment() {
 			return
 		}
-		p := settingOf[largePlan](a.plan, "large-values")
-		for i := 0; i < p.Calls && a.wait(10*time.Millisecond); i++ {
-			sendLarge(a, storeLarge{i * p.Values, p.Values, randomBytes(i*p.Values, p.ValueBytes)})
+		p := SettingOf[LargePlan](a.Plan, "large-values")
+		for i := 0; i < p.Calls && a.Wait(10*time.Millisecond); i++ {
+			sendLarge(a, StoreLarge{i * p.Values, p.Values, Bytes(i*p.Values, p.ValueBytes)})
 		}
 		exceedSizeLimit(a)
-		a.think(4 * time.Second)
+		a.Think(4 * time.Second)
 		freeLarge(a, p.Calls*p.Values)
 	},
 })
 
-func sendLarge(a *actor, command storeLarge) {
-	state, before := stateOf[largeValues](a.simulation), a.observed()
+func sendLarge(a *Actor, command StoreLarge) {
+	state, before := StateOf[LargeValues](a.World), a.Observed()
 	call := largeCall{Bytes: int64(command.Count * len(command.Sent))}
-	call.Needs = a.plan.transferTime(call.Bytes)
-	state.offered.Add(call.Bytes)
-	ctx, cancel := context.WithTimeout(a.ctx, 20*time.Second+call.Needs+a.backlogTime())
+	call.Needs = a.Plan.TransferTime(call.Bytes)
+	state.Offered.Add(call.Bytes)
+	ctx, cancel := context.WithTimeout(a.Ctx, 20*time.Second+call.Needs+a.BacklogTime())
 	defer cancel()
-	_, call.Err = quorate.Do(ctx, a.program().client, command)
+	_, call.Err = quorate.Do(ctx, a.Program().Client, command)
 	checkSize(a, len(command.Sent), call.Err)
-	after := a.observed()
-	call.Took, call.Terms = a.now()-before.now, after.term-before.term
-	call.Faultless = a.isFaultless(after.condition) && after.full == 0 && after.changed <= before.now && !a.plan.has("connection-limit")
-	if !largeCallCheck.on(a.simulation, call) || call.Err != nil {
-		a.logEvent("a large call failed: %+v", call)
+	after := a.Observed()
+	call.Took, call.Terms = a.Now()-before.Now, after.Term-before.Term
+	call.Faultless = a.IsFaultless(after.Condition) && after.Full == 0 && after.Changed <= before.Now && !a.Plan.Has("connection-limit")
+	if !largeCallCheck.On(a.World, call) || call.Err != nil {
+		a.LogEvent("a large call failed: %+v", call)
 		return
 	}
-	a.activate()
-	if a.random.IntN(8) > 0 {
+	a.Activate()
+	if a.Random.IntN(8) > 0 {
 		return
 	}
-	if value, err := quorate.Ask(ctx, a.program().client, readLarge{command.First}); err == nil && !bytes.Equal(value, command.Sent) {
-		a.fail("answers", "large value %d is read with other contents, and %d of its %d bytes", command.First, len(value), len(command.Sent))
+	if value, err := quorate.Ask(ctx, a.Program().Client, readLarge{command.First}); err == nil && !bytes.Equal(value, command.Sent) {
+		a.Fail("answers", "large value %d is read with other contents, and %d of its %d bytes", command.First, len(value), len(command.Sent))
 	}
 }
 
-func freeLarge(a *actor, count int) {
-	stateOf[largeValues](a.simulation).deleted = true
-	for a.ctx.Err() == nil {
-		if _, err := settle(a, deleteLarge{count}); err == nil {
-			a.logEvent("the large values are deleted")
+func freeLarge(a *Actor, count int) {
+	StateOf[LargeValues](a.World).Deleted = true
+	for a.Ctx.Err() == nil {
+		if _, err := Settle(a, DeleteLarge{count}); err == nil {
+			a.LogEvent("the large values are deleted")
 			return
 		}
-		a.sleep(retryPause)
+		a.Sleep(RetryPause)
 	}
 }
 
@@ -148,28 +150,28 @@ type sizedCall struct {
 	Err                error
 }
 
-var sizeCheck = newCheck(check[sizedCall]{
-	name: "sized", promise: 10, rule: "exactly the calls over the size limit are refused, and that limit rises only with the level",
-	holds: func(e sizedCall) bool {
+var sizeCheck = NewCheck(Check[sizedCall]{
+	Name: "sized", Promise: 10, Rule: "exactly the calls over the size limit are refused, and that limit rises only with the level",
+	Holds: func(e sizedCall) bool {
 		return (e.Bytes <= e.Most || e.Err != nil) && (e.Bytes > e.Least || quorate.CodeOf(e.Err) != quorate.CodeTooLarge)
 	},
-	sound: sizedCall{Bytes: 2, Least: 1, Most: 2}, broken: sizedCall{Bytes: 2, Least: 1, Most: 1},
+	Sound: sizedCall{Bytes: 2, Least: 1, Most: 2}, Broken: sizedCall{Bytes: 2, Least: 1, Most: 1},
 })
 
-func checkSize(a *actor, bytes int, err error) {
-	call := sizedCall{Bytes: bytes, Least: a.plan.sizeLimit(), Most: a.plan.sizeLimit(), Err: err}
-	if a.plan.Levels {
+func checkSize(a *Actor, bytes int, err error) {
+	call := sizedCall{Bytes: bytes, Least: a.Plan.SizeLimit(), Most: a.Plan.SizeLimit(), Err: err}
+	if a.Plan.Levels {
 		call.Least = quorate.ArgsBytesMax
-		if a.upgradeNow().open == 0 {
+		if a.UpgradeNow().Open == 0 {
 			call.Most = quorate.ArgsBytesMax
 		}
 	}
-	sizeCheck.on(a.simulation, call)
+	sizeCheck.On(a.World, call)
 }
 
 // exceedSizeLimit makes a call that must be refused.
-func exceedSizeLimit(a *actor) {
-	value := make([]byte, a.plan.sizeLimit()+1)
-	_, err := quorate.Do(a.ctx, a.program().client, storeLarge{Count: 1, Sent: value})
+func exceedSizeLimit(a *Actor) {
+	value := make([]byte, a.Plan.SizeLimit()+1)
+	_, err := quorate.Do(a.Ctx, a.Program().Client, StoreLarge{Count: 1, Sent: value})
 	checkSize(a, len(value), err)
 }

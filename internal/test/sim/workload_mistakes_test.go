@@ -36,7 +36,7 @@ func (c badCommand) Apply(tx *quorate.Tx) (bool, error) {
 	write := func() { strayRows.Put(tx, c.Name, c.Mistake) }
 	switch c.Mistake {
 	case mistakeKeepTx:
-		time.AfterFunc(commandTimeUsual/2, write)
+		time.AfterFunc(CommandTimeUsual/2, write)
 	case mistakeRace:
 		go write()
 	}
@@ -54,7 +54,7 @@ func (q badQuery) Read(view *quorate.View) (bool, error) {
 	case mistakeExit:
 		runtime.Goexit()
 	case mistakeKeepTx:
-		time.AfterFunc(commandTimeUsual/2, func() { _ = maps.Collect(rows) })
+		time.AfterFunc(CommandTimeUsual/2, func() { _ = maps.Collect(rows) })
 		return false, errRefused
 	case mistakeRace:
 		go maps.Collect(rows)
@@ -91,8 +91,8 @@ func reenter(ctx context.Context, n *node.Node) error {
 type slowCommand struct{}
 
 func (slowCommand) Apply(tx *quorate.Tx) (bool, error) {
-	time.Sleep(commandTimeUsual)
-	return writeProbe{}.Apply(tx)
+	time.Sleep(CommandTimeUsual)
+	return WriteProbe{}.Apply(tx)
 }
 
 // mistakeResult is the effect of one mistake.
@@ -101,37 +101,37 @@ type mistakeResult struct {
 	Query, Succeeded, Stored bool
 }
 
-var mistakeCheck = newCheck(check[mistakeResult]{
-	name: "contained", promise: 6, rule: "an operation that panics, exceeds its time limit or fails is answered with an error, and stores nothing",
-	holds: func(e mistakeResult) bool { return !e.Succeeded && !e.Stored }, broken: mistakeResult{Stored: true},
+var mistakeCheck = NewCheck(Check[mistakeResult]{
+	Name: "contained", Promise: 6, Rule: "an operation that panics, exceeds its time limit or fails is answered with an error, and stores nothing",
+	Holds: func(e mistakeResult) bool { return !e.Succeeded && !e.Stored }, Broken: mistakeResult{Stored: true},
 })
 
-var _ = register(feature{
-	name: "mistakes", class: classWorkload,
-	draw: func(_ *plan, r *rand.Rand) any {
+var _ = Register(Feature{
+	Name: "mistakes", Class: ClassWorkload,
+	Draw: func(_ *Plan, r *rand.Rand) any {
 		all := []string{mistakePanic, mistakeExit, mistakeBlock, mistakeBlockInScan, mistakeKeepTx, mistakeRace, mistakeReenter}
-		return []string{pick(r, all...), pick(r, all...), pick(r, all...)}
+		return []string{Pick(r, all...), Pick(r, all...), Pick(r, all...)}
 	},
-	run: func(a *actor) {
-		for a.think(3 * time.Second) {
-			makeMistake(a, a.program().client, pick(a.random, settingOf[[]string](a.plan, "mistakes")...))
+	Run: func(a *Actor) {
+		for a.Think(3 * time.Second) {
+			makeMistake(a, a.Program().Client, Pick(a.Random, SettingOf[[]string](a.Plan, "mistakes")...))
 		}
 	},
 })
 
-var _ = register(feature{
-	name: "contained", class: classChecker,
-	parts: []quorate.Part{
+var _ = Register(Feature{
+	Name: "contained", Class: ClassChecker,
+	Parts: []quorate.Part{
 		strayRows, quorate.Write[badCommand]("SIM.BAD", ""), quorate.Read[badQuery]("SIM.BADREAD", ""),
 		quorate.Write[slowCommand]("SIM.SLOW", ""), quorate.Write[strayCommand]("SIM.STRAY", ""),
 	},
-	verify: func(a *actor) {
-		a.insist("call a command that panics, and then a correct command", func() error {
-			return a.onNode(func(n *node.Node) error { return panicAndContinue(a, n) })
+	Verify: func(a *Actor) {
+		a.Insist("call a command that panics, and then a correct command", func() error {
+			return a.OnNode(func(n *node.Node) error { return panicAndContinue(a, n) })
 		})
-		a.mustView("read the stray rows", func(view *quorate.View) error {
+		a.MustView("read the stray rows", func(view *quorate.View) error {
 			for _, mistake := range strayRows.Range(view) {
-				mistakeCheck.on(a.simulation, mistakeResult{Mistake: mistake, Stored: true})
+				mistakeCheck.On(a.World, mistakeResult{Mistake: mistake, Stored: true})
 			}
 			return nil
 		})
@@ -139,40 +139,40 @@ var _ = register(feature{
 })
 
 // panicAndContinue returns an error unless a panic is reported as such, and the next call succeeds.
-func panicAndContinue(a *actor, n *node.Node) error {
-	if _, err := quorate.Do(a.ctx, n, badCommand{a.name, mistakePanic}); quorate.CodeOf(err) != quorate.CodePanicked {
+func panicAndContinue(a *Actor, n *node.Node) error {
+	if _, err := quorate.Do(a.Ctx, n, badCommand{a.Name, mistakePanic}); quorate.CodeOf(err) != quorate.CodePanicked {
 		return fmt.Errorf("the command that panics returns %v", err)
 	}
-	_, err := quorate.Do(a.ctx, n, slowCommand{})
+	_, err := quorate.Do(a.Ctx, n, slowCommand{})
 	return err
 }
 
 // makeMistake calls a bad operation, and then a correct command into which a kept Tx could write. The probes and the
 // other workloads show whether other calls are harmed.
-func makeMistake(a *actor, on quorate.Executor, mistake string) {
-	bad, result := badCommand{string(a.newID()), mistake}, mistakeResult{Mistake: mistake, Query: mistake != mistakeReenter && a.random.IntN(2) == 0}
-	ctx, cancel := context.WithTimeout(a.ctx, 5*blockTime)
+func makeMistake(a *Actor, on quorate.Executor, mistake string) {
+	bad, result := badCommand{string(a.NewID()), mistake}, mistakeResult{Mistake: mistake, Query: mistake != mistakeReenter && a.Random.IntN(2) == 0}
+	ctx, cancel := context.WithTimeout(a.Ctx, 5*blockTime)
 	defer cancel()
 	blocks := mistake == mistakeBlock || mistake == mistakeBlockInScan
 	if blocks { // other calls wait for it
-		a.disturb(blockTime)
-		defer a.disturb(0)
+		a.Disturb(blockTime)
+		defer a.Disturb(0)
 	}
-	a.logEvent("an operation %s; query: %v", mistake, result.Query)
+	a.LogEvent("an operation %s; query: %v", mistake, result.Query)
 	var err error
 	switch {
 	case mistake == mistakeReenter:
-		err = a.onNode(func(n *node.Node) error { return reenter(ctx, n) })
-	case result.Query && a.random.IntN(2) == 0:
-		_, err = quorate.Ask(ctx, on, badQuery(bad), pick(a.random, quorate.Stale(time.Minute), quorate.Wait(time.Second)))
+		err = a.OnNode(func(n *node.Node) error { return reenter(ctx, n) })
+	case result.Query && a.Random.IntN(2) == 0:
+		_, err = quorate.Ask(ctx, on, badQuery(bad), Pick(a.Random, quorate.Stale(time.Minute), quorate.Wait(time.Second)))
 	case result.Query:
 		_, err = quorate.Ask(ctx, on, badQuery(bad))
 	default:
 		_, err = quorate.Do(ctx, on, bad)
 	}
 	result.Succeeded = err == nil
-	mistakeCheck.on(a.simulation, result)
+	mistakeCheck.On(a.World, result)
 	if _, err := quorate.Do(ctx, on, slowCommand{}); err == nil {
-		a.activate()
+		a.Activate()
 	}
 }

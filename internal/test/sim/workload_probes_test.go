@@ -22,14 +22,14 @@ const (
 )
 
 // startProbes starts the probes of all machines. They end with the faults.
-func startProbes(w *simulation) {
-	for _, p := range w.machines {
-		for which, name := range probeNames {
-			random := source(w.plan.Seed, name+" probe "+host(p.index))
-			w.faults.Go(func() {
-				for w.faultsDone.Err() == nil {
-					sleep(w.faultsDone, min(w.plan.pace(), 4)*(probeInterval+within(random, probeInterval/4)))
-					if l := p.running(); l != nil {
+func startProbes(w *World) {
+	for _, p := range w.Machines {
+		for which, name := range ProbeNames {
+			random := Source(w.Plan.Seed, name+" probe "+Host(p.Index))
+			w.Faults.Go(func() {
+				for w.FaultsDone.Err() == nil {
+					Sleep(w.FaultsDone, min(w.Plan.Pace(), 4)*(probeInterval+Within(random, probeInterval/4)))
+					if l := p.Running(); l != nil {
 						probe(w, l, which, random)
 					}
 				}
@@ -39,39 +39,39 @@ func startProbes(w *simulation) {
 }
 
 // probe calls through a node until a call succeeds, or the node or the faults end.
-func probe(w *simulation, l *process, which int, random *rand.Rand) {
+func probe(w *World, l *Process, which int, random *rand.Rand) {
 	var padding []byte
-	if slices.Contains(w.plan.Kinds, largeLost) {
-		for range packetBytesMax {
+	if slices.Contains(w.Plan.Kinds, LargeLost) {
+		for range PacketBytesMax {
 			padding = append(padding, byte(random.Uint32()))
 		}
 	}
 	timeout := probeTimeout
-	if w.plan.has("full-disks") {
-		timeout = serveMax / 2 // a write may have to become a deletion
+	if w.Plan.Has("full-disks") {
+		timeout = ServeMax / 2 // a write may have to become a deletion
 	}
-	l.probing[which].Store(int64(w.now()))
-	defer l.probing[which].Store(0)
-	for w.faultsDone.Err() == nil && l.machine.running() == l {
-		ctx, cancel := context.WithTimeout(l.probed, timeout)
-		row := max(w.coldRowsLeft.Add(-1)+1, 0)
+	l.Probing[which].Store(int64(w.Now()))
+	defer l.Probing[which].Store(0)
+	for w.FaultsDone.Err() == nil && l.Machine.Running() == l {
+		ctx, cancel := context.WithTimeout(l.Probed, timeout)
+		row := max(w.ColdRowsLeft.Add(-1)+1, 0)
 		var err error
-		writes := probeNames[which] == "write"
+		writes := ProbeNames[which] == "write"
 		switch {
-		case writes && w.observed().full != 0: // a full disk may refuse other writes
-			_, err = quorate.Do(ctx, l.node, kv.Delete{Key: "probe"})
+		case writes && w.Observed().Full != 0: // a full disk may refuse other writes
+			_, err = quorate.Do(ctx, l.Node, kv.Delete{Key: "probe"})
 		case writes:
-			_, err = quorate.Do(ctx, l.node, writeProbe{row, hex.EncodeToString(padding)})
+			_, err = quorate.Do(ctx, l.Node, WriteProbe{Row: row, Value: hex.EncodeToString(padding)})
 		default:
-			_, err = quorate.Ask(ctx, l.node, readProbe{row})
+			_, err = quorate.Ask(ctx, l.Node, ReadProbe{Row: row})
 		}
 		cancel()
 		if err == nil && writes {
-			w.probeWritten.Store(int64(w.now()))
+			w.ProbeWritten.Store(int64(w.Now()))
 		}
 		if err == nil {
 			return
 		}
-		sleep(w.faultsDone, probeRetry)
+		Sleep(w.FaultsDone, probeRetry)
 	}
 }

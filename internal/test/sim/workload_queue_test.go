@@ -17,7 +17,7 @@ import (
 // queueClients push items into a queue, and take them with calls that wait. Items are scarce, so mostly some wait.
 // queuechecks_test.go compares what they were told with the final state.
 type queueClients struct {
-	sim   *simulation
+	sim   *World
 	quit  context.Context
 	calls sync.WaitGroup
 
@@ -30,13 +30,13 @@ type queueClients struct {
 // push is the call that adds an item.
 type push struct {
 	sent    time.Duration
-	outcome outcome
+	outcome Outcome
 }
 
 // take is a call that waits for an item, with all attempts under its id.
 type take struct {
 	attempts []takeAttempt
-	outcome  outcome
+	outcome  Outcome
 	// item is its answer, or noItem if the wait has run out.
 	item int
 }
@@ -58,7 +58,7 @@ const (
 
 // start starts the takers, and a pusher who calls every second on average.
 func (q *queueClients) start() {
-	if !q.sim.plan.Queue {
+	if !q.sim.Plan.Queue {
 		return
 	}
 	q.loop("pusher", 2*time.Second, q.push)
@@ -68,92 +68,92 @@ func (q *queueClients) start() {
 }
 
 func (q *queueClients) loop(name string, pauseMax time.Duration, call func(*rand.Rand)) {
-	random := source(q.sim.plan.Seed, name)
+	random := Source(q.sim.Plan.Seed, name)
 	q.calls.Go(func() {
-		for q.quit.Err() == nil && q.sim.ctx.Err() == nil {
-			q.sim.sleep(time.Millisecond + time.Duration(random.Int64N(int64(pauseMax))))
+		for q.quit.Err() == nil && q.sim.Ctx.Err() == nil {
+			q.sim.Sleep(time.Millisecond + time.Duration(random.Int64N(int64(pauseMax))))
 			call(random)
 		}
 	})
 }
 
 func (q *queueClients) push(random *rand.Rand) {
-	l := q.sim.machines[random.IntN(len(q.sim.machines))].running()
+	l := q.sim.Machines[random.IntN(len(q.sim.Machines))].Running()
 	if l == nil {
 		return
 	}
-	one := &push{sent: q.sim.now()}
+	one := &push{sent: q.sim.Now()}
 	q.mu.Lock()
 	item := len(q.pushes)
 	q.pushes = append(q.pushes, one)
 	q.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), q.sim.plan.Load.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), q.sim.Plan.Load.Timeout)
 	defer cancel()
-	_, err := quorate.Do(ctx, l.node, enqueue{item})
+	_, err := quorate.Do(ctx, l.Node, Enqueue{Item: item})
 	one.outcome = outcomeOf(l, err)
 }
 
 // outcomeOf returns what the error of a call through a node says.
-func outcomeOf(l *process, err error) outcome {
+func outcomeOf(l *Process, err error) Outcome {
 	switch {
-	case l.ended.Load() || quorate.OutcomeUnknown(err):
-		return unknown
-	case err == nil || errors.Is(err, errNoItem):
-		return answered
+	case l.Ended.Load() || quorate.OutcomeUnknown(err):
+		return Unknown
+	case err == nil || errors.Is(err, ErrNoItem):
+		return Answered
 	}
-	return notApplied
+	return NotApplied
 }
 
 // take waits for an item. With an id of its own, it repeats a call of unknown outcome through other nodes.
 func (q *queueClients) take(random *rand.Rand) {
-	one := &take{outcome: notApplied, item: noItem}
+	one := &take{outcome: NotApplied, item: noItem}
 	q.mu.Lock()
 	token := len(q.takes)
 	q.takes = append(q.takes, one)
 	q.mu.Unlock()
-	command, options := dequeue{Line: random.IntN(4) / 3}, []quorate.Option{}
+	command, options := Dequeue{Line: random.IntN(4) / 3}, []quorate.Option{}
 	if random.IntN(2) == 0 {
 		options = append(options, quorate.Once(quorate.CallID(fmt.Sprint("take", token))))
 	}
 	ctx := quorate.WithCaller(q.quit, strconv.Itoa(token))
 	for range tries {
-		if l := q.sim.machines[random.IntN(len(q.sim.machines))].running(); l != nil {
+		if l := q.sim.Machines[random.IntN(len(q.sim.Machines))].Running(); l != nil {
 			q.attempt(ctx, l, one, random, command, options)
 		}
-		if one.outcome != unknown || len(options) == 0 || ctx.Err() != nil {
+		if one.outcome != Unknown || len(options) == 0 || ctx.Err() != nil {
 			return
 		}
 	}
 }
 
 // attempt waits through one node. One caller in five leaves before its wait is over.
-func (q *queueClients) attempt(ctx context.Context, l *process, one *take, random *rand.Rand, command dequeue, options []quorate.Option) {
+func (q *queueClients) attempt(ctx context.Context, l *Process, one *take, random *rand.Rand, command Dequeue, options []quorate.Option) {
 	w, wait := q.sim, time.Millisecond+time.Duration(random.Int64N(int64(takeWaitMax)))
-	a := takeAttempt{node: l.machine.index, began: w.now(), canceled: never, lost: never}
+	a := takeAttempt{node: l.Machine.Index, began: w.Now(), canceled: Never, lost: Never}
 	calling, leave := context.WithCancel(ctx)
 	defer leave()
 	if patience := time.Duration(random.Int64N(int64(5 * wait))); patience < wait {
 		defer time.AfterFunc(patience, leave).Stop()
 	}
 	left := make(chan time.Duration, 1)
-	stop := context.AfterFunc(calling, func() { left <- w.now() })
-	item, err := quorate.Do(calling, l.node, command, append(options, quorate.Wait(wait))...)
-	a.returned = w.now()
+	stop := context.AfterFunc(calling, func() { left <- w.Now() })
+	item, err := quorate.Do(calling, l.Node, command, append(options, quorate.Wait(wait))...)
+	a.returned = w.Now()
 	if !stop() {
 		a.canceled = <-left
 	}
-	if l.ended.Load() {
+	if l.Ended.Load() {
 		a.lost = a.returned
 	}
 	a.until = min(a.began+wait, a.canceled, a.returned)
 	one.attempts = append(one.attempts, a)
 	switch outcome := outcomeOf(l, err); {
-	case outcome == notApplied:
-	case outcome == answered && err == nil:
-		w.activateFeature("waiters")
-		one.outcome, one.item = answered, item
-	case outcome == answered && len(one.attempts) == 1 && a.returned-a.began < wait:
-		w.fail("queue-wait", "a wait of %v through n%d ran out after %v", wait, a.node, a.returned-a.began)
+	case outcome == NotApplied:
+	case outcome == Answered && err == nil:
+		w.ActivateFeature("waiters")
+		one.outcome, one.item = Answered, item
+	case outcome == Answered && len(one.attempts) == 1 && a.returned-a.began < wait:
+		w.Fail("queue-wait", "a wait of %v through n%d ran out after %v", wait, a.node, a.returned-a.began)
 	default:
 		one.outcome = outcome
 	}
@@ -162,18 +162,18 @@ func (q *queueClients) attempt(ctx context.Context, l *process, one *take, rando
 // check reads the final state of the queue, and runs all its checks.
 func (q *queueClients) check() {
 	w := q.sim
-	if !w.plan.Queue || w.ctx.Err() != nil {
+	if !w.Plan.Queue || w.Ctx.Err() != nil {
 		return
 	}
-	var items map[int]itemFate
-	ctx, cancel := context.WithTimeout(w.ctx, recoverMax)
+	var items map[int]ItemFate
+	ctx, cancel := context.WithTimeout(w.Ctx, RecoverMax)
 	defer cancel()
-	err := w.survivors()[0].running().node.View(ctx, func(view *quorate.View) error {
-		items = maps.Collect(itemFates.Range(view))
+	err := w.Survivors()[0].Running().Node.View(ctx, func(view *quorate.View) error {
+		items = maps.Collect(ItemFates.Range(view))
 		return nil
 	})
 	if err != nil {
-		w.fail("progress", "the final state of the queue cannot be read: %v", err)
+		w.Fail("progress", "the final state of the queue cannot be read: %v", err)
 		return
 	}
 	q.checkOutcomes(items)

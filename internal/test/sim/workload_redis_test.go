@@ -37,9 +37,9 @@ func (c *redisConn) exchange(commands ...[]string) (reply resp.Value, err error)
 	return reply, err
 }
 
-// redisClient is the only writer of its collections, so it knows their contents.
-type redisClient struct {
-	*actor
+// RedisClient is the only writer of its collections, so it knows their contents.
+type RedisClient struct {
+	*Actor
 	conn *redisConn // nil after an error
 	// The model: the elements of a list, and the sum of all elements that were ever added. The hash and the sorted set
 	// have that sum too.
@@ -50,9 +50,9 @@ type redisClient struct {
 // collectionState compares what a script reads from the collections with the model.
 type collectionState struct{ Got, Want string }
 
-var collectionCheck = newCheck(check[collectionState]{
-	name: "collections", promise: 4, rule: "Redis collections have each acknowledged change once, and no refused change",
-	holds: func(e collectionState) bool { return e.Got == e.Want }, sound: collectionState{"a", "a"}, broken: collectionState{"a a", "a"},
+var collectionCheck = NewCheck(Check[collectionState]{
+	Name: "collections", Promise: 4, Rule: "Redis collections have each acknowledged change once, and no refused change",
+	Holds: func(e collectionState) bool { return e.Got == e.Want }, Sound: collectionState{"a", "a"}, Broken: collectionState{"a a", "a"},
 })
 
 const (
@@ -62,32 +62,32 @@ const (
 		(redis.call('ZSCORE', KEYS[3], 'sum') or 0)`
 )
 
-var _ = register(feature{name: "redis", class: classWorkload, run: func(a *actor) {
-	c := &redisClient{actor: a}
-	defer c.disconnect()
-	for a.think(300 * time.Millisecond) {
+var _ = Register(Feature{Name: "redis", Class: ClassWorkload, Run: func(a *Actor) {
+	c := &RedisClient{Actor: a}
+	defer c.Disconnect()
+	for a.Think(300 * time.Millisecond) {
 		c.change()
-		if a.random.IntN(3) == 0 {
-			c.disconnect()
+		if a.Random.IntN(3) == 0 {
+			c.Disconnect()
 		}
 		_ = c.compare() // it may fail during faults
 	}
-	a.awaitRecovery()
-	a.insist("read the collections", c.compare)
+	a.AwaitRecovery()
+	a.Insist("read the collections", c.compare)
 }})
 
-func (c *redisClient) keys() (list, hash, sorted string) {
-	return c.name + "/list", c.name + "/hash", c.name + "/sorted"
+func (c *RedisClient) keys() (list, hash, sorted string) {
+	return c.Name + "/list", c.Name + "/hash", c.Name + "/sorted"
 }
 
 // change makes one random change with a command, a script or a transaction.
-func (c *redisClient) change() {
+func (c *RedisClient) change() {
 	list, hash, sorted := c.keys()
-	id, number := string(c.newID()), 1+c.random.IntN(99)
+	id, number := string(c.NewID()), 1+c.Random.IntN(99)
 	element := strconv.Itoa(number)
 	script := [][]string{{"ONCE", id, "EVAL", addScript, "3", list, hash, sorted, element}}
 	transaction := [][]string{{"MULTI"}, {"RPUSH", list, element}, {"HINCRBY", hash, "sum", element}, {"ZINCRBY", sorted, element, "sum"}, {"ONCE", id, "EXEC"}}
-	switch c.random.IntN(8) {
+	switch c.Random.IntN(8) {
 	case 0: // more elements than fit in one row
 		many := slices.Repeat([]string{element}, number)
 		if c.apply(append([]string{"ONCE", id, "RPUSH", list}, many...)) {
@@ -102,7 +102,7 @@ func (c *redisClient) change() {
 			c.list = nil
 		}
 	default:
-		if c.apply(pick(c.random, script, transaction)...) {
+		if c.apply(Pick(c.Random, script, transaction)...) {
 			c.list = append(c.list, element)
 			c.sum += number
 		}
@@ -110,11 +110,11 @@ func (c *redisClient) change() {
 }
 
 // apply sends commands until their outcome is known, and reports whether they were applied.
-func (c *redisClient) apply(commands ...[]string) bool {
-	for uncertain := false; c.ctx.Err() == nil; c.sleep(retryPause) {
-		_, err := c.call(commands...)
+func (c *RedisClient) apply(commands ...[]string) bool {
+	for uncertain := false; c.Ctx.Err() == nil; c.Sleep(RetryPause) {
+		_, err := c.Call(commands...)
 		if err == nil {
-			c.activate()
+			c.Activate()
 			return true
 		}
 		uncertain = uncertain || quorate.OutcomeUnknown(err)
@@ -125,42 +125,42 @@ func (c *redisClient) apply(commands ...[]string) bool {
 	return false
 }
 
-func (c *redisClient) compare() error {
+func (c *RedisClient) compare() error {
 	list, hash, sorted := c.keys()
-	reply, err := c.call([]string{"EVAL_RO", readScript, "3", list, hash, sorted})
+	reply, err := c.Call([]string{"EVAL_RO", readScript, "3", list, hash, sorted})
 	if err == nil {
-		collectionCheck.on(c.simulation, collectionState{reply.Text(), fmt.Sprintf("%s|%d|%d", strings.Join(c.list, " "), c.sum, c.sum)})
+		collectionCheck.On(c.World, collectionState{reply.Text(), fmt.Sprintf("%s|%d|%d", strings.Join(c.list, " "), c.sum, c.sum)})
 	}
 	return err
 }
 
-// call sends commands once. Its error has the outcome that docs/reference/redis.md gives for the reply.
-func (c *redisClient) call(commands ...[]string) (resp.Value, error) {
-	if err := c.connect(); err != nil {
-		c.disconnect()
+// Call sends commands once. Its error has the outcome that docs/reference/redis.md gives for the reply.
+func (c *RedisClient) Call(commands ...[]string) (resp.Value, error) {
+	if err := c.Connect(); err != nil {
+		c.Disconnect()
 		return resp.Value{}, quorate.Errorf(quorate.CodeUnavailable, "connect: %v", err)
 	}
 	reply, err := c.conn.exchange(commands...)
 	if err == nil && !reply.IsError() {
 		return reply, nil
 	}
-	c.disconnect()
+	c.Disconnect()
 	return reply, &quorate.Error{Code: quorate.CodeUnavailable, Message: fmt.Sprint(reply.Text(), err), OutcomeUnknown: err != nil || reply.Prefix() == "UNKNOWN"}
 }
 
-// connect logs in to a random node, unless there is a connection.
-func (c *redisClient) connect() error {
+// Connect logs in to a random node, unless there is a connection.
+func (c *RedisClient) Connect() error {
 	if c.conn != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, DialTimeout)
 	defer cancel()
-	conn, err := c.program().host.Dial(ctx, respAddr(c.random.IntN(len(c.machines))))
+	conn, err := c.Program().Host.Dial(ctx, RESPAddr(c.Random.IntN(len(c.Machines))))
 	if err != nil {
 		return err
 	}
 	c.conn = &redisConn{conn, resp.NewReplyReader(conn, resp.DefaultReplyLimits())}
-	user, password := c.login()
+	user, password := c.Login()
 	reply, err := c.conn.exchange([]string{"AUTH", user, password})
 	if reply.IsError() {
 		return errors.New(reply.Text())
@@ -168,7 +168,8 @@ func (c *redisClient) connect() error {
 	return err
 }
 
-func (c *redisClient) disconnect() {
+// Disconnect closes the connection, if there is one.
+func (c *RedisClient) Disconnect() {
 	if c.conn != nil {
 		c.conn.Close()
 		c.conn = nil

@@ -12,7 +12,7 @@ import (
 )
 
 // recordReply records the reply to one attempt.
-func (o *operation) recordReply(w *simulation, node int, reply quorate.Reply, floor uint64) {
+func (o *Operation) recordReply(w *World, node int, reply quorate.Reply, floor uint64) {
 	code := quorate.CodeOf(reply.Err)
 	switch {
 	case quorate.OutcomeUnknown(reply.Err):
@@ -22,10 +22,10 @@ func (o *operation) recordReply(w *simulation, node int, reply quorate.Reply, fl
 		o.recordRefused(w, node, string(code))
 		return
 	case reply.Revision == 0:
-		w.fail("answers", "operation %d was answered without a revision", o.Number)
+		w.Fail("answers", "operation %d was answered without a revision", o.Number)
 		return
 	}
-	got := answer{Value: contentOf(reply.Value), Code: code, Index: reply.Revision}
+	got := Answer{Value: contentOf(reply.Value), Code: code, Index: reply.Revision}
 	if failure, ok := errors.AsType[*quorate.Error](reply.Err); ok {
 		got.There = contentOf(failure.Value)
 	}
@@ -37,70 +37,70 @@ func (o *operation) recordReply(w *simulation, node int, reply quorate.Reply, fl
 }
 
 // recordAnswer records an answer of the state machine. All later ones must equal the first.
-func (o *operation) recordAnswer(w *simulation, node int, got answer, floor uint64) {
+func (o *Operation) recordAnswer(w *World, node int, got Answer, floor uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.Tries = append(o.Tries, try{w.now().String(), node, string(got.Value) + string(got.Code), got.Index})
-	if o.Outcome == answered {
-		if o.writes() && got != o.Answer {
-			w.fail("answers", "operation %d under id %q was answered %+v and later %+v", o.Number, o.ID, o.Answer, got)
+	o.Tries = append(o.Tries, try{w.Now().String(), node, string(got.Value) + string(got.Code), got.Index})
+	if o.Outcome == Answered {
+		if o.Writes() && got != o.Answer {
+			w.Fail("answers", "operation %d under id %q was answered %+v and later %+v", o.Number, o.ID, o.Answer, got)
 		}
 		return
 	}
-	o.Outcome, o.Answer, o.Returned = answered, got, stateOf[history](w).tick.Add(1)
+	o.Outcome, o.Answer, o.Returned = Answered, got, StateOf[History](w).tick.Add(1)
 	switch {
-	case o.writes() && got.Index <= o.floor:
-		w.fail("order", "operation %d took effect at revision %d, before revision %d, which was acknowledged before the call", o.Number, got.Index, o.floor)
-	case !o.writes() && got.Index < floor:
-		w.fail("order", "operation %d, a read through n%d, saw revision %d; a reply from revision %d had arrived before the call",
+	case o.Writes() && got.Index <= o.floor:
+		w.Fail("order", "operation %d took effect at revision %d, before revision %d, which was acknowledged before the call", o.Number, got.Index, o.floor)
+	case !o.Writes() && got.Index < floor:
+		w.Fail("order", "operation %d, a read through n%d, saw revision %d; a reply from revision %d had arrived before the call",
 			o.Number, node, got.Index, floor)
 	}
-	w.replySeen(got.Index)
-	if o.writes() {
+	w.ReplySeen(got.Index)
+	if o.Writes() {
 		checkDurable(w, o)
 	}
 }
 
 // recordStale records the answer to a stale read. It must include everything that was acknowledged
 // longer ago than the age that it reports.
-func (o *operation) recordStale(w *simulation, node int, got answer, age time.Duration) {
+func (o *Operation) recordStale(w *World, node int, got Answer, age time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.Tries = append(o.Tries, try{w.now().String(), node, string(got.Value) + string(got.Code), got.Index})
-	o.Outcome, o.Answer, o.Returned = answered, got, stateOf[history](w).tick.Add(1)
-	w.stats.countStaleRead(age)
+	o.Tries = append(o.Tries, try{w.Now().String(), node, string(got.Value) + string(got.Code), got.Index})
+	o.Outcome, o.Answer, o.Returned = Answered, got, StateOf[History](w).tick.Add(1)
+	w.Stats.CountStaleRead(age)
 	if age > o.Stale {
-		w.fail("age", "operation %d, a read through n%d, allows an age of %v and got %v", o.Number, node, o.Stale, age)
+		w.Fail("age", "operation %d, a read through n%d, allows an age of %v and got %v", o.Number, node, o.Stale, age)
 	}
-	w.checkAge(o.Number, node, got.Index, age)
+	w.CheckAge(o.Number, node, got.Index, age)
 }
 
 // recordUnknown records an attempt of unknown outcome.
-func (o *operation) recordUnknown(w *simulation, node int) {
+func (o *Operation) recordUnknown(w *World, node int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.Tries = append(o.Tries, try{At: w.now().String(), Node: node, Said: "unknown"})
-	if o.Outcome == notApplied {
-		o.Outcome = unknown
+	o.Tries = append(o.Tries, try{At: w.Now().String(), Node: node, Said: "unknown"})
+	if o.Outcome == NotApplied {
+		o.Outcome = Unknown
 	}
 }
 
 // recordRefused records an attempt without effect. The operation has none if no attempt had.
-func (o *operation) recordRefused(w *simulation, node int, said string) {
+func (o *Operation) recordRefused(w *World, node int, said string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.Outcome == unknown && len(o.Tries) == 0 {
-		o.Outcome = notApplied
+	if o.Outcome == Unknown && len(o.Tries) == 0 {
+		o.Outcome = NotApplied
 	}
-	o.Tries = append(o.Tries, try{At: w.now().String(), Node: node, Said: said})
+	o.Tries = append(o.Tries, try{At: w.Now().String(), Node: node, Said: said})
 }
 
 // hasMark reports whether the entry contains the mark of an operation.
-func hasMark(r logEntry, token int64) bool {
-	_, writes, err := entry.Read(r.data)
+func hasMark(r LogEntry, token int64) bool {
+	_, writes, err := entry.Read(r.Data)
 	decoder := entry.NewWriteDecoder(writes, nil)
 	// A key of a table is its name, a zero byte and here an int64, whose first bit is flipped.
-	key := binary.BigEndian.AppendUint64([]byte(markName+"\x00"), uint64(token)^1<<63)
+	key := binary.BigEndian.AppendUint64([]byte(MarkName+"\x00"), uint64(token)^1<<63)
 	for one, ok := decoder.Next(); ok && err == nil; one, ok = decoder.Next() {
 		if bytes.Equal(one.Key[1:], key) {
 			return true
@@ -113,28 +113,28 @@ func hasMark(r logEntry, token int64) bool {
 // must hold an entry with its transaction, or a snapshot that covers it. The majority is that of the
 // configuration in the log before the entry, or of a later one. A destroyed disk counts with what it
 // held before.
-func checkDurable(w *simulation, o *operation) {
-	entries, configurations := w.entriesOf(o.Answer.Index)
+func checkDurable(w *World, o *Operation) {
+	entries, configurations := w.EntriesOf(o.Answer.Index)
 	var short []string
 	for _, e := range entries {
 		if o.Answer.Code == "" && !hasMark(e, o.Token) {
 			continue
 		}
-		var before configuration
+		var before Configuration
 		for _, c := range configurations {
-			if c.index < e.index && c.index > before.index && w.onMajority(c.logEntry, c) {
+			if c.Index < e.Index && c.Index > before.Index && w.OnMajority(c.LogEntry, c) {
 				before = c
 			}
 		}
 		for _, c := range configurations {
-			if c.index < before.index {
+			if c.Index < before.Index {
 				continue
 			}
-			if w.onMajority(e, c) {
+			if w.OnMajority(e, c) {
 				return
 			}
-			short = append(short, fmt.Sprintf("%d of %d", w.holders(e, c.voters), len(c.voters)))
+			short = append(short, fmt.Sprintf("%d of %d", w.Holders(e, c.Voters), len(c.Voters)))
 		}
 	}
-	w.fail("durability", "operation %d was acknowledged at revision %d, whose entry is on the disks of %v voters", o.Number, o.Answer.Index, short)
+	w.Fail("durability", "operation %d was acknowledged at revision %d, whose entry is on the disks of %v voters", o.Number, o.Answer.Index, short)
 }

@@ -22,56 +22,56 @@ import (
 // repairedKeys compares what an administrator has got with the model.
 type repairedKeys struct{ Step, Got, Want string }
 
-var repairedKeysCheck = newCheck(check[repairedKeys]{
-	name: "row-repairs", promise: 3, rule: "a repair, restore or deletion by prefix changes exactly its rows, once",
-	holds: func(e repairedKeys) bool { return e.Got == e.Want }, sound: repairedKeys{Got: "a", Want: "a"}, broken: repairedKeys{Want: "a"},
+var repairedKeysCheck = NewCheck(Check[repairedKeys]{
+	Name: "row-repairs", Promise: 3, Rule: "a repair, restore or deletion by prefix changes exactly its rows, once",
+	Holds: func(e repairedKeys) bool { return e.Got == e.Want }, Sound: repairedKeys{Got: "a", Want: "a"}, Broken: repairedKeys{Want: "a"},
 })
 
 // rowAdmin is the only writer of its keys, which hold lists. lengths has their lengths, 0 for no key.
 type rowAdmin struct {
-	*actor
+	*Actor
 	lengths map[string]int
 }
 
-var _ = register(feature{name: "row-repairs", class: classWorkload, run: func(a *actor) {
+var _ = Register(Feature{Name: "row-repairs", Class: ClassWorkload, Run: func(a *Actor) {
 	admin := rowAdmin{a, make(map[string]int)}
-	for a.think(500 * time.Millisecond) {
+	for a.Think(500 * time.Millisecond) {
 		admin.change()
 		_ = admin.compare() // it may fail during faults
 	}
-	a.awaitRecovery()
-	a.insist("read the repaired keys", admin.compare)
+	a.AwaitRecovery()
+	a.Insist("read the repaired keys", admin.compare)
 }})
 
 func (a rowAdmin) expect(step string, got, want any) {
-	a.activate()
-	repairedKeysCheck.on(a.simulation, repairedKeys{step, fmt.Sprint(got), fmt.Sprint(want)})
+	a.Activate()
+	repairedKeysCheck.On(a.World, repairedKeys{step, fmt.Sprint(got), fmt.Sprint(want)})
 }
 
 func (a rowAdmin) change() {
-	prefix := fmt.Sprint(a.name, "/", a.random.IntN(2), "/")
-	name, id := fmt.Sprint(prefix, a.random.IntN(2)), a.newID()
+	prefix := fmt.Sprint(a.Name, "/", a.Random.IntN(2), "/")
+	name, id := fmt.Sprint(prefix, a.Random.IntN(2)), a.NewID()
 	key, exists := rows.Key{Table: "kv", Key: []byte(strconv.Quote(name))}, a.lengths[name] > 0
-	switch a.random.IntN(6) {
+	switch a.Random.IntN(6) {
 	case 0:
-		a.deletePrefix(kv.DeletePrefix{Prefix: kv.Key(prefix), DryRun: a.random.IntN(2) == 0})
+		a.deletePrefix(kv.DeletePrefix{Prefix: kv.Key(prefix), DryRun: a.Random.IntN(2) == 0})
 	case 1:
-		_, err := edit(a.actor, func(e *rows.Editor) (json.RawMessage, error) { return e.Delete(a.ctx, id, key) })
+		_, err := edit(a.Actor, func(e *rows.Editor) (json.RawMessage, error) { return e.Delete(a.Ctx, id, key) })
 		if err == nil || quorate.CodeOf(err) == quorate.CodeNotFound {
 			a.expect("delete "+name, err == nil, exists)
 			a.lengths[name] = 0
 		}
 	case 2:
 		change := rows.Change{Row: []byte(`{"list":["x"]}`), Overwrite: true} // the list may be large
-		if previous, err := edit(a.actor, func(e *rows.Editor) (json.RawMessage, error) { return e.Put(a.ctx, id, key, change) }); err == nil {
+		if previous, err := edit(a.Actor, func(e *rows.Editor) (json.RawMessage, error) { return e.Put(a.Ctx, id, key, change) }); err == nil {
 			a.expect("put "+name, previous != nil, exists)
 			a.lengths[name] = 1
 		}
 	default:
-		length, options := 1+a.random.IntN(200), rows.RestoreOptions{Overwrite: a.random.IntN(2) == 0}
+		length, options := 1+a.Random.IntN(200), rows.RestoreOptions{Overwrite: a.Random.IntN(2) == 0}
 		lines := a.exportList(name, length)
-		report, err := edit(a.actor, func(e *rows.Editor) (rows.Report, error) {
-			return e.Restore(a.ctx, id, bytes.NewReader(lines), options)
+		report, err := edit(a.Actor, func(e *rows.Editor) (rows.Report, error) {
+			return e.Restore(a.Ctx, id, bytes.NewReader(lines), options)
 		})
 		if err == nil {
 			a.expect("restore "+name, report.Restored == 1, options.Overwrite || !exists)
@@ -83,7 +83,7 @@ func (a rowAdmin) change() {
 }
 
 func (a rowAdmin) deletePrefix(command kv.DeletePrefix) {
-	batch, err := settle(a.actor, command)
+	batch, err := Settle(a.Actor, command)
 	if err != nil {
 		return
 	}
@@ -103,14 +103,14 @@ func (a rowAdmin) deletePrefix(command kv.DeletePrefix) {
 // exportList returns the exported rows of another state, which has one list.
 func (a rowAdmin) exportList(name string, length int) (lines []byte) {
 	source := inmem.New(redis.Service)
-	_, err := quorate.Do(a.ctx, source, redis.Eval{Script: "redis.call('RPUSH', KEYS[1], unpack(ARGV))", Keys: []string{name}, Args: slices.Repeat([]string{"x"}, length)})
+	_, err := quorate.Do(a.Ctx, source, redis.Eval{Script: "redis.call('RPUSH', KEYS[1], unpack(ARGV))", Keys: []string{name}, Args: slices.Repeat([]string{"x"}, length)})
 	if err == nil {
 		err = bridge.Rows.Export(bridge.NewView(redis.Service, source.Data, engine.ApplyContext{}), func(line []byte) error {
 			lines = append(lines, line...)
 			return nil
 		})
 	}
-	if err != nil && a.ctx.Err() == nil {
+	if err != nil && a.Ctx.Err() == nil {
 		panic(err) // a mistake of the simulator
 	}
 	return lines
@@ -118,7 +118,7 @@ func (a rowAdmin) exportList(name string, length int) (lines []byte) {
 
 func (a rowAdmin) compare() error {
 	for _, name := range slices.Sorted(maps.Keys(a.lengths)) {
-		value, err := quorate.Ask(a.ctx, a.program().client, kv.Get{Key: kv.Key(name)})
+		value, err := quorate.Ask(a.Ctx, a.Program().Client, kv.Get{Key: kv.Key(name)})
 		if err != nil && quorate.CodeOf(err) != quorate.CodeNotFound {
 			return err
 		}
@@ -128,20 +128,20 @@ func (a rowAdmin) compare() error {
 }
 
 // edit repeats a change through random nodes until its outcome is known.
-func edit[R any](a *actor, change func(*rows.Editor) (R, error)) (result R, err error) {
-	for uncertain := false; a.ctx.Err() == nil; a.sleep(retryPause) {
-		l := a.newerNode(a.random.IntN(len(a.machines)))
+func edit[R any](a *Actor, change func(*rows.Editor) (R, error)) (result R, err error) {
+	for uncertain := false; a.Ctx.Err() == nil; a.Sleep(RetryPause) {
+		l := a.NewerNode(a.Random.IntN(len(a.Machines)))
 		if l == nil {
 			continue
 		}
-		result, err = change(rows.New(l.node, nil))
-		fenced := l.machine.running() != l // it has lost its power, so nobody would have got its reply
+		result, err = change(rows.New(l.Node, nil))
+		fenced := l.Machine.Running() != l // it has lost its power, so nobody would have got its reply
 		uncertain = uncertain || fenced || quorate.OutcomeUnknown(err)
 		code := quorate.CodeOf(err)
 		if isAnswer := err == nil || code == quorate.CodeNotFound || code == quorate.CodeFailed; !uncertain || isAnswer && !fenced {
 			return result, err
 		}
-		a.logEvent("%s repeats an edit after n%d has answered: %v", a.name, l.machine.index, err)
+		a.LogEvent("%s repeats an edit after n%d has answered: %v", a.Name, l.Machine.Index, err)
 	}
-	return result, a.ctx.Err()
+	return result, a.Ctx.Err()
 }

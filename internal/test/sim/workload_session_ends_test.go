@@ -44,41 +44,41 @@ func (readCounted) Read(view *quorate.View) (all []countedSession, _ error) {
 	return all, nil
 }
 
-var endCheck = newCheck(check[countedSession]{
-	name: "session-end", promise: 5, rule: "a function of OnEnd runs once, in the transaction that ends its session",
-	holds: func(e countedSession) bool { return e.Ended && e.Runs == 1 || !e.Ended && e.Runs == 0 },
-	sound: countedSession{Ended: true, Runs: 1}, broken: countedSession{Ended: true},
+var endCheck = NewCheck(Check[countedSession]{
+	Name: "session-end", Promise: 5, Rule: "a function of OnEnd runs once, in the transaction that ends its session",
+	Holds: func(e countedSession) bool { return e.Ended && e.Runs == 1 || !e.Ended && e.Runs == 0 },
+	Sound: countedSession{Ended: true, Runs: 1}, Broken: countedSession{Ended: true},
 })
 
-var _ = register(feature{
-	name: "session-ends", class: classWorkload,
-	parts: []quorate.Part{sessionEnds, quorate.Write[openCounted]("SIM.OPEN", ""), quorate.Read[readCounted]("SIM.COUNTED", "")},
+var _ = Register(Feature{
+	Name: "session-ends", Class: ClassWorkload,
+	Parts: []quorate.Part{sessionEnds, quorate.Write[openCounted]("SIM.OPEN", ""), quorate.Read[readCounted]("SIM.COUNTED", "")},
 	// With such a function, all sessions expire in another way.
-	partsIfDrawn: []quorate.Part{lease.OnEnd("count", countEnd)},
-	run: func(a *actor) {
+	PartsIfDrawn: []quorate.Part{lease.OnEnd("count", countEnd)},
+	Run: func(a *Actor) {
 		compare := func() (open []string) {
-			all, err := quorate.Ask(a.ctx, a.program().client, readCounted{})
+			all, err := quorate.Ask(a.Ctx, a.Program().Client, readCounted{})
 			if err != nil {
 				return []string{err.Error()}
 			}
 			for _, e := range all {
-				if endCheck.on(a.simulation, e) && !e.Ended {
+				if endCheck.On(a.World, e) && !e.Ended {
 					open = append(open, fmt.Sprint("session ", e.Session))
 				}
 			}
 			return open
 		}
-		for a.think(2 * time.Second) {
-			id, err := settle(a, openCounted{between(a.random, time.Second, 5*time.Second)})
+		for a.Think(2 * time.Second) {
+			id, err := Settle(a, openCounted{Between(a.Random, time.Second, 5*time.Second)})
 			if err == nil {
-				a.activate()
+				a.Activate()
 			}
-			if err == nil && a.random.IntN(2) == 0 {
-				_, _ = settle(a, lease.Close{Session: id}) // otherwise it expires
+			if err == nil && a.Random.IntN(2) == 0 {
+				_, _ = Settle(a, lease.Close{Session: id}) // otherwise it expires
 			}
 			compare()
 		}
-		a.awaitRecovery()
-		awaitBackground(a.simulation, compare)
+		a.AwaitRecovery()
+		AwaitBackground(a.World, compare)
 	},
 })

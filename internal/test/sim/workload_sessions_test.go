@@ -17,7 +17,7 @@ import (
 // sessionLink is how the process of one session reaches the cluster. It stays with a node until a call fails, and
 // records what it sees of the session. Only the newer release has package lease.
 type sessionLink struct {
-	sim *simulation
+	sim *World
 	ttl time.Duration
 	// abandoned is true if the session is not kept alive.
 	abandoned bool
@@ -35,25 +35,25 @@ type sessionLink struct {
 	wasCut bool
 }
 
-func newSessionLink(w *simulation, random *rand.Rand) *sessionLink {
-	k := &sessionLink{sim: w, ttl: w.plan.Locks.TTL}
-	k.turn.Store(random.Int64N(machinesMax))
+func newSessionLink(w *World, random *rand.Rand) *sessionLink {
+	k := &sessionLink{sim: w, ttl: w.Plan.Locks.TTL}
+	k.turn.Store(random.Int64N(MachinesMax))
 	return k
 }
 
 // Service implements quorate.Executor.
-func (k *sessionLink) Service() *quorate.Service { return service }
+func (k *sessionLink) Service() *quorate.Service { return Newer }
 
 // Execute implements quorate.Executor.
 func (k *sessionLink) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	sent, turn := k.sim.now(), k.turn.Load()
-	l := k.sim.newerNode(int(turn))
+	sent, turn := k.sim.Now(), k.turn.Load()
+	l := k.sim.NewerNode(int(turn))
 	if l == nil || k.cut.Load() {
 		return []quorate.Reply{{Err: quorate.Errorf(quorate.CodeUnavailable, "no node can be reached")}}
 	}
-	reply := l.node.Execute(ctx, calls)[0]
+	reply := l.Node.Execute(ctx, calls)[0]
 	lost := quorate.Reply{Err: &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true, Message: "the reply was lost"}}
-	if l.ended.Load() {
+	if l.Ended.Load() {
 		reply = lost
 	}
 	if quorate.CodeOf(reply.Err) == quorate.CodeUnavailable {
@@ -78,7 +78,7 @@ func (k *sessionLink) note(name string, sent time.Duration, reply quorate.Reply)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if name == "LEASE.OPEN" || name == "LEASE.RENEW" || name == "LEASE.RECONCILE" {
-		k.tried = k.sim.now()
+		k.tried = k.sim.Now()
 		if reply.Err == nil {
 			k.renewed, k.wasCut = max(k.renewed, sent), k.cut.Load()
 		}
@@ -94,7 +94,7 @@ func (k *sessionLink) setCut(cut bool) {
 }
 
 // outageMax returns how much of a time without commits counts against a session: the tick before it, and one in its first entry.
-func outageMax(p plan) time.Duration { return time.Second + 2*p.sampleStep() }
+func outageMax(p Plan) time.Duration { return time.Second + 2*p.SampleStep() }
 
 // checkEnd checks that a session which is now seen to have expired has had its time.
 func (k *sessionLink) checkEnd() {
@@ -102,33 +102,33 @@ func (k *sessionLink) checkEnd() {
 	k.mu.Lock()
 	renewed, wasCut := k.renewed, k.wasCut
 	k.mu.Unlock()
-	w.stats.countSessions(0, 1)
-	least := k.ttl - time.Duration(float64(k.ttl)*clocksApart) - earlyMax
-	switch committing := w.timeline.committing(renewed, w.now(), outageMax(w.plan)); {
-	case w.now()-renewed < least:
-		w.fail("session-early", "a session with a TTL of %v has expired, and was renewed at %v", k.ttl, renewed)
+	w.Stats.CountSessions(0, 1)
+	least := k.ttl - time.Duration(float64(k.ttl)*ClocksApart) - EarlyMax
+	switch committing := w.Timeline.Committing(renewed, w.Now(), outageMax(w.Plan)); {
+	case w.Now()-renewed < least:
+		w.Fail("session-early", "a session with a TTL of %v has expired, and was renewed at %v", k.ttl, renewed)
 	case committing < least:
-		w.fail("session-outage", "a session with a TTL of %v has expired; since its renewal at %v the cluster has committed for %v", k.ttl, renewed, committing)
-	case !wasCut && !k.abandoned && hasOnlyOutages(w.plan):
-		w.fail("session-outage", "a live session has expired without any fault but outages; it was renewed at %v", renewed)
+		w.Fail("session-outage", "a session with a TTL of %v has expired; since its renewal at %v the cluster has committed for %v", k.ttl, renewed, committing)
+	case !wasCut && !k.abandoned && hasOnlyOutages(w.Plan):
+		w.Fail("session-outage", "a live session has expired without any fault but outages; it was renewed at %v", renewed)
 	}
 }
 
 // hasOnlyOutages reports whether nothing but an outage of all nodes keeps a call from being served quickly.
-func hasOnlyOutages(p plan) bool {
+func hasOnlyOutages(p Plan) bool {
 	for _, f := range p.Faults {
-		if f.Kind != outage {
+		if f.Kind != Outage {
 			return false
 		}
 	}
-	return p.Product == nil && !p.mixed() && !p.Levels && !p.Load.Slow && p.Links.Stalls == 0
+	return p.Product == nil && !p.Mixed() && !p.Levels && !p.Load.Slow && p.Links.Stalls == 0
 }
 
 // abandonSessions opens one session after the other, renews it a few times, and waits until its entry is deleted.
 func (c *lockClients) abandonSessions(random *rand.Rand) {
 	w := c.sim
-	for number := 0; c.quit.Err() == nil && w.ctx.Err() == nil; number++ {
-		w.sleep(time.Millisecond + time.Duration(random.Int64N(int64(time.Second))))
+	for number := 0; c.quit.Err() == nil && w.Ctx.Err() == nil; number++ {
+		w.Sleep(time.Millisecond + time.Duration(random.Int64N(int64(time.Second))))
 		k, key := newSessionLink(w, random), fmt.Sprint("entry", number)
 		k.abandoned = true
 		id, err := quorate.Do(c.quit, k, lease.Open{TTL: k.ttl})
@@ -139,27 +139,27 @@ func (c *lockClients) abandonSessions(random *rand.Rand) {
 			continue
 		}
 		if random.IntN(2) == 0 {
-			w.sleep(time.Duration(random.Int64N(int64(k.ttl / 2))))
+			w.Sleep(time.Duration(random.Int64N(int64(k.ttl / 2))))
 			_, _ = quorate.Do(c.quit, k, lease.Renew{Session: id}) // the link records the outcome
 		}
 		c.awaitExpiry(k, key)
 	}
 }
 
-// awaitExpiryThrough abandons one session with an entry, calls meanwhile with the time at which its TTL ends, and then checks
+// AwaitExpiryThrough abandons one session with an entry, calls meanwhile with the time at which its TTL ends, and then checks
 // its expiry through a given machine. It returns an error if the session or the entry cannot be created.
-func awaitExpiryThrough(w *simulation, machine int64, meanwhile func(expiry time.Duration)) error {
-	k := &sessionLink{sim: w, ttl: w.plan.Locks.TTL, abandoned: true}
-	id, err := quorate.Do(w.faultsDone, k, lease.Open{TTL: k.ttl})
+func AwaitExpiryThrough(w *World, machine int64, meanwhile func(expiry time.Duration)) error {
+	k := &sessionLink{sim: w, ttl: w.Plan.Locks.TTL, abandoned: true}
+	id, err := quorate.Do(w.FaultsDone, k, lease.Open{TTL: k.ttl})
 	if err == nil {
-		_, err = quorate.Do(w.faultsDone, k, lease.Put{Key: "cold", Session: id})
+		_, err = quorate.Do(w.FaultsDone, k, lease.Put{Key: "cold", Session: id})
 	}
 	if err != nil {
 		return err
 	}
 	meanwhile(k.tried + k.ttl)
 	k.turn.Store(machine)
-	c := &lockClients{sim: w, late: w.ctx}
+	c := &lockClients{sim: w, late: w.Ctx}
 	c.awaitExpiry(k, "cold")
 	c.calls.Wait()
 	return nil
@@ -173,17 +173,17 @@ func (c *lockClients) awaitExpiry(k *sessionLink, key string) {
 			c.failLate("session-late", "a session that was renewed at %v has not expired", k.renewed)
 			return
 		}
-		w.sleep(100 * time.Millisecond)
+		w.Sleep(100 * time.Millisecond)
 	}
 	k.checkEnd()
-	if w.plan.mixed() {
+	if w.Plan.Mixed() {
 		return // the older release expires no session while it leads
 	}
-	for _, s := range w.steadySpans() {
+	for _, s := range w.SteadySpans() {
 		// Each tick is late by a commit, and an outage before the span has added 2 s. The query may wait on a node
 		// that does not serve, until its wait and its timeout are over.
-		if lived := s.overlap(k.tried, w.now()); lived > 3*k.ttl+9*time.Second {
-			w.fail("session-late", "a session with a TTL of %v has lived for %v of the span %+v without a renewal", k.ttl, lived, s)
+		if lived := s.Overlap(k.tried, w.Now()); lived > 3*k.ttl+9*time.Second {
+			w.Fail("session-late", "a session with a TTL of %v has lived for %v of the span %+v without a renewal", k.ttl, lived, s)
 		}
 	}
 }
@@ -195,10 +195,10 @@ func (c *lockClients) awaitExpiry(k *sessionLink, key string) {
 func (c *lockClients) awaitDeletion(k *sessionLink, key string) bool {
 	wait, turn := k.ttl+time.Second, k.turn.Load()
 	ask := func() bool {
-		_, err := quorate.Ask(c.late, k, entryDeleted{key}, quorate.Wait(wait))
+		_, err := quorate.Ask(c.late, k, EntryDeleted{Key: key}, quorate.Wait(wait))
 		return err == nil
 	}
-	if !slices.Contains(c.sim.plan.Kinds, hungReads) {
+	if !slices.Contains(c.sim.Plan.Kinds, HungReads) {
 		return ask()
 	}
 	answer := make(chan bool, 1)

@@ -33,26 +33,26 @@ func (s sampler) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 
 type tracedCall struct{ Got, Want string }
 
-var traceCheck = newCheck(check[tracedCall]{
-	name: "traced", promise: 6, rule: "an operation sees the trace of its own call, as the interceptor has left it",
-	holds: func(e tracedCall) bool { return e.Got == e.Want },
-	sound: tracedCall{}, broken: tracedCall{Want: "00-"},
+var traceCheck = NewCheck(Check[tracedCall]{
+	Name: "traced", Promise: 6, Rule: "an operation sees the trace of its own call, as the interceptor has left it",
+	Holds: func(e tracedCall) bool { return e.Got == e.Want },
+	Sound: tracedCall{}, Broken: tracedCall{Want: "00-"},
 })
 
 // With this workload, the calls of all other workloads pass the interceptor too.
-var _ = register(feature{
-	name: "traces", class: classWorkload,
-	parts: []quorate.Part{quorate.Write[echoTrace]("SIM.TRACE", "")},
-	configure: func(_ *process, config *server.Config) {
+var _ = Register(Feature{
+	Name: "traces", Class: ClassWorkload,
+	Parts: []quorate.Part{quorate.Write[echoTrace]("SIM.TRACE", "")},
+	Configure: func(_ *Process, config *server.Config) {
 		config.Wrap = func(next quorate.Executor) quorate.Executor { return sampler{next} }
 	},
-	run: func(a *actor) {
-		for a.think(time.Second) {
-			span := fmt.Sprintf("00-%032x-%016x", a.random.Uint64()|1, a.random.Uint64()|1)
-			ctx := quorate.WithTraceParent(a.ctx, span+"-00")
-			if got, err := quorate.Do(ctx, a.program().client, echoTrace{}, quorate.Wait(pick(a.random, 0, 0, time.Second))); err == nil {
-				a.activate()
-				traceCheck.on(a.simulation, tracedCall{got, span + "-01"})
+	Run: func(a *Actor) {
+		for a.Think(time.Second) {
+			span := fmt.Sprintf("00-%032x-%016x", a.Random.Uint64()|1, a.Random.Uint64()|1)
+			ctx := quorate.WithTraceParent(a.Ctx, span+"-00")
+			if got, err := quorate.Do(ctx, a.Program().Client, echoTrace{}, quorate.Wait(Pick(a.Random, 0, 0, time.Second))); err == nil {
+				a.Activate()
+				traceCheck.On(a.World, tracedCall{got, span + "-01"})
 			}
 		}
 	},

@@ -16,7 +16,7 @@ import (
 // effect once, one that was refused never, and the last report of its function is what was
 // committed.
 type transferClients struct {
-	sim   *simulation
+	sim   *World
 	quit  context.Context
 	calls sync.WaitGroup
 
@@ -27,7 +27,7 @@ type transferClients struct {
 
 // transfer is one call of Update.
 type transfer struct {
-	outcome outcome
+	outcome Outcome
 	// reported is what the last run of the function stored in a variable of its caller.
 	reported string
 }
@@ -38,14 +38,14 @@ const (
 )
 
 func (b *transferClients) start() {
-	if !b.sim.plan.runs("transactions") {
+	if !b.sim.Plan.Runs("transactions") {
 		return
 	}
 	for i := range transferClientsCount {
-		random := source(b.sim.plan.Seed, fmt.Sprintf("banker %d", i))
+		random := Source(b.sim.Plan.Seed, fmt.Sprintf("banker %d", i))
 		b.calls.Go(func() {
-			for b.quit.Err() == nil && b.sim.ctx.Err() == nil {
-				b.sim.sleep(time.Duration(1+random.Int64N(300)) * time.Millisecond * b.sim.plan.pace())
+			for b.quit.Err() == nil && b.sim.Ctx.Err() == nil {
+				b.sim.Sleep(time.Duration(1+random.Int64N(300)) * time.Millisecond * b.sim.Plan.Pace())
 				b.transfer(random)
 			}
 		})
@@ -53,42 +53,42 @@ func (b *transferClients) start() {
 }
 
 func (b *transferClients) transfer(random *rand.Rand) {
-	one := &transfer{outcome: unknown}
+	one := &transfer{outcome: Unknown}
 	b.mu.Lock()
 	number := len(b.transfers)
 	b.transfers = append(b.transfers, one)
 	b.mu.Unlock()
 	from, to, amount := random.IntN(accountsCount), random.IntN(accountsCount), 1+random.Int64N(9)
-	l := b.sim.machines[random.IntN(len(b.sim.machines))].running()
+	l := b.sim.Machines[random.IntN(len(b.sim.Machines))].Running()
 	if l == nil {
-		one.outcome = notApplied
+		one.outcome = NotApplied
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	runs := 0
-	err := l.node.Update(ctx, func(tx *quorate.Tx) error {
-		if sum := balances(tx); sum != 0 && !l.ended.Load() {
-			b.sim.fail("transactions", "a function on n%d saw accounts with a sum of %d", l.machine.index, sum)
+	err := l.Node.Update(ctx, func(tx *quorate.Tx) error {
+		if sum := Balances(tx); sum != 0 && !l.Ended.Load() {
+			b.sim.Fail("transactions", "a function on n%d saw accounts with a sum of %d", l.Machine.Index, sum)
 		}
-		accounts.Add(tx, from, -amount)
-		accounts.Add(tx, to, amount)
+		Accounts.Add(tx, from, -amount)
+		Accounts.Add(tx, to, amount)
 		runs++
 		one.reported = fmt.Sprintf("run %d", runs)
-		before, _ := receipts.Get(tx, number)
-		receipts.Put(tx, number, before+one.reported)
+		before, _ := Receipts.Get(tx, number)
+		Receipts.Put(tx, number, before+one.reported)
 		if amount == 9 {
 			return errRefused
 		}
 		return nil
 	})
 	switch {
-	case l.ended.Load() || quorate.OutcomeUnknown(err) && !errors.Is(err, errRefused):
+	case l.Ended.Load() || quorate.OutcomeUnknown(err) && !errors.Is(err, errRefused):
 	case err == nil:
-		b.sim.activateFeature("transactions")
-		one.outcome = answered
+		b.sim.ActivateFeature("transactions")
+		one.outcome = Answered
 	default:
-		one.outcome = notApplied
+		one.outcome = NotApplied
 	}
 }
 
@@ -96,25 +96,25 @@ var errRefused = errors.New("the function refuses")
 
 // check compares the reports with the final state.
 func (b *transferClients) check() {
-	for _, p := range b.sim.survivors() {
-		l := p.running()
-		if l == nil || b.sim.ctx.Err() != nil {
+	for _, p := range b.sim.Survivors() {
+		l := p.Running()
+		if l == nil || b.sim.Ctx.Err() != nil {
 			continue
 		}
-		err := l.node.View(context.Background(), func(view *quorate.View) error {
-			if sum := balances(view); sum != 0 {
-				b.sim.fail("transactions", "the final sum of all accounts is %d", sum)
+		err := l.Node.View(context.Background(), func(view *quorate.View) error {
+			if sum := Balances(view); sum != 0 {
+				b.sim.Fail("transactions", "the final sum of all accounts is %d", sum)
 			}
 			for number, one := range b.transfers {
-				receipt, found := receipts.Get(view, number)
-				if one.outcome == answered && receipt != one.reported || one.outcome == notApplied && found {
-					b.sim.fail("transactions", "transfer %d is %s, its function reported %q, and the state holds %q", number, one.outcome, one.reported, receipt)
+				receipt, found := Receipts.Get(view, number)
+				if one.outcome == Answered && receipt != one.reported || one.outcome == NotApplied && found {
+					b.sim.Fail("transactions", "transfer %d is %s, its function reported %q, and the state holds %q", number, one.outcome, one.reported, receipt)
 				}
 			}
 			return nil
 		})
 		if err != nil {
-			b.sim.fail("transactions", "n%d does not show its state: %v", p.index, err)
+			b.sim.Fail("transactions", "n%d does not show its state: %v", p.Index, err)
 		}
 	}
 }

@@ -41,33 +41,33 @@ func runDueJob(tx *quorate.Tx) error {
 	return quorate.BlockedUntil(slices.MinFunc(times, time.Time.Compare), nil)
 }
 
-var _ = register(feature{
-	name: "triggers", class: classWorkload,
-	parts: []quorate.Part{dueJobs, jobRuns, quorate.Write[scheduleJob]("SIM.SCHEDULE", ""), quorate.Trigger("jobs", runDueJob)},
-	run: func(a *actor) {
+var _ = Register(Feature{
+	Name: "triggers", Class: ClassWorkload,
+	Parts: []quorate.Part{dueJobs, jobRuns, quorate.Write[scheduleJob]("SIM.SCHEDULE", ""), quorate.Trigger("jobs", runDueJob)},
+	Run: func(a *Actor) {
 		scheduled := make(map[string]int64)
-		for a.think(500 * time.Millisecond) {
-			job := scheduleJob{string(a.newID()), pick(a.random, 0, 300*time.Millisecond, 5*time.Second)}
-			if a.plan.has("clocks") {
-				job.After = -2 * offsetMax // the time of day follows the wall clocks, so a future time may move away
+		for a.Think(500 * time.Millisecond) {
+			job := scheduleJob{string(a.NewID()), Pick(a.Random, 0, 300*time.Millisecond, 5*time.Second)}
+			if a.Plan.Has("clocks") {
+				job.After = -2 * OffsetMax // the time of day follows the wall clocks, so a future time may move away
 			}
 			scheduled[job.Name] = 0
-			if _, err := settle(a, job); err == nil {
-				a.activate()
+			if _, err := Settle(a, job); err == nil {
+				a.Activate()
 				scheduled[job.Name] = 1
 			}
 		}
-		a.awaitRecovery()
+		a.AwaitRecovery()
 		var runs map[string]int64
-		awaitBackground(a.simulation, func() (waiting []string) {
-			a.mustView("read the jobs", func(view *quorate.View) error {
+		AwaitBackground(a.World, func() (waiting []string) {
+			a.MustView("read the jobs", func(view *quorate.View) error {
 				waiting, runs = slices.Collect(dueJobs.Keys(view)), maps.Collect(jobRuns.Range(view))
 				return nil
 			})
 			return waiting
 		})
 		for name, count := range scheduled {
-			tallyCheck.on(a.simulation, tally{Value: runs[name], Acknowledged: count})
+			tallyCheck.On(a.World, tally{Value: runs[name], Acknowledged: count})
 		}
 	},
 })

@@ -16,20 +16,20 @@ import (
 // from the request, and not much longer. A key that was seen to be gone is never seen again,
 // through any node and whatever the clock of the next leader says.
 type leaseClients struct {
-	sim   *simulation
+	sim   *World
 	quit  context.Context
 	calls sync.WaitGroup
 
 	// mu guards the fields below.
 	mu     sync.Mutex
 	count  int
-	leases []*timedKey
+	leases []*TimedKey
 }
 
-// timedKey is a key that is stored once and never again.
-type timedKey struct {
-	name string
-	ttl  time.Duration
+// TimedKey is a key that is stored once and never again.
+type TimedKey struct {
+	Name string
+	TTL  time.Duration
 	// called is the time of the request, answered the time of the reply.
 	called, answered time.Duration
 	// before is how late keys could already be when it was answered.
@@ -42,24 +42,25 @@ const (
 	leaseClientsCount = 2
 	// leasesKept is how many of the newest leases are checked.
 	leasesKept = 8
-	leaseMax   = 20 * time.Second
+	// LeaseMax is the longest TTL of a key.
+	LeaseMax = 20 * time.Second
 )
 
 func (l *leaseClients) start() {
-	if !l.sim.plan.runs("ttls") {
+	if !l.sim.Plan.Runs("ttls") {
 		return
 	}
 	for i := range leaseClientsCount {
-		random := source(l.sim.plan.Seed, fmt.Sprintf("leaser %d", i))
+		random := Source(l.sim.Plan.Seed, fmt.Sprintf("leaser %d", i))
 		l.calls.Go(func() { l.run(random) })
 	}
 }
 
 func (l *leaseClients) run(random *rand.Rand) {
-	for l.quit.Err() == nil && l.sim.ctx.Err() == nil {
-		l.sim.sleep(time.Duration(1+random.Int64N(500)) * time.Millisecond * l.sim.plan.pace())
-		node, dice := random.IntN(len(l.sim.machines)), random.IntN(10)
-		ttl := time.Duration(1 + random.Int64N(int64(leaseMax)))
+	for l.quit.Err() == nil && l.sim.Ctx.Err() == nil {
+		l.sim.Sleep(time.Duration(1+random.Int64N(500)) * time.Millisecond * l.sim.Plan.Pace())
+		node, dice := random.IntN(len(l.sim.Machines)), random.IntN(10)
+		ttl := time.Duration(1 + random.Int64N(int64(LeaseMax)))
 		switch pick := random.Uint64(); {
 		case dice < 2:
 			l.hold(node, ttl)
@@ -75,12 +76,12 @@ func (l *leaseClients) hold(node int, ttl time.Duration) {
 	l.count++
 	name := fmt.Sprint("lease", l.count)
 	l.mu.Unlock()
-	one := &timedKey{name: name, ttl: ttl, called: l.sim.now(), before: l.sim.lateness()}
-	if reply, ok := l.ask(node, hold{name, ttl}); ok && reply.Err == nil {
+	one := &TimedKey{Name: name, TTL: ttl, called: l.sim.Now(), before: l.sim.Lateness()}
+	if reply, ok := l.ask(node, Hold{Key: name, TTL: ttl}); ok && reply.Err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.sim.activateFeature("ttls")
-		one.answered = l.sim.now()
+		l.sim.ActivateFeature("ttls")
+		one.answered = l.sim.Now()
 		if l.leases = append(l.leases, one); len(l.leases) > leasesKept {
 			l.leases = l.leases[1:]
 		}
@@ -97,10 +98,10 @@ func (l *leaseClients) check(node int, pick uint64, command bool) {
 	one := l.leases[pick%uint64(len(l.leases))]
 	gone := one.gone
 	l.mu.Unlock()
-	began := l.sim.now()
-	var question any = held{one.name}
+	began := l.sim.Now()
+	var question any = Held{Key: one.Name}
 	if command {
-		question = heldCommand(held{one.name})
+		question = HeldCommand(Held{Key: one.Name})
 	}
 	reply, ok := l.ask(node, question)
 	if !ok || reply.Err != nil {
@@ -108,36 +109,36 @@ func (l *leaseClients) check(node int, pick uint64, command bool) {
 	}
 	seen := lifetimeOf(l.sim, reply)
 	if seen.Found && gone != 0 {
-		l.sim.fail("expiry", "%s was gone at %v, and n%d returned it for a call sent at %v (command: %v)", one.name, gone, node, began, command)
+		l.sim.Fail("expiry", "%s was gone at %v, and n%d returned it for a call sent at %v (command: %v)", one.Name, gone, node, began, command)
 	}
-	checkLife(l.sim, one, began, seen)
+	CheckLife(l.sim, one, began, seen)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !seen.Found && one.gone == 0 {
-		one.gone = l.sim.now()
-		l.sim.stats.countExpiredLease()
+		one.gone = l.sim.Now()
+		l.sim.Stats.CountExpiredLease()
 	}
 }
 
-// checkLife checks that a key was found while it must exist, and not after it must be gone, and
+// CheckLife checks that a key was found while it must exist, and not after it must be gone, and
 // that its remaining time fits its TTL. The check lasted from began until now.
-func checkLife(w *simulation, one *timedKey, began time.Duration, seen lifetime) {
-	apart := func(d time.Duration) time.Duration { return time.Duration(float64(d) * clocksApart) }
-	if age := w.now() - one.called; seen.Left+age+apart(age)+earlyMax < one.ttl {
-		w.fail("early", "%s has a TTL of %v; %v after the request it has %v left (found: %v)", one.name, one.ttl, age, seen.Left, seen.Found)
+func CheckLife(w *World, one *TimedKey, began time.Duration, seen Lifetime) {
+	apart := func(d time.Duration) time.Duration { return time.Duration(float64(d) * ClocksApart) }
+	if age := w.Now() - one.called; seen.Left+age+apart(age)+EarlyMax < one.TTL {
+		w.Fail("early", "%s has a TTL of %v; %v after the request it has %v left (found: %v)", one.Name, one.TTL, age, seen.Left, seen.Found)
 	}
-	late := w.lateness() + w.uncountedOutage() - one.before + w.plan.lateMax()
-	serves := int64(began) > w.servingSince.Load() && began-time.Duration(w.servingSince.Load()) > w.plan.lateMax()
-	if age := began - one.answered; seen.Found && (serves || seen.Left > 0) && age+max(seen.Left, 0) > one.ttl+apart(age)+late {
-		w.fail("late", "%s has a TTL of %v; after %v it exists and has %v left; it may be late by %v", one.name, one.ttl, age, seen.Left, late)
+	late := w.Lateness() + w.UncountedOutage() - one.before + w.Plan.LateMax()
+	serves := int64(began) > w.ServingSince.Load() && began-time.Duration(w.ServingSince.Load()) > w.Plan.LateMax()
+	if age := began - one.answered; seen.Found && (serves || seen.Left > 0) && age+max(seen.Left, 0) > one.TTL+apart(age)+late {
+		w.Fail("late", "%s has a TTL of %v; after %v it exists and has %v left; it may be late by %v", one.Name, one.TTL, age, seen.Left, late)
 	}
 }
 
 // ask calls through a node. It returns false if no reply arrived.
 func (l *leaseClients) ask(node int, operation any) (quorate.Reply, bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), l.sim.plan.Load.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), l.sim.Plan.Load.Timeout)
 	defer cancel()
-	replies, sent, received := l.sim.execute(ctx, node, []quorate.Call{mustCall(operation)})
+	replies, sent, received := l.sim.Execute(ctx, node, []quorate.Call{MustCall(operation)})
 	if !sent || !received || len(replies) != 1 {
 		return quorate.Reply{}, false
 	}
@@ -147,60 +148,60 @@ func (l *leaseClients) ask(node int, operation any) (quorate.Reply, bool) {
 	return replies[0], true
 }
 
-// lifetimeOf decodes the reply of hold, held or heldCommand.
-func lifetimeOf(w *simulation, reply quorate.Reply) (seen lifetime) {
+// lifetimeOf decodes the reply of Hold, Held or HeldCommand.
+func lifetimeOf(w *World, reply quorate.Reply) (seen Lifetime) {
 	if err := reply.Value.Into(&seen); err != nil {
-		w.fail("answers", "a lease is %v: %v", reply.Value, err)
+		w.Fail("answers", "a lease is %v: %v", reply.Value, err)
 	}
 	return seen
 }
 
-// moment is the log time of a command, or of a query that saw the state after it.
-type moment struct {
-	revision uint64
-	query    bool
-	now      time.Time
+// Moment is the log time of a command, or of a query that saw the state after it.
+type Moment struct {
+	Revision uint64
+	Query    bool
+	Now      time.Time
 }
 
 // logTimes holds the log times of all replies.
 type logTimes struct {
 	mu  sync.Mutex
-	all []moment
+	all []Moment
 }
 
 // noteTime records the log time of a reply.
-func noteTime(w *simulation, operation any, reply quorate.Reply) {
-	_, query := operation.(held)
-	one := moment{reply.Revision, query, lifetimeOf(w, reply).Now}
-	times := stateOf[logTimes](w)
+func noteTime(w *World, operation any, reply quorate.Reply) {
+	_, query := operation.(Held)
+	one := Moment{reply.Revision, query, lifetimeOf(w, reply).Now}
+	times := StateOf[logTimes](w)
 	times.mu.Lock()
 	defer times.mu.Unlock()
 	times.all = append(times.all, one)
 }
 
-// checkLogTime checks that log time never goes back. It is called after the run.
-func checkLogTime(w *simulation) {
-	if two := findTimeGoingBack(stateOf[logTimes](w).all); two != nil {
-		w.fail("time", "log time goes back: %+v", two)
+// CheckLogTime checks that log time never goes back. It is called after the run.
+func CheckLogTime(w *World) {
+	if two := FindTimeGoingBack(StateOf[logTimes](w).all); two != nil {
+		w.Fail("time", "log time goes back: %+v", two)
 	}
 }
 
-// findTimeGoingBack returns the first two replies whose log times are in the wrong order, or nil. A
+// FindTimeGoingBack returns the first two replies whose log times are in the wrong order, or nil. A
 // command is later than those of lower revisions, and a query later than the commands that it saw.
-func findTimeGoingBack(moments []moment) []moment {
-	place := func(m moment) uint64 {
-		if m.query {
-			return 2*m.revision + 1
+func FindTimeGoingBack(moments []Moment) []Moment {
+	place := func(m Moment) uint64 {
+		if m.Query {
+			return 2*m.Revision + 1
 		}
-		return 2 * m.revision
+		return 2 * m.Revision
 	}
-	slices.SortFunc(moments, func(a, b moment) int { return cmp.Compare(place(a), place(b)) })
-	var command moment
+	slices.SortFunc(moments, func(a, b Moment) int { return cmp.Compare(place(a), place(b)) })
+	var command Moment
 	for _, one := range moments {
-		if one.now.Before(command.now) {
-			return []moment{command, one}
+		if one.Now.Before(command.Now) {
+			return []Moment{command, one}
 		}
-		if !one.query {
+		if !one.Query {
 			command = one
 		}
 	}

@@ -19,20 +19,20 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// backupFiles is a backup location in memory.
-type backupFiles struct {
+// BackupFiles is a backup location in memory.
+type BackupFiles struct {
 	byName sync.Map
-	// outages counts the faults that make the location fail.
-	outages atomic.Int32
-	// damaging counts the faults that cut each upload short, and damaged the uploads that they have cut.
-	damaging, damaged atomic.Int32
-	// locked, once it is set, is called for each refusal to replace or delete a file.
-	locked atomic.Pointer[func()]
+	// Outages counts the faults that make the location fail.
+	Outages atomic.Int32
+	// Damaging counts the faults that cut each upload short, and Damaged the uploads that they have cut.
+	Damaging, Damaged atomic.Int32
+	// Locked, once it is set, is called for each refusal to replace or delete a file.
+	Locked atomic.Pointer[func()]
 }
 
 // checkLock returns an error if a file can be neither replaced nor deleted.
-func (f *backupFiles) checkLock(name string) error {
-	refused := f.locked.Load()
+func (f *BackupFiles) checkLock(name string) error {
+	refused := f.Locked.Load()
 	if _, found := f.byName.Load(name); !found || refused == nil {
 		return nil
 	}
@@ -40,9 +40,9 @@ func (f *backupFiles) checkLock(name string) error {
 	return backup.ErrLocked
 }
 
-// backupStore is the access of one process to backupFiles. It ends when the process loses power.
+// backupStore is the access of one process to BackupFiles. It ends when the process loses power.
 type backupStore struct {
-	files *backupFiles
+	files *BackupFiles
 	ended *atomic.Bool
 }
 
@@ -54,12 +54,12 @@ func (s backupStore) String() string { return "memory" }
 func (s backupStore) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	var data bytes.Buffer
 	err := write(&data)
-	sleep(ctx, storeLatency)
+	Sleep(ctx, storeLatency)
 	if err := cmp.Or(err, s.failure(ctx), s.files.checkLock(name)); err != nil {
 		return err
 	}
-	if s.files.damaging.Load() > 0 {
-		s.files.damaged.Add(1)
+	if s.files.Damaging.Load() > 0 {
+		s.files.Damaged.Add(1)
 		data.Truncate(data.Len() / 2)
 	}
 	s.files.byName.Store(name, data.Bytes())
@@ -92,23 +92,23 @@ func (s backupStore) Delete(ctx context.Context, name string) error {
 }
 
 func (s backupStore) failure(ctx context.Context) error {
-	if s.ended.Load() || s.files.outages.Load() > 0 {
+	if s.ended.Load() || s.files.Outages.Load() > 0 {
 		return net.ErrClosed
 	}
 	return ctx.Err()
 }
 
-// backupLocation returns the operator's access to the backups.
-func (w *simulation) backupLocation() backup.Store {
-	return backupStore{stateOf[backupFiles](w), new(atomic.Bool)}
+// BackupLocation returns the operator's access to the backups.
+func (w *World) BackupLocation() backup.Store {
+	return backupStore{StateOf[BackupFiles](w), new(atomic.Bool)}
 }
 
-// backupLocation returns the access of a server to the backups.
-func (l *process) backupLocation() backup.Store {
-	return backupStore{stateOf[backupFiles](l.machine.sim), &l.ended}
+// BackupLocation returns the access of a server to the backups.
+func (l *Process) BackupLocation() backup.Store {
+	return backupStore{StateOf[BackupFiles](l.Machine.World), &l.Ended}
 }
 
-// onDisk returns the configuration for a restore or an export on a disk.
-func onDisk(disk vfs.FS) node.Config {
-	return platform.With(node.Config{Dir: dataDir}, platform.Platform{FS: disk, SegmentBytes: 64 << 10})
+// OnDisk returns the configuration for a restore or an export on a disk.
+func OnDisk(fs vfs.FS) node.Config {
+	return platform.With(node.Config{Dir: DataDir}, platform.Platform{FS: fs, SegmentBytes: 64 << 10})
 }

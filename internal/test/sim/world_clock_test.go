@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// clock is the two clocks of a machine: a wall clock, which is set at times, and a boot clock.
-type clock struct {
+// Clocks is the two clocks of a machine: a wall clock, which is set at times, and a boot clock.
+type Clocks struct {
 	mu    sync.Mutex
 	began time.Time
-	plan  clockPlan
+	plan  Clock
 	// lost is the time that the boot clock missed while the machine was suspended. since is when
 	// the suspension began; it is zero if the machine runs or the clock counts suspension.
 	lost  time.Duration
 	since time.Time
 }
 
-func newClock(p clockPlan) *clock { return &clock{began: time.Now(), plan: p} }
+func newClock(p Clock) *Clocks { return &Clocks{began: time.Now(), plan: p} }
 
 // after returns what a clock shows that gains so many microseconds a second.
 func after(elapsed time.Duration, drift int) time.Duration {
@@ -24,14 +24,14 @@ func after(elapsed time.Duration, drift int) time.Duration {
 }
 
 // now returns the wall clock.
-func (c *clock) now() time.Time {
+func (c *Clocks) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.began.Add(after(time.Since(c.began), c.plan.Drift) + c.plan.Offset)
 }
 
 // sinceBoot returns the boot clock.
-func (c *clock) sinceBoot() time.Duration {
+func (c *Clocks) sinceBoot() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	until := time.Now()
@@ -41,16 +41,16 @@ func (c *clock) sinceBoot() time.Duration {
 	return after(until.Sub(c.began)-c.lost, c.plan.BootDrift)
 }
 
-// set changes the offset of the wall clock.
-func (c *clock) set(offset time.Duration) {
+// Set changes the offset of the wall clock.
+func (c *Clocks) Set(offset time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plan.Offset = offset
 }
 
-// suspend stops the boot clock until resume is called, unless it counts suspension. With still it
+// Suspend stops the boot clock until Resume is called, unless it counts suspension. With still it
 // stops in any case.
-func (c *clock) suspend(still bool) {
+func (c *Clocks) Suspend(still bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if (still || !c.plan.CountsSleep) && c.since.IsZero() {
@@ -58,7 +58,8 @@ func (c *clock) suspend(still bool) {
 	}
 }
 
-func (c *clock) resume() {
+// Resume ends a suspension.
+func (c *Clocks) Resume() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.since.IsZero() {

@@ -7,36 +7,36 @@ import (
 	"slices"
 )
 
-// damage flips a bit in the entries that are sent over some links, as bad memory does: the checksum of
+// EntryDamage flips a bit in the entries that are sent over some links, as bad memory does: the checksum of
 // each frame is right, and that of the entry is not. So the receiver refuses the entry, however often it
 // is sent.
-type damage struct {
-	ways []link
-	// term is that of the appends that are damaged; 0 means all. A leader's bad entry is replaced in the
+type EntryDamage struct {
+	Ways []Link
+	// Term is that of the appends that are damaged; 0 means all. A leader's bad entry is replaced in the
 	// next term.
-	term uint64
+	Term uint64
 }
 
-// damagedConn is the dialer's end of a connection, to which simulation.damage applies.
+// damagedConn is the dialer's end of a connection, to which World.Damage applies.
 type damagedConn struct {
 	net.Conn
-	sim  *simulation
+	sim  *World
 	from int
 }
 
 // Write implements net.Conn.
 func (c damagedConn) Write(frames []byte) (int, error) {
-	d := c.sim.damage.Load()
-	isThis := func(way link) bool { return way.from == c.from && addr(way.to) == c.RemoteAddr().String() }
-	if d != nil && slices.ContainsFunc(d.ways, isThis) {
+	d := c.sim.Damage.Load()
+	isThis := func(way Link) bool { return way.From == c.from && Addr(way.To) == c.RemoteAddr().String() }
+	if d != nil && slices.ContainsFunc(d.Ways, isThis) {
 		frames = slices.Clone(frames)
 		d.apply(frames)
 	}
 	if beginsSnapshot(frames) {
-		c.sim.machines[c.from].noteSnapshot()
+		c.sim.Machines[c.from].noteSnapshot()
 	}
 	n, err := c.Conn.Write(frames)
-	c.sim.machines[c.from].peerBytes.Add(int64(n))
+	c.sim.Machines[c.from].PeerBytes.Add(int64(n))
 	return n, err
 }
 
@@ -49,7 +49,7 @@ func beginsSnapshot(frames []byte) bool {
 
 // apply damages the last entry of each append among some frames, as drawn in internal/replication/transport and
 // internal/replication/raftgroup. It ignores other bytes, such as a handshake.
-func (d *damage) apply(frames []byte) {
+func (d *EntryDamage) apply(frames []byte) {
 	const prefix, header, emptyAppend, methodAppend, formCall = 8, 18, 1 + 5*8 + 1, 1, 1
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	for len(frames) >= header {
@@ -62,7 +62,7 @@ func (d *damage) apply(frames []byte) {
 		if frame[16] != methodAppend || frame[17] != formCall || len(body) <= emptyAppend {
 			continue
 		}
-		if d.term == 0 || d.term == binary.LittleEndian.Uint64(body[1:]) {
+		if d.Term == 0 || d.Term == binary.LittleEndian.Uint64(body[1:]) {
 			body[len(body)-1] ^= 1
 			binary.LittleEndian.PutUint32(frame[4:], crc32.Checksum(frame[prefix:], castagnoli))
 		}

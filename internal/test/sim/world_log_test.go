@@ -10,28 +10,28 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// recordStatus records the leader, the state and the committed entries that a node reports. They must agree with the
+// RecordStatus records the leader, the state and the committed entries that a node reports. They must agree with the
 // reports of all other nodes.
-func (w *simulation) recordStatus(p *machine, s node.Status) {
+func (w *World) RecordStatus(p *Machine, s node.Status) {
 	w.mu.Lock()
-	led, known := w.leaders[s.Term]
+	led, known := w.Leaders[s.Term]
 	if !known && s.Role == node.Leader {
-		w.leaders[s.Term] = s.ID
+		w.Leaders[s.Term] = s.ID
 		w.noteLeaderChange()
 	}
 	if s.Role == node.Leader {
 		w.noteLeading(s)
 	}
-	revision, reached := w.revisions[s.AppliedIndex]
+	revision, reached := w.Revisions[s.AppliedIndex]
 	hash, seen := w.hashes[s.Revision]
-	w.revisions[s.AppliedIndex], w.hashes[s.Revision] = s.Revision, s.StateHash
+	w.Revisions[s.AppliedIndex], w.hashes[s.Revision] = s.Revision, s.StateHash
 	w.mu.Unlock()
 	if s.Role == node.Leader && known && led != s.ID {
-		w.fail("one-leader", "in term %d both %s and n%d (%s) lead", s.Term, led, p.index, s.ID)
+		w.Fail("one-leader", "in term %d both %s and n%d (%s) lead", s.Term, led, p.Index, s.ID)
 	}
 	if reached && revision != s.Revision || seen && hash != s.StateHash {
-		w.fail("state", "n%d at index %d has revision %d and state %s; other nodes had revision %d there, and state %s at that revision",
-			p.index, s.AppliedIndex, s.Revision, s.StateHash, revision, hash)
+		w.Fail("state", "n%d at index %d has revision %d and state %s; other nodes had revision %d there, and state %s at that revision",
+			p.Index, s.AppliedIndex, s.Revision, s.StateHash, revision, hash)
 	}
 	p.mu.Lock()
 	checked := p.checked
@@ -39,9 +39,9 @@ func (w *simulation) recordStatus(p *machine, s node.Status) {
 	p.compareCommitted(checked, s.CommitIndex)
 }
 
-// checkCluster checks that a node is in the first cluster that was seen. An empty id means none
+// CheckCluster checks that a node is in the first cluster that was seen. An empty id means none
 // yet.
-func (w *simulation) checkCluster(p *machine, cluster string) {
+func (w *World) CheckCluster(p *Machine, cluster string) {
 	if cluster == "" {
 		return
 	}
@@ -52,12 +52,12 @@ func (w *simulation) checkCluster(p *machine, cluster string) {
 	first := w.cluster
 	w.mu.Unlock()
 	if cluster != first {
-		w.fail("one-cluster", "n%d is in the cluster %s, and the first was %s", p.index, cluster, first)
+		w.Fail("one-cluster", "n%d is in the cluster %s, and the first was %s", p.Index, cluster, first)
 	}
 }
 
-// hasFormed reports whether a node has been seen in a cluster.
-func (w *simulation) hasFormed() bool {
+// HasFormed reports whether a node has been seen in a cluster.
+func (w *World) HasFormed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.cluster != ""
@@ -65,22 +65,22 @@ func (w *simulation) hasFormed() bool {
 
 // compareCommitted compares journal entries that the node reports as committed with those of all
 // other nodes.
-func (p *machine) compareCommitted(checked, commit uint64) {
-	j := p.currentJournal()
-	first, last := j.bounds()
+func (p *Machine) compareCommitted(checked, commit uint64) {
+	j := p.CurrentJournal()
+	first, last := j.Bounds()
 	for i := max(checked+1, first); i <= min(commit, last); i++ {
-		r, found, _ := j.at(i)
+		r, found, _ := j.At(i)
 		if !found {
 			continue
 		}
-		p.sim.mu.Lock()
-		was, known := p.sim.committed[i]
+		p.World.mu.Lock()
+		was, known := p.World.Committed[i]
 		if !known {
-			p.sim.committed[i] = r
+			p.World.Committed[i] = r
 		}
-		p.sim.mu.Unlock()
-		if known && !was.same(r) {
-			p.sim.fail("log", "n%d reports %v as committed, and another node %v", p.index, r, was)
+		p.World.mu.Unlock()
+		if known && !was.Same(r) {
+			p.World.Fail("log", "n%d reports %v as committed, and another node %v", p.Index, r, was)
 		}
 	}
 	p.mu.Lock()
@@ -89,114 +89,114 @@ func (p *machine) compareCommitted(checked, commit uint64) {
 }
 
 // synced records a durable log record of a running node.
-func (p *machine) synced(d *disk, m walRecord) {
-	w := p.sim
-	if m.kind == recordEntry {
-		previous, _, _ := p.currentJournal().at(m.index - 1)
-		m.logEntry = w.meet(p, d, previous, m.logEntry)
+func (p *Machine) synced(d *Disk, m WALRecord) {
+	w := p.World
+	if m.Kind == RecordEntry {
+		previous, _, _ := p.CurrentJournal().At(m.Index - 1)
+		m.LogEntry = w.meet(p, d, previous, m.LogEntry)
 	}
-	removed, covered := p.currentJournal().apply(m, func() uint64 {
-		covered, err := snapshotIndex(p.asWritten(d.mem.CrashClone(vfs.CrashCloneCfg{})))
+	removed, covered := p.CurrentJournal().Apply(m, func() uint64 {
+		covered, err := SnapshotIndex(p.asWritten(d.Mem.CrashClone(vfs.CrashCloneCfg{})))
 		if err != nil {
-			w.fail("durability", "the snapshot on the disk of n%d cannot be read: %v", p.index, err)
+			w.Fail("durability", "the snapshot on the disk of n%d cannot be read: %v", p.Index, err)
 		}
 		return covered
 	})
 	for _, r := range removed {
 		w.mu.Lock()
-		was, known := w.committed[r.index]
+		was, known := w.Committed[r.Index]
 		w.mu.Unlock()
-		if known && was.same(r) && r.index > covered {
-			w.fail("durability", "n%d deletes the committed %v, but the snapshot on its disk covers only %d", p.index, r, covered)
+		if known && was.Same(r) && r.Index > covered {
+			w.Fail("durability", "n%d deletes the committed %v, but the snapshot on its disk covers only %d", p.Index, r, covered)
 		}
 	}
 }
 
 // meet compares an entry with the first one that was seen with its index and term. It returns that,
 // so that all share its bytes. previous is zero for the first entry on a disk.
-func (w *simulation) meet(p *machine, d *disk, previous, r logEntry) logEntry {
+func (w *World) meet(p *Machine, d *Disk, previous, r LogEntry) LogEntry {
 	w.mu.Lock()
-	if previous.index > 0 {
-		w.previous[position{r.index, r.term}] = previous
+	if previous.Index > 0 {
+		w.previous[Position{Index: r.Index, Term: r.Term}] = previous
 	}
-	was, known := w.entries[position{r.index, r.term}]
+	was, known := w.entries[Position{Index: r.Index, Term: r.Term}]
 	if !known {
-		w.entries[position{r.index, r.term}] = r
-		w.entryBytes.Add(int64(len(r.data)))
+		w.entries[Position{Index: r.Index, Term: r.Term}] = r
+		w.EntryBytes.Add(int64(len(r.Data)))
 		// A configuration in its place was lost. A snapshot that covers its index does not have it.
-		w.configurations = slices.DeleteFunc(w.configurations, func(c configuration) bool { return c.index == r.index && c.term < r.term })
-		h, _, err := entry.Read(r.data)
-		for i := uint64(1); r.kind == 0 && err == nil && i <= h.Count; i++ {
+		w.configurations = slices.DeleteFunc(w.configurations, func(c Configuration) bool { return c.Index == r.Index && c.Term < r.Term })
+		h, _, err := entry.Read(r.Data)
+		for i := uint64(1); r.Kind == 0 && err == nil && i <= h.Count; i++ {
 			w.transactions[h.Base+i] = append(w.transactions[h.Base+i], r)
 		}
 	}
 	w.mu.Unlock()
-	if !known && r.kind == configurationKind {
-		w.meetConfiguration(d, p.currentJournal(), r)
+	if !known && r.Kind == ConfigurationKind {
+		w.meetConfiguration(d, p.CurrentJournal(), r)
 	}
-	if known && !was.same(r) {
-		w.fail("log", "n%d has %v, and another node %v", p.index, r, was)
+	if known && !was.Same(r) {
+		w.Fail("log", "n%d has %v, and another node %v", p.Index, r, was)
 	}
-	if !known || !was.same(r) {
+	if !known || !was.Same(r) {
 		return r
 	}
 	return was
 }
 
 // voted checks a durable vote: a disk grants one vote in each term.
-func (p *machine) voted(v vote) {
+func (p *Machine) voted(v Vote) {
 	p.mu.Lock()
 	state := p.state
 	p.mu.Unlock()
-	p.sim.mu.Lock()
-	other := state.votes.add(v)
-	p.sim.mu.Unlock()
+	p.World.mu.Lock()
+	other := state.Votes.Add(v)
+	p.World.mu.Unlock()
 	if other != "" {
-		p.sim.fail("vote", "n%d votes in term %d for %q and for %q", p.index, v.term, other, v.candidate)
+		p.World.Fail("vote", "n%d votes in term %d for %q and for %q", p.Index, v.Term, other, v.Candidate)
 	}
 }
 
 // inspect checks the disk on which a node is about to start: everything durable must be there. It
 // works on a copy of the image, which the last run has written through d.
-func (p *machine) inspect(d *disk, image *vfs.MemFS) {
-	copied := p.asWritten(copyOf(image))
-	found, err := readLog(copied, p.sim.plan.SegmentBytes)
+func (p *Machine) inspect(d *Disk, image *vfs.MemFS) {
+	copied := p.asWritten(CopyOf(image))
+	found, err := ReadLog(copied, p.World.Plan.SegmentBytes)
 	if err != nil {
-		p.sim.fail("restart", "the log on the disk of n%d cannot be opened: %v", p.index, err)
+		p.World.Fail("restart", "the log on the disk of n%d cannot be opened: %v", p.Index, err)
 		return
 	}
-	var previous logEntry
+	var previous LogEntry
 	for i, r := range found {
-		found[i] = p.sim.meet(p, d, previous, r)
+		found[i] = p.World.meet(p, d, previous, r)
 		previous = found[i]
 	}
-	covered, err := snapshotIndex(copied)
+	covered, err := SnapshotIndex(copied)
 	if err != nil {
-		p.sim.fail("restart", "the snapshot on the disk of n%d cannot be read: %v", p.index, err)
+		p.World.Fail("restart", "the snapshot on the disk of n%d cannot be read: %v", p.Index, err)
 		return
 	}
-	if lost, ok := p.currentJournal().restart(found, covered); !ok {
-		p.sim.fail("durability", "n%d had synced %v, and it is not on its disk", p.index, lost)
+	if lost, ok := p.CurrentJournal().Restart(found, covered); !ok {
+		p.World.Fail("durability", "n%d had synced %v, and it is not on its disk", p.Index, lost)
 	}
 }
 
-// entriesOf returns the entries that create a revision, and all configurations that a disk has stored so far.
-func (w *simulation) entriesOf(revision uint64) ([]logEntry, []configuration) {
+// EntriesOf returns the entries that create a revision, and all configurations that a disk has stored so far.
+func (w *World) EntriesOf(revision uint64) ([]LogEntry, []Configuration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.transactions[revision], slices.Clone(w.configurations)
 }
 
-// completeCommitted adds to w.committed the entries that all nodes have truncated between two observations.
+// CompleteCommitted adds to w.Committed the entries that all nodes have truncated between two observations.
 // An entry is committed if it precedes a committed one in any log. It is called after the run.
-func (w *simulation) completeCommitted() {
-	for _, r := range slices.Collect(maps.Values(w.committed)) {
+func (w *World) CompleteCommitted() {
+	for _, r := range slices.Collect(maps.Values(w.Committed)) {
 		for {
-			previous, known := w.previous[position{r.index, r.term}]
-			if _, seen := w.committed[previous.index]; seen || !known {
+			previous, known := w.previous[Position{Index: r.Index, Term: r.Term}]
+			if _, seen := w.Committed[previous.Index]; seen || !known {
 				break
 			}
-			w.committed[previous.index], r = previous, previous
+			w.Committed[previous.Index], r = previous, previous
 		}
 	}
 }

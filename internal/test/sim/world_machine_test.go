@@ -16,39 +16,39 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// machine has a disk and a clock, and runs one node after another.
-type machine struct {
-	index int
-	sim   *simulation
-	clock *clock
-	// slowdown is the factor by which all traffic from and to this machine is slower; 0 means 1.
-	slowdown atomic.Int64
-	// lag is the time that is added to all traffic from and to this machine.
-	lag      atomic.Int64
-	hardware hardware
-	// peerBytes counts the bytes that were written to connections that this machine has dialed.
-	peerBytes atomic.Int64
-	// led is when the machine last led; 0 if it has not. Only the check of liveness uses it.
-	led time.Duration
-	// firstLevel selects a release that supports only the first level.
-	firstLevel atomic.Bool
-	// startStop is held while the node is started or stopped. It is a channel because that takes
+// Machine has a disk and a clock, and runs one node after another.
+type Machine struct {
+	Index int
+	World *World
+	Clock *Clocks
+	// Slowdown is the factor by which all traffic from and to this machine is slower; 0 means 1.
+	Slowdown atomic.Int64
+	// Lag is the time that is added to all traffic from and to this machine.
+	Lag      atomic.Int64
+	Hardware Hardware
+	// PeerBytes counts the bytes that were written to connections that this machine has dialed.
+	PeerBytes atomic.Int64
+	// Led is when the machine last led; 0 if it has not. Only the check of liveness uses it.
+	Led time.Duration
+	// FirstLevel selects a release that supports only the first level.
+	FirstLevel atomic.Bool
+	// StartStop is held while the node is started or stopped. It is a channel because that takes
 	// time.
-	startStop chan struct{}
+	StartStop chan struct{}
 
 	// mu guards the fields below.
 	mu sync.Mutex
 	// process is the running node; nil if there is none.
-	process *process
+	process *Process
 	// state is what the node has stored durably, as seen from outside.
-	state *diskState
-	// address is that of the node. It changes only while startStop is held, and is also guarded by
-	// simulation.mu.
-	address string
+	state *DiskState
+	// Address is that of the node. It changes only while StartStop is held, and is also guarded by
+	// World.mu.
+	Address string
 	// image is the disk of the running node, and the disk for the next start.
 	image *vfs.MemFS
-	// starts counts the nodes that ran here.
-	starts int
+	// Starts counts the nodes that ran here.
+	Starts int
 	// older selects the older release of the service.
 	older bool
 	// out is why no node may run here now; empty if one may.
@@ -57,53 +57,53 @@ type machine struct {
 	checked uint64
 }
 
-func newPlace(w *simulation, i int) *machine {
-	return &machine{
-		index: i, sim: w, clock: newClock(w.plan.Clocks[i]), state: newDiskState(i), address: addr(i),
-		startStop: make(chan struct{}, 1), image: vfs.NewCrashableMem(),
+func newPlace(w *World, i int) *Machine {
+	return &Machine{
+		Index: i, World: w, Clock: newClock(w.Plan.Clocks[i]), state: NewDiskState(i), Address: Addr(i),
+		StartStop: make(chan struct{}, 1), image: vfs.NewCrashableMem(),
 	}
 }
 
 // log returns a logger that writes to the event log.
-func (p *machine) log() *slog.Logger { return slog.New(eventLogHandler{p.sim, host(p.index)}) }
+func (p *Machine) log() *slog.Logger { return slog.New(eventLogHandler{p.World, Host(p.Index)}) }
 
-// running returns the running node, or nil.
-func (p *machine) running() *process {
+// Running returns the running node, or nil.
+func (p *Machine) Running() *Process {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.process
 }
 
-// currentDisk returns the disk of the machine.
-func (p *machine) currentDisk() *vfs.MemFS {
+// CurrentDisk returns the disk of the machine.
+func (p *Machine) CurrentDisk() *vfs.MemFS {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.image
 }
 
 // currentState returns what the node of the machine has stored durably.
-func (p *machine) currentState() *diskState {
+func (p *Machine) currentState() *DiskState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state
 }
 
-// isOut reports whether no node may run here now.
-func (p *machine) isOut() bool {
+// IsOut reports whether no node may run here now.
+func (p *Machine) IsOut() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.out != ""
 }
 
 // isSpare reports whether the machine has not joined yet.
-func (p *machine) isSpare() bool {
+func (p *Machine) isSpare() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.out == spare
 }
 
-// leaveSpares lets a node run on a spare machine, and reports whether the machine was a spare.
-func (p *machine) leaveSpares() bool {
+// LeaveSpares lets a node run on a spare machine, and reports whether the machine was a spare.
+func (p *Machine) LeaveSpares() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.out != spare {
@@ -113,8 +113,8 @@ func (p *machine) leaveSpares() bool {
 	return true
 }
 
-// keepOut prevents further starts, unless another process than last runs already. The caller holds startStop.
-func (p *machine) keepOut(last *process, why string) {
+// KeepOut prevents further starts, unless another process than last runs already. The caller holds StartStop.
+func (p *Machine) KeepOut(last *Process, why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.process == nil || p.process == last {
@@ -122,261 +122,261 @@ func (p *machine) keepOut(last *process, why string) {
 	}
 }
 
-// forgetProcess makes the machine count as down. The caller holds startStop, and ends the process.
-func (p *machine) forgetProcess() {
+// ForgetProcess makes the machine count as down. The caller holds StartStop, and ends the process.
+func (p *Machine) ForgetProcess() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.process = nil
 }
 
-// setDisk sets the disk for the next start.
-func (p *machine) setDisk(image *vfs.MemFS) {
+// SetDisk sets the disk for the next start.
+func (p *Machine) SetDisk(image *vfs.MemFS) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.image = image
 }
 
-// start starts a node on the image. The caller holds startStop.
-func (p *machine) start() {
-	w := p.sim
+// Start starts a node on the image. The caller holds StartStop.
+func (p *Machine) Start() {
+	w := p.World
 	p.mu.Lock()
 	// After a failed check, sleeps return at once: a node that cannot stay up would be restarted
 	// forever while no time passes.
-	if p.process != nil || p.out != "" || w.closing.Load() || w.ctx.Err() != nil {
+	if p.process != nil || p.out != "" || w.Closing.Load() || w.Ctx.Err() != nil {
 		p.mu.Unlock()
 		return
 	}
-	p.starts++
-	mem, lives := p.image, p.starts
+	p.Starts++
+	mem, lives := p.image, p.Starts
 	p.mu.Unlock()
-	before, mayRejoin := identityOn(p), p.mayRejoin()
+	before, mayRejoin := identityOn(p), p.MayRejoin()
 	if before == "" {
 		p.forgetState()
 	}
-	d := newDisk(mem, source(w.plan.Seed, fmt.Sprintf("disk %d/%d", p.index, lives)))
-	d.hardware, d.hasSize = &p.hardware, slices.Contains(w.plan.Kinds, fullDisk) || w.plan.Product != nil
-	l := &process{machine: p, service: p.program(), began: w.now(), levelMax: p.levelMax(), disk: d, host: w.net.Host(host(p.index))}
-	l.probed, l.endProbes = context.WithCancel(w.faultsDone)
+	d := Mount(mem, Source(w.Plan.Seed, fmt.Sprintf("disk %d/%d", p.Index, lives)))
+	d.Hardware, d.HasSize = &p.Hardware, slices.Contains(w.Plan.Kinds, FullDisk) || w.Plan.Product != nil
+	l := &Process{Machine: p, Service: p.Program(), began: w.Now(), LevelMax: p.levelMax(), Disk: d, Host: w.Net.Host(Host(p.Index))}
+	l.Probed, l.endProbes = context.WithCancel(w.FaultsDone)
 	w.lastStart.Store(int64(l.began))
-	d.onSync = func(m walRecord) {
-		if !l.ended.Load() && !w.restored.Load() {
+	d.OnSync = func(m WALRecord) {
+		if !l.Ended.Load() && !w.Restored.Load() {
 			p.synced(d, m)
 		}
 	}
-	d.onVote = func(v vote) {
-		if !l.ended.Load() && !w.restored.Load() {
+	d.OnVote = func(v Vote) {
+		if !l.Ended.Load() && !w.Restored.Load() {
 			p.voted(v)
 		}
 	}
-	d.onBadWrite = func(err error) { w.fail("log", "n%d writes to its log %v", p.index, err) }
+	d.OnBadWrite = func(err error) { w.Fail("log", "n%d writes to its log %v", p.Index, err) }
 	if err := l.launch(); err != nil {
-		l.host.PowerOff()
+		l.Host.PowerOff()
 		if l.restartsToRejoin(err) { // the other members have no sound majority now
-			w.background.Go(p.startLater)
+			w.Background.Go(p.startLater)
 		} else if l.remedy(err) {
-			p.start()
-		} else if !d.faulted.Load() {
-			w.fail("restart", "n%d does not start on its own disk: %v", p.index, err)
+			p.Start()
+		} else if !d.Faulted.Load() {
+			w.Fail("restart", "n%d does not start on its own disk: %v", p.Index, err)
 		}
 		return
 	}
-	l.id = l.status().ID
-	if mayRejoin && before != "" && before != l.id {
-		w.logEvent("n%d gives up the id %s", p.index, before)
-		p.loseDisk(before)
+	l.ID = l.Status().ID
+	if mayRejoin && before != "" && before != l.ID {
+		w.LogEvent("n%d gives up the id %s", p.Index, before)
+		p.LoseDisk(before)
 		p.forgetState()
 		before = ""
 	}
 	state := p.currentState()
 	w.mu.Lock()
-	other := w.disks[l.id]
-	w.disks[l.id] = state
+	other := w.Disks[l.ID]
+	w.Disks[l.ID] = state
 	w.mu.Unlock()
-	w.setStopped(l.id, false)
-	if other != nil && other != state || before != "" && before != l.id {
-		w.fail("members", "n%d starts as %s, before it was %q: an id belongs to one disk", p.index, l.id, before)
+	w.setStopped(l.ID, false)
+	if other != nil && other != state || before != "" && before != l.ID {
+		w.Fail("members", "n%d starts as %s, before it was %q: an id belongs to one disk", p.Index, l.ID, before)
 	}
 	p.mu.Lock()
 	p.process, p.checked = l, 0
 	p.mu.Unlock()
-	w.logEvent("n%d starts, run %d, as %s", p.index, lives, l.id)
-	w.background.Go(func() { p.awaitStop(l) })
+	w.LogEvent("n%d starts, run %d, as %s", p.Index, lives, l.ID)
+	w.Background.Go(func() { p.awaitStop(l) })
 }
 
 // startLater starts a node after the pause of a service manager.
-func (p *machine) startLater() {
-	p.sim.sleep(repair)
-	p.exclusive(p.start)
+func (p *Machine) startLater() {
+	p.World.Sleep(repair)
+	p.Exclusive(p.Start)
 }
 
 // forgetState begins the record of a node with a new id.
-func (p *machine) forgetState() {
+func (p *Machine) forgetState() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state = newDiskState(p.index)
+	p.state = NewDiskState(p.Index)
 }
 
 // remedy reports whether an error of the node is due to its release or to a damaged log. It does what an operator would do.
-func (l *process) remedy(err error) bool {
-	return l.machine.isTooOld(err) || l.hasWrongRelease(err) || l.restartsToRejoin(err)
+func (l *Process) remedy(err error) bool {
+	return l.Machine.isTooOld(err) || l.hasWrongRelease(err) || l.restartsToRejoin(err)
 }
 
-// program returns the release of the service that runs here.
-func (p *machine) program() *quorate.Service {
-	if p.sim.plan.Product != nil {
-		d := p.sim.releases()
-		return d.chain[d.installed[p.index].Load()].service
+// Program returns the release of the service that runs here.
+func (p *Machine) Program() *quorate.Service {
+	if p.World.Plan.Product != nil {
+		d := p.World.Releases()
+		return d.chain[d.Installed[p.Index].Load()].Service
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.older {
-		return olderService
+		return Older
 	}
-	return service
+	return Newer
 }
 
-// upgrade restarts the node with the newer release.
-func (p *machine) upgrade() {
-	p.exclusive(func() {
-		p.closeNode(2 * time.Second)
+// Upgrade restarts the node with the newer release.
+func (p *Machine) Upgrade() {
+	p.Exclusive(func() {
+		p.CloseNode(2 * time.Second)
 		p.mu.Lock()
 		p.older = false
 		p.mu.Unlock()
-		p.sim.logEvent("n%d is upgraded", p.index)
-		p.sim.stats.countUpgrade()
-		p.start()
+		p.World.LogEvent("n%d is upgraded", p.Index)
+		p.World.Stats.countUpgrade()
+		p.Start()
 	})
 }
 
 // awaitStop waits until a node stops, which must have a reason.
-func (p *machine) awaitStop(l *process) {
-	<-l.node.Done()
-	if l.ended.Load() || l.closing.Load() || l.removed.Load() {
+func (p *Machine) awaitStop(l *Process) {
+	<-l.Node.Done()
+	if l.Ended.Load() || l.Closing.Load() || l.Removed.Load() {
 		return
 	}
-	if removed := isRemoved(l.node.Err()); !l.disk.faulted.Load() && !(removed && p.sim.wasRemoved(l.id)) && !l.remedy(l.node.Err()) {
-		p.sim.fail("stop", "n%d stopped by itself: %v", p.index, l.node.Err())
+	if removed := isRemoved(l.Node.Err()); !l.Disk.Faulted.Load() && !(removed && p.World.WasRemoved(l.ID)) && !l.remedy(l.Node.Err()) {
+		p.World.Fail("stop", "n%d stopped by itself: %v", p.Index, l.Node.Err())
 	}
-	p.sim.logEvent("n%d stopped: %v", p.index, l.node.Err())
-	p.exclusive(func() { p.crash(l, 50) })
-	sleep(p.sim.faultsDone, repair)
-	p.exclusive(p.start)
+	p.World.LogEvent("n%d stopped: %v", p.Index, l.Node.Err())
+	p.Exclusive(func() { p.Crash(l, 50) })
+	Sleep(p.World.FaultsDone, repair)
+	p.Exclusive(p.Start)
 }
 
 // repair is how long a node that stopped by itself stays down.
 const repair = 700 * time.Millisecond
 
-// exclusive calls do while holding startStop.
-func (p *machine) exclusive(do func()) {
-	p.startStop <- struct{}{}
-	defer func() { <-p.startStop }()
+// Exclusive calls do while holding StartStop.
+func (p *Machine) Exclusive(do func()) {
+	p.StartStop <- struct{}{}
+	defer func() { <-p.StartStop }()
 	do()
 }
 
-// crash cuts the power of a node. Each unsynced write survives with a probability of percent. The
-// caller holds startStop.
-func (p *machine) crash(l *process, percent int) {
-	w := p.sim
+// Crash cuts the power of a node. Each unsynced write survives with a probability of percent. The
+// caller holds StartStop.
+func (p *Machine) Crash(l *Process, percent int) {
+	w := p.World
 	p.mu.Lock()
 	if p.process != l || l == nil {
 		p.mu.Unlock()
 		return
 	}
 	p.process = nil
-	lives := p.starts
+	lives := p.Starts
 	p.mu.Unlock()
-	w.logEvent("n%d loses power; %d %% of the unsynced data survives", p.index, percent)
+	w.LogEvent("n%d loses power; %d %% of the unsynced data survives", p.Index, percent)
 	// From here on its replies are dropped, so that nothing is acknowledged that the image lacks.
-	l.ended.Store(true)
+	l.Ended.Store(true)
 	l.endProbes()
-	w.setStopped(l.id, true)
-	l.host.PowerOff()
-	image := l.disk.mem.CrashClone(vfs.CrashCloneCfg{
-		UnsyncedDataPercent: percent, RNG: source(w.plan.Seed, fmt.Sprintf("crash %d/%d", p.index, lives)),
+	w.setStopped(l.ID, true)
+	l.Host.PowerOff()
+	image := l.Disk.Mem.CrashClone(vfs.CrashCloneCfg{
+		UnsyncedDataPercent: percent, RNG: Source(w.Plan.Seed, fmt.Sprintf("crash %d/%d", p.Index, lives)),
 	})
-	p.setDisk(image)
-	w.background.Go(func() { l.close(canceled()) })
-	if !w.restored.Load() {
-		p.inspect(l.disk, image)
+	p.SetDisk(image)
+	w.Background.Go(func() { l.Close(Canceled()) })
+	if !w.Restored.Load() {
+		p.inspect(l.Disk, image)
 	}
 }
 
-// closeNode shuts a node down as an operator does. The caller holds startStop.
-func (p *machine) closeNode(wait time.Duration) {
-	l := p.running()
+// CloseNode shuts a node down as an operator does. The caller holds StartStop.
+func (p *Machine) CloseNode(wait time.Duration) {
+	l := p.Running()
 	if l == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
-	l.closing.Store(true)
-	p.forgetProcess()
-	err := l.close(ctx)
-	l.ended.Store(true)
-	p.sim.setStopped(l.id, true)
-	l.host.PowerOff()
-	if err != nil && !l.disk.faulted.Load() && !(isRemoved(err) && p.sim.wasRemoved(l.id)) && !l.remedy(err) {
-		p.sim.fail("stop", "n%d closes with %v", p.index, err)
+	l.Closing.Store(true)
+	p.ForgetProcess()
+	err := l.Close(ctx)
+	l.Ended.Store(true)
+	p.World.setStopped(l.ID, true)
+	l.Host.PowerOff()
+	if err != nil && !l.Disk.Faulted.Load() && !(isRemoved(err) && p.World.WasRemoved(l.ID)) && !l.remedy(err) {
+		p.World.Fail("stop", "n%d closes with %v", p.Index, err)
 	}
-	if p.hardware.damaged.Load() { // a store that has failed to open releases its lock in the background
+	if p.Hardware.Damaged.Load() { // a store that has failed to open releases its lock in the background
 		time.Sleep(time.Millisecond)
 	}
-	if l.disk.faulted.Load() {
-		p.inspect(l.disk, l.disk.mem)
+	if l.Disk.Faulted.Load() {
+		p.inspect(l.Disk, l.Disk.Mem)
 	}
-	p.setDisk(l.disk.mem)
+	p.SetDisk(l.Disk.Mem)
 }
 
 // spare is why a machine does not run that has not joined yet.
 const spare = "it has not joined yet"
 
-// restartWith stops the node of a machine in order, makes a change, and starts the node again if it was running.
-func (p *machine) restartWith(change func()) {
-	p.exclusive(func() {
-		runs := p.running() != nil
-		p.closeNode(2 * time.Second)
+// RestartWith stops the node of a machine in order, makes a change, and starts the node again if it was running.
+func (p *Machine) RestartWith(change func()) {
+	p.Exclusive(func() {
+		runs := p.Running() != nil
+		p.CloseNode(2 * time.Second)
 		change()
 		if runs {
-			p.start()
+			p.Start()
 		}
 	})
 }
 
-// currentJournal returns the journal of the machine.
-func (p *machine) currentJournal() *journal { return p.currentState().journal }
+// CurrentJournal returns the journal of the machine.
+func (p *Machine) CurrentJournal() *Journal { return p.currentState().journal }
 
-// durableDisk returns what would be on the disk of a machine after a power failure.
-func (p *machine) durableDisk() *vfs.MemFS { return p.currentDisk().CrashClone(vfs.CrashCloneCfg{}) }
+// DurableDisk returns what would be on the disk of a machine after a power failure.
+func (p *Machine) DurableDisk() *vfs.MemFS { return p.CurrentDisk().CrashClone(vfs.CrashCloneCfg{}) }
 
-// loseDisk notes that the disk of a node is lost.
-func (p *machine) loseDisk(id string) {
-	p.sim.mu.Lock()
-	defer p.sim.mu.Unlock()
-	p.sim.disks[id].lost = true
+// LoseDisk notes that the disk of a node is lost.
+func (p *Machine) LoseDisk(id string) {
+	p.World.mu.Lock()
+	defer p.World.mu.Unlock()
+	p.World.Disks[id].lost = true
 }
 
-// replaceDisk starts a node on an empty disk, as an operator does after a loss. The caller holds
-// startStop.
-func (p *machine) replaceDisk() {
+// ReplaceDisk starts a node on an empty disk, as an operator does after a loss. The caller holds
+// StartStop.
+func (p *Machine) ReplaceDisk() {
 	p.mu.Lock()
 	p.out, p.image = "", vfs.NewCrashableMem()
 	p.mu.Unlock()
-	p.start()
+	p.Start()
 }
 
-// startGhost starts a node that must take no part in the cluster.
-func (p *machine) startGhost(image *vfs.MemFS, change func(*node.Config)) (*node.Node, *memnet.Host, error) {
-	w := p.sim
-	d := newDisk(image, source(w.plan.Seed, "ghost"))
-	d.onSync, d.onBadWrite = func(walRecord) {}, func(error) {}
-	h := w.net.Host(host(p.index))
-	config := w.config(p, d, h)
+// StartGhost starts a node that must take no part in the cluster.
+func (p *Machine) StartGhost(image *vfs.MemFS, change func(*node.Config)) (*node.Node, *memnet.Host, error) {
+	w := p.World
+	d := Mount(image, Source(w.Plan.Seed, "ghost"))
+	d.OnSync, d.OnBadWrite = func(WALRecord) {}, func(error) {}
+	h := w.Net.Host(Host(p.Index))
+	config := w.Config(p, d, h)
 	if change != nil {
 		change(&config)
 	}
-	program := p.program()
-	if program == olderService {
-		program = service
+	program := p.Program()
+	if program == Older {
+		program = Newer
 	}
 	n, err := node.Start(program, config)
 	if err != nil {

@@ -8,141 +8,145 @@ import (
 	"time"
 )
 
-type link struct{ from, to int }
+// Link is one direction between two machines.
+type Link struct{ From, To int }
 
-// host returns the network name of a machine, addr the first address of its node.
-func host(i int) string { return fmt.Sprintf("n%d", i) }
+// Host returns the network name of a machine.
+func Host(i int) string { return fmt.Sprintf("n%d", i) }
 
-func addr(i int) string { return host(i) + ":7302" }
+// Addr returns the first address of the node of a machine.
+func Addr(i int) string { return Host(i) + ":7302" }
 
-func httpAddr(i int) string { return host(i) + ":7300" }
+// HTTPAddr returns the address of a machine's HTTP API.
+func HTTPAddr(i int) string { return Host(i) + ":7300" }
 
-func respAddr(i int) string { return host(i) + ":7301" }
+// RESPAddr returns the address at which a machine serves the Redis protocol.
+func RESPAddr(i int) string { return Host(i) + ":7301" }
 
 // joinAddr returns the name under which Config.Join lists a machine. In plans in which machines
 // move, it leads to the machine wherever that is.
-func (w *simulation) joinAddr(i int) string {
-	if w.plan.Members {
+func (w *World) joinAddr(i int) string {
+	if w.Plan.Members {
 		return fmt.Sprintf("join%d:7302", i)
 	}
-	return addr(i)
+	return Addr(i)
 }
 
 // locate returns the network address of the machine that has an address now.
-func (w *simulation) locate(address string) string {
+func (w *World) locate(address string) string {
 	var i int
 	if _, err := fmt.Sscanf(address, "join%d:", &i); err == nil {
-		return addr(i)
+		return Addr(i)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, p := range w.machines {
-		if p.address == address {
-			return addr(p.index)
+	for _, p := range w.Machines {
+		if p.Address == address {
+			return Addr(p.Index)
 		}
 	}
 	return strings.Replace(address, "n", "nobody", 1)
 }
 
-// changeAddresses gives two machines the addresses of each other, and any other number of machines new addresses. The
-// caller holds their startStop.
-func (w *simulation) changeAddresses(moving []*machine) {
+// ChangeAddresses gives two machines the addresses of each other, and any other number of machines new addresses. The
+// caller holds their StartStop.
+func (w *World) ChangeAddresses(moving []*Machine) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(moving) == 2 {
-		moving[0].address, moving[1].address = moving[1].address, moving[0].address
+		moving[0].Address, moving[1].Address = moving[1].Address, moving[0].Address
 		return
 	}
 	for _, p := range moving {
 		w.moves++
-		p.address = fmt.Sprintf("%s:%d", host(p.index), 8000+w.moves)
+		p.Address = fmt.Sprintf("%s:%d", Host(p.Index), 8000+w.moves)
 	}
 }
 
 // setDelays sets the latency of every link.
-func (w *simulation) setDelays() {
-	for _, a := range w.machines {
-		for _, b := range w.machines {
+func (w *World) setDelays() {
+	for _, a := range w.Machines {
+		for _, b := range w.Machines {
 			if a == b {
 				continue
 			}
 			var mu sync.Mutex
-			random := source(w.plan.Seed, "link "+host(a.index)+host(b.index))
-			w.net.Delay(host(a.index), host(b.index), func() time.Duration {
+			random := Source(w.Plan.Seed, "link "+Host(a.Index)+Host(b.Index))
+			w.Net.Delay(Host(a.Index), Host(b.Index), func() time.Duration {
 				mu.Lock()
 				defer mu.Unlock()
-				delay, stalls := w.plan.Links.draw(random)
-				delay *= time.Duration(max(a.slowdown.Load(), b.slowdown.Load(), 1))
-				if stalls && delay > w.plan.ElectionTimeout/4 {
-					w.disturb(delay)
+				delay, stalls := w.Plan.Links.Draw(random)
+				delay *= time.Duration(max(a.Slowdown.Load(), b.Slowdown.Load(), 1))
+				if stalls && delay > w.Plan.ElectionTimeout/4 {
+					w.Disturb(delay)
 				}
-				return delay + time.Duration(max(a.lag.Load(), b.lag.Load()))
+				return delay + time.Duration(max(a.Lag.Load(), b.Lag.Load()))
 			})
 		}
 	}
 }
 
-// linksTo returns all links to a machine.
-func (w *simulation) linksTo(target int) (ways []link) {
-	for i := range w.machines {
+// LinksTo returns all links to a machine.
+func (w *World) LinksTo(target int) (ways []Link) {
+	for i := range w.Machines {
 		if i != target {
-			ways = append(ways, link{i, target})
+			ways = append(ways, Link{i, target})
 		}
 	}
 	return ways
 }
 
-// linksFrom returns all links from a machine.
-func (w *simulation) linksFrom(source int) []link {
-	ways := w.linksTo(source)
+// LinksFrom returns all links from a machine.
+func (w *World) LinksFrom(source int) []Link {
+	ways := w.LinksTo(source)
 	for i, way := range ways {
-		ways[i] = link{way.to, way.from}
+		ways[i] = Link{way.To, way.From}
 	}
 	return ways
 }
 
-// afterFault calls do when a fault ends, at the latest when all faults end.
-func (w *simulation) afterFault(d time.Duration, do func()) {
-	w.faults.Go(func() {
-		sleep(w.faultsDone, d)
+// AfterFault calls do when a fault ends, at the latest when all faults end.
+func (w *World) AfterFault(d time.Duration, do func()) {
+	w.Faults.Go(func() {
+		Sleep(w.FaultsDone, d)
 		do()
 	})
 }
 
-// cutFor cuts links for the duration of a fault.
-func (w *simulation) cutFor(f fault, ways []link) {
+// CutFor cuts links for the duration of a fault.
+func (w *World) CutFor(f Fault, ways []Link) {
 	if len(ways) == 0 {
 		return
 	}
-	w.stats.countFault(f.Kind)
-	w.cut(ways, 1)
-	w.afterFault(f.For, func() { w.cut(ways, -1) })
+	w.Stats.CountFault(f.Kind)
+	w.Cut(ways, 1)
+	w.AfterFault(f.For, func() { w.Cut(ways, -1) })
 }
 
-// cut changes the number of faults that cut each link.
-func (w *simulation) cut(ways []link, by int) {
+// Cut changes the number of faults that cut each link.
+func (w *World) Cut(ways []Link, by int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, c := range ways {
 		w.cutCounts[c] += by
-		switch from, to := host(c.from), host(c.to); {
+		switch from, to := Host(c.From), Host(c.To); {
 		case by > 0 && w.cutCounts[c] == 1:
-			w.net.CutOneWay(from, to)
+			w.Net.CutOneWay(from, to)
 		case w.cutCounts[c] == 0:
-			w.net.HealOneWay(from, to)
+			w.Net.HealOneWay(from, to)
 		}
 	}
 }
 
 // impairment is one kind of fault on one link. It lasts until the last of several overlapping faults ends.
 type impairment struct {
-	kind kind
-	way  link
+	kind Kind
+	way  Link
 }
 
-// impairFor counts links as broken for the duration of a fault. set begins and ends the fault of one.
-func (w *simulation) impairFor(f fault, ways []link, set func(from, to string, on bool)) {
-	w.logEvent("impaired links: %v", ways)
+// ImpairFor counts links as broken for the duration of a fault. set begins and ends the fault of one.
+func (w *World) ImpairFor(f Fault, ways []Link, set func(from, to string, on bool)) {
+	w.LogEvent("impaired links: %v", ways)
 	impair := func(by int) {
 		for _, way := range ways {
 			w.mu.Lock()
@@ -151,36 +155,36 @@ func (w *simulation) impairFor(f fault, ways []link, set func(from, to string, o
 			remaining := w.impairedBy[impairment{f.Kind, way}]
 			w.mu.Unlock()
 			if by > 0 || remaining == 0 {
-				set(host(way.from), host(way.to), by > 0)
+				set(Host(way.From), Host(way.To), by > 0)
 			}
 		}
 	}
 	impair(1)
-	w.afterFault(f.For, func() { impair(-1) })
+	w.AfterFault(f.For, func() { impair(-1) })
 }
 
-// largeValues is the progress of the workload.
-type largeValues struct {
-	// offered counts the bytes of all calls so far.
-	offered atomic.Int64
-	// deleted is set once the deletion of the values was sent.
-	deleted bool
+// LargeValues is the progress of the workload.
+type LargeValues struct {
+	// Offered counts the bytes of all calls so far.
+	Offered atomic.Int64
+	// Deleted is set once the deletion of the values was sent.
+	Deleted bool
 }
 
-// backlogTime returns how long the links may need for all large values so far: as entries, and again as a snapshot.
-func (w *simulation) backlogTime() time.Duration {
-	return 2 * w.plan.transferTime(stateOf[largeValues](w).offered.Load())
+// BacklogTime returns how long the links may need for all large values so far: as entries, and again as a snapshot.
+func (w *World) BacklogTime() time.Duration {
+	return 2 * w.Plan.TransferTime(StateOf[LargeValues](w).Offered.Load())
 }
 
 // linkTraffic holds the bytes that each machine had sent and received at the last observation.
-type linkTraffic [machinesMax]int64
+type linkTraffic [MachinesMax]int64
 
 // linksAreBusy reports whether a link has been half full since the last call, which was some time ago.
-func (w *simulation) linksAreBusy(elapsed time.Duration) (busy bool) {
-	last := stateOf[linkTraffic](w)
-	for i, rate := range settingOf[bandwidths](w.plan, "bandwidth") {
-		sent, received := w.net.Traffic(host(i))
-		busy = busy || rate > 0 && float64(sent+received-last[i]) > elapsed.Seconds()*float64(rate*mbit)/2
+func (w *World) linksAreBusy(elapsed time.Duration) (busy bool) {
+	last := StateOf[linkTraffic](w)
+	for i, rate := range SettingOf[Bandwidths](w.Plan, "bandwidth") {
+		sent, received := w.Net.Traffic(Host(i))
+		busy = busy || rate > 0 && float64(sent+received-last[i]) > elapsed.Seconds()*float64(rate*Mbit)/2
 		last[i] = sent + received
 	}
 	return busy

@@ -15,69 +15,70 @@ import (
 	"github.com/quorate/quorate/server"
 )
 
-// process is one run of a node.
-type process struct {
-	machine *machine
-	// id is that of the node.
-	id   string
-	node *node.Node
-	// service is its release. stopServer stops the server around the node; it is nil in a core plan.
-	service    *quorate.Service
+// Process is one run of a node.
+type Process struct {
+	Machine *Machine
+	// ID is that of the node.
+	ID   string
+	Node *node.Node
+	// Service is its release. stopServer stops the server around the node; it is nil in a core plan.
+	Service    *quorate.Service
 	stopServer func()
 	// began is when it started.
 	began time.Duration
-	// levelMax is the highest level that its release supports.
-	levelMax int
-	disk     *disk
-	host     *memnet.Host
-	// ended is set when the node no longer counts: later actions, such as closing after a power
+	// LevelMax is the highest level that its release supports.
+	LevelMax int
+	Disk     *Disk
+	Host     *memnet.Host
+	// Ended is set when the node no longer counts: later actions, such as closing after a power
 	// failure, are ignored.
-	ended atomic.Bool
-	// probed ends with the faults or with the power. A call on a hung disk would outlast the process.
-	probed    context.Context
+	Ended atomic.Bool
+	// Probed ends with the faults or with the power. A call on a hung disk would outlast the process.
+	Probed    context.Context
 	endProbes context.CancelFunc
-	// closing is set during an orderly shutdown: the last replies count.
-	closing atomic.Bool
-	// removed is set when the data directory was removed.
-	removed atomic.Bool
-	// probing holds, for each probe, since when it has waited for a success; 0 while it does not wait.
-	probing [len(probeNames)]atomic.Int64
+	// Closing is set during an orderly shutdown: the last replies count.
+	Closing atomic.Bool
+	// Removed is set when the data directory was removed.
+	Removed atomic.Bool
+	// Probing holds, for each probe, since when it has waited for a success; 0 while it does not wait.
+	Probing [len(ProbeNames)]atomic.Int64
 }
 
-// status returns the node's own view, without asking others.
-func (l *process) status() node.Status { return l.node.Status(canceled()) }
+// Status returns the node's own view, without asking others.
+func (l *Process) Status() node.Status { return l.Node.Status(Canceled()) }
 
-func (l *process) transferLeadership() {
+// TransferLeadership asks the node to transfer leadership, and ignores the result.
+func (l *Process) TransferLeadership() {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
-	l.node.TransferLeadership(ctx)
+	l.Node.TransferLeadership(ctx)
 }
 
-// probeNames holds the kinds of probes, in the order of process.probing.
-var probeNames = [...]string{"write", "read"}
+// ProbeNames holds the kinds of probes, in the order of Process.Probing.
+var ProbeNames = [...]string{"write", "read"}
 
-// oldestProbe returns the probe of a node that has waited longest, and when it began; 0 if none waits.
-func (l *process) oldestProbe() (name string, since time.Duration) {
-	for which := range l.probing {
-		if began := time.Duration(l.probing[which].Load()); began > 0 && (since == 0 || began < since) {
-			name, since = probeNames[which], began
+// OldestProbe returns the probe of a node that has waited longest, and when it began; 0 if none waits.
+func (l *Process) OldestProbe() (name string, since time.Duration) {
+	for which := range l.Probing {
+		if began := time.Duration(l.Probing[which].Load()); began > 0 && (since == 0 || began < since) {
+			name, since = ProbeNames[which], began
 		}
 	}
 	return name, since
 }
 
 // launch starts the node of a process: alone in a core plan, and inside a server in a product plan.
-func (l *process) launch() (err error) {
-	w, i := l.machine.sim, l.machine.index
-	config := server.Config{Node: w.config(l.machine, l.disk, l.host)}
-	if w.plan.Product == nil {
-		l.node, err = node.Start(l.service, config.Node)
+func (l *Process) launch() (err error) {
+	w, i := l.Machine.World, l.Machine.Index
+	config := server.Config{Node: w.Config(l.Machine, l.Disk, l.Host)}
+	if w.Plan.Product == nil {
+		l.Node, err = node.Start(l.Service, config.Node)
 		return err
 	}
-	config.HTTP, config.RESP, config.Redis = httpAddr(i), respAddr(i), redis.Table()
+	config.HTTP, config.RESP, config.Redis = HTTPAddr(i), RESPAddr(i), redis.Table()
 	// TLS holds a mutex while it waits for the network, which stops virtual time.
 	config.Password, config.Insecure = adminPassword, true
-	w.configure(l, &config)
+	w.Configure(l, &config)
 	return l.serve(config)
 }
 
@@ -85,7 +86,7 @@ func (l *process) launch() (err error) {
 var errRestartWanted = errors.New("the server restarts its node")
 
 // serve runs a server until stopServer is called.
-func (l *process) serve(config server.Config) error {
+func (l *Process) serve(config server.Config) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
 	l.stopServer = func() {
@@ -98,7 +99,7 @@ func (l *process) serve(config server.Config) error {
 			return nil, errRestartWanted
 		}
 		opened[addr] = true
-		return l.host.Listen(addr)
+		return l.Host.Listen(addr)
 	}
 	onStart := config.OnStart
 	config.OnStart = func(n *node.Node, addrs map[string]string) {
@@ -110,10 +111,10 @@ func (l *process) serve(config server.Config) error {
 	var err error
 	go func() {
 		defer close(stopped)
-		err = server.Run(ctx, l.service, config)
+		err = server.Run(ctx, l.Service, config)
 		close(started)
 	}()
-	if l.node = <-started; l.node != nil {
+	if l.Node = <-started; l.Node != nil {
 		return nil
 	}
 	if errors.Is(err, errRestartWanted) {
@@ -122,57 +123,57 @@ func (l *process) serve(config server.Config) error {
 	return err
 }
 
-// close closes the node. A server drains first, unless ctx has ended.
-func (l *process) close(ctx context.Context) error {
+// Close closes the node. A server drains first, unless ctx has ended.
+func (l *Process) Close(ctx context.Context) error {
 	if l.stopServer == nil {
-		return l.node.Close(ctx)
+		return l.Node.Close(ctx)
 	}
 	if ctx.Err() == nil {
-		end := l.machine.sim.beginGap()
+		end := l.Machine.World.beginGap()
 		l.stopServer()
 		end()
 	}
 	defer l.stopServer()
-	return l.node.Close(ctx)
+	return l.Node.Close(ctx)
 }
 
-// config returns the configuration of a machine's node.
-func (w *simulation) config(p *machine, d *disk, h *memnet.Host) node.Config {
+// Config returns the configuration of a machine's node.
+func (w *World) Config(p *Machine, d *Disk, h *memnet.Host) node.Config {
 	w.mu.Lock()
-	alone := w.plan.Nodes == 1 && p.index == 0 && w.cluster == ""
+	alone := w.Plan.Nodes == 1 && p.Index == 0 && w.cluster == ""
 	w.mu.Unlock()
 	var join []string
-	for i, q := range w.machines {
+	for i, q := range w.Machines {
 		if !alone && !q.isSpare() {
 			join = append(join, w.joinAddr(i))
 		}
 	}
 	config := node.Config{
-		Dir: dataDir, Peer: p.address, Join: join, Alone: alone, Log: p.log(),
-		ElectionTimeout: w.plan.ElectionTimeout, ReplaceAfter: w.plan.ReplaceAfter,
-		SnapshotEntries: w.plan.SnapshotEntries, TrailingEntries: max(1, w.plan.TrailingEntries), CallTimeout: w.plan.CallTimeout,
-		VerifyInterval: w.plan.Verification.Interval, VerifyBytesPerSecond: w.plan.Verification.BytesPerSecond,
+		Dir: DataDir, Peer: p.Address, Join: join, Alone: alone, Log: p.log(),
+		ElectionTimeout: w.Plan.ElectionTimeout, ReplaceAfter: w.Plan.ReplaceAfter,
+		SnapshotEntries: w.Plan.SnapshotEntries, TrailingEntries: max(1, w.Plan.TrailingEntries), CallTimeout: w.Plan.CallTimeout,
+		VerifyInterval: w.Plan.Verification.Interval, VerifyBytesPerSecond: w.Plan.Verification.BytesPerSecond,
 	}
-	if w.plan.SnapshotEntries == 0 {
+	if w.Plan.SnapshotEntries == 0 {
 		config.TrailingEntries = 0 // both have their defaults
 	}
-	if w.plan.Members {
-		config.Name = host(p.index)
+	if w.Plan.Members {
+		config.Name = Host(p.Index)
 	}
-	if w.plan.Priorities != nil {
-		config.LeaderPriority = w.plan.Priorities[p.index]
+	if w.Plan.Priorities != nil {
+		config.LeaderPriority = w.Plan.Priorities[p.Index]
 	}
-	config.Listen = func(string) (net.Listener, error) { return h.Listen(addr(p.index)) }
+	config.Listen = func(string) (net.Listener, error) { return h.Listen(Addr(p.Index)) }
 	config.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := h.Dial(ctx, w.locate(address))
 		if err != nil {
 			return nil, err
 		}
-		return damagedConn{conn, w, p.index}, nil
+		return damagedConn{conn, w, p.Index}, nil
 	}
 	return platform.With(config, platform.Platform{
-		FS: d, Now: p.clock.now, SinceBoot: p.clock.sinceBoot, SegmentBytes: w.plan.SegmentBytes, MemtableBytes: w.plan.MemtableBytes,
-		LevelMax: p.levelMax(), Window: w.plan.Window, Spacing: min(windowSpacing, w.plan.Links.Delay/4), Followed: w.stats.countFollower,
-		AlwaysCold: pick(source(w.plan.Seed, "cold"), false, true),
+		FS: d, Now: p.Clock.now, SinceBoot: p.Clock.sinceBoot, SegmentBytes: w.Plan.SegmentBytes, MemtableBytes: w.Plan.MemtableBytes,
+		LevelMax: p.levelMax(), Window: w.Plan.Window, Spacing: min(WindowSpacing, w.Plan.Links.Delay/4), Followed: w.Stats.countFollower,
+		AlwaysCold: Pick(Source(w.Plan.Seed, "cold"), false, true),
 	})
 }

@@ -16,30 +16,30 @@ import (
 	"github.com/quorate/quorate/internal/test/memnet"
 )
 
-// program is a process on its own machine that calls the cluster as the user appUser.
-type program struct {
-	sim    *simulation
-	host   *memnet.Host
-	client *goclient.Client
+// Program is a process on its own machine that calls the cluster as the user appUser.
+type Program struct {
+	World  *World
+	Host   *memnet.Host
+	Client *goclient.Client
 	http   *http.Client
 }
 
 // programs holds the programs of a run by name.
 type programs struct {
 	mu     sync.Mutex
-	byName map[string]*program
+	byName map[string]*Program
 }
 
-// programFor returns the program of a feature. With the setting shared-client, all features have the same program.
-func (w *simulation) programFor(name string) *program {
-	if w.plan.has("shared-client") {
+// ProgramFor returns the program of a feature. With the setting shared-client, all features have the same program.
+func (w *World) ProgramFor(name string) *Program {
+	if w.Plan.Has("shared-client") {
 		name = "app"
 	}
-	all := stateOf[programs](w)
+	all := StateOf[programs](w)
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byName == nil {
-		all.byName = make(map[string]*program)
+		all.byName = make(map[string]*Program)
 	}
 	if all.byName[name] == nil {
 		all.byName[name] = w.newProgram(name)
@@ -47,54 +47,55 @@ func (w *simulation) programFor(name string) *program {
 	return all.byName[name]
 }
 
-// programNames returns the hosts of the programs so far.
-func (w *simulation) programNames() []string {
-	all := stateOf[programs](w)
+// ProgramNames returns the hosts of the programs so far.
+func (w *World) ProgramNames() []string {
+	all := StateOf[programs](w)
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	return slices.Sorted(maps.Keys(all.byName))
 }
 
-func (w *simulation) newProgram(name string) *program {
-	g := &program{sim: w, host: w.net.Host(name)}
-	config := goclient.Config{Dial: g.host.Dial, Login: w.login, Log: slog.New(eventLogHandler{w, name})}
-	delay := func() time.Duration { return w.plan.Links.Delay }
-	for _, i := range source(w.plan.Seed, "program "+name).Perm(len(w.machines)) {
-		config.Addrs = append(config.Addrs, respAddr(i))
-		w.net.Delay(name, host(i), delay)
-		w.net.Delay(host(i), name, delay)
+func (w *World) newProgram(name string) *Program {
+	g := &Program{World: w, Host: w.Net.Host(name)}
+	config := goclient.Config{Dial: g.Host.Dial, Login: w.Login, Log: slog.New(eventLogHandler{w, name})}
+	delay := func() time.Duration { return w.Plan.Links.Delay }
+	for _, i := range Source(w.Plan.Seed, "program "+name).Perm(len(w.Machines)) {
+		config.Addrs = append(config.Addrs, RESPAddr(i))
+		w.Net.Delay(name, Host(i), delay)
+		w.Net.Delay(Host(i), name, delay)
 	}
 	var err error
-	if g.client, err = goclient.Open(w.releases().chain[0].service, config); err != nil {
+	if g.Client, err = goclient.Open(w.Releases().chain[0].Service, config); err != nil {
 		panic(err) // a mistake of the simulator
 	}
 	g.http = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 		defer cancel()
-		return g.host.Dial(ctx, addr)
+		return g.Host.Dial(ctx, addr)
 	}}}
 	return g
 }
 
-// dialTimeout limits the dials of HTTP and Redis clients.
-const dialTimeout = 2 * time.Second
+// DialTimeout limits the dials of HTTP and Redis clients.
+const DialTimeout = 2 * time.Second
 
-func (w *simulation) closePrograms() {
-	for _, g := range stateOf[programs](w).byName {
-		g.client.Close()
+// ClosePrograms closes all programs. Their workloads must have ended.
+func (w *World) ClosePrograms() {
+	for _, g := range StateOf[programs](w).byName {
+		g.Client.Close()
 		g.http.CloseIdleConnections()
-		g.host.PowerOff()
+		g.Host.PowerOff()
 	}
 }
 
-// request sends an HTTP request to the node of a machine.
-func (g *program) request(ctx context.Context, at int, method, path string, body []byte, id quorate.CallID) (*http.Response, error) {
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+httpAddr(at)+path, bytes.NewReader(body))
+// Request sends an HTTP request to the node of a machine.
+func (g *Program) Request(ctx context.Context, at int, method, path string, body []byte, id quorate.CallID) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, "http://"+HTTPAddr(at)+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	r.GetBody = nil // or net/http would resend a request with an id, and hide the unknown outcome of the first attempt
-	r.SetBasicAuth(g.sim.login())
+	r.SetBasicAuth(g.World.Login())
 	if id != "" {
 		r.Header.Set("Idempotency-Key", string(id))
 	}

@@ -8,50 +8,52 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// deployment is which releases of the service run.
-type deployment struct {
+// Deployment is which releases of the service run.
+type Deployment struct {
 	build sync.Once
-	chain []*release
-	// installed is the release for the next start on each machine.
-	installed [machinesMax]atomic.Int64
-	// base is the newest release whose migrations have finished, and target the release that is being rolled out.
-	base, target atomic.Int64
-	// irreversible is set when base has been refused, and refused when target has.
-	irreversible, refused atomic.Bool
-	// rolling is set while an operator works.
-	rolling atomic.Bool
-	// rollouts has each rollout that has begun.
-	rollouts sync.Map
+	chain []*Release
+	// Installed is the release for the next start on each machine.
+	Installed [MachinesMax]atomic.Int64
+	// Base is the newest release whose migrations have finished, and Target the release that is being rolled out.
+	Base, Target atomic.Int64
+	// Irreversible is set when Base has been refused, and Refused when Target has.
+	Irreversible, Refused atomic.Bool
+	// Rolling is set while an operator works.
+	Rolling atomic.Bool
+	// Rollouts has each rollout that has begun.
+	Rollouts sync.Map
 }
 
-// rollout is the change from one release to another.
-type rollout struct{ from, to *release }
+// Rollout is the change from one release to another.
+type Rollout struct{ From, To *Release }
 
-// lacksDeclarations reports whether the rollout skips a release whose declarations the target has dropped.
-func (r rollout) lacksDeclarations() bool { return r.to.since > r.from.Number }
+// LacksDeclarations reports whether the rollout skips a release whose declarations the target has dropped.
+func (r Rollout) LacksDeclarations() bool { return r.To.Since > r.From.Number }
 
-func (w *simulation) releases() *deployment {
-	d := stateOf[deployment](w)
-	d.build.Do(func() { d.chain = newChain(settingOf[[]releasePlan](w.plan, "releases"), w.parts) })
+// Releases returns the deployment of a product plan. The first call builds the services.
+func (w *World) Releases() *Deployment {
+	d := StateOf[Deployment](w)
+	d.build.Do(func() { d.chain = NewChain(SettingOf[[]ReleasePlan](w.Plan, "releases"), w.Parts) })
 	return d
 }
 
-func (d *deployment) current() rollout {
-	return rollout{d.chain[d.base.Load()], d.chain[d.target.Load()]}
+// Current returns the rollout that runs, or else the last rollout.
+func (d *Deployment) Current() Rollout {
+	return Rollout{d.chain[d.Base.Load()], d.chain[d.Target.Load()]}
 }
 
-// forRestore returns a release that can open the current state, or nil if that is not known.
-func (d *deployment) forRestore() *release {
-	if now := d.current(); !now.lacksDeclarations() {
-		return now.to
+// ForRestore returns a release that can open the current state, or nil if that is not known.
+func (d *Deployment) ForRestore() *Release {
+	if now := d.Current(); !now.LacksDeclarations() {
+		return now.To
 	}
 	return nil
 }
 
-// changesSince returns the changes of the releases after one, up to the newest release that was ever rolled out.
-func (d *deployment) changesSince(number int64) (changes []change) {
-	for r := range d.rollouts.Range {
-		for i := int(number) + 1; i <= r.(rollout).to.Number; i++ {
+// ChangesSince returns the changes of the releases after one, up to the newest release that was ever rolled out.
+func (d *Deployment) ChangesSince(number int64) (changes []Change) {
+	for r := range d.Rollouts.Range {
+		for i := int(number) + 1; i <= r.(Rollout).To.Number; i++ {
 			changes = append(changes, d.chain[i].Changes...)
 		}
 	}
@@ -60,22 +62,22 @@ func (d *deployment) changesSince(number int64) (changes []change) {
 
 // hasWrongRelease reports whether a node was refused for a reason that docs/reference/types.md gives: a migration of the next
 // release has begun, or a declaration is missing. The machine then gets the other release of the rollout.
-func (l *process) hasWrongRelease(err error) bool {
-	w := l.machine.sim
-	if !errors.Is(err, node.ErrShape) || w.plan.Product == nil {
+func (l *Process) hasWrongRelease(err error) bool {
+	w := l.Machine.World
+	if !errors.Is(err, node.ErrShape) || w.Plan.Product == nil {
 		return false
 	}
-	w.logEvent("the release of n%d is refused: %v", l.machine.index, err)
-	d := w.releases()
-	switch r := d.current(); {
-	case r.from == r.to:
+	w.LogEvent("the release of n%d is refused: %v", l.Machine.Index, err)
+	d := w.Releases()
+	switch r := d.Current(); {
+	case r.From == r.To:
 		return false
-	case l.service == r.from.service && !d.refused.Load():
-		d.irreversible.Store(true)
-		d.installed[l.machine.index].Store(int64(r.to.Number))
-	case l.service == r.to.service && r.lacksDeclarations():
-		d.refused.Store(true)
-		d.installed[l.machine.index].Store(int64(r.from.Number))
+	case l.Service == r.From.Service && !d.Refused.Load():
+		d.Irreversible.Store(true)
+		d.Installed[l.Machine.Index].Store(int64(r.To.Number))
+	case l.Service == r.To.Service && r.LacksDeclarations():
+		d.Refused.Store(true)
+		d.Installed[l.Machine.Index].Store(int64(r.From.Number))
 	default:
 		return false
 	}

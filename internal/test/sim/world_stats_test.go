@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// stats counts the events of one run, or of many.
-type stats struct {
+// Stats counts the events of one run, or of many.
+type Stats struct {
 	mu            sync.Mutex
-	runs          int
-	virtual       time.Duration
-	real          time.Duration // sum over all runs, even if parallel
-	faults        map[kind]int
-	calls         int
-	answered      int
-	unknown       int
-	notApplied    int
-	checked       int // by porcupine
+	Runs          int
+	Virtual       time.Duration
+	Real          time.Duration // sum over all runs, even if parallel
+	Faults        map[Kind]int
+	Calls         int
+	Answered      int
+	Unknown       int
+	NotApplied    int
+	Checked       int // by porcupine
 	samples       int // of the status of a node
 	slowest       time.Duration
 	live          time.Duration // for which nodes had to serve while there were faults, summed over the nodes
@@ -26,111 +26,114 @@ type stats struct {
 	stalest       time.Duration // age of a stale read
 	expiredLeases int           // leases that were seen to have expired
 	upgrades      int           // of nodes to the newer release
-	abandoned     int           // commands that were abandoned
-	skipped       int           // committed entries that had no effect
-	followed      int           // entries that were executed while another one was in flight
+	Abandoned     int           // commands that were abandoned
+	Skipped       int           // committed entries that had no effect
+	Followed      int           // entries that were executed while another one was in flight
 
-	servedWaiters   int // calls that have taken an item
-	orderedWaiters  int // times that one of them had to be served before another one that waited
-	grants          int // of the lock
-	expiredSessions int // times that a session was seen to have expired
+	ServedWaiters   int // calls that have taken an item
+	OrderedWaiters  int // times that one of them had to be served before another one that waited
+	Grants          int // of the lock
+	ExpiredSessions int // times that a session was seen to have expired
 }
 
-func newStats() *stats { return &stats{faults: make(map[kind]int)} }
+// NewStats returns stats in which nothing is counted yet.
+func NewStats() *Stats { return &Stats{Faults: make(map[Kind]int)} }
 
-func (t *stats) countFault(k kind) {
+// CountFault records a fault that has happened.
+func (t *Stats) CountFault(k Kind) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.faults[k]++
+	t.Faults[k]++
 }
 
-// hasHappened reports whether a fault of a kind was counted.
-func (t *stats) hasHappened(k kind) bool {
+// HasHappened reports whether a fault of a kind was counted.
+func (t *Stats) HasHappened(k Kind) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.faults[k] > 0
+	return t.Faults[k] > 0
 }
 
-func (t *stats) countSample() {
+// CountSample records a sample of the status of a node.
+func (t *Stats) CountSample() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.samples++
 }
 
-// countRecovery records how long a cluster took to serve again.
-func (t *stats) countRecovery(after time.Duration) {
+// CountRecovery records how long a cluster took to serve again.
+func (t *Stats) CountRecovery(after time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.slowest = max(t.slowest, after)
 }
 
-// countLiveness records a time for which a node had to serve.
-func (t *stats) countLiveness(d time.Duration) {
+// CountLiveness records a time for which a node had to serve.
+func (t *Stats) CountLiveness(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.live += d
 }
 
-// countStaleRead records a stale read.
-func (t *stats) countStaleRead(age time.Duration) {
+// CountStaleRead records a stale read.
+func (t *Stats) CountStaleRead(age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.staleReads++
 	t.stalest = max(t.stalest, age)
 }
 
-// countExpiredLease records a lease that was seen to have expired.
-func (t *stats) countExpiredLease() {
+// CountExpiredLease records a lease that was seen to have expired.
+func (t *Stats) CountExpiredLease() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expiredLeases++
 }
 
-// countWaits records waiters that were served, and pairs of waiters whose order was promised.
-func (t *stats) countWaits(served, ordered int) {
+// CountWaits records waiters that were served, and pairs of waiters whose order was promised.
+func (t *Stats) CountWaits(served, ordered int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.servedWaiters += served
-	t.orderedWaiters += ordered
+	t.ServedWaiters += served
+	t.OrderedWaiters += ordered
 }
 
-// countSessions records grants of the lock and expired sessions.
-func (t *stats) countSessions(grants, expired int) {
+// CountSessions records grants of the lock and expired sessions.
+func (t *Stats) CountSessions(grants, expired int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.grants += grants
-	t.expiredSessions += expired
+	t.Grants += grants
+	t.ExpiredSessions += expired
 }
 
 // countFollower records an entry that follows one in flight.
-func (t *stats) countFollower() {
+func (t *Stats) countFollower() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.followed++
+	t.Followed++
 }
 
 // countUpgrade records that a node got the newer release.
-func (t *stats) countUpgrade() {
+func (t *Stats) countUpgrade() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.upgrades++
 }
 
-// add adds the stats of one run.
-func (t *stats) add(one *stats) {
+// Add adds the stats of one run.
+func (t *Stats) Add(one *Stats) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.runs++
-	t.virtual += one.virtual
-	t.real += one.real
-	for k, n := range one.faults {
-		t.faults[k] += n
+	t.Runs++
+	t.Virtual += one.Virtual
+	t.Real += one.Real
+	for k, n := range one.Faults {
+		t.Faults[k] += n
 	}
-	t.calls += one.calls
-	t.answered += one.answered
-	t.unknown += one.unknown
-	t.notApplied += one.notApplied
-	t.checked += one.checked
+	t.Calls += one.Calls
+	t.Answered += one.Answered
+	t.Unknown += one.Unknown
+	t.NotApplied += one.NotApplied
+	t.Checked += one.Checked
 	t.samples += one.samples
 	t.slowest = max(t.slowest, one.slowest)
 	t.live += one.live
@@ -138,28 +141,29 @@ func (t *stats) add(one *stats) {
 	t.stalest = max(t.stalest, one.stalest)
 	t.expiredLeases += one.expiredLeases
 	t.upgrades += one.upgrades
-	t.abandoned += one.abandoned
-	t.skipped += one.skipped
-	t.followed += one.followed
-	t.servedWaiters += one.servedWaiters
-	t.orderedWaiters += one.orderedWaiters
-	t.grants += one.grants
-	t.expiredSessions += one.expiredSessions
+	t.Abandoned += one.Abandoned
+	t.Skipped += one.Skipped
+	t.Followed += one.Followed
+	t.ServedWaiters += one.ServedWaiters
+	t.OrderedWaiters += one.OrderedWaiters
+	t.Grants += one.Grants
+	t.ExpiredSessions += one.ExpiredSessions
 }
 
-// summary returns everything in one line. took is the real time of all runs.
-func (t *stats) summary(took time.Duration) string {
+// Summary returns everything in one line. took is the real time of all runs.
+func (t *Stats) Summary(took time.Duration) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	total := 0
 	var faults strings.Builder
-	for _, k := range kinds {
-		total += t.faults[k]
-		fmt.Fprintf(&faults, " %s %d", k, t.faults[k])
+	for _, k := range Kinds {
+		total += t.Faults[k]
+		fmt.Fprintf(&faults, " %s %d", k, t.Faults[k])
 	}
 	return fmt.Sprintf("figures: %d seeds, %.2f virtual hours, %d faults (%s), %d operations checked of %d (%d answered, %d unknown, %d not applied), %d stale reads up to %v old, %d expired leases, %d upgrades, %d abandoned commands, %d skipped entries, %d entries after one in flight, %d served waiters (%d times before a later one), %d grants, %d expired sessions, %d status samples, %v in which a node had to serve, slowest recovery %v, %.0f virtual seconds per real second (%v)",
-		t.runs, t.virtual.Hours(), total, strings.TrimSpace(faults.String()), t.checked, t.calls, t.answered, t.unknown, t.notApplied,
-		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.abandoned, t.skipped, t.followed, t.servedWaiters, t.orderedWaiters, t.grants, t.expiredSessions, t.samples, t.live.Round(time.Second), t.slowest, t.virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
+		t.Runs, t.Virtual.Hours(), total, strings.TrimSpace(faults.String()), t.Checked, t.Calls, t.Answered, t.Unknown, t.NotApplied,
+		t.staleReads, t.stalest.Round(time.Millisecond), t.expiredLeases, t.upgrades, t.Abandoned, t.Skipped, t.Followed, t.ServedWaiters, t.OrderedWaiters, t.Grants, t.ExpiredSessions, t.samples, t.live.Round(time.Second), t.slowest, t.Virtual.Seconds()/took.Seconds(), took.Round(100*time.Millisecond))
 }
 
-func (w *simulation) activateFeature(name string) { w.stats.countFault(kind(name)) }
+// ActivateFeature records that a feature has had an effect in this run.
+func (w *World) ActivateFeature(name string) { w.Stats.CountFault(Kind(name)) }

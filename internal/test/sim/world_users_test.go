@@ -14,38 +14,40 @@ const appUser = "app"
 // adminPassword is the password of the default user. It looks generated, so that a login needs no slow hash.
 var adminPassword = strings.Repeat("5a", 32)
 
-// passwords is the state of the password of appUser.
-type passwords struct {
-	// generation is the number of the password with which programs log in.
-	generation atomic.Int64
-	rotating   atomic.Bool
-	// removed is when the operator last tried to remove an old password.
-	removed atomic.Int64
+// Passwords is the state of the password of appUser.
+type Passwords struct {
+	// Generation is the number of the password with which programs log in.
+	Generation atomic.Int64
+	Rotating   atomic.Bool
+	// Removed is when the operator last tried to remove an old password.
+	Removed atomic.Int64
 }
 
-func passwordOf(generation int64) string { return fmt.Sprintf("%x", randomBytes(int(generation), 32)) }
+// PasswordOf returns the password of the programs after a number of rotations.
+func PasswordOf(generation int64) string { return fmt.Sprintf("%x", Bytes(int(generation), 32)) }
 
-// login returns the current credentials of all programs.
-func (w *simulation) login() (user, password string) {
-	return appUser, passwordOf(stateOf[passwords](w).generation.Load())
+// Login returns the current credentials of all programs.
+func (w *World) Login() (user, password string) {
+	return appUser, PasswordOf(StateOf[Passwords](w).Generation.Load())
 }
 
-func (w *simulation) setUser(rules ...string) error {
-	return w.onNode(func(n *node.Node) error {
-		_, err := auth.New(n, auth.Config{}).Command(w.ctx, append([]string{"SETUSER", appUser}, rules...)...)
+// SetUser applies ACL rules to the user of the programs.
+func (w *World) SetUser(rules ...string) error {
+	return w.OnNode(func(n *node.Node) error {
+		_, err := auth.New(n, auth.Config{}).Command(w.Ctx, append([]string{"SETUSER", appUser}, rules...)...)
 		return err
 	})
 }
 
-// createUser gives appUser its rights, its limit and its current password.
-func (w *simulation) createUser() {
-	_, password := w.login()
+// CreateUser gives appUser its rights, its limit and its current password.
+func (w *World) CreateUser() {
+	_, password := w.Login()
 	rules := []string{"on", "resetpass", ">" + password, "+@all", "~*"}
-	if rate := settingOf[int](w.plan, "rate-limit"); rate > 0 {
+	if rate := SettingOf[int](w.Plan, "rate-limit"); rate > 0 {
 		rules = append(rules, fmt.Sprintf("rate=%d/s", rate))
 	}
-	if w.plan.has("lock-rights") {
+	if w.Plan.Has("lock-rights") {
 		rules = append(rules, "lock=job*")
 	}
-	w.insist("create a user", func() error { return w.setUser(rules...) })
+	w.Insist("create a user", func() error { return w.SetUser(rules...) })
 }

@@ -13,18 +13,18 @@ import (
 
 // As in figure 8 of the Raft paper, an entry of term 2 is committed in term 4, and replaces one of term 3.
 func TestSimulation_CompleteCommitted(t *testing.T) {
-	w := newSimulation(plan{})
+	w := New(Plan{})
 	for _, terms := range [][]uint64{{1, 2, 4, 4, 4}, {1, 3}, {1, 2, 2}} {
-		p := &machine{sim: w, state: newDiskState(0)}
+		p := &Machine{World: w, state: NewDiskState(0)}
 		for i, term := range terms {
-			p.synced(nil, walRecord{recordEntry, newRecord(uint64(i+1), term, 0, nil, nil)})
+			p.synced(nil, WALRecord{Kind: RecordEntry, LogEntry: NewRecord(uint64(i+1), term, 0, nil, nil)})
 		}
 	}
-	w.committed[4] = w.entries[position{4, 4}]
-	w.completeCommitted()
+	w.Committed[4] = w.entries[Position{Index: 4, Term: 4}]
+	w.CompleteCommitted()
 	terms := make(map[uint64]uint64)
-	for index, r := range w.committed {
-		terms[index] = r.term
+	for index, r := range w.Committed {
+		terms[index] = r.Term
 	}
 	if want := map[uint64]uint64{1: 1, 2: 2, 3: 4, 4: 4}; !maps.Equal(terms, want) {
 		t.Errorf("the terms of the committed entries are %v, want %v", terms, want)
@@ -32,7 +32,7 @@ func TestSimulation_CompleteCommitted(t *testing.T) {
 }
 
 func TestSimulation_NewestBefore(t *testing.T) {
-	w := &simulation{}
+	w := &World{}
 	w.newestReplies = []newestReply{{10, 3}, {20, 5}, {30, 9}}
 	for at, want := range map[time.Duration]uint64{5: 0, 10: 0, 11: 3, 20: 3, 21: 5, 100: 9} {
 		if got := w.newestBefore(at); got != want {
@@ -44,8 +44,8 @@ func TestSimulation_NewestBefore(t *testing.T) {
 // An outage excuses a late key only if a node has restarted in it and the leader has changed.
 func TestSimulation_Lateness_AfterAnOutage(t *testing.T) {
 	for _, c := range []struct{ restart, change, excused bool }{{true, true, true}, {false, true, false}, {true, false, false}} {
-		w := newSimulation(plan{})
-		w.began, w.led = time.Now().Add(-time.Hour), time.Minute
+		w := New(Plan{})
+		w.Began, w.led = time.Now().Add(-time.Hour), time.Minute
 		if c.restart {
 			w.lastStart.Store(int64(2 * time.Minute))
 		}
@@ -53,7 +53,7 @@ func TestSimulation_Lateness_AfterAnOutage(t *testing.T) {
 			w.noteLeaderChange()
 		}
 		w.noteLeading(node.Status{})
-		if late := w.lateness() + w.uncountedOutage(); (late > time.Minute) != c.excused {
+		if late := w.Lateness() + w.UncountedOutage(); (late > time.Minute) != c.excused {
 			t.Errorf("%+v: a key may be late by %v", c, late)
 		}
 	}
@@ -76,16 +76,16 @@ func TestSimulation_CheckAge(t *testing.T) {
 		{"by the date of an entry that the state lacks", 1, time.Second, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newSimulation(plan{})
-			h := entry.Header{Term: 1, Base: 1, Count: 1, Time: 1, Offset: logtime.Offset(w.began.Add(4*time.Second).UnixNano() - 1)}
-			w.transactions[2] = []logEntry{{index: 2, term: 1, data: h.Append(nil)}}
+			w := New(Plan{})
+			h := entry.Header{Term: 1, Base: 1, Count: 1, Time: 1, Offset: logtime.Offset(w.Began.Add(4*time.Second).UnixNano() - 1)}
+			w.transactions[2] = []LogEntry{{Index: 2, Term: 1, Data: h.Append(nil)}}
 			time.Sleep(2 * time.Second)
-			w.replySeen(3)
+			w.ReplySeen(3)
 			time.Sleep(3 * time.Second)
-			w.machines = []*machine{{sim: w, process: &process{began: w.now() - c.running}}}
-			w.checkAge(0, 0, c.revision, c.age)
-			if fine := len(w.findings()) == 0; fine != c.fine {
-				t.Errorf("%s: found %v", c.name, w.findings())
+			w.Machines = []*Machine{{World: w, process: &Process{began: w.Now() - c.running}}}
+			w.CheckAge(0, 0, c.revision, c.age)
+			if fine := len(w.Findings()) == 0; fine != c.fine {
+				t.Errorf("%s: found %v", c.name, w.Findings())
 			}
 		})
 	}
