@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/quorate/quorate/internal/test/sim/feature"
 )
 
 // coverage collects what the product plans of a run have tried.
@@ -50,7 +52,7 @@ func (c *coverage) add(r report) {
 
 // untriedPairs returns the pairs of features that were never active in the same seed.
 func (c *coverage) untriedPairs() (untried []string) {
-	names := Drawable()
+	names := feature.Drawable()
 	for i, a := range names {
 		for _, b := range names[i+1:] {
 			if !c.pairs[[2]string{a, b}] {
@@ -66,7 +68,7 @@ func (c *coverage) summary(branches map[string]string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "figures: %d seeds (%d ended early), %.1f cluster-hours, %.0f cluster-hours per CPU hour\n",
 		c.runs, c.stopped, c.virtual.Hours(), c.virtual.Hours()/c.cpu.Hours())
-	untried, count := c.untriedPairs(), len(Drawable())
+	untried, count := c.untriedPairs(), len(feature.Drawable())
 	fmt.Fprintf(&b, "%d of %d pairs of features were never active together: %s\n", len(untried), count*(count-1)/2, strings.Join(untried, " "))
 	var unreached []string
 	for message, file := range branches {

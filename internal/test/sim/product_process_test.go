@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/sim/feature"
+	"github.com/quorate/quorate/internal/test/sim/world"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -37,7 +39,7 @@ type report struct {
 }
 
 // runSelection runs a plan in a new process. A failure, or the only seed of a run, leaves its files in dir.
-func runSelection(t *testing.T, s Selection, dir string) (r report) {
+func runSelection(t *testing.T, s feature.Selection, dir string) (r report) {
 	encoded, _ := json.Marshal(s) // it has only numbers and strings
 	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProduct$", "-failures="+dir, fmt.Sprint("-seeds=", seeds.Count()))
 	command.Env = append(os.Environ(), selectionVariable+"="+string(encoded), "GOMAXPROCS=1", "GOGC=200")
@@ -57,12 +59,12 @@ func runSelection(t *testing.T, s Selection, dir string) (r report) {
 
 // runInThisProcess runs the plan that runSelection has passed, prints its report, and ends the process.
 func runInThisProcess(t *testing.T, encoded string) {
-	var s Selection
+	var s feature.Selection
 	if err := json.Unmarshal([]byte(encoded), &s); err != nil {
 		t.Fatal(err)
 	}
-	started, ended := make(chan *World, 1), make(chan result, 1)
-	go func() { ended <- runPlanWith(t, NewPlan(s), func(w *World) { started <- w }) }()
+	started, ended := make(chan *world.World, 1), make(chan result, 1)
+	go func() { ended <- runPlanWith(t, feature.NewPlan(s), func(w *world.World) { started <- w }) }()
 	r := awaitResult(<-started, ended)
 	summary := summarize(r.sim)
 	if summary.Check != "" || seeds.Count() == 1 {
@@ -82,7 +84,7 @@ const haltMax = testkit.Timeout
 const runMax = 2 * time.Hour
 
 // awaitResult waits outside the bubble until a run has ended or failed, or its virtual time has halted.
-func awaitResult(w *World, ended <-chan result) result {
+func awaitResult(w *world.World, ended <-chan result) result {
 	for seen, moved := int64(0), time.Now(); time.Since(moved) < haltMax; {
 		select {
 		case r := <-ended:
@@ -93,18 +95,18 @@ func awaitResult(w *World, ended <-chan result) result {
 			return result{sim: w}
 		}
 		if now := w.Reached.Load(); now > int64(runMax) {
-			w.AddFinding(Finding{Check: "progress", Message: "the run does not end", At: runMax})
+			w.AddFinding(world.Finding{Check: "progress", Message: "the run does not end", At: runMax})
 			return result{sim: w}
 		} else if now != seen || w.Checking.Load() { // the checks after the run have their own limit
 			seen, moved = now, time.Now()
 		}
 	}
-	w.AddFinding(Finding{Check: "halt", Message: "virtual time stands still: a goroutine spins, or waits for a mutex", At: time.Duration(w.Reached.Load())})
+	w.AddFinding(world.Finding{Check: "halt", Message: "virtual time stands still: a goroutine spins, or waits for a mutex", At: time.Duration(w.Reached.Load())})
 	return result{sim: w}
 }
 
-func summarize(w *World) report {
-	r := report{Stopped: w.Stopped.Load(), Active: Active(w), Virtual: time.Duration(w.Reached.Load())}
+func summarize(w *world.World) report {
+	r := report{Stopped: w.Stopped.Load(), Active: feature.Active(w), Virtual: time.Duration(w.Reached.Load())}
 	for message := range w.Logged.Range {
 		r.Logged = append(r.Logged, message.(string))
 	}

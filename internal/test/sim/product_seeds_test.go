@@ -9,11 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 var (
-	onlyFlag      = flag.String("only", "", "run product plans with exactly these features, separated by commas, or "+NoFeatures)
+	onlyFlag      = flag.String("only", "", "run product plans with exactly these features, separated by commas, or "+feature.NoFeatures)
 	withFlag      = flag.String("with", "", "add these features to those that each product plan draws, separated by commas")
 	withoutFlag   = flag.String("without", "", "leave these faults out of product plans, separated by commas")
 	shrinkFlag    = flag.Int("shrink", 40, "number of runs in which a failed product plan is made smaller")
@@ -47,7 +48,7 @@ func TestProduct(t *testing.T) {
 		s := flagged
 		s.Seed = seed
 		if added.Only != nil {
-			s.Only = slices.Concat(NewPlan(s).Product.Features, added.Only)
+			s.Only = slices.Concat(feature.NewPlan(s).Product.Features, added.Only)
 		}
 		dir := filepath.Join(*failuresFlag, fmt.Sprint("product-", seed))
 		r := runSelection(t, s, dir)
@@ -72,9 +73,9 @@ func TestProduct(t *testing.T) {
 }
 
 // explain shrinks a failed plan, and logs the result.
-func explain(t *testing.T, s Selection, failed report, dir string) {
+func explain(t *testing.T, s feature.Selection, failed report, dir string) {
 	runs := 0
-	smallest := shrink(s, func(smaller Selection) bool {
+	smallest := shrink(s, func(smaller feature.Selection) bool {
 		if runs >= *shrinkFlag {
 			return false
 		}
@@ -87,14 +88,14 @@ func explain(t *testing.T, s Selection, failed report, dir string) {
 		return r.Check == failed.Check
 	})
 	t.Logf("the smallest failing plan of %d runs:\n%s\n%s\nrun it again: %s -shrink=0",
-		runs, Describe(NewPlan(smallest)), failed.Message, smallest.Command())
+		runs, feature.Describe(feature.NewPlan(smallest)), failed.Message, smallest.Command())
 }
 
 // parseSelection checks the values of the flags, and returns their selection without a seed.
-func parseSelection(only, without string) (s Selection, err error) {
+func parseSelection(only, without string) (s feature.Selection, err error) {
 	switch only {
 	case "":
-	case NoFeatures:
+	case feature.NoFeatures:
 		s.Only = []string{}
 	default:
 		s.Only = strings.Split(only, ",")
@@ -111,8 +112,8 @@ func parseSelection(only, without string) (s Selection, err error) {
 		names = append(names, name)
 	}
 	for _, name := range names {
-		if !slices.Contains(Drawable(), name) {
-			return s, fmt.Errorf("there is no feature %q; the features are %s", name, strings.Join(Drawable(), ", "))
+		if !slices.Contains(feature.Drawable(), name) {
+			return s, fmt.Errorf("there is no feature %q; the features are %s", name, strings.Join(feature.Drawable(), ", "))
 		}
 	}
 	return s, nil

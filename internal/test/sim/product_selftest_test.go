@@ -7,6 +7,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorate/quorate/internal/test/sim/feature"
+	"github.com/quorate/quorate/internal/test/sim/plan"
+	"github.com/quorate/quorate/internal/test/sim/world"
 )
 
 // promiseCount is the number of promises in docs/internals/testing.md.
@@ -14,9 +18,9 @@ const promiseCount = 11
 
 func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {
 	covered := map[int]bool{1: true, 2: true} // see TestSimulation_CheckEffect and TestLinearizable
-	for _, c := range Examples {
+	for _, c := range feature.Examples {
 		covered[c.Promise] = true
-		w := New(Plan{})
+		w := world.New(plan.Plan{})
 		if !c.Sound(w) || len(w.Findings()) > 0 {
 			t.Errorf("check %s refuses sound input: %v", c.Name, w.Findings())
 		}
@@ -32,7 +36,7 @@ func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {
 func TestProductPlans_DrawEveryPair(t *testing.T) {
 	drawn := newCoverage()
 	for seed := range uint64(allPairsSeeds / 2) {
-		drawn.add(report{Active: NewPlan(Selection{Seed: seed}).Product.Features})
+		drawn.add(report{Active: feature.NewPlan(feature.Selection{Seed: seed}).Product.Features})
 	}
 	if untried := drawn.untriedPairs(); len(untried) > 0 {
 		t.Errorf("these pairs are never drawn: %s", untried)
@@ -42,21 +46,21 @@ func TestProductPlans_DrawEveryPair(t *testing.T) {
 func TestShrink_KeepsWhatTheFailureNeeds(t *testing.T) {
 	shrunk := 0
 	for seed := range uint64(100) {
-		whole := NewPlan(Selection{Seed: seed})
-		at := slices.IndexFunc(whole.Faults, func(f Fault) bool { return f.Name == "restarts.1" })
+		whole := feature.NewPlan(feature.Selection{Seed: seed})
+		at := slices.IndexFunc(whole.Faults, func(f plan.Fault) bool { return f.Name == "restarts.1" })
 		if at < 0 || !whole.Has("bandwidth") {
 			continue
 		}
 		shrunk++
-		smallest := shrink(Selection{Seed: seed}, func(s Selection) bool {
-			p := NewPlan(s)
-			return slices.Contains(p.Faults, whole.Faults[at]) && SettingOf[Bandwidths](p, "bandwidth") == SettingOf[Bandwidths](whole, "bandwidth")
+		smallest := shrink(feature.Selection{Seed: seed}, func(s feature.Selection) bool {
+			p := feature.NewPlan(s)
+			return slices.Contains(p.Faults, whole.Faults[at]) && plan.SettingOf[plan.Bandwidths](p, "bandwidth") == plan.SettingOf[plan.Bandwidths](whole, "bandwidth")
 		})
 		flags := regexp.MustCompile(` -only=(\S+) -without=(\S+)$`).FindStringSubmatch(smallest.Command())
 		again, err := parseSelection(flags[1], flags[2])
 		again.Seed = seed
-		if p := NewPlan(again); err != nil || flags[1] != "bandwidth,restarts" || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
-			t.Errorf("%s runs this plan (%v):\n%s", smallest.Command(), err, Describe(p))
+		if p := feature.NewPlan(again); err != nil || flags[1] != "bandwidth,restarts" || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
+			t.Errorf("%s runs this plan (%v):\n%s", smallest.Command(), err, feature.Describe(p))
 		}
 	}
 	if shrunk == 0 {
@@ -73,7 +77,7 @@ func TestParseSelection_RefusesUnknownNames(t *testing.T) {
 }
 
 func TestCoverage_ReportsWhatWasNotTried(t *testing.T) {
-	c, all, branches := newCoverage(), Drawable(), loggedMessages(t)
+	c, all, branches := newCoverage(), feature.Drawable(), loggedMessages(t)
 	c.add(report{Active: all[1:], Virtual: 3 * time.Hour, CPU: time.Hour})
 	c.add(report{Active: slices.Concat(all[:1], all[2:]), Logged: slices.DeleteFunc(slices.Sorted(maps.Keys(branches)), func(m string) bool { return m == "stopping" })})
 	summary := c.summary(branches)

@@ -1,19 +1,23 @@
 package sim_test
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/quorate/quorate/internal/test/sim/feature"
+)
 
 // shrink drops features and then single faults from a failing plan, for as long as it still fails.
-func shrink(s Selection, fails func(Selection) bool) Selection {
-	s.Only = minimize(NewPlan(s).Product.Features, func(kept []string) bool {
-		return fails(Selection{Seed: s.Seed, Only: kept, Without: s.Without})
+func shrink(s feature.Selection, fails func(feature.Selection) bool) feature.Selection {
+	s.Only = minimize(feature.NewPlan(s).Product.Features, func(kept []string) bool {
+		return fails(feature.Selection{Seed: s.Seed, Only: kept, Without: s.Without})
 	})
 	var faults []string
-	for _, f := range NewPlan(s).Faults {
+	for _, f := range feature.NewPlan(s).Faults {
 		faults = append(faults, f.Name)
 	}
-	keeping := func(kept []string) Selection {
+	keeping := func(kept []string) feature.Selection {
 		dropped := slices.DeleteFunc(slices.Clone(faults), func(name string) bool { return slices.Contains(kept, name) })
-		return Selection{Seed: s.Seed, Only: s.Only, Without: append(dropped, s.Without...)}
+		return feature.Selection{Seed: s.Seed, Only: s.Only, Without: append(dropped, s.Without...)}
 	}
 	return keeping(minimize(faults, func(kept []string) bool { return fails(keeping(kept)) }))
 }

@@ -13,11 +13,19 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/quorate/quorate/internal/test/sim/action"
+	"github.com/quorate/quorate/internal/test/sim/checker"
+	"github.com/quorate/quorate/internal/test/sim/fault"
+	"github.com/quorate/quorate/internal/test/sim/feature"
+	"github.com/quorate/quorate/internal/test/sim/plan"
+	"github.com/quorate/quorate/internal/test/sim/workload"
+	"github.com/quorate/quorate/internal/test/sim/world"
 )
 
 // result is the result of one seed.
 type result struct {
-	sim     *World
+	sim     *world.World
 	drawing *porcupine.LinearizationInfo
 }
 
@@ -27,90 +35,90 @@ type result struct {
 const answeredMean = 100
 
 // run runs one seed.
-func run(t *testing.T, seed uint64) result { return runPlan(t, NewCore(seed)) }
+func run(t *testing.T, seed uint64) result { return runPlan(t, plan.NewCore(seed)) }
 
 // runPlan runs one plan. A bubble that does not end is a failure too.
-func runPlan(t *testing.T, p Plan) result { return runPlanWith(t, p, func(*World) {}) }
+func runPlan(t *testing.T, p plan.Plan) result { return runPlanWith(t, p, func(*world.World) {}) }
 
 // runPlanWith is runPlan with a function that gets the simulation before it starts.
-func runPlanWith(t *testing.T, p Plan, started func(*World)) (r result) {
+func runPlanWith(t *testing.T, p plan.Plan, started func(*world.World)) (r result) {
 	began := time.Now()
 	defer func() {
 		if failure := recover(); failure != nil && (p.Product == nil || !r.sim.Stopped.Load()) {
-			r.sim.AddFinding(Finding{Check: "leaks", Message: fmt.Sprint(failure), At: 0})
+			r.sim.AddFinding(world.Finding{Check: "leaks", Message: fmt.Sprint(failure), At: 0})
 		}
 		r.sim.Stats.Real = time.Since(began)
 	}()
 	synctest.Test(t, func(t *testing.T) {
-		r.sim = New(p)
+		r.sim = world.New(p)
 		started(r.sim)
 		simulate(r.sim)
 	})
-	r.drawing = CheckRecord(r.sim)
+	r.drawing = checker.CheckRecord(r.sim)
 	return r
 }
 
 // simulate runs the simulation from start to end.
-func simulate(w *World) {
+func simulate(w *world.World) {
 	quit, end := context.WithCancel(context.Background())
-	Install(w)
-	w.OnLog = func(r slog.Record) { CheckSuccessor(w, r) }
-	core := NewCoreWorkloads(quit, w)
+	feature.Install(w)
+	w.OnLog = func(r slog.Record) { checker.CheckSuccessor(w, r) }
+	core := workload.NewCoreWorkloads(quit, w)
 	w.Faults.Add(1)
 	for _, p := range w.Machines {
 		p.Exclusive(p.Start)
 	}
 	watching, blind := context.WithCancel(context.Background())
 	var watch, direct = make(chan struct{}), make(chan struct{})
-	go func() { defer close(watch); SampleNodes(watching, w) }()
-	Prepare(w)
-	brief, lasting := StartWorkloads(w.FaultsDone, w, false, 1), StartWorkloads(w.Ctx, w, true, 1)
-	go func() { defer close(direct); InjectAll(w) }()
+	go func() { defer close(watch); checker.SampleNodes(watching, w) }()
+	feature.Prepare(w)
+	brief, lasting := feature.StartWorkloads(w.FaultsDone, w, false, 1), feature.StartWorkloads(w.Ctx, w, true, 1)
+	go func() { defer close(direct); fault.InjectAll(w) }()
 	for _, u := range w.Plan.Upgrades {
 		if u.At < 0 {
 			continue
 		}
 		w.Faults.Go(func() {
-			Sleep(w.FaultsDone, u.At)
+			world.Sleep(w.FaultsDone, u.At)
 			w.Machines[u.Node].Upgrade()
 		})
 	}
 	if w.Plan.IdlePeriods == nil {
 		core.Start()
 	} else {
-		RunIdlePeriods(w)
+		fault.RunIdlePeriods(w)
 	}
 	<-direct
 	w.Faults.Done()
-	CheckRecovery(w)
-	CheckUpgrade(w)
+	checker.CheckRecovery(w)
+	checker.CheckUpgrade(w)
 	w.Recovered.Store(true)
 	end()
 	brief.Finish()
 	core.Finish()
-	CheckReads(w)
+	checker.CheckReads(w)
 	w.Faults.Wait()
-	w.Sleep(CommandTimeMax) // until running commands have ended
-	AwaitRepair(w)
-	CheckConvergence(w)
-	ClientsOf(w).ReadAll()
-	ReadMarks(w)
+	w.Sleep(plan.CommandTimeMax) // until running commands have ended
+	checker.AwaitRepair(w)
+	checker.CheckConvergence(w)
+	workload.ClientsOf(w).ReadAll()
+	checker.ReadMarks(w)
 	core.Check()
-	Verify(w)
-	RestoreBackups(w)
+	feature.Verify(w)
+	action.RestoreBackups(w)
 	lasting.Finish()
 	w.ClosePrograms()
 	blind()
 	<-watch
-	LoseMajority(w)
+	fault.LoseMajority(w)
 	w.CloseAll()
 	w.Length.Store(int64(w.Now()))
 	w.Stats.Virtual = w.Now()
 	w.Cancel()
-	if w.Stats.Faults[Hanging] > 0 {
+	if w.Stats.Faults[plan.Hanging] > 0 {
 		time.Sleep(w.Plan.Hangs()) // until hanging commands return
 	}
-	time.Sleep(CommandTimeMax)
+	time.Sleep(plan.CommandTimeMax)
 }
 
 // rerunCommand returns the command that runs a seed again.
@@ -159,8 +167,8 @@ func (r result) writeArtifacts(dir, verdicts string) error {
 		return err
 	}
 	defer file.Close()
-	if err := StateOf[History](r.sim).Write(file); err != nil || r.drawing == nil {
+	if err := world.StateOf[workload.History](r.sim).Write(file); err != nil || r.drawing == nil {
 		return err
 	}
-	return porcupine.VisualizePath(Model, *r.drawing, filepath.Join(dir, "history.html"))
+	return porcupine.VisualizePath(checker.Model, *r.drawing, filepath.Join(dir, "history.html"))
 }

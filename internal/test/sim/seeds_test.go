@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/sim/plan"
+	"github.com/quorate/quorate/internal/test/sim/world"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -69,7 +71,7 @@ func (s *seedQueue) take() (uint64, bool) {
 }
 
 // isSelected reports whether a plan has what the flags ask for.
-func isSelected(p Plan) bool {
+func isSelected(p plan.Plan) bool {
 	return (!*idleFlag || p.IdlePeriods != nil) && (!*membersFlag || p.Members) && (!*levelsFlag || p.Levels) && (!*ailingFlag || p.Ailing)
 }
 
@@ -100,8 +102,8 @@ func (s *seedQueue) drain(t *testing.T, run func(t *testing.T, seed uint64)) {
 
 func TestSeeds(t *testing.T) {
 	queue := newSeedQueue(t, testkit.Size(seedsSmall, seedsFull))
-	queue.skip = func(seed uint64) bool { return !isSelected(NewCore(seed)) }
-	began, total := time.Now(), NewStats()
+	queue.skip = func(seed uint64) bool { return !isSelected(plan.NewCore(seed)) }
+	began, total := time.Now(), world.NewStats()
 	queue.drain(t, func(t *testing.T, seed uint64) {
 		slow := time.AfterFunc(slowSeed, func() { fmt.Printf("seed %d is still running after %v\n", seed, slowSeed) })
 		defer slow.Stop()
@@ -110,7 +112,7 @@ func TestSeeds(t *testing.T) {
 		if len(r.sim.Findings()) > 0 {
 			t.Error(r.report(*failuresFlag))
 		}
-		if slices.ContainsFunc(r.sim.Findings(), func(f Finding) bool { return *checkFlag == "" || f.Check == *checkFlag }) {
+		if slices.ContainsFunc(r.sim.Findings(), func(f world.Finding) bool { return *checkFlag == "" || f.Check == *checkFlag }) {
 			queue.stop()
 		}
 	})
@@ -120,7 +122,7 @@ func TestSeeds(t *testing.T) {
 		t.Errorf("only %d operations were answered in %d seeds", total.Answered, total.Runs)
 	}
 	if total.Runs >= seedsMany && fixed && !t.Failed() {
-		for _, k := range Kinds {
+		for _, k := range plan.Kinds {
 			if total.Faults[k] == 0 {
 				t.Errorf("no fault of kind %s in %d seeds", k, total.Runs)
 			}

@@ -1,0 +1,54 @@
+package checker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/test/sim/draw"
+	"github.com/quorate/quorate/internal/test/sim/feature"
+	"github.com/quorate/quorate/internal/test/sim/world"
+	"github.com/quorate/quorate/node"
+)
+
+// lastingConcerns is what a node lists without a cause, some time after the last fault.
+type lastingConcerns struct {
+	Items []node.Concern
+	After time.Duration
+}
+
+var attentionCheck = feature.NewCheck(feature.Check[lastingConcerns]{
+	Name: "attention", Promise: 8, Rule: "each item that needs attention ends after its cause",
+	Holds: func(e lastingConcerns) bool { return len(e.Items) == 0 || e.After <= feature.BackgroundMax },
+	Sound: lastingConcerns{After: time.Hour}, Broken: lastingConcerns{[]node.Concern{{Kind: "no_leader"}}, time.Hour},
+})
+
+var _ = feature.Register(feature.Feature{
+	Name: "attention", Class: feature.ClassChecker,
+	Verify: func(a *feature.Actor) {
+		for began := a.Now(); a.Ctx.Err() == nil; a.Sleep(time.Second) {
+			l := draw.Pick(a.Random, a.Survivors()...).Running()
+			if l == nil {
+				return // the check of liveness reports that
+			}
+			items := slices.DeleteFunc(l.Node.Status(a.Ctx).Attention, func(c node.Concern) bool { return outlastsFaults(a.World, c) })
+			if len(items) == 0 || !attentionCheck.On(a.World, lastingConcerns{items, a.Now() - began}) {
+				return
+			}
+		}
+	},
+})
+
+// outlastsFaults reports whether the cause of an item may remain when the faults have ended.
+func outlastsFaults(w *world.World, c node.Concern) bool {
+	switch c.Kind {
+	case "disk_low", "upgrade_due": // settings of the plan
+		return true
+	case "clocks_apart", "backup_late", "backup_log_late": // nobody corrects the clocks
+		return true
+	case "member_unreached":
+		return len(w.Survivors()) < len(w.Machines)
+	case "repaired", "damage", "members_differ": // the checks of damage have their own time limits
+		return w.HasInjury(func(*world.Injury) bool { return true })
+	}
+	return false
+}

@@ -1,0 +1,72 @@
+package service
+
+import (
+	"maps"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/lease"
+)
+
+// LedgerRow is a row of the table that releases change. Each migration changes the meaning of Stored.
+type LedgerRow struct {
+	Stored, Group int64
+	// Repaired is set by the operator, and lets the row pass a faulty function.
+	Repaired bool
+}
+
+type ledgerTable = quorate.Table[string, LedgerRow]
+
+// ledgerGroups is the number of keys in the index of the ledger.
+const ledgerGroups = 3
+
+// PutAmount stores an amount in the form of the release that runs it, and may attach the row to a session. An amount of
+// 0 deletes the row.
+type PutAmount struct {
+	Key     string
+	Amount  int64
+	Session lease.ID
+}
+
+// Apply implements quorate.Command.
+func (c PutAmount) Apply(tx *quorate.Tx) (bool, error) {
+	r := ReleaseOf(&tx.View)
+	if c.Amount == 0 {
+		r.Table.Delete(tx, r.prefix+c.Key)
+		return true, nil
+	}
+	r.Table.Put(tx, r.prefix+c.Key, LedgerRow{Stored: c.Amount + r.offset, Group: c.Amount % ledgerGroups})
+	if c.Session != 0 {
+		return true, lease.Attach(tx, c.Session, r.Table, r.prefix+c.Key)
+	}
+	return true, nil
+}
+
+// ReadAmounts returns the amounts under some keys. Path is "key", "range" or "index".
+type ReadAmounts struct {
+	Path string
+	Keys []string
+}
+
+// Read implements quorate.Query.
+func (q ReadAmounts) Read(view *quorate.View) (map[string]int64, error) {
+	r, rows := ReleaseOf(view), make(map[string]LedgerRow)
+	switch q.Path {
+	case "range":
+		maps.Insert(rows, r.Table.Range(view))
+	case "index":
+		for group := range int64(ledgerGroups) {
+			maps.Insert(rows, r.Index.Range(view, quorate.Equal(group+r.indexShift)))
+		}
+	}
+	amounts := make(map[string]int64)
+	for _, key := range q.Keys {
+		row, found := rows[r.prefix+key]
+		if q.Path == "key" {
+			row, found = r.Table.Get(view, r.prefix+key)
+		}
+		if found {
+			amounts[key] = row.Stored - r.offset
+		}
+	}
+	return amounts, nil
+}
