@@ -2,14 +2,28 @@
 // and disks in memory. It breaks the network, the disks, the clocks and the power while clients
 // call, and checks every promise of the product.
 //
+// This package has the tests, and the order of a run (run_test.go). The parts are the packages below it. Each imports
+// only packages that stand above it in this list:
+//
+//	draw      random choices
+//	plan      what a seed decides
+//	service   the application on the nodes
+//	disk      one disk, and what is durable on it
+//	world     machines, network and clocks, and the record of what the nodes have stored and reported
+//	feature   the registry of product plans
+//	setting   configurations that hold for a whole run
+//	workload  clients, with the checks of their own replies
+//	fault     what breaks, and how
+//	checker   the rules for every run
+//	action    what an operator does
+//
 // Each seed gives two plans. A product plan (TestProduct) runs whole servers and their clients with a random subset of
-// features. The files product_* draw, run and shrink such plans, and each of the files setting_*, workload_*, fault_*,
-// action_* and checker_* registers features: see product_feature_test.go. A core plan (TestSeeds) runs package node
-// alone under dense faults. The rest of this comment describes core plans, and the checks that both have.
+// the features that the last five packages register. A core plan (TestSeeds) runs package node alone under dense
+// faults. The rest of this comment describes core plans, and the checks that both have.
 //
 // Every command leaves a mark in the state, in its own transaction: the token of its operation and
 // the revision. So the final state shows which operations took effect, in which order and how
-// often. The replies that clients received are compared with it (effects_test.go):
+// often. The replies that clients received are compared with it (checker/effects.go):
 //
 //   - what was refused has no effect, what was acknowledged has one, at the revision of the reply, and
 //     nothing has two;
@@ -27,25 +41,26 @@
 // write the same twice; that watchers, which change their nodes, get each committed write once and no other; and that a cluster serves again when the faults end.
 //
 // While there are faults, a healthy majority must serve and say that it is ready, and a node that says so
-// must serve (liveness_test.go). Which nodes are healthy follows from the faults alone (condition_test.go).
-// One plan in five has a single fault that lasts long, such as a slow disk of the leader (ailing_test.go).
+// must serve (checker/liveness.go). Which nodes are healthy follows from the faults alone (world/condition.go).
+// One plan in five has a single fault that lasts long, such as a slow disk of the leader (plan/ailing.go).
 //
-// Calls wait for the items of a queue (queue_test.go), and in half of the plans sessions of package lease contend for
-// a lock, an election or a semaphore (locks_test.go, sessions_test.go). Promises that need a cluster at rest, such as the
-// order of waiters, are checked in the spans in which it was steady (timeline_test.go).
+// Calls wait for the items of a queue (workload/queue.go), and in half of the plans sessions of package lease contend for
+// a lock, an election or a semaphore (workload/elections.go, workload/sessions.go). Promises that need a cluster at
+// rest, such as the order of waiters, are checked in the spans in which it was steady
+// (world/timeline.go).
 //
 // In one plan of three the members change: machines join, are removed, come back and move, and standbys
 // take the place of voters. What counts is always the configuration in the log: a majority is one of its
-// voters, and members_test.go checks how it changes. A disk that is lost holds what a node has promised, so
-// the next node of that machine has another id, and joins as a new member. At the end every node that runs
-// must be a member again.
+// voters, and world/members.go and checker/members.go check how it changes. A disk that is lost holds what a
+// node has promised, so the next node of that machine has another id, and joins as a new member. At the end every
+// node that runs must be a member again.
 //
 // In one plan of three the cluster begins at the first level. Nodes get the next release and go back, and the
-// upgrade is finished while the leader dies; see levels_test.go.
+// upgrade is finished while the leader dies; see checker/levels.go.
 //
 // If a run has three nodes or more and its members did not change, it ends with the loss of the majority: most
 // nodes do not come back after a power failure, the others are recovered, and only the newest writes may be
-// lost. See recovery_test.go.
+// lost. See fault/majority.go.
 //
 // Commands take time, in some plans longer than an election. A leader that was deposed meanwhile,
 // and may lead again, then proposes what it executed on an old state. Some commands take so long
@@ -70,11 +85,4 @@
 //	go test ./internal/test/sim -failures=DIR                         where failures leave plan, history, log and drawing
 //
 // docs/internals/testing.md has the flags of product plans.
-//
-// Goroutines cannot be killed, so a node that loses its power is fenced instead: its network is
-// dead, its replies are dropped, and the next node starts from an image of the disk that was taken
-// at that moment, without some of the unsynced data. The old node is closed in the background, on a
-// disk that is no longer used.
-//
-// The package holds tests only.
 package sim

@@ -8,7 +8,7 @@ import (
 )
 
 // In an ailing plan one fault lasts for 15 s or more, on the leader or on a follower, perhaps beside a
-// dead node. Nothing else disturbs the cluster, so the bounds of liveness_test.go are tight.
+// dead node. Nothing else disturbs the cluster, so the bounds of checker/liveness.go are tight.
 
 // ailingOneIn is the share of ailing plans. Their kinds take turns, so that few seeds have all of them.
 const ailingOneIn = 5

@@ -19,7 +19,7 @@ import (
 )
 
 // queueClients push items into a queue, and take them with calls that wait. Items are scarce, so mostly some wait.
-// queuechecks_test.go compares what they were told with the final state.
+// queue_checks.go compares what they were told with the final state.
 type queueClients struct {
 	sim   *world.World
 	quit  context.Context
