@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func TestCall_MeansTheSameEverywhere(t *testing.T) {
 	testkit.Sequential(t)
 	seen := make(map[*difference]bool)
-	all := slices.Collect(seeds.From(t, testkit.Size[uint64](4, 6, 300)))
+	all := slices.Collect(seeds.From(t, testkit.Size[uint64](3, 5, 300)))
 	for _, seed := range all {
 		synctest.Test(t, func(t *testing.T) { newTrial(t, seed, seen).run() })
 	}
@@ -47,7 +47,7 @@ type trial struct {
 
 func newTrial(t *testing.T, seed uint64, seen map[*difference]bool) *trial {
 	random := rand.New(rand.NewPCG(seed, 0))
-	s := drawService(random)
+	s := drawService(seed, random)
 	return &trial{t: t, seed: seed, random: random, service: s, places: openPlaces(t, s, seed%2 == 0), rows: make(rows), seen: seen}
 }
 

@@ -36,10 +36,12 @@ func (o *operation) result(branch, shift int) any {
 // soundBranches is the number of branches that return no error of their own. One branch for each of mistakes follows them.
 const soundBranches = 8
 
-func drawService(random *rand.Rand) *service {
+// drawService takes the kinds of tables in turn, so that any three consecutive seeds have them all.
+func drawService(seed uint64, random *rand.Rand) *service {
 	s := new(service)
 	parts := []quorate.Part{marks, quorate.Write[mark]("MARK", ""), quorate.Write[outer]("OUTER", "")}
-	for i, kind := range random.Perm(len(tableKinds))[:2+random.IntN(2)] {
+	for i := range 2 + random.IntN(2) {
+		kind := (2*int(seed%uint64(len(tableKinds))) + i) % len(tableKinds)
 		t := tableKinds[kind](random, "t"+strings.Repeat("x", i)) // each name is a prefix of the next
 		s.tables = append(s.tables, t)
 		parts = append(parts, t.parts...)

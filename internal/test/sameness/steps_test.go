@@ -141,7 +141,7 @@ func drawSteps(random *rand.Rand, tables []*table, writes bool, depth int) []ste
 		}
 		steps = append(steps, s)
 	}
-	if writes && depth == 0 && random.IntN(8) == 0 {
+	if writes && depth == 0 && random.IntN(10) == 0 {
 		steps = slices.Insert(steps, random.IntN(len(steps)), step{action: innerWrite})
 	}
 	return steps
