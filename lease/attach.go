@@ -27,7 +27,10 @@ var (
 func Attach[K, V any](tx *quorate.Tx, id ID, table quorate.Table[K, V], key K) error {
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
-	row := table.Ref(tx, key)
+	return attach(tx, id, table.Ref(tx, key))
+}
+
+func attach(tx *quorate.Tx, id ID, row quorate.RowRef) error {
 	if len(row) > refBytesMax {
 		return quorate.Errorf(quorate.CodeTooLarge, "a key of %d bytes with the name of its table is too long to be attached; the limit is %d", len(row), refBytesMax)
 	}
