@@ -33,50 +33,71 @@ type Operation struct {
 // Write declares the command C as an operation. The name is in upper case, such as
 // "TAKE"; doc describes it in help texts.
 func Write[C Command[R], R any](name, doc string) Operation {
-	op, binder := newOperation[C, R](name, doc)
-	op.writes = true
-	op.apply = func(tx *Tx, args [][]byte) (Value, error) {
-		c, err := binder.Bind(args)
-		if err != nil {
-			return Value{}, argsError(err)
-		}
-		if tx.legacyReplay != nil {
-			binder.KeepZeros(c, args)
-		}
-		r, err := c.Operation.Apply(tx)
-		binder.Release(c)
-		if err != nil {
-			return Value{}, tx.failure(err)
-		}
-		return valueFrom(r)
-	}
-	return op
+	return newCommand(name, doc, reflect.TypeFor[C](), reflect.TypeFor[R](), func(tx *Tx, command any) (Value, error) {
+		result, err := (*command.(*C)).Apply(tx)
+		return resultOf(&tx.View, result, err)
+	})
 }
 
 // Read declares the query Q as an operation. See Write.
 func Read[Q Query[R], R any](name, doc string) Operation {
-	op, binder := newOperation[Q, R](name, doc)
-	op.read = func(view *View, args [][]byte) (Value, error) {
-		q, err := binder.Bind(args)
+	return newQuery(name, doc, reflect.TypeFor[Q](), reflect.TypeFor[R](), func(view *View, query any) (Value, error) {
+		result, err := (*query.(*Q)).Read(view)
+		return resultOf(view, result, err)
+	})
+}
+
+// resultOf converts what Apply or Read has returned.
+func resultOf[R any](view *View, result R, err error) (Value, error) {
+	if err != nil {
+		return Value{}, view.failure(err)
+	}
+	return valueFrom(result)
+}
+
+// newCommand returns the operation for a type of commands. apply gets a pointer to one.
+func newCommand(name, doc string, kind, result reflect.Type, apply func(tx *Tx, command any) (Value, error)) Operation {
+	op, binder := newOperation(name, doc, kind, result)
+	op.writes = true
+	op.apply = func(tx *Tx, list [][]byte) (Value, error) {
+		c, err := binder.Bind(list)
+		if err != nil {
+			return Value{}, argsError(err)
+		}
+		if tx.legacyReplay != nil {
+			binder.KeepZeros(c, list)
+		}
+		value, err := apply(tx, c.Operation)
+		binder.Release(c)
+		return value, err
+	}
+	return op
+}
+
+// newQuery is newCommand for a type of queries.
+func newQuery(name, doc string, kind, result reflect.Type, read func(view *View, query any) (Value, error)) Operation {
+	op, binder := newOperation(name, doc, kind, result)
+	op.read = func(view *View, list [][]byte) (Value, error) {
+		q, err := binder.Bind(list)
 		if err != nil {
 			return Value{}, argsError(err)
 		}
 		if view.legacyReplay != nil {
-			binder.KeepZeros(q, args)
+			binder.KeepZeros(q, list)
 		}
-		r, err := q.Operation.Read(view)
+		value, err := read(view, q.Operation)
 		binder.Release(q)
-		if err != nil {
-			return Value{}, view.failure(err)
-		}
-		return valueFrom(r)
+		return value, err
 	}
 	return op
 }
 
 // newOperation returns what commands and queries have in common.
-func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
-	op := Operation{name: name, doc: strings.TrimSpace(doc), kind: structType[C](), result: reflect.TypeFor[R]()}
+func newOperation(name, doc string, kind, resultType reflect.Type) (Operation, *args.Binder) {
+	op := Operation{name: name, doc: strings.TrimSpace(doc), kind: kind, result: resultType}
+	if kind.Kind() == reflect.Pointer {
+		op.kind = kind.Elem()
+	}
 	result, err := resultSchema(op.result)
 	if err != nil {
 		op.err = fmt.Errorf("its result: %w", err)
@@ -91,7 +112,7 @@ func newOperation[C, R any](name, doc string) (Operation, *args.Binder[C]) {
 		op.err = err
 		return op, nil
 	}
-	binder := args.NewBinder[C](codec)
+	binder := args.NewBinder(kind, codec)
 	op.info.Signature = args.NewSignature(codec, op.result, result)
 	op.info.UserCode = userCodeOf(op.kind, op.result, binder.Validates())
 	op.encode, op.decode = codec.FromStruct, binder.New
@@ -113,30 +134,29 @@ func resultSchema(t reflect.Type) (args.Schema, error) {
 // valueFrom is values.Of for a result whose type is known. It does not convert common results to an
 // interface, which would allocate them.
 func valueFrom[R any](result R) (Value, error) {
-	switch r := any(&result).(type) {
-	case *Value:
-		return *r, nil
-	case *int64:
-		return values.Int(*r), nil
-	case *bool:
-		return values.Bool(*r), nil
-	case *string:
-		return values.Bytes(*r), nil
-	case *[]byte:
-		return values.Bytes(*r), nil
-	case *TxnResult:
-		return r.value(), nil
+	if value, ok := commonValue(&result); ok {
+		return value, nil
 	}
 	return values.Of(result)
 }
 
-// structType returns C, or the struct that C points to.
-func structType[C any]() reflect.Type {
-	t := reflect.TypeFor[C]()
-	if t.Kind() == reflect.Pointer {
-		return t.Elem()
+// commonValue converts the result behind a pointer, if it has one of the common types.
+func commonValue(pointer any) (Value, bool) {
+	switch r := pointer.(type) {
+	case *Value:
+		return *r, true
+	case *int64:
+		return values.Int(*r), true
+	case *bool:
+		return values.Bool(*r), true
+	case *string:
+		return values.Bytes(*r), true
+	case *[]byte:
+		return values.Bytes(*r), true
+	case *TxnResult:
+		return r.value(), true
 	}
-	return t
+	return Value{}, false
 }
 
 // operationNameMax bounds the name of an operation, which is part of every call.

@@ -132,26 +132,29 @@ type DB interface {
 // disk. It retries until ctx ends, or for 5 s if ctx has no deadline. The command takes effect at
 // most once; after an error, OutcomeUnknown reports whether it may have.
 func Do[R any](ctx context.Context, on Executor, cmd Command[R], options ...Option) (R, error) {
-	return run[R](ctx, on, cmd, options)
+	var result R
+	err := run(ctx, on, cmd, options, &result)
+	return result, err
 }
 
 // Ask runs a query. It sees every write that was acknowledged before the call. It retries like Do.
 func Ask[R any](ctx context.Context, on Executor, q Query[R], options ...Option) (R, error) {
-	return run[R](ctx, on, q, options)
+	var result R
+	err := run(ctx, on, q, options, &result)
+	return result, err
 }
 
-func run[R any](ctx context.Context, on Executor, operation any, options []Option) (R, error) {
-	var result R
+// run calls a command or query, and sets what result points to.
+func run(ctx context.Context, on Executor, operation any, options []Option, result any) error {
 	call, err := guardedCall(ctx, on, operation, options)
 	if err := on.Service().leaveSizeToNode(&call, err); err != nil {
-		return result, err
+		return err
 	}
 	if call.Caller == "" {
 		call.Caller = CallerOf(ctx)
 	}
 	call.TraceParent = cmp.Or(call.TraceParent, TraceParentOf(ctx))
-	err = execute(ctx, on, call, &result)
-	return result, err
+	return execute(ctx, on, call, result)
 }
 
 // execute runs one call, and sets what result points to.
@@ -173,6 +176,11 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 	if call.op != nil {
 		value, _ = call.op.info.Signature.Result.WithOwnNames(value)
 	}
+	return readResult(value, result)
+}
+
+// readResult sets what result points to.
+func readResult(value Value, result any) error {
 	if err := value.Into(result); err != nil {
 		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}
 	}

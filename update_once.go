@@ -25,12 +25,27 @@ import (
 // The argument on must be a node, a DB from package quoratetest, or a wrapper that passes the context to either.
 func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R, error)) (R, error) {
 	var zero, result R
-	schema, err := resultSchema(reflect.TypeFor[R]())
+	err := updateOnce(ctx, on, id, &result, func(tx *Tx) (Value, error) {
+		produced, err := fn(tx)
+		if err != nil {
+			return Value{}, err
+		}
+		return valueFrom(produced)
+	})
 	if err != nil {
-		return zero, Errorf(CodeInvalid, "the result of the function: %v", err)
+		return zero, err
+	}
+	return result, nil
+}
+
+// updateOnce is UpdateOnce, and sets what result points to.
+func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *Tx) (Value, error)) error {
+	schema, err := resultSchema(reflect.TypeOf(result).Elem())
+	if err != nil {
+		return Errorf(CodeInvalid, "the result of the function: %v", err)
 	}
 	if len(id) > CallIDBytesMax {
-		return zero, Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(id), CallIDBytesMax)
+		return Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(id), CallIDBytesMax)
 	}
 	once := &engine.Once{ID: string(id)}
 	if id != "" {
@@ -42,7 +57,7 @@ func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R
 		}
 		produced, err := fn(tx)
 		if err == nil {
-			once.Produced, err = valueFrom(produced)
+			once.Produced = produced
 		}
 		return err
 	})
@@ -50,16 +65,13 @@ func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R
 		err = replicableError(err) // without an id, Update returns the error of fn as it is
 	}
 	if err != nil {
-		return zero, err
+		return err
 	}
 	if id == "" {
 		once.Result = once.Produced
 	}
 	value, _ := schema.WithOwnNames(once.Result)
-	if err := value.Into(&result); err != nil {
-		return zero, &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}
-	}
-	return result, nil
+	return readResult(value, result)
 }
 
 // functionWithResult implements the hook FunctionWithResult.

@@ -8,17 +8,17 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Binder builds commands or queries of type C, a struct or a pointer to one, from arguments.
+// Binder builds the commands or queries of one type, a struct or a pointer to one, from arguments.
 //
 // Each call is built twice on the leader: to be validated and to run. So that this costs little,
 // the struct is built in scratch memory that is used again. Validate, Apply and Read get a copy of
 // it, unless they are methods of a pointer: they could keep that, and so get a struct of their own.
-type Binder[C any] struct {
+type Binder struct {
 	codec      *StructCodec
-	pointer    bool // C is a pointer to a struct
+	pointer    bool // the type is a pointer to a struct
 	validation validation
 	validate   func(operation any) error // calls the method
-	scratch    sync.Pool                 // of *Scratch[C]
+	scratch    sync.Pool                 // of *Scratch
 }
 
 // validator is quorate.Validator.
@@ -52,21 +52,21 @@ func implementation(t, interfaceType reflect.Type) validation {
 }
 
 // Scratch holds one command or query at a time.
-type Scratch[C any] struct {
-	Operation C
-	value     reflect.Value // Operation
-	fields    []fieldRef    // of Operation, or of what it points to
+type Scratch struct {
+	// Operation points to a variable of the Binder's type.
+	Operation any
+	value     reflect.Value // that variable
+	fields    []fieldRef    // of the variable, or of what it points to
 	arena     stringArena
 }
 
-// NewBinder returns a binder for C, whose struct type has the given codec.
-func NewBinder[C any](codec *StructCodec) *Binder[C] {
-	t := reflect.TypeFor[C]()
-	b := &Binder[C]{codec: codec, pointer: t.Kind() == reflect.Pointer}
+// NewBinder returns a binder for a type, whose struct has the given codec.
+func NewBinder(t reflect.Type, codec *StructCodec) *Binder {
+	b := &Binder{codec: codec, pointer: t.Kind() == reflect.Pointer}
 	b.validation, b.validate = validationOf(t)
 	b.scratch.New = func() any {
-		s := new(Scratch[C])
-		s.value = reflect.ValueOf(&s.Operation).Elem()
+		variable := reflect.New(t)
+		s := &Scratch{Operation: variable.Interface(), value: variable.Elem()}
 		if !b.pointer {
 			s.fields = codec.appendRefs(nil, s.value)
 		}
@@ -75,12 +75,12 @@ func NewBinder[C any](codec *StructCodec) *Binder[C] {
 	return b
 }
 
-// Validates reports whether Check calls a method of C.
-func (b *Binder[C]) Validates() bool { return b.validation != noValidation }
+// Validates reports whether Check calls a method of the type.
+func (b *Binder) Validates() bool { return b.validation != noValidation }
 
 // Bind builds a command or query. The caller releases it, unless there is an error or a panic.
-func (b *Binder[C]) Bind(args [][]byte) (*Scratch[C], error) {
-	s := b.scratch.Get().(*Scratch[C])
+func (b *Binder) Bind(args [][]byte) (*Scratch, error) {
+	s := b.scratch.Get().(*Scratch)
 	if b.pointer {
 		s.value.Set(reflect.New(s.value.Type().Elem()))
 		s.fields = b.codec.appendRefs(s.fields[:0], s.value.Elem())
@@ -89,26 +89,25 @@ func (b *Binder[C]) Bind(args [][]byte) (*Scratch[C], error) {
 }
 
 // Release makes the memory of a command or query available for the next one.
-func (b *Binder[C]) Release(s *Scratch[C]) {
-	var zero C
-	s.Operation = zero
+func (b *Binder) Release(s *Scratch) {
+	s.value.SetZero()
 	b.scratch.Put(s)
 }
 
 // New returns a command or query that the caller may keep.
-func (b *Binder[C]) New(args [][]byte) (any, error) {
+func (b *Binder) New(args [][]byte) (any, error) {
 	s, err := b.Bind(args)
 	if err != nil {
 		return nil, err
 	}
-	operation := any(s.Operation)
+	operation := s.value.Interface() // a copy
 	b.Release(s)
 	return operation, nil
 }
 
-// Check returns nil if arguments are complete and pass the Validate method of C, if it has one. It
+// Check returns nil if arguments are complete and pass the Validate method of the type, if it has one. It
 // returns an error of that method as it is.
-func (b *Binder[C]) Check(operation string, args [][]byte) error {
+func (b *Binder) Check(operation string, args [][]byte) error {
 	if err := b.codec.checkCount(operation, args); err != nil {
 		return err
 	}
@@ -119,14 +118,15 @@ func (b *Binder[C]) Check(operation string, args [][]byte) error {
 	switch {
 	case b.validation == noValidation:
 	case b.validation == validatesByPointer:
-		own := s.Operation
-		err = b.validate(&own)
+		own := reflect.New(s.value.Type())
+		own.Elem().Set(s.value)
+		err = b.validate(own.Interface())
 	case b.pointer:
-		err = b.validate(s.Operation)
+		err = b.validate(s.value.Interface())
 	default:
 		// A pointer to a struct has the methods of the struct, and needs no copy of it in
 		// an interface.
-		err = b.validate(&s.Operation)
+		err = b.validate(s.Operation)
 	}
 	b.Release(s)
 	return err

@@ -78,7 +78,7 @@ func FromStructWithZeros(operation reflect.Value) ([][]byte, error) {
 }
 
 // KeepZeros undoes the defaults with which Bind has replaced zero arguments.
-func (b *Binder[C]) KeepZeros(s *Scratch[C], list [][]byte) { b.codec.keepZeros(s.fields, list) }
+func (b *Binder) KeepZeros(s *Scratch, list [][]byte) { b.codec.keepZeros(s.fields, list) }
 
 func (c *StructCodec) keepZeros(fields []fieldRef, list [][]byte) {
 	for i := range min(len(list), len(c.fields)) {

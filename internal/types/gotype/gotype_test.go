@@ -75,7 +75,7 @@ func (a argument) check(t *testing.T, how string, got [][]byte, err error) {
 }
 
 func bind[C any](list [][]byte, err error) C {
-	return must(args.NewBinder[C](must(args.CodecOf(reflect.TypeFor[C]()))).New(must(list, err))).(C)
+	return must(args.NewBinder(reflect.TypeFor[C](), must(args.CodecOf(reflect.TypeFor[C]()))).New(must(list, err))).(C)
 }
 
 // answer returns a result as an API gets it.
