@@ -3,7 +3,6 @@ package quorate
 import (
 	"cmp"
 	"fmt"
-	"iter"
 	"runtime"
 	"runtime/debug"
 
@@ -65,14 +64,6 @@ func (v *View) unlock(p any) {
 		v.reportLateUse()
 	}
 	v.err = cmp.Or(v.err, panicError(v.at.Operation, p))
-}
-
-// failUse is fail for a caller that has not entered the handle.
-func (v *View) failUse(err *Error) {
-	defer v.leave()
-	if v.enter() {
-		v.fail(err)
-	}
 }
 
 // failure returns the error of a call whose function has returned err, which may be nil. The first failure of a table comes first.
@@ -141,45 +132,6 @@ func (v *View) guardedAlloc(size int) []byte {
 		return make([]byte, 0, size)
 	}
 	return v.alloc(size)
-}
-
-// guarded returns the iterator that begin makes, as a part of a handle. The body of a loop runs without the lock.
-func guarded[K, V any](view *View, begin func() iter.Seq2[K, V]) (seq iter.Seq2[K, V]) {
-	seq = noRows[K, V]
-	defer view.leave()
-	if !view.enter() {
-		return seq
-	}
-	rows := begin()
-	return func(yield func(K, V) bool) {
-		locked := true
-		defer func() {
-			if locked {
-				view.unlock(recover())
-			}
-		}()
-		if !view.enter() {
-			return
-		}
-		rows(func(key K, row V) bool {
-			locked = false
-			view.mu.Unlock()
-			more := yield(key, row)
-			locked = true
-			if !more {
-				view.mu.Lock()
-				return false
-			}
-			return view.enter()
-		})
-	}
-}
-
-func noRows[K, V any](func(K, V) bool) {}
-
-// scanState implements the hook ScanState.
-func scanState(view *View, start, end []byte) iter.Seq2[[]byte, []byte] {
-	return guarded(view, func() iter.Seq2[[]byte, []byte] { return view.state.Scan(start, end) })
 }
 
 // isInCall reports whether a function that recovers the failures of tables is on the stack. It is slow.

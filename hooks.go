@@ -17,7 +17,7 @@ func init() {
 			RestoreCalls: restoreCalls,
 			HasTable:     (*Service).hasTable,
 			TableOf:      hooksOf,
-			ListedTable:  func(s *Service, name string) engineTable { return s.tables[name].hooks },
+			ListedTable:  func(s *Service, name string) engineTable { return tableHooks{table: s.tables[name]} },
 			Extend:       func(e engine.Extension) Part { return &extension{e} },
 			Upkeep:       markUpkeep,
 		},

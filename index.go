@@ -8,6 +8,8 @@ import (
 	"iter"
 	"reflect"
 	"runtime/debug"
+	"slices"
+	"sync"
 
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
@@ -19,11 +21,11 @@ import (
 // unique index scan the table instead, with the same results. If the table is too large for that,
 // such calls are retried and eventually fail with CodeUnavailable. ReplaceIndex avoids both.
 type Index[I, K, V any] struct {
-	info  *indexInfo
-	table Table[K, V]
+	_    [0]*Change[I, Change[K, V]] // indexes of other types cannot be converted to this one
+	impl *indexInfo
 }
 
-// indexInfo is the part of an index that does not depend on its types. Package index has the format of its entries.
+// indexInfo is an Index without type parameters. Package index has the format of its entries.
 type indexInfo struct {
 	index.ID
 	table    *tableInfo
@@ -34,75 +36,54 @@ type indexInfo struct {
 	readyKey []byte
 	// predecessor is the old index of a ReplaceIndex, or nil.
 	predecessor *indexInfo
-	// appendKey appends the key of a row in the index. It returns nil if the row has none.
-	appendKey func(dst []byte, row decodedRow) []byte
-}
-
-// decodedRow is a *keyAndRow of any types.
-type decodedRow any
-
-type keyAndRow[K, V any] struct {
-	key K
-	row V
+	// keyOf sets the Key of a slot from keys to the key of a row in the index, and reports whether the row has one.
+	keyOf func(row, key *slot) bool
+	keys  sync.Pool // of *slot
 }
 
 // NewIndex returns an index of the rows for which key returns true. Every service that has the
 // table must list the index in Define. The function key must depend only on its arguments; if
 // you change the function, change the name too.
 func NewIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
-	info, err := newIndexInfo(table, name, reflect.TypeFor[I]())
-	if err != nil {
-		panic(fmt.Sprintf("quorate: index %q: %v", name, err))
-	}
-	info.appendKey = func(dst []byte, row decodedRow) []byte {
-		r := row.(*keyAndRow[K, V])
-		if indexKey, ok := key(r.key, r.row); ok {
-			return info.key.Append(dst, reflect.ValueOf(&indexKey).Elem())
-		}
-		return nil
-	}
-	t := table.impl
-	t.indexes = append(t.indexes, info)
-	t.decode = func(view *View, rowKey, stored []byte) decodedRow {
-		return &keyAndRow[K, V]{t.readKey(view, rowKey), t.readRow(view, rowKey, stored)}
-	}
-	return Index[I, K, V]{info, table}
+	return Index[I, K, V]{impl: newIndex(table.impl, name, reflect.TypeFor[I](), false, indexFunc(key))}
 }
 
 // NewUniqueIndex is like NewIndex, but a write fails with CodeConflict if another row has the same
 // index key.
 func NewUniqueIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
-	x := NewIndex(table, name, key)
-	x.info.unique = true
-	return x
+	return Index[I, K, V]{impl: newIndex(table.impl, name, reflect.TypeFor[I](), true, indexFunc(key))}
 }
 
-func newIndexInfo[K, V any](table Table[K, V], name string, keyType reflect.Type) (*indexInfo, error) {
-	if table.impl == nil {
-		return nil, errors.New(zeroTable)
+// newIndex adds an index to a table, which may be nil. It panics if that is not possible.
+func newIndex(table *tableInfo, name string, keyType reflect.Type, unique bool, keyOf func(row, key *slot) bool) *indexInfo {
+	check := func(what string, err error) {
+		if err != nil {
+			panic(fmt.Sprintf("quorate: index %q: %s%v", name, what, err))
+		}
 	}
-	if _, err := newTableInfo(name); err != nil { // the same rules
-		return nil, err
+	if table == nil {
+		check("", errors.New(zeroTable))
 	}
+	check("", checkName(name))
 	key, err := codec.LeadingKeyOf(keyType)
-	if err != nil {
-		return nil, fmt.Errorf("key: %w", err)
-	}
-	id := index.ID{Table: table.impl.name, Name: name}
-	return &indexInfo{ID: id, table: &table.impl.tableInfo, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey()}, nil
+	check("key: ", err)
+
+	id := index.ID{Table: table.name, Name: name}
+	x := &indexInfo{ID: id, table: table, unique: unique, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey(), keyOf: keyOf}
+	x.keys.New = func() any { return newSlot(&x.keys, keyType, reflect.TypeFor[struct{}]()) }
+	table.indexes = append(table.indexes, x)
+	return x
 }
 
 // zeroIndex is the error for the zero Index.
 const zeroIndex = "an index is the zero Index: create it with quorate.NewIndex"
 
-func (x Index[I, K, V]) addTo(s *Service) error {
-	if x.info == nil {
-		return errors.New(zeroIndex)
-	}
-	return x.info.addTo(s)
-}
+func (x Index[I, K, V]) addTo(s *Service) error { return x.impl.addTo(s) }
 
 func (x *indexInfo) addTo(s *Service) error {
+	if x == nil {
+		return errors.New(zeroIndex)
+	}
 	if other, ok := s.indexes[x.Name]; ok && other != x {
 		return fmt.Errorf("two indexes are called %q: rename one, or use one variable for both", x.Name)
 	}
@@ -122,62 +103,70 @@ func (x *indexInfo) checkListed(s *Service) *Error {
 // It fails with CodeConflict if the index is unique and several rows already had that key
 // when the index was added.
 func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
-	for k, v := range x.Range(from, Equal(key)) {
-		if ok {
-			from.view().failUse(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
-				fmt.Sprint(rowKey), fmt.Sprint(k), x.info.Table, x.info.Name))
-			break
+	found := x.impl.get(from.view(), new(key))
+	if found != nil {
+		rowKey = *found.Key.(*K)
+	}
+	row, ok = takeRow[V](found)
+	return rowKey, row, ok
+}
+
+// get returns a slot with the first row that has the index key behind a pointer, or nil.
+func (x *indexInfo) get(view *View, key any) *slot {
+	defer view.leave()
+	if !view.enter() {
+		return nil
+	}
+	var first *slot
+	for row := range x.open(view).rows(view, x.entryRange(view, []bound{{kind: boundEqual, key: key}}), false) {
+		if first != nil {
+			view.fail(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
+				fmt.Sprint(first.key.Interface()), fmt.Sprint(row.key.Interface()), x.Table, x.Name))
 		}
-		if rowKey, row, ok = k, v, true; !x.info.unique {
+		first = row
+		if !x.unique {
 			break
 		}
 	}
-	return rowKey, row, ok
+	return first
+}
+
+// scanRows returns the rows whose index keys are within all bounds.
+func (x *indexInfo) scanRows(view *View, bounds []bound, backward bool) scan {
+	defer view.leave()
+	if !view.enter() {
+		return scan{}
+	}
+	return scan{view, x.open(view).rows(view, x.entryRange(view, bounds), backward)}
 }
 
 // Range yields the rows within all bounds, ordered by index key and then by table key. The loop
 // may write to the table; it does not visit rows that it has added or moved.
 func (x Index[I, K, V]) Range(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return guarded(from.view(), func() iter.Seq2[K, V] { return x.rows(from.view(), bounds, false) })
+	return typedRows[K, V](x.impl.scanRows(from.view(), untypedBounds(bounds), false))
 }
 
 // Backward is like Range, but in descending order.
 func (x Index[I, K, V]) Backward(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return guarded(from.view(), func() iter.Seq2[K, V] { return x.rows(from.view(), bounds, true) })
+	return typedRows[K, V](x.impl.scanRows(from.view(), untypedBounds(bounds), true))
 }
 
-// checkUsable ends the call unless its service lists the index.
-func (x Index[I, K, V]) checkUsable(view *View) {
-	if x.info == nil {
+// open ends the call unless its service lists the index, which may be nil.
+func (x *indexInfo) open(view *View) *indexInfo {
+	if x == nil {
 		view.fault(zeroIndex)
 	}
-	if err := x.info.checkListed(view.service); err != nil {
+	if err := x.checkListed(view.service); err != nil {
 		view.fail(err)
 	}
-}
-
-func (x Index[I, K, V]) rows(view *View, bounds []Bound[I], backward bool) iter.Seq2[K, V] {
-	x.checkUsable(view)
-	within := x.entryRange(view, bounds)
-	return func(yield func(K, V) bool) {
-		for row := range x.info.scan(view, within, backward) {
-			if r := row.(*keyAndRow[K, V]); !yield(r.key, r.row) {
-				return
-			}
-		}
-	}
+	return x
 }
 
 // entryRange returns the entries that are within all bounds. Those of one key begin with that key.
-func (x Index[I, K, V]) entryRange(view *View, bounds []Bound[I]) keyRange {
-	within := prefixRange(x.info.prefix)
+func (x *indexInfo) entryRange(view *View, bounds []bound) keyRange {
+	within := prefixRange(x.prefix)
 	for _, b := range bounds {
-		b.check(view, x.info.Name, len(x.info.key))
-		fields := x.info.key
-		if b.kind == boundFields {
-			fields = fields[:b.fields]
-		}
-		key := fields.Append([]byte(x.info.prefix), reflect.ValueOf(&b.key).Elem())
+		key := b.encode(view, x.Name, x.prefix, x.key)
 		switch b.kind {
 		case boundAfter:
 			within.raiseStart(prefixEnd(key))
@@ -194,9 +183,9 @@ func (x Index[I, K, V]) entryRange(view *View, bounds []Bound[I]) keyRange {
 	return within
 }
 
-// scan yields the rows of some entries, as far as the user may read them.
-func (x *indexInfo) scan(view *View, within keyRange, backward bool) iter.Seq[decodedRow] {
-	return func(yield func(decodedRow) bool) {
+// rows yields the rows of some entries, as far as the user may read them.
+func (x *indexInfo) rows(view *View, within keyRange, backward bool) iter.Seq[*slot] {
+	return func(yield func(*slot) bool) {
 		view.checkTable(x.table)
 		view.awaitWhole(x.table)
 		if within.empty() {
@@ -249,18 +238,19 @@ func (x *indexInfo) rowKey(view *View, entry, value []byte) []byte {
 }
 
 // rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
-func (x *indexInfo) rowWithEntry(view *View, entry, rowKey []byte) decodedRow {
+func (x *indexInfo) rowWithEntry(view *View, entry, rowKey []byte) *slot {
 	if stored, found := view.get(rowKey); found {
 		row := x.table.decode(view, rowKey, stored)
 		if own, _ := x.entry(rowKey, row); bytes.Equal(own, entry) {
 			return row
 		}
+		row.release()
 	}
 	return nil
 }
 
 // row returns the row of an entry. It must be one that has this entry.
-func (x *indexInfo) row(view *View, entry, rowKey []byte) decodedRow {
+func (x *indexInfo) row(view *View, entry, rowKey []byte) *slot {
 	if row := x.rowWithEntry(view, entry, rowKey); row != nil {
 		return row
 	}
@@ -270,21 +260,29 @@ func (x *indexInfo) row(view *View, entry, rowKey []byte) decodedRow {
 }
 
 // entry returns the key of the entry of a row, nil if it has none or cannot have one.
-func (x *indexInfo) entry(rowKey []byte, row decodedRow) (entry []byte, err *Error) {
+func (x *indexInfo) entry(rowKey []byte, row *slot) (entry []byte, err *Error) {
 	defer func() {
 		if p := recover(); p != nil {
 			message := fmt.Sprintf("the function of index %q panicked for %s", x.Name, x.table.rowName(rowKey))
 			entry, err = nil, &Error{Code: CodePanicked, Message: message, cause: fmt.Errorf("%s: %v\n%s", message, p, debug.Stack())}
 		}
 	}()
-	const keyBytesUsual = 32
-	entry = x.appendKey(append(make([]byte, 0, len(x.prefix)+keyBytesUsual+len(rowKey)), x.prefix...), row)
-	if entry == nil {
-		return nil, nil
+	key := x.keys.Get().(*slot)
+	if x.keyOf(row, key) {
+		key.buf = x.key.Append(append(key.buf[:0], x.prefix...), key.key)
+		entry = slices.Concat(key.buf, rowKey[len(x.table.prefix):])
 	}
-	if entry = append(entry, rowKey[len(x.table.prefix):]...); len(entry) > KeyBytesMax {
+	key.release()
+	if len(entry) > KeyBytesMax {
 		return nil, Errorf(CodeTooLarge, "the keys of %s in index %q and in its table have %d bytes together, over the limit of %d",
 			x.table.rowName(rowKey), x.Name, len(entry)-len(x.prefix), KeyBytesMax-len(x.prefix))
 	}
 	return entry, nil
+}
+
+// storedEntry is entry for a row that has yet to be decoded.
+func (x *indexInfo) storedEntry(view *View, rowKey, stored []byte) ([]byte, *Error) {
+	row := x.table.decode(view, rowKey, stored)
+	defer row.release()
+	return x.entry(rowKey, row)
 }

@@ -13,15 +13,16 @@ import (
 
 // Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An
 // operation can use it to choose between the two indexes of a ReplaceIndex.
-func (x Index[I, K, V]) Ready(from Reader) bool {
-	view := from.view()
+func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.isFilled(from.view()) }
+
+// isFilled reports whether a lookup neither scans the table nor waits.
+func (x *indexInfo) isFilled(view *View) bool {
 	defer view.leave()
 	if !view.enter() {
 		return false
 	}
-	x.checkUsable(view)
-	view.checkTable(x.info.table)
-	return x.info.ready(view) || x.info.TableIsEmpty(view.state)
+	view.checkTable(x.open(view).table)
+	return x.ready(view) || x.TableIsEmpty(view.state)
 }
 
 // ReplaceIndex returns a part of a service that keeps an index up to date beside its successor, so that a table of any
@@ -31,14 +32,19 @@ func (x Index[I, K, V]) Ready(from Reader) bool {
 // If both indexes are unique, writes do not wait for the fill. They are checked against the old index, and against the
 // rows that the successor has so far. The fill treats any other duplicate like one that existed before.
 func ReplaceIndex[Old, New, K, V any](old Index[Old, K, V], successor Index[New, K, V]) Part {
+	return replaceIndex(old.impl, successor.impl)
+}
+
+// replaceIndex returns the part that keeps an index beside its successor. It panics if they cannot be paired.
+func replaceIndex(old, successor *indexInfo) Part {
 	switch {
-	case old.info == nil || successor.info == nil:
+	case old == nil || successor == nil:
 		panic("quorate: ReplaceIndex: " + zeroIndex)
-	case old.info.table != successor.info.table || old.info.Name == successor.info.Name:
-		panic(fmt.Sprintf("quorate: ReplaceIndex: indexes %q and %q must have the same table and different names", old.info.Name, successor.info.Name))
+	case old.table != successor.table || old.Name == successor.Name:
+		panic(fmt.Sprintf("quorate: ReplaceIndex: indexes %q and %q must have the same table and different names", old.Name, successor.Name))
 	}
-	successor.info.predecessor = old.info
-	return indexReplacement{old.info, successor.info}
+	successor.predecessor = old
+	return indexReplacement{old, successor}
 }
 
 type indexReplacement struct{ old, successor *indexInfo }
@@ -84,15 +90,15 @@ func (x *indexInfo) computeEntries(view *View, within keyRange) (found []compute
 // scannedEntry returns the entry of a row for computeEntries.
 func (x *indexInfo) scannedEntry(view *View, rowKey, stored []byte) (entry []byte, err *Error) {
 	if !view.skipsFailedRows {
-		return x.entry(rowKey, x.table.decode(view, rowKey, stored))
+		return x.storedEntry(view, rowKey, stored)
 	}
-	_ = view.attempt(func() { entry, _ = x.entry(rowKey, x.table.decode(view, rowKey, stored)) }) // a failed row has no key
+	_ = view.attempt(func() { entry, _ = x.storedEntry(view, rowKey, stored) }) // a failed row has no key
 	return entry, nil
 }
 
-// scanTable is scan for an index that is not ready.
-func (x *indexInfo) scanTable(view *View, within keyRange, backward bool) iter.Seq[decodedRow] {
-	return func(yield func(decodedRow) bool) {
+// scanTable is rows for an index that is not ready.
+func (x *indexInfo) scanTable(view *View, within keyRange, backward bool) iter.Seq[*slot] {
+	return func(yield func(*slot) bool) {
 		found := x.computeEntries(view, within)
 		if backward {
 			slices.Reverse(found)

@@ -110,6 +110,7 @@ func (t *Tx) indexedRow(table *tableInfo, rowKey []byte) (r *indexedRow, failed 
 	}
 	r.expiry = t.state.Expiry(rowKey)
 	row := table.decode(&t.View, rowKey, stored)
+	defer row.release()
 	for i, x := range table.indexes {
 		var err *Error
 		if r.entries[i], err = x.entry(rowKey, row); err != nil {
@@ -186,8 +187,7 @@ func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 	if tx.hidden(rowKey, stored) {
 		return ""
 	}
-	row := x.table.decode(&tx.View, rowKey, stored)
-	entry, err := x.entry(rowKey, row)
+	entry, err := x.storedEntry(&tx.View, rowKey, stored)
 	if err != nil {
 		tx.fail(err)
 	}

@@ -92,7 +92,7 @@ func Leading[K any](key K, fields int) Bound[K] { return PrefixFields(key, field
 //
 // Deprecated: Use PutWithExpiry, for which the zero time means never.
 func (t Table[K, V]) PutUntil(tx *Tx, key K, row V, end time.Time) {
-	t.PutWithExpiry(tx, key, row, nonzero(end))
+	t.impl.put(tx, withRow(t.impl, key, row), nonzero(end))
 }
 
 // Value returns a counter, 0 if it does not exist.
@@ -149,7 +149,7 @@ func (v *View) End(key []byte) (end time.Time, ends bool) {
 //
 // Deprecated: Use Table.Range.
 func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
-	return guarded(v, func() iter.Seq2[[]byte, []byte] { return v.scanRaw(start, end) })
+	return v.guardScan(func() iter.Seq2[[]byte, []byte] { return v.scanRaw(start, end) })
 }
 
 func (v *View) scanRaw(start, end []byte) iter.Seq2[[]byte, []byte] {

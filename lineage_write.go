@@ -99,6 +99,7 @@ func (t *tableInfo) entriesOf(view *View, rowKey, stored []byte) [][]byte {
 		return entries
 	}
 	row := t.decode(view, rowKey, stored)
+	defer row.release()
 	for i, x := range t.indexes {
 		var err *Error
 		if entries[i], err = x.entry(rowKey, row); err != nil {

@@ -28,15 +28,15 @@ import (
 // If the rehearsal fails, the status names the row. Rows can then be read and deleted, and the last failed row can
 // be overwritten. Package rows can replace each failed row in its old version.
 func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) Table[K, V] {
-	if convert == nil {
-		panic(migrateUsage)
+	var untyped conversion
+	if convert != nil {
+		untyped = func(from, into *slot) (bool, error) {
+			*into.Row.(*V) = convert(*from.Key.(*K), *from.Row.(*Old))
+			return true, nil
+		}
 	}
-	t := TryMigrate(old, func(key K, row Old) (V, error) { return convert(key, row), nil })
-	t.impl.dropsRows = old.impl.dropsRows
-	return t
+	return Table[K, V]{impl: nextVersion(old.impl, reflect.TypeFor[V](), untyped, false)}
 }
-
-const migrateUsage = "quorate: Migrate needs a table from quorate.NewTable and a function"
 
 // ErrDropRow is returned, or wrapped, by the function of TryMigrate or TryMove to delete a row instead of converting it.
 var ErrDropRow = errors.New("the migration drops the row")
@@ -44,18 +44,41 @@ var ErrDropRow = errors.New("the migration drops the row")
 // TryMigrate is like Migrate, for a function that can fail. ErrDropRow deletes the row; an index that contains such a
 // row needs a new name. Any other error fails the rehearsal, and each call that reads the row.
 func TryMigrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) (V, error)) Table[K, V] {
-	if old.impl == nil || convert == nil {
-		panic(migrateUsage)
-	}
-	from, t := old.impl, NewTable[K, V](old.impl.name)
-	t.impl.version, t.impl.previous, t.impl.dropsRows = from.version+1, &from.tableInfo, true
-	t.impl.upgrade = func(view *View, rowKey, stored []byte) []byte {
-		defer from.explainPanic(view, rowKey)
-		row, err := convert(from.readKey(view, rowKey), from.readRow(view, rowKey, stored))
-		if !from.keeps(view, rowKey, err) {
-			return nil
+	var untyped conversion
+	if convert != nil {
+		untyped = func(from, into *slot) (_ bool, err error) {
+			*into.Row.(*V), err = convert(*from.Key.(*K), *from.Row.(*Old))
+			return keepsRow(err)
 		}
-		return t.impl.writeRow(view, nil, row)
+	}
+	return Table[K, V]{impl: nextVersion(old.impl, reflect.TypeFor[V](), untyped, true)}
+}
+
+// keepsRow returns the results of a conversion whose function has returned an error, which may be nil.
+func keepsRow(err error) (bool, error) {
+	if errors.Is(err, ErrDropRow) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// conversion sets a slot of a new table or version from a slot of the old one, and reports whether the row is kept.
+type conversion func(from, into *slot) (keep bool, err error)
+
+// nextVersion returns the version of a table whose rows have another type. mayDrop is false if convert keeps every row.
+// It panics without a table or a conversion.
+func nextVersion(old *tableInfo, rowType reflect.Type, convert conversion, mayDrop bool) *tableInfo {
+	if old == nil || convert == nil {
+		panic("quorate: Migrate needs a table from quorate.NewTable and a function")
+	}
+	t := newTable(old.name, old.keyType, rowType)
+	t.version, t.previous, t.dropsRows = old.version+1, old, mayDrop || old.dropsRows
+	t.upgrade = func(view *View, rowKey, stored []byte) []byte {
+		defer old.explainPanic(view, rowKey)
+		if row := old.convert(view, rowKey, stored, t, convert); row != nil {
+			return t.takeRow(view, nil, row)
+		}
+		return nil
 	}
 	return t
 }
@@ -111,13 +134,19 @@ func (t *tableInfo) currentRow(view *View, rowKey, stored []byte) []byte {
 	return row
 }
 
-// keeps reports whether a function has converted a row. It fails if the function has returned an error other than
-// ErrDropRow.
-func (t *tableInfo) keeps(view *View, rowKey []byte, err error) bool {
-	if err != nil && !errors.Is(err, ErrDropRow) {
+// convert returns a slot of another table with what a conversion makes of a row, or nil if it drops the row.
+func (t *tableInfo) convert(view *View, rowKey, stored []byte, to *tableInfo, convert conversion) *slot {
+	from, into := t.decode(view, rowKey, stored), to.slot()
+	keep, err := convert(from, into)
+	if err != nil {
 		view.fail(Errorf(CodeFailed, "the migration of table %q failed for row %s: %.500s", t.name, t.keyText(rowKey), err.Error()))
 	}
-	return err == nil
+	from.release()
+	if !keep {
+		into.release()
+		return nil
+	}
+	return into
 }
 
 // explainPanic adds the row to the panic of a function that converts it.

@@ -37,36 +37,51 @@ type move struct {
 // A move begins under the same conditions as a migration: see Migrate. If its rehearsal fails for a row, from.Delete
 // deletes that row. The name of the old table cannot be used again.
 func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
-	if convert == nil {
-		return TryMove(from, to, nil, oldKey)
+	var untyped conversion
+	if convert != nil {
+		untyped = func(from, into *slot) (bool, error) {
+			*into.Key.(*K), *into.Row.(*V) = convert(*from.Key.(*OldKey), *from.Row.(*Old))
+			return true, nil
+		}
 	}
-	return TryMove(from, to, func(key OldKey, old Old) (K, V, error) {
-		newKey, row := convert(key, old)
-		return newKey, row, nil
-	}, oldKey)
+	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
 }
 
 // TryMove is like Move, for a function that can fail. ErrDropRow deletes the row. Any other error fails the rehearsal,
 // and each call that reads the row.
 func TryMove[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V, error), oldKey func(K) (OldKey, bool)) Part {
-	if from.impl == nil || to.impl == nil || convert == nil {
+	var untyped conversion
+	if convert != nil {
+		untyped = func(from, into *slot) (_ bool, err error) {
+			*into.Key.(*K), *into.Row.(*V), err = convert(*from.Key.(*OldKey), *from.Row.(*Old))
+			return keepsRow(err)
+		}
+	}
+	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
+}
+
+// newMove returns the declaration of a Move. oldKey, which may be nil, sets the key of a slot of the old table from a
+// slot of the new one, and reports whether there is such a key.
+func newMove(old, t *tableInfo, convert conversion, oldKey func(from, into *slot) bool) Part {
+	if old == nil || t == nil || convert == nil {
 		return &move{err: errors.New("quorate.Move needs two tables from quorate.NewTable and a function")}
 	}
-	old, t := from.impl, to.impl
-	m := &move{from: &old.tableInfo, to: &t.tableInfo}
+	m := &move{from: old, to: t}
 	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
 		defer old.explainPanic(view, rowKey)
-		key, row, err := convert(old.readKey(view, rowKey), old.readRow(view, rowKey, stored))
-		if !old.keeps(view, rowKey, err) {
-			return nil, nil
+		if row := old.convert(view, rowKey, stored, t, convert); row != nil {
+			return t.stateKey(view, row, noAccess), t.takeRow(view, nil, row)
 		}
-		return t.stateKey(view, key, noAccess), t.writeRow(view, nil, row)
+		return nil, nil
 	}
 	if oldKey != nil {
 		m.oldKey = func(view *View, newKey []byte) []byte {
 			defer t.explainPanic(view, newKey)
-			if key, ok := oldKey(t.readKey(view, newKey)); ok {
-				return old.stateKey(view, key, noAccess)
+			from, into := t.decodeKey(view, newKey), old.slot()
+			defer from.release()
+			defer into.release()
+			if oldKey(from, into) {
+				return old.stateKey(view, into, noAccess)
 			}
 			return nil
 		}
@@ -165,13 +180,18 @@ func (t *tableInfo) knownFields(view *View, rowKey, stored []byte) []byte {
 //
 //	var orders = quorate.NewTable[int64, Order]("orders2").Formerly("orders")
 func (t Table[K, V]) Formerly(names ...string) Table[K, V] {
+	t.impl.addFormerNames(names)
+	return t
+}
+
+// addFormerNames notes earlier names of the table. It panics for a name that no other table can have.
+func (t *tableInfo) addFormerNames(names []string) {
 	for _, name := range names {
-		if _, err := newTableInfo(name); err != nil || name == t.impl.name {
-			panic(fmt.Sprintf("quorate: table %q: Formerly needs the name of another table, not %q", t.impl.name, name))
+		if checkName(name) != nil || name == t.name {
+			panic(fmt.Sprintf("quorate: table %q: Formerly needs the name of another table, not %q", t.name, name))
 		}
 	}
-	t.impl.formerly = append(t.impl.formerly, names...)
-	return t
+	t.formerly = append(t.formerly, names...)
 }
 
 // tableOf returns the table that a part is, or nil.
@@ -185,7 +205,7 @@ func tableOf(part Part) *tableInfo {
 // Drop declares that the named table is deleted, with all its rows. List it in Define instead of the table.
 // The deletion begins under the same conditions as a migration: see Migrate. The name cannot be used again.
 func Drop(table string) Part {
-	if _, err := newTableInfo(table); err != nil {
+	if err := checkName(table); err != nil {
 		return &move{err: fmt.Errorf("quorate.Drop(%q): %w", table, err)}
 	}
 	return &move{from: untypedTable(table)}

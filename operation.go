@@ -137,6 +137,9 @@ func valueFrom[R any](result R) (Value, error) {
 	if value, ok := commonValue(&result); ok {
 		return value, nil
 	}
+	if txn, ok := any(&result).(*TxnResult); ok {
+		return txn.value(), nil
+	}
 	return values.Of(result)
 }
 
@@ -153,8 +156,6 @@ func commonValue(pointer any) (Value, bool) {
 		return values.Bytes(*r), true
 	case *[]byte:
 		return values.Bytes(*r), true
-	case *TxnResult:
-		return r.value(), true
 	}
 	return Value{}, false
 }

@@ -9,13 +9,12 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// shownFrom is values.Show for a key or a row. It does not allocate common ones.
-func shownFrom[T any](v T) (Value, error) {
-	switch any((*T)(nil)).(type) {
-	case *Value, *int64, *bool, *string, *[]byte:
-		return valueFrom(v)
+// shown is values.Show for the key or row behind a pointer. It does not allocate common ones.
+func shown(pointer any) (Value, error) {
+	if value, ok := commonValue(pointer); ok {
+		return value, nil
 	}
-	return values.Show(v)
+	return values.Show(reflect.ValueOf(pointer).Elem().Interface())
 }
 
 // asFailure returns the failure that a panic stands for, if any. An adapter of a key fails by a panic.

@@ -1,6 +1,11 @@
 package quorate
 
-import "bytes"
+import (
+	"bytes"
+	"reflect"
+
+	"github.com/quorate/quorate/internal/types/codec"
+)
 
 // Bound limits the keys that Table.Range and its variants yield. The zero Bound has no effect.
 type Bound[K any] struct {
@@ -45,16 +50,28 @@ func PrefixFields[K any](key K, n int) Bound[K] {
 	return Bound[K]{kind: boundFields, key: key, fields: n}
 }
 
-// check fails if PrefixFields was called with a number of fields that is not a prefix of the key.
-func (b *Bound[K]) check(view *View, table string, fields int) {
+// bound is a Bound without its type parameter.
+type bound struct {
+	kind   boundKind
+	key    any // points to the key
+	fields int
+}
+
+// encode returns the key of the bound after a prefix. It fails if PrefixFields was called with a number of fields that
+// is not a prefix of the key of the named table or index.
+func (b bound) encode(view *View, name, prefix string, key codec.Key) []byte {
 	switch {
-	case b.kind != boundFields || b.fields > 0 && b.fields < fields:
-	case fields == 1:
-		view.fault("PrefixFields(key, %d) for table %s, whose key is not a struct: use From, UpTo or Prefix", b.fields, table)
+	case b.kind != boundFields:
+	case b.fields > 0 && b.fields < len(key):
+		key = key[:b.fields]
+	case len(key) == 1:
+		view.fault("PrefixFields(key, %d) for table %s, whose key is not a struct: use From, UpTo or Prefix", b.fields, name)
 	default:
 		view.fault("PrefixFields(key, %d) for table %s, whose key has %d fields: use 1 to %d, or Get for a whole key",
-			b.fields, table, fields, fields-1)
+			b.fields, name, len(key), len(key)-1)
 	}
+	const keyBytesUsual = 32
+	return key.Append(append(make([]byte, 0, len(prefix)+keyBytesUsual), prefix...), reflect.ValueOf(b.key).Elem())
 }
 
 // keyRange is the keys of the state from start up to, but not including, end.

@@ -59,7 +59,7 @@ func (x *indexInfo) rehearse(view *View, entry, value []byte, to engine.Rehearsa
 		return
 	}
 	if stored = x.table.current(view, rowKey, stored); stored != nil {
-		if own, _ := x.entry(rowKey, x.table.decode(view, rowKey, stored)); own != nil {
+		if own, _ := x.storedEntry(view, rowKey, stored); own != nil {
 			return
 		}
 	}

@@ -18,13 +18,16 @@ type RowRef []byte
 
 // Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
 // the row.
-func (t Table[K, V]) Ref(tx *Tx, key K) RowRef {
+func (t Table[K, V]) Ref(tx *Tx, key K) RowRef { return t.impl.ref(tx, withKey(t.impl, key)) }
+
+// ref returns the reference to the row under the key in a slot.
+func (t *tableInfo) ref(tx *Tx, s *slot) []byte {
 	defer tx.leave()
 	if !tx.enter() {
 		return nil
 	}
-	rowKey := t.open(&tx.View).stateKey(&tx.View, key, toWrite)
-	if l := tx.lineageOf(t.info()); l != nil {
+	rowKey := t.open(&tx.View).takeKey(&tx.View, s, toWrite)
+	if l := tx.lineageOf(t); l != nil {
 		rowKey = l.reference(tx, rowKey)
 	}
 	return bytes.Clone(rowKey)

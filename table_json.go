@@ -74,35 +74,34 @@ type jsonTable interface {
 	check(key, stored []byte, sizeLimit int) error
 }
 
-// keyField and rowField make a key and a row a field, as package args needs them.
-type (
-	keyField[K any] struct {
-		Key K `json:"key"`
-	}
-	rowField[V any] struct {
-		Row V `json:"row"`
-	}
-)
-
-// fromJSON sets the only field of a struct from JSON, as for an argument of an operation, but missing fields are zero.
-func fromJSON[T any](name string, raw json.RawMessage, own bool) (field T, err error) {
-	c, err := args.CodecOf(reflect.TypeFor[T]())
-	if err != nil {
-		return field, err
-	}
-	return field, c.ReadStored(reflect.ValueOf(&field).Elem(), map[string]json.RawMessage{name: raw}, !own)
+// typedTable is the jsonTable of rows whose types are known.
+type typedTable struct {
+	keyType, rowType reflect.Type
+	key              codec.Key
+	row              codec.Row
 }
 
-func (t *table[K, V]) keyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
-	field, err := fromJSON[keyField[K]]("key", raw, own)
+// fromJSON returns a value of a type from JSON, as for a field in the arguments of an operation, but missing fields are zero.
+func fromJSON(t reflect.Type, field string, raw json.RawMessage, own bool) (reflect.Value, error) {
+	arguments := reflect.StructOf([]reflect.StructField{{Name: field, Type: t}})
+	c, err := args.CodecOf(arguments)
+	if err != nil {
+		return reflect.Value{}, err
+	}
+	value := reflect.New(arguments).Elem()
+	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{strings.ToLower(field): raw}, !own)
+}
+
+func (t *typedTable) keyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
+	value, err := fromJSON(t.keyType, "Key", raw, own)
 	if err != nil {
 		return nil, err
 	}
 	defer gotype.Recover(&err)
-	if string(raw) == "null" && !isWrittenAsNull(field.Key) {
+	if string(raw) == "null" && !isWrittenAsNull(value.Interface()) {
 		return nil, errors.New(`field "key" is null`)
 	}
-	return t.key.Append(nil, reflect.ValueOf(&field.Key).Elem()), nil
+	return t.key.Append(nil, value), nil
 }
 
 // isWrittenAsNull reports whether the JSON of a value is null, by its marshaling methods or in its plain form.
@@ -117,48 +116,47 @@ func isWrittenAsNull(value any) bool {
 	return false
 }
 
-func (t *table[K, V]) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
-	var field rowField[V]
+func (t *typedTable) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
+	value := reflect.New(t.rowType).Elem()
 	var err error
-	if row, ok := any(&field.Row).(engine.TextRow); ok && raw[0] == '{' {
+	if row, ok := value.Addr().Interface().(engine.TextRow); ok && raw[0] == '{' {
 		err = row.ParseRow(engine.RowText(raw))
 	} else {
-		field, err = fromJSON[rowField[V]]("row", raw, own)
+		value, err = fromJSON(t.rowType, "Row", raw, own)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return t.row.Append(nil, reflect.ValueOf(&field.Row).Elem(), nil)
+	return t.row.Append(nil, value, nil)
 }
 
-func (t *table[K, V]) check(key, stored []byte, sizeLimit int) error {
-	var k K
-	var v V
-	if rest, ok := t.key.Read(reflect.ValueOf(&k).Elem(), key); !ok || len(rest) > 0 {
-		return fmt.Errorf("the key is not a %s", reflect.TypeFor[K]())
+func (t *typedTable) check(key, stored []byte, sizeLimit int) error {
+	k, v := reflect.New(t.keyType).Elem(), reflect.New(t.rowType).Elem()
+	if rest, ok := t.key.Read(k, key); !ok || len(rest) > 0 {
+		return fmt.Errorf("the key is not a %s", t.keyType)
 	}
-	if err := t.row.Read(new(codec.Reader), stored, reflect.ValueOf(&v).Elem()); err != nil {
-		return fmt.Errorf("the row is not a %s: %w", reflect.TypeFor[V](), err)
+	if err := t.row.Read(new(codec.Reader), stored, v); err != nil {
+		return fmt.Errorf("the row is not a %s: %w", t.rowType, err)
 	}
-	if row, ok := any(&v).(engine.TextRow); ok {
+	if row, ok := v.Addr().Interface().(engine.TextRow); ok {
 		return row.CheckRow(key, sizeLimit)
 	}
 	return nil
 }
 
-func (t *table[K, V]) appendKey(dst, key []byte, p purpose) []byte {
-	var k K
+func (t *typedTable) appendKey(dst, key []byte, p purpose) []byte {
+	k := reflect.New(t.keyType).Elem()
 	parseKey := t.keyFromJSON
 	if p == forDisplay && !gotype.ShownAsStored(t.keyType) {
 		parseKey = nil
 	}
-	_, readable := t.key.Read(reflect.ValueOf(&k).Elem(), key)
-	return appendExact(dst, "key", k, readable, key, parseKey)
+	_, readable := t.key.Read(k, key)
+	return appendExact(dst, "key", k.Interface(), readable, key, parseKey)
 }
 
-func (t *table[K, V]) appendLine(dst, key, stored []byte, p purpose) []byte {
-	var v V
-	ownKey, ownRow := !gotype.ShownAsStored(reflect.TypeFor[K]()), !gotype.ShownAsStored(reflect.TypeFor[V]())
+func (t *typedTable) appendLine(dst, key, stored []byte, p purpose) []byte {
+	v := reflect.New(t.rowType).Elem()
+	ownKey, ownRow := !gotype.ShownAsStored(t.keyType), !gotype.ShownAsStored(t.rowType)
 	parseRow := t.rowFromJSON
 	if p == forDisplay && ownRow {
 		parseRow = nil
@@ -167,15 +165,15 @@ func (t *table[K, V]) appendLine(dst, key, stored []byte, p purpose) []byte {
 		dst = append(dst, `,"own_json":true`...)
 	}
 	dst = t.appendKey(dst, key, p)
-	readable := t.row.Read(new(codec.Reader), stored, reflect.ValueOf(&v).Elem()) == nil
-	if row, ok := any(&v).(engine.TextRow); ok && readable && p == forExport {
+	readable := t.row.Read(new(codec.Reader), stored, v) == nil
+	if row, ok := v.Addr().Interface().(engine.TextRow); ok && readable && p == forExport {
 		if text := row.FormatRow(); text != nil {
 			if again, err := parseRow(json.RawMessage(text), true); err == nil && bytes.Equal(again, stored) {
 				return append(append(dst, `,"row":`...), text...)
 			}
 		}
 	}
-	return appendExact(dst, "row", v, readable, stored, parseRow)
+	return appendExact(dst, "row", v.Interface(), readable, stored, parseRow)
 }
 
 // appendExact appends a value as JSON if that is exactly what is stored, and otherwise the stored bytes. Without

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"sync"
 )
@@ -31,7 +30,7 @@ func addToCatalog(t *tableInfo) {
 		catalog.byName, catalog.listed = make(map[string][]*tableInfo), make(map[*tableInfo]bool)
 	}
 	known := catalog.byName[t.name]
-	isAlike := func(other *tableInfo) bool { return reflect.TypeOf(other.json) == reflect.TypeOf(t.json) }
+	isAlike := func(other *tableInfo) bool { return other.keyType == t.keyType && other.rowType == t.rowType }
 	switch i := slices.IndexFunc(known, isAlike); {
 	case i >= 0 && catalog.listed[known[i]]: // the new one may stay unlisted
 		delete(catalog.listed, known[i])
@@ -104,16 +103,6 @@ func (s *Service) table(name string) *tableInfo {
 		return candidates[0]
 	}
 	return untypedTable(name)
-}
-
-// untypedTable returns a table whose rows keep their stored bytes, or nil if no table can have the name.
-func untypedTable(name string) *tableInfo {
-	t, err := newTableInfo(name)
-	if err != nil {
-		return nil
-	}
-	t.json = storedTable{}
-	return &t
 }
 
 // storedTable is the jsonTable of rows whose types are not known.

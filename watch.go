@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -41,21 +42,29 @@ type Change[K, V any] struct {
 // continues after such an error, so does the watch, even if the node or client is closed. The watch ends with
 // the error of ctx or with a permanent error, such as CodeForbidden.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
-	return func(yield func(Changes[K, V], error) bool) {
+	return typedChanges[K, V](t.impl.watch(ctx, on, after, untypedBounds(bounds)))
+}
+
+// changeFeed runs a watch. For each page it calls add with each row, and then yield, until that returns false. add must not keep
+// the slot, which has no row if that was deleted. After an error, the rows of that page do not count.
+type changeFeed func(add func(row *slot, deleted, expired bool), yield func(revision uint64, reset bool, err error) bool)
+
+// watch returns the changes of the table after a revision.
+func (t *tableInfo) watch(ctx context.Context, on Executor, after uint64, bounds []bound) changeFeed {
+	return func(add func(*slot, bool, bool), yield func(uint64, bool, error) bool) {
 		w, err := t.watcher(ctx, on, after, bounds)
 		if err != nil {
-			yield(Changes[K, V]{}, err)
+			yield(0, false, err)
 			return
 		}
 		for page, err := range w.pages(ctx) {
-			changes := Changes[K, V]{Revision: page.Revision, Reset: page.Reset}
 			if err == nil {
-				if changes.Rows, err = t.impl.readChanges(page.Changes); err != nil {
-					yield(Changes[K, V]{}, err)
+				if err = t.readChanges(page.Changes, add); err != nil {
+					yield(0, false, err)
 					return
 				}
 			}
-			if !yield(changes, err) {
+			if !yield(page.Revision, page.Reset, err) {
 				return
 			}
 		}
@@ -74,32 +83,35 @@ type eagerKey struct{}
 // Watch declares an operation by which clients can watch a table. Without such an operation, a table
 // can be watched only from within a node's process. See Write.
 func Watch[K, V any](table Table[K, V], name, doc string) Operation {
-	op := Read[watchStep](name, doc)
-	if table.impl == nil {
+	return newWatch(table.impl, name, doc)
+}
+
+// newWatch returns the operation that publishes a table, which may be nil.
+func newWatch(table *tableInfo, name, doc string) Operation {
+	op := newQuery(name, doc, reflect.TypeFor[watchStep](), reflect.TypeFor[engine.Page](), func(view *View, _ any) (Value, error) {
+		// Executors answer from their log, except where a step cannot wait.
+		return Value{}, view.failure(Errorf(CodeInvalid, "a watch must be the only call of an Execute, and needs a node or a quoratetest.Local"))
+	})
+	if table == nil {
 		op.err = errors.New(zeroTable)
 		return op
 	}
-	op.watch = &watchInfo{table: &table.impl.tableInfo}
-	op.info.WatchedTable = table.impl.name
+	op.watch = &watchInfo{table: table}
+	op.info.WatchedTable = table.name
 	return op
 }
 
 // watchInfo is the part of an Operation that publishes a table.
 type watchInfo struct {
 	table *tableInfo
-	// show, if not nil, is a func(V) Value that returns what is shown of a row as JSON.
-	show any
+	// show, if not nil, returns what is shown as JSON of the row behind a pointer.
+	show func(row any) Value
 	// needs is another operation that a user must be allowed to call, or "".
 	needs string
 }
 
 // watchStep is the arguments of a watch.
 type watchStep engine.Step
-
-// Read is called only where a step cannot wait. Executors answer all others from their log.
-func (watchStep) Read(*View) (engine.Page, error) {
-	return engine.Page{}, Errorf(CodeInvalid, "a watch must be the only call of an Execute, and needs a node or a quoratetest.Local")
-}
 
 // readStep returns the step in the arguments of a watch, and the keys in it that the user of the view may read.
 func (o *Operation) readStep(view *View, args [][]byte) (step engine.Step, keys acl.Ranges, err error) {
@@ -145,7 +157,7 @@ type watcher struct {
 	served bool
 }
 
-func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bounds []Bound[K]) (*watcher, error) {
+func (t *tableInfo) watcher(ctx context.Context, on Executor, after uint64, bounds []bound) (*watcher, error) {
 	service := on.Service()
 	w := &watcher{on: on, step: engine.Step{After: after, Eager: ctx.Value(eagerKey{}) != nil}, follow: true, yielded: time.Now(), starting: true}
 	view := &View{service: service}
@@ -157,19 +169,19 @@ func (t Table[K, V]) watcher(ctx context.Context, on Executor, after uint64, bou
 	if err != nil {
 		return nil, err
 	}
-	database := t.impl.database
+	database := t.database
 	if service.info.Databases == nil {
 		database = 0
 	}
 	for _, published := range service.watches() {
-		if op := service.named(published.name, database); op != nil && op.watch.table == &t.impl.tableInfo {
+		if op := service.named(published.name, database); op != nil && op.watch.table == t {
 			w.op, w.shapes = op, service.describe().CallShapes()
 			return w, nil
 		}
 	}
-	op := Watch(t, unpublishedName, "")
+	op := newWatch(t, unpublishedName, "")
 	w.op, op.service = &op, service
-	w.shapes = shape.NewCalls(&shape.Schema{Tables: map[string]shape.Table{t.impl.name: t.impl.shape()}})
+	w.shapes = shape.NewCalls(&shape.Schema{Tables: map[string]shape.Table{t.name: t.shape()}})
 	return w, nil
 }
 
@@ -316,78 +328,76 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 	return page, err
 }
 
-// readChanges decodes the changes of a page.
-func (t *table[K, V]) readChanges(data []byte) (rows []Change[K, V], err error) {
+// readChanges decodes the changes of a page, as changeFeed describes.
+func (t *tableInfo) readChanges(data []byte, add func(row *slot, deleted, expired bool)) error {
 	view := new(View)
-	err = runView(view, func() error {
+	return runView(view, func() error {
 		for len(data) > 0 {
 			c, rest, ok := engine.ReadChange(data)
-			if data = rest; !ok || !bytes.HasPrefix(c.Key, []byte(t.prefix)) {
+			if !ok || !bytes.HasPrefix(c.Key, []byte(t.prefix)) {
 				return Errorf(CodeInternal, "the changes of table %s are malformed", t.name)
 			}
-			change := Change[K, V]{Key: t.readKey(view, c.Key), Expired: c.Expired}
+			data = rest
+			row := t.decodeKey(view, c.Key)
 			if !c.Deleted && t.dropsRows {
 				c.Value = t.current(view, c.Key, c.Value)
 				c.Deleted = c.Value == nil
 			}
 			if !c.Deleted {
-				change.Row = new(t.readRow(view, c.Key, c.Value))
+				t.readRow(view, c.Key, c.Value, row)
 			}
-			rows = append(rows, change)
+			add(row, c.Deleted, c.Expired)
+			row.release()
 		}
 		return nil
 	})
-	return rows, err
 }
 
 // WatchJSON implements engine.Table.
-func (h tableHooks[K, V]) WatchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
+func (h tableHooks) WatchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
 	t := h.table
-	prefix, err := prefixBound[K](options.Prefix)
+	prefix, err := t.prefixBound(options.Prefix)
 	if err != nil {
 		return err
 	}
-	w, err := t.watcher(ctx, on, options.After, []Bound[K]{prefix})
+	w, err := t.watcher(ctx, on, options.After, prefix)
 	if err != nil {
 		return err
 	}
 	w.follow, w.yielded, w.starting = options.Follow, time.Time{}, false
-	showRow, _ := w.op.watch.show.(func(V) Value)
 	for page, err := range w.pages(ctx) {
 		if err != nil {
 			return err
 		}
-		rows, err := t.impl.readChanges(page.Changes)
-		if err != nil {
-			return err
-		}
 		changes := engine.JSONChanges{Revision: page.Revision, Reset: page.Reset}
-		if changes.Rows, err = changesJSON(rows, h.showKey, showRow); err != nil || !yield(changes) {
+		changes.Rows, err = t.changesJSON(page.Changes, h.showKey, w.op.watch.show)
+		if err != nil || !yield(changes) {
 			return err
 		}
 	}
 	return nil
 }
 
-// prefixBound is Prefix for any type of key.
-func prefixBound[K any](prefix string) (b Bound[K], err error) {
-	switch key := reflect.ValueOf(&b.key).Elem(); {
-	case prefix == "":
-		return b, nil
-	case key.Kind() == reflect.String:
-		key.SetString(prefix)
-	case key.Kind() == reflect.Slice && key.Type().Elem().Kind() == reflect.Uint8:
-		key.SetBytes([]byte(prefix))
-	default:
-		return b, Errorf(CodeInvalid, "a prefix needs a table whose keys are strings")
+// prefixBound returns the bounds for the keys of the table that begin with a text. The table may be nil.
+func (t *tableInfo) prefixBound(prefix string) ([]bound, error) {
+	if prefix == "" || t == nil {
+		return nil, nil
 	}
-	b.kind = boundPrefix
-	return b, nil
+	key := reflect.New(t.keyType)
+	switch kind := t.keyType.Kind(); {
+	case kind == reflect.String:
+		key.Elem().SetString(prefix)
+	case kind == reflect.Slice && t.keyType.Elem().Kind() == reflect.Uint8:
+		key.Elem().SetBytes([]byte(prefix))
+	default:
+		return nil, Errorf(CodeInvalid, "a prefix needs a table whose keys are strings")
+	}
+	return []bound{{kind: boundPrefix, key: key.Interface()}}, nil
 }
 
-// changesJSON converts the keys and rows of changes to JSON. Either function may be nil.
-func changesJSON[K, V any](rows []Change[K, V], showKey func(K) bool, showRow func(V) Value) ([]engine.Change, error) {
-	converted := make([]engine.Change, 0, len(rows))
+// changesJSON converts the changes of a page to JSON. The functions get a pointer to a key or a row, and either may be nil.
+func (t *tableInfo) changesJSON(data []byte, showKey func(key any) bool, showRow func(row any) Value) ([]engine.Change, error) {
+	var converted []engine.Change
 	var text []byte // shared by all
 	var failure error
 	add := func(v Value, err error) []byte {
@@ -401,17 +411,17 @@ func changesJSON[K, V any](rows []Change[K, V], showKey func(K) bool, showRow fu
 		}
 		return text[from:]
 	}
-	for _, row := range rows {
+	err := t.readChanges(data, func(row *slot, deleted, expired bool) {
 		if showKey != nil && !showKey(row.Key) {
-			continue
+			return
 		}
-		c := engine.Change{Key: add(shownFrom(row.Key)), Deleted: row.Row == nil, Expired: row.Expired}
-		if row.Row != nil && showRow != nil {
-			c.Value = add(showRow(*row.Row), nil)
-		} else if row.Row != nil {
-			c.Value = add(shownFrom(*row.Row))
+		c := engine.Change{Key: add(shown(row.Key)), Deleted: deleted, Expired: expired}
+		if !deleted && showRow != nil {
+			c.Value = add(showRow(row.Row), nil)
+		} else if !deleted {
+			c.Value = add(shown(row.Row))
 		}
 		converted = append(converted, c)
-	}
-	return converted, failure
+	})
+	return converted, cmp.Or(err, failure)
 }

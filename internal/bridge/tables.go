@@ -9,21 +9,17 @@ import (
 // Table is a quorate.Table without the types of its keys and rows.
 type Table = engine.Table[quorate.Tx, quorate.Reader, quorate.Executor]
 
-// typedTable has the other methods of the Table for a quorate.Table[K, V]. A hook cannot have type parameters.
-type typedTable[K, V any] interface {
-	SetIndirect(owned func(*quorate.View, acl.Ranges) []quorate.Bound[K])
-	ShowAs(watch *quorate.Operation, show func(V) quorate.Value, needs string)
-	Filtered(show func(K) bool) Table
-}
-
-func typed[K, V any](table quorate.Table[K, V]) typedTable[K, V] {
-	return TableOf(table).(typedTable[K, V])
+// fullTable has the other methods of a Table.
+type fullTable interface {
+	SetIndirect(owned func(*quorate.View, acl.Ranges) []string)
+	ShowAs(watch *quorate.Operation, show func(row any) quorate.Value, needs string)
+	Filtered(show func(key any) bool) Table
 }
 
 // Indirect marks a table whose rows need no rights, because its operations check a key or a channel before
-// they use them. owned returns the rows that count as a part of the keys in some ranges.
-func Indirect[K, V any](table quorate.Table[K, V], owned func(*quorate.View, acl.Ranges) []quorate.Bound[K]) quorate.Table[K, V] {
-	typed(table).SetIndirect(owned)
+// they use them. owned returns prefixes of the state keys whose rows count as a part of the keys in some ranges.
+func Indirect[K, V any](table quorate.Table[K, V], owned func(*quorate.View, acl.Ranges) []string) quorate.Table[K, V] {
+	TableOf(table).(fullTable).SetIndirect(owned)
 	return table
 }
 
@@ -31,11 +27,14 @@ func Indirect[K, V any](table quorate.Table[K, V], owned func(*quorate.View, acl
 // call another operation.
 func WatchAs[K, V any](table quorate.Table[K, V], name, doc string, show func(V) quorate.Value, needs string) quorate.Operation {
 	watch := quorate.Watch(table, name, doc)
-	typed(table).ShowAs(&watch, show, needs)
+	TableOf(table).(fullTable).ShowAs(&watch, func(row any) quorate.Value { return show(*row.(*V)) }, needs)
 	return watch
 }
 
 // Filtered returns a table whose WatchJSON yields only the keys that show accepts; all if show is nil.
 func Filtered[K, V any](table quorate.Table[K, V], show func(K) bool) Table {
-	return typed(table).Filtered(show)
+	if show == nil {
+		return TableOf(table)
+	}
+	return TableOf(table).(fullTable).Filtered(func(key any) bool { return show(*key.(*K)) })
 }

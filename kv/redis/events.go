@@ -57,7 +57,7 @@ var eventClasses = map[string]string{
 }
 
 // settings holds what CONFIG SET has set, by name. Its operations check the rights.
-var settings = bridge.Indirect(quorate.NewTable[string, string]("settings"), func(*quorate.View, acl.Ranges) []quorate.Bound[string] { return nil })
+var settings = bridge.Indirect(quorate.NewTable[string, string]("settings"), func(*quorate.View, acl.Ranges) []string { return nil })
 
 const eventsSetting = "notify-keyspace-events"
 

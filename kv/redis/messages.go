@@ -16,7 +16,7 @@ import (
 // to its clients. So a client that gets a message sees everything that was written before it.
 //
 // The rights for a message are those for its channel, and it belongs to no key.
-var messages = bridge.Indirect(quorate.NewTable[string, message]("messages"), func(*quorate.View, acl.Ranges) []quorate.Bound[string] { return nil })
+var messages = bridge.Indirect(quorate.NewTable[string, message]("messages"), func(*quorate.View, acl.Ranges) []string { return nil })
 
 // message is a text that was sent to a channel.
 type message struct {

@@ -32,10 +32,10 @@ func stateKey(number, node uint64) []byte {
 // Under returns Table for the service that has the keys of the collections. The rights for a collection are
 // those for its key, which each command reads and each change writes. Garbage belongs to no key.
 func Under(stored func(quorate.Reader) Stored) quorate.Part {
-	return bridge.Indirect(Table, func(view *quorate.View, keys acl.Ranges) (owned []quorate.Bound[rowKey]) {
+	return bridge.Indirect(Table, func(view *quorate.View, keys acl.Ranges) (owned []string) {
 		for number, owner := next(view, 0); number != 0; number, owner = next(view, number+1) {
 			if keys.Contain(acl.StateKey(owner.database, owner.key)) && owner.holds(stored(view), number) {
-				owned = append(owned, quorate.PrefixFields(rowKey{Collection: number}, 1))
+				owned = append(owned, string(binary.BigEndian.AppendUint64([]byte(tablePrefix), number)))
 			}
 		}
 		return owned
