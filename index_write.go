@@ -34,7 +34,7 @@ func (t *Tx) beforeWrite(table *tableInfo, rowKey []byte) *indexedRow {
 }
 
 func (t *Tx) prepareWrite(table *tableInfo, rowKey []byte) *indexedRow {
-	l := t.lineageOf(table)
+	l := t.chainOf(table)
 	unindexed := l != nil && l.admitWrite(t, rowKey)
 	switch {
 	case table.indexes == nil:
@@ -161,7 +161,7 @@ func (x *indexInfo) put(tx *Tx, entry, rowKey []byte, expiry logtime.Time) {
 
 // checkUnique ends the transaction unless a row is the only one with its key.
 func (x *indexInfo) checkUnique(tx *Tx, entry, rowKey []byte) {
-	if l := tx.lineageOf(x.table); l != nil && !x.ready(&tx.View) && l.waits(&tx.View) {
+	if l := tx.chainOf(x.table); l != nil && !x.ready(&tx.View) && l.waits(&tx.View) {
 		return // a failed row was replaced, so another rehearsal will compare all keys
 	}
 	tx.awaitWhole(x.table)

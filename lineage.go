@@ -8,30 +8,30 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// lineage is a table of a service with all the declarations that lead to it. Their functions are composed, so a row
+// chain is a table of a service with all the declarations that lead to it. Their functions are composed, so a row
 // goes from any earlier name and version to the table in one write.
 //
 // Until the migrations have begun, the rows stay as the older release reads them. Afterwards each row is in exactly one
-// table of the lineage. A write to a row moves it first, and a read of one key looks into all tables. Everything else
+// table of the chain. A write to a row moves it first, and a read of one key looks into all tables. Everything else
 // waits until the old tables are gone.
-type lineage struct {
+type chain struct {
 	table  *tableInfo // nil if the rows are deleted
 	routes []*route
 	// converts is false if the rows are only renamed.
 	converts bool
 }
 
-// route leads from a retired table to the table of its lineage. It is a move as one service has resolved it.
+// route leads from a retired table to the table of its chain. It is a move as one service has resolved it.
 type route struct {
 	*move
-	lineage *lineage
+	chain *chain
 	// target is the newest version under the name to which the move leads. next continues from it, if it is retired too.
 	target *tableInfo
 	next   *route
 }
 
-// joinLineages connects the declarations of a service that is being defined.
-func (s *Service) joinLineages() error {
+// joinChains connects the declarations of a service that is being defined.
+func (s *Service) joinChains() error {
 	names := slices.Sorted(maps.Keys(s.retired))
 	sources := make(map[string]string)
 	for _, name := range names {
@@ -52,7 +52,7 @@ func (s *Service) joinLineages() error {
 	}
 	for name, t := range s.tables {
 		if t.previous != nil {
-			s.lineages[name] = &lineage{table: t, converts: true}
+			s.chains[name] = &chain{table: t, converts: true}
 		}
 		s.dropsRows = s.dropsRows || t.dropsRows
 	}
@@ -61,7 +61,7 @@ func (s *Service) joinLineages() error {
 			return err
 		}
 	}
-	s.migrates = len(s.lineages) > 0
+	s.migrates = len(s.chains) > 0
 	return nil
 }
 
@@ -91,7 +91,7 @@ func (r *route) connect(s *Service) error {
 	return nil
 }
 
-// join adds a connected route to its lineage.
+// join adds a connected route to its chain.
 func (r *route) join(s *Service) error {
 	last := r
 	for hops := 0; last.next != nil; hops++ {
@@ -104,13 +104,13 @@ func (r *route) join(s *Service) error {
 	if last.target != nil {
 		end = last.target.name
 	}
-	if s.lineages[end] == nil {
-		s.lineages[end] = &lineage{table: last.target}
+	if s.chains[end] == nil {
+		s.chains[end] = &chain{table: last.target}
 	}
-	l := s.lineages[end]
-	l.routes = append(l.routes, r)
-	l.converts = l.converts || !r.renames || r.from.previous != nil
-	r.lineage, s.lineages[r.from.name] = l, l
+	c := s.chains[end]
+	c.routes = append(c.routes, r)
+	c.converts = c.converts || !r.renames || r.from.previous != nil
+	r.chain, s.chains[r.from.name] = c, c
 	return nil
 }
 
@@ -155,7 +155,7 @@ func (r *route) stage(view *View) schema.Stage {
 	if schema.HasRows(view.state, r.from.name) {
 		return schema.Live
 	}
-	if table := r.lineage.table; table != nil && view.at.Optimistic { // the leader may be of the older release
+	if table := r.chain.table; table != nil && view.at.Optimistic { // the leader may be of the older release
 		if stage, _ := schema.StageOf(view.state, table.recordKey); stage == schema.Unrecorded {
 			return schema.Live
 		}
@@ -163,22 +163,22 @@ func (r *route) stage(view *View) schema.Stage {
 	return schema.Gone
 }
 
-// waits reports whether a migration of the lineage has not begun.
-func (l *lineage) waits(view *View) bool {
-	if slices.ContainsFunc(l.routes, func(r *route) bool { return r.stage(view) == schema.Live }) {
+// waits reports whether a migration of the chain has not begun.
+func (c *chain) waits(view *View) bool {
+	if slices.ContainsFunc(c.routes, func(r *route) bool { return r.stage(view) == schema.Live }) {
 		return true
 	}
-	if l.table == nil || l.table.previous == nil {
+	if c.table == nil || c.table.previous == nil {
 		return false
 	}
 	// Only a follower has to wait for a record: a leader records its tables first, and a test keeps no record.
-	stage, version := schema.StageOf(view.state, l.table.recordKey)
-	return version < l.table.version && (stage != schema.Unrecorded || view.at.Optimistic)
+	stage, version := schema.StageOf(view.state, c.table.recordKey)
+	return version < c.table.version && (stage != schema.Unrecorded || view.at.Optimistic)
 }
 
-// await ends a transaction or query that has to wait for the migrations of a table in the lineage.
-func (l *lineage) await(view *View, table string) {
-	view.await(schema.NotReady{Table: table, Begun: !l.waits(view), Failed: view.failedRehearsal() != nil})
+// await ends a transaction or query that has to wait for the migrations of a table in the chain.
+func (c *chain) await(view *View, table string) {
+	view.await(schema.NotReady{Table: table, Begun: !c.waits(view), Failed: view.failedRehearsal() != nil})
 }
 
 // await ends the transaction or query with an error after which it is retried.

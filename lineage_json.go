@@ -59,18 +59,18 @@ func (r *route) appendMoved(dst []byte, view *View, oldKey, stored []byte, p pur
 	if r.needsLink(view, oldKey) {
 		dst = append(appendLink(dst, oldKey, newKey), '\n')
 	}
-	return r.lineage.table.appendRow(dst, view, newKey, stored, view.expiry(oldKey), p)
+	return r.chain.table.appendRow(dst, view, newKey, stored, view.expiry(oldKey), p)
 }
 
 // imported returns where and how to store an imported row of a retired table. A row that may need a link stays in its
 // table for the cluster to move, because its references may come later in the file.
 func (r *route) imported(view *View, oldKey, stored []byte) (table *tableInfo, rowKey, row []byte) {
-	if r.lineage.table == nil {
+	if r.chain.table == nil {
 		return r.from, oldKey, stored
 	}
 	rowKey, row = r.forward(view, oldKey, stored)
 	if row != nil && !r.keepsKeys() && len(view.service.referrers) > 0 {
 		return r.from, oldKey, stored
 	}
-	return r.lineage.table, rowKey, row
+	return r.chain.table, rowKey, row
 }

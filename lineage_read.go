@@ -8,36 +8,36 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// lineageOf returns the lineage to which a table belongs, or nil if the table has no declarations.
-func (v *View) lineageOf(t *tableInfo) *lineage {
+// chainOf returns the chain to which a table belongs, or nil if the table has no declarations.
+func (v *View) chainOf(t *tableInfo) *chain {
 	if !v.migrates {
 		return nil
 	}
-	return v.service.lineages[t.name]
+	return v.service.chains[t.name]
 }
 
 // awaitWhole ends the transaction or query unless a table has all its rows.
 func (v *View) awaitWhole(t *tableInfo) {
-	l := v.lineageOf(t)
-	if l == nil {
+	c := v.chainOf(t)
+	if c == nil {
 		return
 	}
-	for _, r := range l.routes {
+	for _, r := range c.routes {
 		if r.stage(v) != schema.Gone {
-			l.await(v, t.name)
+			c.await(v, t.name)
 		}
 	}
 }
 
 // origins yields the keys in the old tables under which a row may still be stored, with their routes.
-func (l *lineage) origins(view *View, newKey []byte) iter.Seq2[*route, []byte] {
+func (c *chain) origins(view *View, newKey []byte) iter.Seq2[*route, []byte] {
 	return func(yield func(*route, []byte) bool) {
-		for _, r := range l.routes {
+		for _, r := range c.routes {
 			if r.stage(view) == schema.Gone {
 				continue
 			}
 			if !r.reversible() {
-				l.await(view, l.table.name)
+				c.await(view, c.table.name)
 			}
 			if oldKey := r.back(view, newKey); oldKey != nil && !yield(r, oldKey) {
 				return
@@ -63,11 +63,11 @@ func (r *route) arriving(view *View, oldKey, newKey []byte) []byte {
 // unmoved returns a row that has not arrived in its new table yet: its old key in the state, nil if there is no such row,
 // and what the new table will store.
 func (v *View) unmoved(t *tableInfo, newKey []byte) (oldKey, stored []byte) {
-	l := v.lineageOf(t)
-	if l == nil {
+	c := v.chainOf(t)
+	if c == nil {
 		return nil, nil
 	}
-	for r, oldKey := range l.origins(v, newKey) {
+	for r, oldKey := range c.origins(v, newKey) {
 		if stored := r.arriving(v, oldKey, newKey); stored != nil {
 			return oldKey, stored
 		}
@@ -77,7 +77,7 @@ func (v *View) unmoved(t *tableInfo, newKey []byte) (oldKey, stored []byte) {
 
 // rowExpiry returns when a row of a table expires, even if the row has yet to be moved there.
 func (v *View) rowExpiry(t *tableInfo, rowKey []byte) time.Time {
-	if v.lineageOf(t) == nil {
+	if v.chainOf(t) == nil {
 		return v.expiry(rowKey)
 	}
 	if oldKey, _ := v.unmoved(t, rowKey); oldKey != nil {

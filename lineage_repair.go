@@ -16,10 +16,10 @@ import (
 
 // deleteRow deletes a row of a listed or retired table.
 func (t *Tx) deleteRow(table *tableInfo, rowKey []byte) {
-	switch l := t.lineageOf(table); {
-	case l != nil && l.waits(&t.View):
-		l.deleteWaiting(t, table, rowKey)
-	case l != nil && l.table != table: // the indexes of a retired table are being deleted
+	switch c := t.chainOf(table); {
+	case c != nil && c.waits(&t.View):
+		c.deleteWaiting(t, table, rowKey)
+	case c != nil && c.table != table: // the indexes of a retired table are being deleted
 		t.delete(rowKey)
 	default:
 		old := t.beforeWrite(table, rowKey)
@@ -44,13 +44,13 @@ func (v *View) mayHaveMoved(t *tableInfo, rowKey []byte) bool {
 }
 
 // deleteWaiting is deleteRow before the migrations have begun.
-func (l *lineage) deleteWaiting(tx *Tx, table *tableInfo, rowKey []byte) {
+func (c *chain) deleteWaiting(tx *Tx, table *tableInfo, rowKey []byte) {
 	failure := tx.failedRehearsal()
 	if failure == nil {
-		l.await(&tx.View, table.name)
+		c.await(&tx.View, table.name)
 	}
-	if table == l.table {
-		if r, oldKey := l.locate(&tx.View, rowKey, failure); r != nil {
+	if table == c.table {
+		if r, oldKey := c.locate(&tx.View, rowKey, failure); r != nil {
 			table, rowKey = r.from, oldKey
 		}
 	}
@@ -61,11 +61,11 @@ func (l *lineage) deleteWaiting(tx *Tx, table *tableInfo, rowKey []byte) {
 
 // locate returns the key in an old table that stands for a new key, whether or not it has a row. The route is nil if there
 // is no such key. failure may be nil.
-func (l *lineage) locate(view *View, newKey []byte, failure *schema.Failure) (via *route, key []byte) {
+func (c *chain) locate(view *View, newKey []byte, failure *schema.Failure) (via *route, key []byte) {
 	if _, arrived := view.state.Get(newKey); arrived {
 		return nil, nil
 	}
-	for r, oldKey := range l.origins(view, newKey) {
+	for r, oldKey := range c.origins(view, newKey) {
 		if _, found := view.get(oldKey); !found {
 			via, key = r, oldKey
 			continue
@@ -83,60 +83,60 @@ func (l *lineage) locate(view *View, newKey []byte, failure *schema.Failure) (vi
 
 // beginByRepair begins the migrations if no failed row remains but the one that is about to be overwritten. Otherwise it
 // ends the transaction. It reports whether it has removed the row from its indexes.
-func (l *lineage) beginByRepair(tx *Tx, rowKey []byte) (unindexed bool) {
+func (c *chain) beginByRepair(tx *Tx, rowKey []byte) (unindexed bool) {
 	failure := tx.failedRehearsal()
-	if failure == nil || !failure.Complete || l.leavesFailedRows(&tx.View, rowKey, failure) {
-		l.await(&tx.View, l.table.name)
+	if failure == nil || !failure.Complete || c.leavesFailedRows(&tx.View, rowKey, failure) {
+		c.await(&tx.View, c.table.name)
 	}
 	release := schemaOf(tx.service)
 	if !bytes.Equal(schema.Digest(release), failure.Release) {
-		l.await(&tx.View, l.table.name)
+		c.await(&tx.View, c.table.name)
 	}
 	if err := schema.Begin(tx.state, release); err != nil {
 		tx.fault("%v", err)
 	}
-	return failure.Lists(rowKey) && tx.unindex(l.table, rowKey, failure)
+	return failure.Lists(rowKey) && tx.unindex(c.table, rowKey, failure)
 }
 
 // leavesFailedRows reports whether a failed row remains after a row has been overwritten.
-func (l *lineage) leavesFailedRows(view *View, rowKey []byte, failure *schema.Failure) bool {
-	if r, oldKey := l.locate(view, rowKey, failure); r != nil {
+func (c *chain) leavesFailedRows(view *View, rowKey []byte, failure *schema.Failure) bool {
+	if r, oldKey := c.locate(view, rowKey, failure); r != nil {
 		rowKey = oldKey
 	}
 	return slices.ContainsFunc(failure.Remaining(view.state), func(row schema.FailedRow) bool { return !bytes.Equal(row.Key, rowKey) })
 }
 
-// isOldForm reports whether a row of a waiting lineage has the table and the version in which the older release stores it.
-func (l *lineage) isOldForm(view *View, table *tableInfo, stored []byte) bool {
+// isOldForm reports whether a row of a waiting chain has the table and the version in which the older release stores it.
+func (c *chain) isOldForm(view *View, table *tableInfo, stored []byte) bool {
 	version, _ := codec.SplitVersion(stored)
 	stage, recorded := schema.StageOf(view.state, table.recordKey)
-	return l.table != nil && stage == schema.Live && version == max(recorded, 1) && (table != l.table || version < table.version)
+	return c.table != nil && stage == schema.Live && version == max(recorded, 1) && (table != c.table || version < table.version)
 }
 
 // replaceFailed replaces a failed row in its old form. The leader then rehearses again, and a rollback remains possible.
-func (l *lineage) replaceFailed(tx *Tx, table *tableInfo, row engine.Row) {
+func (c *chain) replaceFailed(tx *Tx, table *tableInfo, row engine.Row) {
 	failure := tx.failedRehearsal()
 	if failure == nil || !tx.unindex(table, row.Key, failure) {
-		l.await(&tx.View, table.name)
+		c.await(&tx.View, table.name)
 	}
-	l.admitOldForm(tx, table, row.Key, row.Stored, failure)
+	c.admitOldForm(tx, table, row.Key, row.Stored, failure)
 	tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
-	if table == l.table && table.indexes != nil {
+	if table == c.table && table.indexes != nil {
 		tx.reindex(table.unindexedRow(row.Key))
 	}
 }
 
 // admitOldForm ends the transaction unless a row replaces a failed row, and can be migrated. It invalidates the indexes
 // that only the older release can update.
-func (l *lineage) admitOldForm(tx *Tx, table *tableInfo, rowKey, stored []byte, failure *schema.Failure) {
-	if !failure.Lists(rowKey) || !l.isOldForm(&tx.View, table, stored) {
-		l.await(&tx.View, table.name)
+func (c *chain) admitOldForm(tx *Tx, table *tableInfo, rowKey, stored []byte, failure *schema.Failure) {
+	if !failure.Lists(rowKey) || !c.isOldForm(&tx.View, table, stored) {
+		c.await(&tx.View, table.name)
 	}
-	if table == l.table {
+	if table == c.table {
 		table.checkConverted(&tx.View, rowKey, rowKey, table.current(&tx.View, rowKey, stored))
 	} else {
 		newKey, converted := tx.service.retired[table.name].verified(&tx.View, rowKey, stored)
-		l.table.entriesOf(&tx.View, newKey, converted)
+		c.table.entriesOf(&tx.View, newKey, converted)
 	}
 	for _, id := range index.OfTable(tx.state, table.name) {
 		if !slices.Contains(tx.service.info.Indexes, id) {
@@ -203,8 +203,8 @@ func (t *Tx) removeEntry(id index.ID, rowKey []byte) {
 // release. So no untried row is stored between a rehearsal and the beginning of its migrations.
 type replayGate struct {
 	tx *Tx
-	// waiting and failure describe the state before the transaction. waiting has each name of the waiting lineages.
-	waiting map[string]*lineage
+	// waiting and failure describe the state before the transaction. waiting has each name of the waiting chains.
+	waiting map[string]*chain
 	failure *schema.Failure
 	written [][]byte
 }
@@ -214,10 +214,10 @@ func newReplayGate(tx *Tx) *replayGate {
 	if !tx.migrates {
 		return g
 	}
-	g.waiting, g.failure = make(map[string]*lineage), tx.failedRehearsal()
-	for name, l := range tx.service.lineages {
-		if l.waits(&tx.View) {
-			g.waiting[name] = l
+	g.waiting, g.failure = make(map[string]*chain), tx.failedRehearsal()
+	for name, c := range tx.service.chains {
+		if c.waits(&tx.View) {
+			g.waiting[name] = c
 		}
 	}
 	return g
@@ -237,10 +237,10 @@ func (g *replayGate) admit(name string, rowKey []byte) {
 func (g *replayGate) finish() {
 	for _, rowKey := range g.written {
 		name, _, _ := bytes.Cut(rowKey, []byte{0})
-		l := g.waiting[string(name)]
-		if stored, found := g.tx.state.Get(rowKey); found && l.waits(&g.tx.View) {
+		c := g.waiting[string(name)]
+		if stored, found := g.tx.state.Get(rowKey); found && c.waits(&g.tx.View) {
 			table, _ := g.tx.service.storedTable(string(name))
-			l.admitOldForm(g.tx, table, rowKey, stored, g.failure)
+			c.admitOldForm(g.tx, table, rowKey, stored, g.failure)
 		}
 	}
 }

@@ -10,34 +10,34 @@ import (
 // admitWrite ends the transaction if a write to a row has to wait for a migration. If the row is still in an old table,
 // admitWrite moves it. A row that cannot be converted becomes a zero row with the same expiry. admitWrite reports
 // whether the row is now in no index.
-func (l *lineage) admitWrite(tx *Tx, rowKey []byte) (unindexed bool) {
-	if l.waits(&tx.View) {
-		unindexed = l.beginByRepair(tx, rowKey)
+func (c *chain) admitWrite(tx *Tx, rowKey []byte) (unindexed bool) {
+	if c.waits(&tx.View) {
+		unindexed = c.beginByRepair(tx, rowKey)
 	}
-	if l.table.dropsRows {
+	if c.table.dropsRows {
 		if stored, found := tx.state.Get(rowKey); found && tx.dropped(rowKey, stored) {
 			tx.delete(rowKey) // or Replace would keep its expiry
 		}
 	}
-	r, oldKey, stored := l.fetch(tx, rowKey)
+	r, oldKey, stored := c.fetch(tx, rowKey)
 	if r == nil {
 		return unindexed
 	}
 	if stored == nil {
-		stored = append(codec.AppendVersion(nil, l.table.version), codec.RowVersion)
+		stored = append(codec.AppendVersion(nil, c.table.version), codec.RowVersion)
 	}
 	r.relocate(tx, oldKey, rowKey, stored)
 	return true
 }
 
-// fetch moves a row to the table of the lineage, if it is still in an old table. If the row cannot be converted, fetch
+// fetch moves a row to the table of the chain, if it is still in an old table. If the row cannot be converted, fetch
 // leaves it and returns where it is. converted is set if only an index has failed.
-func (l *lineage) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey, converted []byte) {
-	for r, oldKey := range l.origins(&tx.View, newKey) {
+func (c *chain) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey, converted []byte) {
+	for r, oldKey := range c.origins(&tx.View, newKey) {
 		var stored []byte
 		err := tx.attempt(func() {
 			stored = r.arriving(&tx.View, oldKey, newKey)
-			l.table.entriesOf(&tx.View, newKey, stored)
+			c.table.entriesOf(&tx.View, newKey, stored)
 		})
 		if err != nil {
 			return r, oldKey, stored
@@ -135,7 +135,7 @@ func (r *route) verified(view *View, oldKey, stored []byte) (newKey, converted [
 	newKey, converted = r.forward(view, oldKey, stored)
 	if converted != nil && r.reversible() && !bytes.Equal(r.back(view, newKey), oldKey) {
 		view.fail(Errorf(CodeFailed, "%s becomes %s, which the second function of quorate.Move does not map back to the old key",
-			r.from.rowName(oldKey), r.lineage.table.rowName(newKey)))
+			r.from.rowName(oldKey), r.chain.table.rowName(newKey)))
 	}
 	return newKey, converted
 }
@@ -143,7 +143,7 @@ func (r *route) verified(view *View, oldKey, stored []byte) (newKey, converted [
 // place replaces a row of the old table by one of the new table, and adds it to the indexes.
 func (r *route) place(tx *Tx, oldKey, newKey, stored []byte) (duplicates string) {
 	r.relocate(tx, oldKey, newKey, stored)
-	for _, x := range r.lineage.table.indexes {
+	for _, x := range r.chain.table.indexes {
 		if rows := fillIndex(tx, x.Name, newKey, stored); rows != "" {
 			duplicates = rows
 		}
@@ -154,7 +154,7 @@ func (r *route) place(tx *Tx, oldKey, newKey, stored []byte) (duplicates string)
 // relocate is place without the indexes. The row keeps its expiry and its references.
 func (r *route) relocate(tx *Tx, oldKey, newKey, stored []byte) {
 	if _, taken := tx.get(newKey); taken {
-		tx.fail(Errorf(CodeConflict, "%s gets a key which another row has: %s", r.from.rowName(oldKey), r.lineage.table.rowName(newKey)))
+		tx.fail(Errorf(CodeConflict, "%s gets a key which another row has: %s", r.from.rowName(oldKey), r.chain.table.rowName(newKey)))
 	}
 	if r.needsLink(&tx.View, oldKey) {
 		schema.Link(tx.state, oldKey, newKey)

@@ -26,7 +26,7 @@ func rehearse(view *View, key, value []byte, to engine.Rehearsal) error {
 func rehearseRow(view *View, rowKey, stored []byte, to engine.Rehearsal) {
 	to.Enter(rowKey)
 	name, _, _ := bytes.Cut(rowKey, []byte{0})
-	l, r := view.service.lineages[string(name)], view.service.retired[string(name)]
+	l, r := view.service.chains[string(name)], view.service.retired[string(name)]
 	var entries [][]byte
 	if r == nil {
 		stored, entries = l.table.verified(view, rowKey, stored)

@@ -27,19 +27,19 @@ func (t *tableInfo) ref(tx *Tx, s *slot) []byte {
 		return nil
 	}
 	rowKey := t.open(&tx.View).takeKey(&tx.View, s, toWrite)
-	if l := tx.lineageOf(t); l != nil {
-		rowKey = l.reference(tx, rowKey)
+	if c := tx.chainOf(t); c != nil {
+		rowKey = c.reference(tx, rowKey)
 	}
 	return bytes.Clone(rowKey)
 }
 
 // reference returns the key by which to refer to a row. While the older release can return, that is the key which it knows.
-func (l *lineage) reference(tx *Tx, rowKey []byte) []byte {
+func (c *chain) reference(tx *Tx, rowKey []byte) []byte {
 	var oldKey []byte
-	if l.waits(&tx.View) {
-		_, oldKey = l.locate(&tx.View, rowKey, tx.failedRehearsal())
+	if c.waits(&tx.View) {
+		_, oldKey = c.locate(&tx.View, rowKey, tx.failedRehearsal())
 	} else {
-		_, oldKey, _ = l.fetch(tx, rowKey)
+		_, oldKey, _ = c.fetch(tx, rowKey)
 	}
 	if oldKey == nil {
 		return rowKey
@@ -57,7 +57,7 @@ func (r RowRef) Delete(tx *Tx) {
 	table := tx.service.table(string(name))
 	listed := table // whose rights apply
 	if retired := tx.service.retired[string(name)]; retired != nil {
-		table, listed = retired.from, retired.lineage.table
+		table, listed = retired.from, retired.chain.table
 	}
 	if listed != nil {
 		tx.checkRow(listed, append([]byte(listed.prefix), key...), toWrite)

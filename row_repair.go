@@ -25,7 +25,7 @@ func decodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 	switch {
 	case fields.Table == "", (key == nil) == (fields.StoredKey == nil), content != nil && fields.StoredRow != nil:
 		return row, errors.New("a line needs a table and one key, and has at most one row")
-	case fields.Table == linksTable, retired != nil && retired.lineage.table == nil:
+	case fields.Table == linksTable, retired != nil && retired.chain.table == nil:
 		return row, Errorf(CodeNotFound, "table %q is dropped or internal: %w", fields.Table, engine.ErrNoRow)
 	case retired == nil && t != rawTable && !s.hasTable(fields.Table):
 		return row, Errorf(CodeNotFound, "service %s has no table %.64q; its tables are %q", s.name, fields.Table, tableNames(s))
@@ -102,7 +102,7 @@ func (v *View) repairedTable(row engine.Row, to access) (*tableInfo, *route) {
 	case t.indirectBytes != nil: // the row may be a part of any key
 		v.rawKey([]byte(t.name), to)
 	case retired != nil:
-		v.checkRow(retired.lineage.table, []byte(retired.lineage.table.prefix), to)
+		v.checkRow(retired.chain.table, []byte(retired.chain.table.prefix), to)
 	default:
 		v.checkRow(t, row.Key, to)
 	}
@@ -111,10 +111,10 @@ func (v *View) repairedTable(row engine.Row, to access) (*tableInfo, *route) {
 
 func findRow(view *View, at engine.Row) engine.Row {
 	t, retired := view.repairedTable(at, toRead)
-	l, found := view.lineageOf(t), at
+	c, found := view.chainOf(t), at
 	var via *route
-	if l != nil && retired == nil {
-		if r, oldKey := l.locate(view, at.Key, view.failedRehearsal()); r != nil {
+	if c != nil && retired == nil {
+		if r, oldKey := c.locate(view, at.Key, view.failedRehearsal()); r != nil {
 			via, found.Table, found.Key = r, r.from.name, oldKey
 		}
 	}
@@ -123,7 +123,7 @@ func findRow(view *View, at engine.Row) engine.Row {
 		return engine.Row{}
 	}
 	found.Stored, found.Expiry = append([]byte{}, stored...), view.expiry(found.Key)
-	if l != nil && retired == nil && !l.waits(view) {
+	if c != nil && retired == nil && !c.waits(view) {
 		_ = view.attempt(func() { // a row that cannot be converted stays as it is stored
 			if via == nil {
 				found.Stored = t.current(view, at.Key, stored)
@@ -184,14 +184,14 @@ func (t *tableInfo) readable(stored []byte) (typed *tableInfo, encoded []byte, p
 
 func convertRow(view *View, row engine.Row) engine.Row {
 	t, retired := view.service.storedTable(row.Table)
-	switch l := view.lineageOf(t); {
-	case l == nil, l.waits(view) && l.isOldForm(view, t, row.Stored):
+	switch c := view.chainOf(t); {
+	case c == nil, c.waits(view) && c.isOldForm(view, t, row.Stored):
 	case retired == nil:
 		row.Stored = t.current(view, row.Key, row.Stored)
 	default:
 		newKey, converted := retired.verified(view, row.Key, row.Stored)
 		if _, unmoved := view.get(row.Key); !unmoved { // otherwise the leader moves it, with its references
-			row.Table, row.Key, row.Stored = l.table.name, newKey, converted
+			row.Table, row.Key, row.Stored = c.table.name, newKey, converted
 		}
 	}
 	return row
@@ -205,11 +205,11 @@ func storeRow(tx *Tx, row engine.Row) error {
 		}
 	}
 	tx.repairs = true
-	switch l := tx.lineageOf(t); {
+	switch c := tx.chainOf(t); {
 	case row.Stored == nil:
 		tx.deleteRow(t, row.Key)
-	case l != nil && l.waits(&tx.View) && (retired != nil || t.isOlder(row.Stored)):
-		l.replaceFailed(tx, t, row)
+	case c != nil && c.waits(&tx.View) && (retired != nil || t.isOlder(row.Stored)):
+		c.replaceFailed(tx, t, row)
 	case retired != nil:
 		tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
 	default:

@@ -30,11 +30,11 @@ type Service struct {
 	sizeLimit  int // 0 for the default
 	// inDatabases returns the operations of the databases other than 0.
 	inDatabases func() map[operationKey]*Operation
-	// retired has the tables that are moved or dropped, by name. lineages has them too, with their targets and the
+	// retired has the tables that are moved or dropped, by name. chains has them too, with their targets and the
 	// tables from Migrate.
 	retired  map[string]*route
-	lineages map[string]*lineage
-	// migrates is true if there is a lineage, and dropsRows if a table has tableInfo.dropsRows.
+	chains map[string]*chain
+	// migrates is true if there is a chain, and dropsRows if a table has tableInfo.dropsRows.
 	migrates, dropsRows bool
 	// referrers has the tables whose keys or rows can contain a RowRef.
 	referrers []*tableInfo
@@ -55,7 +55,7 @@ type Part interface {
 func Define(name string, parts ...Part) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*tableInfo),
-		indexes: make(map[string]*indexInfo), retired: make(map[string]*route), lineages: make(map[string]*lineage),
+		indexes: make(map[string]*indexInfo), retired: make(map[string]*route), chains: make(map[string]*chain),
 		triggers: make(map[string]*trigger),
 	}
 	s.info.Shapes = sync.OnceValue(s.describeCalls)
@@ -81,7 +81,7 @@ func (s *Service) define(parts []Part) error {
 	if err := txnOperation(s).addTo(s); err != nil {
 		return err
 	}
-	if err := s.joinLineages(); err != nil {
+	if err := s.joinChains(); err != nil {
 		return err
 	}
 	isWatch := func(op Operation) bool { return op.watch != nil }

@@ -226,7 +226,7 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 			}
 		}
 		var err error
-		if retired == nil || retired.lineage.table != nil {
+		if retired == nil || retired.chain.table != nil {
 			line, err = t.appendExported(line[:0], view, retired, stateKey, stored, form)
 		} else if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
 			continue // a part of the table is deleted already
@@ -356,7 +356,7 @@ func importRow(tx *Tx, line []byte) error {
 		return errors.New("a line needs table, key and row")
 	case fields.Table == linksTable && key == nil && row == nil:
 		return importLink(tx, fields.StoredKey, fields.StoredRow)
-	case retired != nil && retired.lineage.table == nil && (key != nil || row != nil):
+	case retired != nil && retired.chain.table == nil && (key != nil || row != nil):
 		return engine.ErrNoRow
 	case t == nil, tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
 		return fmt.Errorf("there is no table %.64q in the service %s: if it was renamed, moved or dropped, use a release with that declaration", fields.Table, tx.service.name)
@@ -370,7 +370,7 @@ func importRow(tx *Tx, line []byte) error {
 	if retired != nil && stored != nil {
 		t, stateKey, stored = retired.imported(&tx.View, stateKey, stored)
 	}
-	if stored == nil && tx.lineageOf(t) != nil {
+	if stored == nil && tx.chainOf(t) != nil {
 		return engine.ErrNoRow
 	}
 	expiry, err := parseExpiry(fields.Expires)

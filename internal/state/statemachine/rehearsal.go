@@ -36,7 +36,7 @@ type Rehearsal struct {
 	stored   *storedRows
 }
 
-// NewRehearsal returns a rehearsal of the lineages of some tasks, and closes the previous rehearsal.
+// NewRehearsal returns a rehearsal of the chains of some tasks, and closes the previous rehearsal.
 func (m *Machine) NewRehearsal(tasks []schema.Task) *Rehearsal {
 	r := &Rehearsal{machine: m, Failure: schema.Failure{Release: schema.Digest(m.release)}}
 	r.stored = &storedRows{store: m.state(), tables: m.rehearsedTables(tasks), keys: make(map[string]struct{})}
@@ -64,7 +64,7 @@ func (m *Machine) rehearsedTables(tasks []schema.Task) map[string]bool {
 		if m.release.Destination(task.Table) == "" {
 			continue
 		}
-		names := m.release.Lineage(task.Table)
+		names := m.release.Chain(task.Table)
 		filled := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !schema.HasRows(view, name) })
 		for _, name := range names {
 			tables[name] = slices.Equal(filled, []string{name})

@@ -18,7 +18,7 @@ const storedRowsBytesMax = 16 << 20
 // storedRows collects the keys of the rows that merged entries store in the tables of a rehearsal.
 type storedRows struct {
 	store *storage.Store
-	// tables has the rehearsed tables. A table is true if it was the only one of its lineage with rows, so that a
+	// tables has the rehearsed tables. A table is true if it was the only one of its chain with rows, so that a
 	// row in it can be judged alone.
 	tables map[string]bool
 

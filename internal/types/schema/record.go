@@ -216,7 +216,7 @@ func follow(state index.Reader, recorded, release *shape.Schema) *shape.Schema {
 	maps.Copy(next.Tables, recorded.Tables)
 	for name, own := range release.Tables {
 		if own.MovedTo == "" {
-			followLineage(state, next, release, release.Lineage(name))
+			followChain(state, next, release, release.Chain(name))
 		}
 	}
 	maps.Copy(next.Indexes, release.Indexes)
@@ -237,9 +237,9 @@ func follow(state index.Reader, recorded, release *shape.Schema) *shape.Schema {
 	return next
 }
 
-// followLineage updates the records of a lineage, whose names go from the newest to the oldest. It leaves the tables
+// followChain updates the records of a chain, whose names go from the newest to the oldest. It leaves the tables
 // that the rows have yet to reach to Begin.
-func followLineage(state index.Reader, next, release *shape.Schema, names []string) {
+func followChain(state index.Reader, next, release *shape.Schema, names []string) {
 	inUse, fresh := false, true
 	for _, name := range names {
 		stored, known := next.Tables[name]

@@ -39,7 +39,7 @@ func Tasks(state index.Reader, recorded, release *shape.Schema) (tasks []Task) {
 	for name := range sorted(all) {
 		stored := recorded.Tables[name]
 		phase := phaseOf(stored)
-		if waits(stored, release.Tables[name]) || phase != "" && lineageWaits(recorded, release, name) {
+		if waits(stored, release.Tables[name]) || phase != "" && chainWaits(recorded, release, name) {
 			tasks = append(tasks, Task{Table: name, Phase: Waiting})
 		} else if phase != "" {
 			done, _ := progress(state, name)
@@ -57,10 +57,10 @@ func waits(stored, own shape.Table) bool {
 	return len(own.Older) > 0 && own.Version > stored.Version
 }
 
-// lineageWaits reports whether a migration in the lineage of a table has not begun. The others then pause, because the
+// chainWaits reports whether a migration in the chain of a table has not begun. The others then pause, because the
 // release writes rows only in their final form.
-func lineageWaits(recorded, release *shape.Schema, table string) bool {
-	return slices.ContainsFunc(release.Lineage(table), func(name string) bool { return waits(recorded.Tables[name], release.Tables[name]) })
+func chainWaits(recorded, release *shape.Schema, table string) bool {
+	return slices.ContainsFunc(release.Chain(table), func(name string) bool { return waits(recorded.Tables[name], release.Tables[name]) })
 }
 
 // phaseOf returns the phase of a recorded table, "" if no migration is under way.
@@ -93,7 +93,7 @@ func Begun(recorded, release *shape.Schema) *shape.Schema {
 	next := newSchema()
 	for name, own := range release.Tables {
 		stored, known := recorded.Tables[name]
-		if stored.Gone || !lineageWaits(recorded, release, name) {
+		if stored.Gone || !chainWaits(recorded, release, name) {
 			continue
 		}
 		if !known {

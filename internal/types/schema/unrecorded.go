@@ -34,7 +34,7 @@ func Decisive(state index.Reader, recorded, release *shape.Schema) map[string]bo
 	decisive := make(map[string]bool)
 	for name, stored := range recorded.Tables {
 		_, declared := release.Tables[name]
-		if !stored.Gone && (!declared && !isOmitted(state, name) || len(release.Lineage(name)) > 1) {
+		if !stored.Gone && (!declared && !isOmitted(state, name) || len(release.Chain(name)) > 1) {
 			worst.Filled = append(worst.Filled, name)
 			decisive[name] = HasRows(state, name)
 		}

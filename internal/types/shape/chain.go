@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A lineage is a table of a release together with the retired tables whose rows are moved to it, directly or through
+// A chain is a table of a release together with the retired tables whose rows are moved to it, directly or through
 // one another. Its rows are in one of these tables, or in several while they are being moved.
 
 // Path returns the tables through which a release moves the rows of a table, without that table. The path ends with ""
@@ -28,8 +28,8 @@ func (s *Schema) Destination(table string) string {
 	return table
 }
 
-// Lineage returns the tables of the lineage to which a table of a release belongs, from the newest name to the oldest.
-func (s *Schema) Lineage(table string) []string {
+// Chain returns the tables of the chain to which a table of a release belongs, from the newest name to the oldest.
+func (s *Schema) Chain(table string) []string {
 	for _, next := range s.Path(table) {
 		if next != "" {
 			table = next
@@ -107,7 +107,7 @@ const leasePrefix = "lease."
 // replacement returns an error if a table appears in the same release in which a table with rows disappears. That is
 // all that a skipped Rename or Move leaves to see.
 func (s *Schema) replacement(release *Schema, contents Contents, name string) error {
-	if release.Partial || strings.HasPrefix(name, leasePrefix) || slices.ContainsFunc(release.Lineage(name), func(table string) bool { return s.holds(contents, table) }) {
+	if release.Partial || strings.HasPrefix(name, leasePrefix) || slices.ContainsFunc(release.Chain(name), func(table string) bool { return s.holds(contents, table) }) {
 		return nil
 	}
 	for _, old := range contents.Filled {
