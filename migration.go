@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"runtime/debug"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -62,27 +60,6 @@ func keepsRow(err error) (bool, error) {
 	return err == nil, err
 }
 
-// conversion sets a slot of a new table or version from a slot of the old one, and reports whether the row is kept.
-type conversion func(from, into *slot) (keep bool, err error)
-
-// nextVersion returns the version of a table whose rows have another type. mayDrop is false if convert keeps every row.
-// It panics without a table or a conversion.
-func nextVersion(old *tableInfo, rowType reflect.Type, convert conversion, mayDrop bool) *tableInfo {
-	if old == nil || convert == nil {
-		panic("quorate: Migrate needs a table from quorate.NewTable and a function")
-	}
-	t := newTable(old.name, old.keyType, rowType)
-	t.version, t.previous, t.dropsRows = old.version+1, old, mayDrop || old.dropsRows
-	t.upgrade = func(view *View, rowKey, stored []byte) []byte {
-		defer old.explainPanic(view, rowKey)
-		if row := old.convert(view, rowKey, stored, t, convert); row != nil {
-			return t.takeRow(view, nil, row)
-		}
-		return nil
-	}
-	return t
-}
-
 // AtVersion sets the version of a table in its declaration, and returns the table. It replaces Migrate and the
 // old type once the migration has finished. A table without either has version 1.
 //
@@ -92,106 +69,99 @@ func (t Table[K, V]) AtVersion(version int) Table[K, V] {
 	return t
 }
 
-func (t *tableInfo) setVersion(version int) {
-	if version < 1 || t.version != 1 {
-		panic(fmt.Sprintf("quorate: table %q: AtVersion needs a positive number, and must directly follow NewTable", t.name))
+// Move declares that the rows of a table move to a new table with a different key. List it in Define instead of both
+// tables. The rows keep their expiry; rights and watches belong to the name of a table, and do not follow the rows.
+//
+// convert must depend only on its arguments, and must give each row a distinct key. oldKey maps a new key back
+// to the row's old key, or returns false if no old row can have that new key. With oldKey, calls that use
+// single rows continue while the leader moves the rows; ranges, indexes and watches of the new table wait. If
+// oldKey is nil, calls that use single rows wait too.
+//
+// Declarations compose: either table may come from Migrate, and a further Migrate, Move, Rename or Drop may continue
+// from the new table.
+//
+// A move begins under the same conditions as a migration: see Migrate. If its rehearsal fails for a row, from.Delete
+// deletes that row. The name of the old table cannot be used again.
+func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
+	var untyped conversion
+	if convert != nil {
+		untyped = func(from, into *slot) (bool, error) {
+			*into.Key.(*K), *into.Row.(*V) = convert(*from.Key.(*OldKey), *from.Row.(*Old))
+			return true, nil
+		}
 	}
-	t.version = version
+	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
 }
 
-// atVersion returns a version of the table, or nil if the release does not declare it.
-func (t *tableInfo) atVersion(version int) *tableInfo {
-	for t != nil && max(t.version, 1) != version {
-		t = t.previous
+// TryMove is like Move, for a function that can fail. ErrDropRow deletes the row. Any other error fails the rehearsal,
+// and each call that reads the row.
+func TryMove[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V, error), oldKey func(K) (OldKey, bool)) Part {
+	var untyped conversion
+	if convert != nil {
+		untyped = func(from, into *slot) (_ bool, err error) {
+			*into.Key.(*K), *into.Row.(*V), err = convert(*from.Key.(*OldKey), *from.Row.(*Old))
+			return keepsRow(err)
+		}
 	}
-	return t
+	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
 }
 
-// isOlder reports whether a stored row has yet to be converted.
-func (t *tableInfo) isOlder(stored []byte) bool {
-	version, _ := codec.SplitVersion(stored)
-	return version < t.version
+// Rename is like Move, for two Tables or two Counters with the same types. If the new table comes from Migrate, the
+// rows enter its first version that has their types, and are converted from there.
+func Rename(from, to Part) Part {
+	m := &move{from: tableOf(from), to: tableOf(to), renames: true}
+	if m.from == nil || m.to == nil {
+		return &move{err: errors.New("quorate.Rename needs two tables from quorate.NewTable or quorate.NewCounters")}
+	}
+	entry, certain := entryVersion(m.from, m.to)
+	if entry == nil {
+		return &move{err: fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, m.from.fits(m.to))}
+	}
+	if !certain {
+		m.unclear = fmt.Errorf("it is not clear which version of %q the rows of %q have: give the old table the types of version 1, pass that version to quorate.Rename and keep each quorate.Migrate from it, or use quorate.Move",
+			m.to.name, m.from.name)
+	}
+	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
+		if m.unclear != nil {
+			view.fail(Errorf(CodeFailed, "%v", m.unclear))
+		}
+		newKey := append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...)
+		stored = append(codec.AppendVersion(nil, entry.version), m.from.knownFields(view, rowKey, stored)...)
+		return newKey, m.to.current(view, newKey, stored)
+	}
+	m.oldKey = func(_ *View, newKey []byte) []byte {
+		return append([]byte(m.from.prefix), newKey[len(m.to.prefix):]...)
+	}
+	return m
 }
 
-// current returns a stored row as this version of the table stores it, or nil if a migration drops the row.
-func (t *tableInfo) current(view *View, rowKey, stored []byte) []byte {
-	version, _ := codec.SplitVersion(stored)
-	if version == t.version {
-		return stored
+// tableOf returns the table that a part is, or nil.
+func tableOf(part Part) *tableInfo {
+	if t, ok := part.(interface{ info() *tableInfo }); ok {
+		return t.info()
 	}
-	if version > t.version || t.previous == nil {
-		view.fault("%s has version %d, which this release cannot convert to its version %d", t.rowName(rowKey), version, t.version)
-	}
-	if stored = t.previous.current(view, rowKey, stored); stored == nil {
-		return nil
-	}
-	return t.upgrade(view, rowKey, stored)
-}
-
-// currentRow is current without the version.
-func (t *tableInfo) currentRow(view *View, rowKey, stored []byte) []byte {
-	_, row := codec.SplitVersion(t.current(view, rowKey, stored))
-	return row
-}
-
-// convert returns a slot of another table with what a conversion makes of a row, or nil if it drops the row.
-func (t *tableInfo) convert(view *View, rowKey, stored []byte, to *tableInfo, convert conversion) *slot {
-	from, into := t.decode(view, rowKey, stored), to.slot()
-	keep, err := convert(from, into)
-	if err != nil {
-		view.fail(Errorf(CodeFailed, "the migration of table %q failed for row %s: %.500s", t.name, t.keyText(rowKey), err.Error()))
-	}
-	from.release()
-	if !keep {
-		into.release()
-		return nil
-	}
-	return into
-}
-
-// explainPanic adds the row to the panic of a function that converts it.
-func (t *tableInfo) explainPanic(view *View, rowKey []byte) {
-	p := recover()
-	if _, failed := p.(failure); failed {
-		panic(p)
-	}
-	if p != nil {
-		message := fmt.Sprintf("the migration of table %q panicked", t.name)
-		view.fail(&Error{Code: CodePanicked, Message: message, cause: fmt.Errorf("%s for row %s: %v\n%s", message, t.keyText(rowKey), p, debug.Stack())})
-	}
-}
-
-// attempt returns the failure of a conversion, instead of ending the transaction or query. fn must not write.
-func (v *View) attempt(fn func()) (err error) {
-	before := v.err
-	defer func() { v.err = before }()
-	defer recoverFailure(&err)
-	fn()
 	return nil
 }
 
-// checkConverted fails if a row of the table is over a limit after its migration.
-func (t *tableInfo) checkConverted(view *View, oldKey, newKey, stored []byte) {
-	if len(stored) > RowBytesMax {
-		view.checkRowSize(fmt.Sprintf("%s has %d bytes after its migration,", t.rowName(oldKey), len(stored)), len(stored))
-	}
-	if len(newKey) > KeyBytesMax && engine.CountedKeyBytes(newKey) > KeyBytesMax {
-		view.fail(Errorf(CodeTooLarge, "%s has a key of %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(newKey), KeyBytesMax))
-	}
+// Formerly notes the earlier names of a table in its declaration, and returns the table. It replaces a Rename or Move that
+// has finished. The release is refused on data that still has a table with one of these names.
+//
+//	var orders = quorate.NewTable[int64, Order]("orders2").Formerly("orders")
+func (t Table[K, V]) Formerly(names ...string) Table[K, V] {
+	t.impl.addFormerNames(names)
+	return t
 }
 
-// rowName names a row in a message.
-func (t *tableInfo) rowName(rowKey []byte) string {
-	return fmt.Sprintf("row %s of table %q", t.keyText(rowKey), t.name)
+// Formerly is Table.Formerly for counters.
+func (c Counters[K]) Formerly(names ...string) Counters[K] {
+	return Counters[K]{c.Table.Formerly(names...)}
 }
 
-func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
-	value := reflect.New(keyType).Elem()
-	if _, ok := key.Read(value, stored); !ok {
-		return fmt.Sprintf("%.200q", stored)
+// Drop declares that the named table is deleted, with all its rows. List it in Define instead of the table.
+// The deletion begins under the same conditions as a migration: see Migrate. The name cannot be used again.
+func Drop(table string) Part {
+	if err := checkName(table); err != nil {
+		return &move{err: fmt.Errorf("quorate.Drop(%q): %w", table, err)}
 	}
-	if value.Kind() == reflect.String || value.Kind() == reflect.Slice {
-		return fmt.Sprintf("%.200q", value.Interface())
-	}
-	return fmt.Sprintf("%.200s", fmt.Sprintf("%+v", value.Interface()))
+	return &move{from: untypedTable(table)}
 }

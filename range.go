@@ -1,31 +1,11 @@
 package quorate
 
-import (
-	"bytes"
-	"reflect"
-
-	"github.com/quorate/quorate/internal/types/codec"
-)
-
 // Bound limits the keys that Table.Range and its variants yield. The zero Bound has no effect.
 type Bound[K any] struct {
 	kind   boundKind
 	key    K
 	fields int // of key that count, for boundFields
 }
-
-type boundKind uint8
-
-const (
-	unbounded boundKind = iota
-	boundFrom
-	boundAfter
-	boundBefore
-	boundUpTo
-	boundPrefix
-	boundFields
-	boundEqual
-)
 
 // From limits a range to keys greater than or equal to key.
 func From[K any](key K) Bound[K] { return Bound[K]{kind: boundFrom, key: key} }
@@ -48,82 +28,4 @@ func Prefix[K ~string | ~[]byte](prefix K) Bound[K] { return Bound[K]{kind: boun
 // PrefixFields limits a range to keys whose first n fields match key.
 func PrefixFields[K any](key K, n int) Bound[K] {
 	return Bound[K]{kind: boundFields, key: key, fields: n}
-}
-
-// bound is a Bound without its type parameter.
-type bound struct {
-	kind   boundKind
-	key    any // points to the key
-	fields int
-}
-
-// encode returns the key of the bound after a prefix. It fails if PrefixFields was called with a number of fields that
-// is not a prefix of the key of the named table or index.
-func (b bound) encode(view *View, name, prefix string, key codec.Key) []byte {
-	switch {
-	case b.kind != boundFields:
-	case b.fields > 0 && b.fields < len(key):
-		key = key[:b.fields]
-	case len(key) == 1:
-		view.fault("PrefixFields(key, %d) for table %s, whose key is not a struct: use From, UpTo or Prefix", b.fields, name)
-	default:
-		view.fault("PrefixFields(key, %d) for table %s, whose key has %d fields: use 1 to %d, or Get for a whole key",
-			b.fields, name, len(key), len(key)-1)
-	}
-	const keyBytesUsual = 32
-	return key.Append(append(make([]byte, 0, len(prefix)+keyBytesUsual), prefix...), reflect.ValueOf(b.key).Elem())
-}
-
-// keyRange is the keys of the state from start up to, but not including, end.
-type keyRange struct{ start, end []byte }
-
-// prefixRange returns the range of keys that begin with prefix.
-func prefixRange(prefix string) keyRange { return keyRange{[]byte(prefix), prefixEnd([]byte(prefix))} }
-
-// intersect limits the range by a bound with an encoded key.
-func (s *keyRange) intersect(kind boundKind, key []byte) {
-	switch kind {
-	case boundFrom:
-		s.raiseStart(key)
-	case boundAfter:
-		s.raiseStart(successor(key))
-	case boundBefore:
-		s.lowerEnd(key)
-	case boundUpTo:
-		s.lowerEnd(successor(key))
-	case boundEqual:
-		s.raiseStart(key)
-		s.lowerEnd(successor(key))
-	case boundPrefix, boundFields:
-		s.raiseStart(key)
-		s.lowerEnd(prefixEnd(key))
-	}
-}
-
-func (s *keyRange) raiseStart(start []byte) {
-	if bytes.Compare(start, s.start) > 0 {
-		s.start = start
-	}
-}
-
-func (s *keyRange) lowerEnd(end []byte) {
-	if bytes.Compare(end, s.end) < 0 {
-		s.end = end
-	}
-}
-
-func (s *keyRange) empty() bool { return bytes.Compare(s.start, s.end) >= 0 }
-
-// successor returns the first key after key, which is key with a zero byte appended.
-func successor(key []byte) []byte { return append(key[:len(key):len(key)], 0) }
-
-// prefixEnd returns the first key after all keys that begin with prefix. At least one byte of
-// prefix is not 0xff.
-func prefixEnd(prefix []byte) []byte {
-	end := bytes.Clone(prefix)
-	for end[len(end)-1] == 0xff {
-		end = end[:len(end)-1]
-	}
-	end[len(end)-1]++
-	return end
 }

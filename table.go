@@ -1,18 +1,10 @@
 package quorate
 
 import (
-	"errors"
-	"fmt"
+	"bytes"
 	"iter"
 	"reflect"
-	"strings"
-	"sync"
 	"time"
-
-	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/types/codec"
-	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // Table is a set of rows of type V, sorted by keys of type K.
@@ -26,111 +18,11 @@ type Table[K, V any] struct {
 	impl *tableInfo
 }
 
-// tableInfo is a Table without type parameters. Its keys and rows come and go in a slot.
-type tableInfo struct {
-	name   string
-	prefix string // of all its keys in the state
-	json   jsonTable
-	// keyType and rowType are nil if only the name of the table is known.
-	keyType, rowType reflect.Type
-	key              codec.Key
-	row              codec.Row
-	slots            sync.Pool // of *slot
-	recordKey        []byte    // of its recorded shape
-	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
-	// returns what this version stores for a row of that one, or nil to drop the row.
-	version  int
-	previous *tableInfo
-	upgrade  func(view *View, rowKey, stored []byte) []byte
-	// dropsRows is true if this version or an earlier one comes from TryMigrate.
-	dropsRows bool
-	formerly  []string
-	// counters is true for the table of NewCounters.
-	counters bool
-	// database is the number of the table in databases; 0 for database 0 and for ordinary tables. If it is not 0, a table of the
-	// program with the same name replaces this table.
-	database  int
-	databases engine.Databases
-	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
-	indirectBytes func(*View, acl.Ranges) int64
-	// indexes is all that NewIndex has made of the table.
-	indexes []*indexInfo
-}
-
-// All tables share one ordered space of keys. Each key begins with the name of its table and a zero
-// byte. No name contains a zero byte, so tables cannot overlap.
-//
-//	name  00  key       6e 65 78 74 00 76 69 73 61    row "visa" of "next"
-
-// tableNameMax bounds the name of a table, which is part of each of its keys.
-const tableNameMax = 64
-
-const _ = uint(KeyBytesMax/2 - tableNameMax - 1) // at least half of a key remains for the user
-
-// checkName returns why a table or an index cannot have a name, or nil.
-func checkName(name string) error {
-	switch {
-	case name == "" || len(name) > tableNameMax:
-		return fmt.Errorf("a name must have 1 to %d bytes", tableNameMax)
-	case strings.Contains(name, "\x00"):
-		return errors.New("a name cannot contain a zero byte")
-	}
-	return nil
-}
-
-// untypedTable returns a table whose rows keep their stored bytes, or nil if no table can have the name.
-func untypedTable(name string) *tableInfo {
-	if checkName(name) != nil {
-		return nil
-	}
-	return &tableInfo{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: storedTable{}}
-}
-
-// newTable returns a table, with the plans by which its types are encoded. It panics if a type is not supported.
-func newTable(name string, keyType, rowType reflect.Type) *tableInfo {
-	check := func(what string, err error) {
-		if err != nil {
-			panic(fmt.Sprintf("quorate: table %q: %s%v", name, what, err))
-		}
-	}
-	check("", checkName(name))
-	key, err := codec.KeyOf(keyType)
-	check("key: ", err)
-	row, err := codec.RowOf(rowType)
-	check("row: ", err)
-
-	t := untypedTable(name)
-	t.keyType, t.rowType, t.key, t.row = keyType, rowType, key, row
-	t.json = &typedTable{keyType, rowType, key, row}
-	t.slots.New = func() any { return newSlot(&t.slots, keyType, rowType) }
-	addToCatalog(t)
-	return t
-}
-
-func (t *tableInfo) addTo(s *Service) error {
-	if t == nil {
-		return errors.New(zeroTable)
-	}
-	switch other := s.tables[t.name]; {
-	case other == nil || other == t || other.database != 0:
-	case t.database != 0:
-		return nil
-	default:
-		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both", t.name)
-	}
-	s.tables[t.name] = t
-	markListed(t)
-	return nil
-}
-
 // NewTable returns the table with the given name of 1 to 64 bytes. List it in Define. NewTable
 // panics if a type is not supported; the message says what to write instead.
 func NewTable[K, V any](name string) Table[K, V] {
 	return Table[K, V]{impl: newTable(name, reflect.TypeFor[K](), reflect.TypeFor[V]())}
 }
-
-// zeroTable is the error for the zero Table.
-const zeroTable = "a table is the zero Table: create it with quorate.NewTable"
 
 func (t Table[K, V]) addTo(s *Service) error { return t.impl.addTo(s) }
 
@@ -193,4 +85,63 @@ func (t Table[K, V]) Backward(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
 // Keys yields the keys of Range without decoding the rows.
 func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
 	return typedKeys[K](t.impl.scanKeys(from.view(), untypedBounds(bounds)))
+}
+
+// Counters is a table of integers. A counter that does not exist is 0.
+type Counters[K any] struct{ Table[K, int64] }
+
+// NewCounters returns the counters with the given name. See NewTable.
+func NewCounters[K any](name string) Counters[K] {
+	t := NewTable[K, int64](name)
+	t.impl.counters = true
+	return Counters[K]{t}
+}
+
+// Add adds n to a counter and returns the sum. It keeps the expiry of the counter. An overflow ends
+// the transaction with CodeOverflow.
+func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
+	return c.impl.add(tx, withKey(c.impl, key), n)
+}
+
+// RowRef refers to a row of any table. It can be stored in keys and rows, so that code which does not know the
+// table can delete the row later.
+//
+// A reference follows a Rename of its table, even after the declaration is removed. It follows a Move if, when the row
+// is moved, the row exists and the reference is stored as a RowRef in a listed table. The bytes of a stored reference
+// never change, so use Aliases to compare references or to look one up.
+type RowRef []byte
+
+// Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
+// the row.
+func (t Table[K, V]) Ref(tx *Tx, key K) RowRef { return t.impl.ref(tx, withKey(t.impl, key)) }
+
+// Delete deletes the row if it exists, as Table.Delete does.
+func (r RowRef) Delete(tx *Tx) {
+	defer tx.leave()
+	if !tx.enter() {
+		return
+	}
+	name, key, _ := bytes.Cut(r.resolve(&tx.View), []byte{0})
+	table := tx.service.table(string(name))
+	listed := table // whose rights apply
+	if retired := tx.service.retired[string(name)]; retired != nil {
+		table, listed = retired.from, retired.chain.table
+	}
+	if listed != nil {
+		tx.checkRow(listed, append([]byte(listed.prefix), key...), toWrite)
+	}
+	if table != nil {
+		tx.deleteRow(table, append([]byte(table.prefix), key...))
+	}
+}
+
+// Aliases returns the references that mean the same row: first the current one, and then those from before each
+// Rename or Move.
+func (r RowRef) Aliases(from Reader) []RowRef {
+	view := from.view()
+	defer view.leave()
+	if !view.enter() {
+		return nil
+	}
+	return r.aliases(view)
 }

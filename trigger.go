@@ -1,11 +1,6 @@
 package quorate
 
-import (
-	"errors"
-	"fmt"
-	"maps"
-	"slices"
-)
+import "github.com/quorate/quorate/internal/engine"
 
 // Trigger returns a part of a service whose function the leader runs as a transaction, without a caller: once when it
 // becomes leader, and again whenever a row or range that the last run read changes, even if that run made the change. To
@@ -20,30 +15,18 @@ import (
 // immediately. Until a run succeeds, the status, the metrics and the leader's log report the failure.
 func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: name, fn: fn} }
 
-type trigger struct {
-	name   string
-	fn     func(*Tx) error
-	upkeep bool // see bridge.Upkeep
-}
-
-func (t *trigger) addTo(s *Service) error {
-	if t.name == "" || t.fn == nil {
-		return errors.New("quorate.Trigger needs a name and a function")
+// OnRestore returns a part of a service whose function runs as a transaction when a restore or a recovery begins a new
+// cluster, before that serves any call. Its Tx.Revision is above every revision of the earlier clusters. So a service with
+// numbers of its own can skip those that a lost write may have given out.
+//
+// The function has full rights and the limits of a command. Several functions run in the order of Define. They may run more
+// than once for one restore. Tx.Now is the time of the last write before it. An error fails the restore, or the start of the node.
+// No migration has run yet, so a function cannot use a table that this release would have to migrate first: restore with the
+// earlier release then.
+func OnRestore(name string, fn func(tx *Tx) error) Part {
+	if name == "" || fn == nil {
+		panic("quorate.OnRestore needs a name and a function")
 	}
-	if other := s.triggers[t.name]; other != nil && other != t {
-		return fmt.Errorf("two triggers are called %q: rename one", t.name)
-	}
-	s.triggers[t.name] = t
-	return nil
-}
-
-// triggerCalls implements the hook Triggers.
-func triggerCalls(s *Service) (calls []Call) {
-	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
-		op := functionOperation(s, s.triggers[name].fn)
-		op.name = "trigger " + name
-		op.upkeep = s.triggers[name].upkeep
-		calls = append(calls, Call{Name: op.name, op: op})
-	}
-	return calls
+	name = "on restore " + name
+	return &extension{engine.Extension{Name: name, Value: restoreFunc{name, fn}}}
 }

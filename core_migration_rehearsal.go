@@ -3,8 +3,10 @@ package quorate
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
@@ -94,4 +96,15 @@ func rehearsalStep(s *Service, fn func(*View)) Call {
 		return Value{}, nil
 	}
 	return Call{Name: rehearsalName, op: &Operation{name: rehearsalName, service: s, read: read, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}}
+}
+
+func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
+	value := reflect.New(keyType).Elem()
+	if _, ok := key.Read(value, stored); !ok {
+		return fmt.Sprintf("%.200q", stored)
+	}
+	if value.Kind() == reflect.String || value.Kind() == reflect.Slice {
+		return fmt.Sprintf("%.200q", value.Interface())
+	}
+	return fmt.Sprintf("%.200s", fmt.Sprintf("%+v", value.Interface()))
 }

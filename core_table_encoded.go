@@ -21,8 +21,7 @@ type tableHooks struct {
 // hooksOf implements the hook TableOf.
 func hooksOf(part Part) engineTable { return part.(interface{ hooks() engineTable }).hooks() }
 
-func (t Table[K, V]) hooks() engineTable { return tableHooks{table: t.impl} }
-func (o Operation) hooks() engineTable   { return tableHooks{table: o.watch.table} }
+func (o Operation) hooks() engineTable { return tableHooks{table: o.watch.table} }
 
 func (h tableHooks) Filtered(show func(key any) bool) engineTable {
 	return tableHooks{h.table, show}

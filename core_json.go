@@ -2,7 +2,6 @@ package quorate
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -11,14 +10,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
-	"github.com/quorate/quorate/internal/types/schema"
 	"github.com/quorate/quorate/values"
 )
 
@@ -199,127 +196,25 @@ func appendExact(dst []byte, name string, value any, readable bool, stored []byt
 	return fmt.Appendf(dst, ",%q:%q", "stored_"+name, base64.StdEncoding.EncodeToString(stored))
 }
 
-// exportRows calls write with a line of JSON for each row of the state, in the order of the tables and their keys.
-func exportRows(view *View, write func(line []byte) error) error {
-	if err := exportRange(view, prefixRange(rawTable.prefix), write); err != nil {
-		return err
-	}
-	if err := exportRange(view, keyRange{[]byte{1}, bytes.Repeat([]byte{0xff}, tableNameMax+1)}, write); err != nil {
-		return err
-	}
-	return exportLinks(view, write)
+// storedTable is the jsonTable of rows whose types are not known.
+type storedTable struct{}
+
+var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
+
+func (storedTable) appendKey(dst, key []byte, _ purpose) []byte {
+	return fmt.Appendf(dst, `,"stored_key":%q`, base64.StdEncoding.EncodeToString(key))
 }
 
-func exportRange(view *View, within keyRange, write func(line []byte) error) error {
-	var line []byte
-	t := rawTable
-	var retired *route // of t
-	form := forExport
-	if view.at.Level <= level.First {
-		form = forFirstLevel
-	}
-	for stateKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
-		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
-			name, _, _ := strings.Cut(string(stateKey), "\x00")
-			if t, retired = view.service.storedTable(name); t == nil {
-				return Errorf(CodeInternal, "the key %.64q belongs to no table", stateKey)
-			}
-		}
-		var err error
-		if retired == nil || retired.chain.table != nil {
-			line, err = t.appendExported(line[:0], view, retired, stateKey, stored, form)
-		} else if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
-			continue // a part of the table is deleted already
-		} else {
-			line, err = untypedTable(t.name).appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
-		}
-		if err != nil {
-			return err
-		}
-		if len(line) == 0 { // the row is dropped
-			continue
-		}
-		if err := write(append(line, '\n')); err != nil {
-			return err
-		}
-	}
-	return nil
+func (storedTable) appendLine(dst, key, stored []byte, _ purpose) []byte {
+	encode := base64.StdEncoding.EncodeToString
+	return fmt.Appendf(dst, `,"stored_key":%q,"stored_row":%q`, encode(key), encode(stored))
 }
 
-// appendExported appends a row as it will be after all migrations. A row that they fail on keeps its table and its version,
-// so that it can be corrected, and does not withhold the other rows of a backup.
-func (t *tableInfo) appendExported(dst []byte, view *View, retired *route, stateKey, stored []byte, p purpose) (line []byte, err error) {
-	expiry := view.expiry(stateKey)
-	failed := view.attempt(func() {
-		if retired == nil {
-			line, err = t.appendRow(dst, view, stateKey, stored, expiry, p)
-		} else {
-			line, err = retired.appendMoved(dst, view, stateKey, stored, p)
-		}
-	})
-	if failed == nil || t.rowType == nil {
-		return line, cmp.Or(failed, err)
-	}
-	t, stored, _ = t.readable(stored)
-	return t.appendRow(dst, view, stateKey, stored, expiry, p)
-}
+func (storedTable) keyFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
 
-// storedTable returns the table that converts the rows under a name, and the declaration that retires it, if any.
-// The rows of a table that the service does not have keep their stored bytes. It returns nil for an invalid name.
-func (s *Service) storedTable(name string) (*tableInfo, *route) {
-	if m := s.retired[name]; m != nil {
-		return m.from, m
-	}
-	if t := s.table(name); t != nil {
-		return t, nil
-	}
-	return untypedTable(name), nil
-}
+func (storedTable) rowFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
 
-// appendRow appends a row of the table as a JSON object.
-func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte, expires time.Time, p purpose) ([]byte, error) {
-	dst, err := values.Bytes(t.name).AppendJSON(append(dst, `{"table":`...))
-	if err != nil {
-		return nil, err
-	}
-	if t.version > 1 {
-		dst = fmt.Appendf(dst, `,"version":%d`, t.version)
-		stored = t.currentRow(view, stateKey, stored)
-	}
-	dst = t.json.appendLine(dst, stateKey[len(t.prefix):], stored, p)
-	if !expires.IsZero() {
-		dst = fmt.Appendf(dst, `,"expires":%q`, expires.Format(time.RFC3339Nano))
-	}
-	return append(dst, '}'), nil
-}
-
-// tableRows yields the stored key and the JSON of each row of a table that the user may read, from a stored key on.
-func tableRows(view *View, name string, from []byte, yield func(key, line []byte) bool) error {
-	t := view.service.table(name)
-	if !view.service.hasTable(name) || t.indirectBytes != nil { // the rows of an indirect table are parts of others, and have no rights
-		return Errorf(CodeNotFound, "there is no table %.64q", name)
-	}
-	within := prefixRange(t.prefix)
-	within.start = append([]byte(t.prefix), from...)
-	for stateKey, stored := range view.unexpired(view.scan(t, within, false)) {
-		line, err := t.appendRow(nil, view, stateKey, stored, view.expiry(stateKey), forDisplay)
-		if err != nil || !yield(stateKey[len(t.prefix):], line) {
-			return err
-		}
-	}
-	return nil
-}
-
-// tableNames returns the tables for tableRows.
-func tableNames(s *Service) []string {
-	names := []string{}
-	for _, name := range s.tableNames() {
-		if s.table(name).indirectBytes == nil {
-			names = append(names, name)
-		}
-	}
-	return names
-}
+func (storedTable) check(_, _ []byte, _ int) error { return nil }
 
 // splitLine returns the fields of a line. key and row are nil if the line does not have them as JSON.
 func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err error) {
@@ -344,54 +239,6 @@ func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err er
 	return fields, key, row, err
 }
 
-// importRow stores the row in a line of exportRows. It returns engine.ErrExpired instead if the row has expired.
-func importRow(tx *Tx, line []byte) error {
-	fields, key, row, err := splitLine(line)
-	if err != nil {
-		return err
-	}
-	t, retired := tx.service.storedTable(fields.Table)
-	switch {
-	case fields.Table == "", (key == nil) == (fields.StoredKey == nil), (row == nil) == (fields.StoredRow == nil):
-		return errors.New("a line needs table, key and row")
-	case fields.Table == linksTable && key == nil && row == nil:
-		return importLink(tx, fields.StoredKey, fields.StoredRow)
-	case retired != nil && retired.chain.table == nil && (key != nil || row != nil):
-		return engine.ErrNoRow
-	case t == nil, tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
-		return fmt.Errorf("there is no table %.64q in the service %s: if it was renamed, moved or dropped, use a release with that declaration", fields.Table, tx.service.name)
-	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
-		return errors.New("a raw key must not be empty")
-	}
-	stateKey, stored, err := t.parseRow(&tx.View, &fields, key, row)
-	if err != nil {
-		return fmt.Errorf("table %s: %w", t.name, err)
-	}
-	if retired != nil && stored != nil {
-		t, stateKey, stored = retired.imported(&tx.View, stateKey, stored)
-	}
-	if stored == nil && tx.chainOf(t) != nil {
-		return engine.ErrNoRow
-	}
-	expiry, err := parseExpiry(fields.Expires)
-	if err != nil {
-		return fmt.Errorf(`field "expires" %w`, err)
-	}
-	if _, found := tx.get(stateKey); found {
-		return fmt.Errorf("table %s has a row with this key already", t.name)
-	}
-	if !expiry.IsZero() && !expiry.After(tx.Now()) {
-		return engine.ErrExpired
-	}
-	var old *indexedRow
-	if retired == nil || t != retired.from {
-		old = tx.beforeWrite(t, stateKey)
-	}
-	tx.setWithExpiry(stateKey, stored, expiry)
-	tx.afterWrite(old)
-	return nil
-}
-
 // parseExpiry returns the time in the field "expires", or the zero time if there is none.
 func parseExpiry(raw json.RawMessage) (time.Time, error) {
 	if raw == nil || string(raw) == "null" {
@@ -412,46 +259,4 @@ func parseExpiry(raw json.RawMessage) (time.Time, error) {
 		return expiry, fmt.Errorf("is %.40q, which looks like seconds since 1970 that were mistaken for milliseconds", text)
 	}
 	return expiry, nil
-}
-
-// parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.
-// stored is nil if a migration drops the row.
-func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
-	stateKey, stored, err = t.decodeRow(view.service, fields, key, row)
-	if err == nil && t.version > 1 {
-		stored = t.current(view, stateKey, stored)
-		t.checkConverted(view, stateKey, stateKey, stored)
-	}
-	return stateKey, stored, err
-}
-
-// decodeRow is parseRow, but the row keeps the version of its line.
-func (t *tableInfo) decodeRow(s *Service, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
-	if fields.Version == 0 && t.rowType != nil { // a release without the table exports the version as a part of the row
-		fields.Version, fields.StoredRow = codec.SplitVersion(fields.StoredRow)
-	}
-	version := cmp.Or(fields.Version, 1)
-	typed := t.atVersion(version)
-	if typed == nil {
-		return nil, nil, fmt.Errorf(`the row has version %d, which this release cannot convert: a row in its current form needs "version":%d`, version, t.version)
-	}
-	storedKey, stored := fields.StoredKey, fields.StoredRow
-	if key != nil {
-		if storedKey, err = typed.json.keyFromJSON(key, fields.OwnJSON); err != nil {
-			return nil, nil, err
-		}
-	}
-	if row != nil {
-		if stored, err = typed.json.rowFromJSON(row, fields.OwnJSON); err != nil {
-			return nil, nil, err
-		}
-	}
-	if err := typed.json.check(storedKey, stored, s.SizeLimit()); err != nil {
-		return nil, nil, err
-	}
-	stateKey = append([]byte(t.prefix), storedKey...)
-	if t.version > 1 {
-		stored = append(codec.AppendVersion(nil, version), stored...)
-	}
-	return stateKey, stored, nil
 }

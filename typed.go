@@ -1,6 +1,10 @@
 package quorate
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/quorate/quorate/values"
+)
 
 // Go compiles a generic function in each package that uses it, once for each type. So the typed methods only move keys and
 // rows into and out of slots, with the functions in this file. Inlining would copy those into each method again.
@@ -102,4 +106,24 @@ func typedChanges[K, V any](feed changeFeed) iter.Seq2[Changes[K, V], error] {
 			return yield(changes, err)
 		})
 	}
+}
+
+// resultOf converts what Apply or Read has returned.
+func resultOf[R any](view *View, result R, err error) (Value, error) {
+	if err != nil {
+		return Value{}, view.failure(err)
+	}
+	return valueFrom(result)
+}
+
+// valueFrom is values.Of for a result whose type is known. It does not convert common results to an
+// interface, which would allocate them.
+func valueFrom[R any](result R) (Value, error) {
+	if value, ok := commonValue(&result); ok {
+		return value, nil
+	}
+	if txn, ok := any(&result).(*TxnResult); ok {
+		return txn.value(), nil
+	}
+	return values.Of(result)
 }

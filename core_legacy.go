@@ -1,8 +1,8 @@
 package quorate
 
 import (
+	"iter"
 	"slices"
-	"time"
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
@@ -33,14 +33,6 @@ func (v *View) rawKey(key []byte, to access) []byte {
 		v.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
 	}
 	return append(append(v.alloc(len(engine.RawPrefix)+len(key)), engine.RawPrefix...), key...)
-}
-
-// nonzero returns end, or another time that has passed in place of the zero time.
-func nonzero(end time.Time) time.Time {
-	if end.IsZero() {
-		return end.Add(1)
-	}
-	return end
 }
 
 // replay is the position of a call in a log of release v0.1.0.
@@ -143,79 +135,27 @@ func withOutcome(err error) error {
 	return &filled
 }
 
-// txnCall returns the call of a Txn.
-func (s *Service) txnCall(t Txn, options []Option) (Call, error) {
-	list, err := t.resolve(s).Encode()
-	if err != nil {
-		return Call{}, argsError(err)
-	}
-	call, err := s.newCall(s.byName[args.TxnName], list, options)
-	if err == nil && call.raw.Refusal == nil {
-		return call, nil
-	}
-	parts := slices.Concat(t.Then, t.Else)
-	for _, c := range t.If {
-		parts = append(parts, c.Call)
-	}
-	if i := slices.IndexFunc(parts, func(c Call) bool { return c.raw.Guessed }); i >= 0 {
-		call.raw.Guessed = true
-		return refuse(call, parts[i].raw.Refusal)
-	}
-	return call, err
-}
-
-// resolve returns the transaction with the names that its operations have in a service, which may be nil.
-func (t Txn) resolve(s *Service) args.Txn {
-	txn := args.Txn{Each: t.Each}
-	for _, c := range t.If {
-		txn.If = append(txn.If, args.Condition{Call: s.nested(c.Call), Equals: c.Equals, Fails: string(c.Fails)})
-	}
-	for _, call := range t.Then {
-		txn.Then = append(txn.Then, s.nested(call))
-	}
-	for _, call := range t.Else {
-		txn.Else = append(txn.Else, s.nested(call))
-	}
-	return txn
-}
-
-// calls returns all calls of the transaction.
-func (t Txn) calls() (all []Call) {
-	for _, c := range t.If {
-		all = append(all, c.Call)
-	}
-	return slices.Concat(all, t.Then, t.Else)
-}
-
-func newTxnResult(from args.TxnResult) TxnResult {
-	r := TxnResult{Held: from.Held, Results: make([]TxnReply, len(from.Results))}
-	for i, reply := range from.Results {
-		if reply.Code == "" {
-			r.Results[i].Value = reply.Value
-		} else {
-			r.Results[i].Err = &Error{Code: Code(reply.Code), Message: reply.Message, Value: reply.Value}
-		}
-	}
-	return r
-}
-
-// value returns the result as the operation TXN does.
-func (r *TxnResult) value() Value {
-	result := args.TxnResult{Held: r.Held, Results: make([]args.TxnReply, len(r.Results))}
-	for i, reply := range r.Results {
-		if reply.Err == nil {
-			result.Results[i].Value = reply.Value
-		} else {
-			e := replyError(reply.Err)
-			result.Results[i] = args.TxnReply{Code: string(e.Code), Message: e.Message, Value: e.Value}
-		}
-	}
-	return result.Value()
-}
-
 // noteReplayed tells the state of a replay that a table is used.
 func (v *View) noteReplayed(t *tableInfo) {
 	if state, ok := v.state.(engine.ReplayState); ok {
 		state.Opened(t.name, t.counters)
+	}
+}
+
+func (v *View) scanRaw(start, end []byte) iter.Seq2[[]byte, []byte] {
+	within := prefixRange(rawTable.prefix)
+	within.raiseStart(v.rawKey(start, toRead))
+	if end != nil {
+		within.lowerEnd(v.rawKey(end, toRead))
+	}
+	return func(yield func([]byte, []byte) bool) {
+		if within.empty() {
+			return
+		}
+		for key, value := range v.unexpired(v.state.Scan(within.start, within.end)) {
+			if !yield(key[len(rawTable.prefix):], value) {
+				return
+			}
+		}
 	}
 }

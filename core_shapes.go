@@ -1,11 +1,13 @@
 package quorate
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
@@ -85,4 +87,27 @@ func (s *Service) checkShapes(call *Call) error {
 		return Errorf(CodeInvalid, "%v", err)
 	}
 	return nil
+}
+
+// hiddenFields implements the hook HiddenFields.
+func hiddenFields(s *Service) (warnings []string) {
+	add := func(t reflect.Type, format, name string) {
+		if t == nil || t == txnResultType {
+			return
+		}
+		for _, path := range gotype.LostFields(t) {
+			warnings = append(warnings, fmt.Sprintf("The field %s of "+format+" is tagged `json:\"-\"`, so its value is lost: "+
+				"add the tag `quorate:\"store\"` and make it the last field to keep the value, or `quorate:\"-\"` if that is intended.", path, name))
+		}
+	}
+	for _, name := range s.tableNames() {
+		add(s.table(name).rowType, "the rows of table %q", name)
+	}
+	for _, op := range s.Operations() {
+		if op.name != args.TxnName {
+			add(op.kind, "the arguments of operation %s", op.name)
+			add(op.result, "the result of operation %s", op.name)
+		}
+	}
+	return warnings
 }

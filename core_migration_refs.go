@@ -8,18 +8,6 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// RowRef refers to a row of any table. It can be stored in keys and rows, so that code which does not know the
-// table can delete the row later.
-//
-// A reference follows a Rename of its table, even after the declaration is removed. It follows a Move if, when the row
-// is moved, the row exists and the reference is stored as a RowRef in a listed table. The bytes of a stored reference
-// never change, so use Aliases to compare references or to look one up.
-type RowRef []byte
-
-// Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
-// the row.
-func (t Table[K, V]) Ref(tx *Tx, key K) RowRef { return t.impl.ref(tx, withKey(t.impl, key)) }
-
 // ref returns the reference to the row under the key in a slot.
 func (t *tableInfo) ref(tx *Tx, s *slot) []byte {
 	defer tx.leave()
@@ -47,39 +35,8 @@ func (c *chain) reference(tx *Tx, rowKey []byte) []byte {
 	return oldKey
 }
 
-// Delete deletes the row if it exists, as Table.Delete does.
-func (r RowRef) Delete(tx *Tx) {
-	defer tx.leave()
-	if !tx.enter() {
-		return
-	}
-	name, key, _ := bytes.Cut(r.resolve(&tx.View), []byte{0})
-	table := tx.service.table(string(name))
-	listed := table // whose rights apply
-	if retired := tx.service.retired[string(name)]; retired != nil {
-		table, listed = retired.from, retired.chain.table
-	}
-	if listed != nil {
-		tx.checkRow(listed, append([]byte(listed.prefix), key...), toWrite)
-	}
-	if table != nil {
-		tx.deleteRow(table, append([]byte(table.prefix), key...))
-	}
-}
-
 // aliasesMax bounds the names that a reference follows. Only edited exports can have links that form a cycle.
 const aliasesMax = 256
-
-// Aliases returns the references that mean the same row: first the current one, and then those from before each
-// Rename or Move.
-func (r RowRef) Aliases(from Reader) []RowRef {
-	view := from.view()
-	defer view.leave()
-	if !view.enter() {
-		return nil
-	}
-	return r.aliases(view)
-}
 
 func (r RowRef) aliases(view *View) []RowRef {
 	aliases := []RowRef{r.resolve(view)}

@@ -1,10 +1,21 @@
 package quorate
 
 import (
-	"fmt"
+	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/engine"
+)
+
+// Limits of one call. SizeLimit raises ArgsBytesMax and RowBytesMax.
+const (
+	TxTimeMax      = time.Second          // running time, during which other commands wait
+	TxBytesMax     = 16 << 20             // all keys and rows written
+	ArgsBytesMax   = 1 << 20              // all arguments
+	CallIDBytesMax = 96                   // the CallID
+	KeyBytesMax    = 4 << 10              // one key
+	RowBytesMax    = ArgsBytesMax + 1<<10 // one row: the largest argument and some fields
+	WaitMax        = 20 * time.Minute     // the option Wait; a call may be retried for 30 minutes in total
 )
 
 // SizeLimitMax is the highest argument of SizeLimit.
@@ -20,44 +31,10 @@ var _ = [...][0]int{[SizeLimitMax - engine.SizeLimitMax]int{}, [ArgsBytesMax - l
 // then finish the upgrade. If a later release lowers the limit, it can still read and delete the larger rows, but not migrate them.
 func SizeLimit(bytes int) Part { return sizeLimit(bytes) }
 
-type sizeLimit int
-
-func (l sizeLimit) addTo(s *Service) error {
-	if l < ArgsBytesMax || l > SizeLimitMax {
-		return fmt.Errorf("quorate.SizeLimit(%d): the limit must be from %d (1 MiB) to %d (8 MiB)", l, ArgsBytesMax, SizeLimitMax)
-	}
-	s.sizeLimit = max(s.sizeLimit, int(l))
-	return nil
-}
-
 // SizeLimit returns the limit on the arguments of a call: ArgsBytesMax, unless a part has raised it.
 func (s *Service) SizeLimit() int {
 	if s == nil {
 		return ArgsBytesMax
 	}
 	return max(s.sizeLimit, ArgsBytesMax)
-}
-
-// checkSize implements the hook CheckSize.
-func checkSize(size, limit int, advice string) error {
-	if size > limit {
-		return Errorf(CodeTooLarge, "arguments of %d bytes are over the limit of %d%s", size, limit, advice)
-	}
-	return nil
-}
-
-// leaveSizeToNode implements the hook LeaveSizeToNode.
-func (s *Service) leaveSizeToNode(call *Call, refusal error) error {
-	if call.raw.ArgsBytes() > s.SizeLimit() && !call.raw.Guessed {
-		call.raw.Refusal = nil
-		return nil
-	}
-	return refusal
-}
-
-// checkRowSize ends the transaction if a row is over the limit. what begins the message.
-func (v *View) checkRowSize(what string, size int) {
-	if limit, advice := v.at.RowLimit(v.service.SizeLimit()); size > limit {
-		v.fail(Errorf(CodeTooLarge, "%s over the limit of %d%s", what, limit, advice))
-	}
 }

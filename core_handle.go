@@ -2,9 +2,6 @@ package quorate
 
 import (
 	"cmp"
-	"fmt"
-	"runtime"
-	"runtime/debug"
 
 	"github.com/quorate/quorate/internal/engine"
 )
@@ -105,25 +102,6 @@ func (v *View) endSpan() {
 	v.unlock(recover())
 }
 
-// isolate implements the hook Isolate.
-func (t *Tx) isolate(fn func() error) error {
-	return t.Savepoint(func() (err error) {
-		before := t.err
-		defer func() {
-			if p := recover(); p == engine.ErrAbandoned {
-				panic(p)
-			} else if p != nil {
-				err, t.err = panicError(t.at.Operation, p), before
-			}
-		}()
-		err = fn()
-		if t.err != before { // fn has recovered from the failure of a table
-			err, t.err = t.err, before
-		}
-		return err
-	})
-}
-
 // guardedAlloc implements the hook Alloc. The memory of a handle that has ended belongs to the next call.
 func (v *View) guardedAlloc(size int) []byte {
 	v.mu.Lock()
@@ -134,34 +112,26 @@ func (v *View) guardedAlloc(size int) []byte {
 	return v.alloc(size)
 }
 
-// isInCall reports whether a function that recovers the failures of tables is on the stack. It is slow.
-func isInCall() bool {
-	stack := make([]uintptr, 64)
-	depth := runtime.Callers(0, stack)
-	for depth == len(stack) {
-		stack = make([]uintptr, 8*depth)
-		depth = runtime.Callers(0, stack)
+// open implements the hook OpenView.
+func (v *View) open(previous *View, s *Service, state engine.ReadState, at *engine.ApplyContext) {
+	if previous == v {
+		*v = View{memory: v.memory}
 	}
-	for frames := runtime.CallersFrames(stack[:depth]); ; {
-		frame, more := frames.Next()
-		switch frame.Function {
-		case modulePath + ".(*Operation).runCommand", modulePath + ".(*Operation).runQuery", modulePath + ".runView":
-			return true
-		}
-		if !more {
-			return false
-		}
+	v.state = state
+	v.at = *at
+	v.service = s
+	v.migrates = s != nil && s.migrates
+	v.memory = previous.ownMemory()
+	if s == previous.service {
+		v.lastTable = previous.lastTable
 	}
 }
 
-// panicError returns the error of an operation that is panicking with p. Its message does not have the text of the panic,
-// which is not meant for callers.
-func panicError(operation string, p any) error {
-	if failed, ok := asFailure(p); ok {
-		return replicableError(failed.err)
+// open implements the hook OpenTx.
+func (t *Tx) open(previous *View, s *Service, state engine.State, at *engine.ApplyContext) {
+	if previous == &t.View {
+		*t = Tx{View: View{memory: t.memory}}
 	}
-	if p == engine.ErrAbandoned {
-		return Errorf(CodeTooSlow, "operation %s took too long; none of its writes were applied", operation)
-	}
-	return &Error{Code: CodePanicked, Message: "operation " + operation + " panicked", cause: fmt.Errorf("%v\n%s", p, debug.Stack())}
+	t.View.open(previous, s, state, at)
+	t.state = state
 }

@@ -45,15 +45,3 @@ func markUpkeep(part Part) Part {
 	part.(*trigger).upkeep = true
 	return part
 }
-
-// isUpkeep implements the hook IsUpkeep. The service may be nil, or lack the operation, as that of a client may.
-func (s *Service) isUpkeep(name string, call *Call) bool {
-	if call != nil && call.op != nil && call.op.name == name {
-		return call.op.upkeep
-	}
-	if s == nil {
-		return false
-	}
-	op := s.byName[name]
-	return op != nil && op.upkeep
-}

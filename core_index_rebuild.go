@@ -11,10 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/types/index"
 )
 
-// Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An
-// operation can use it to choose between the two indexes of a ReplaceIndex.
-func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.isFilled(from.view()) }
-
 // isFilled reports whether a lookup neither scans the table nor waits.
 func (x *indexInfo) isFilled(view *View) bool {
 	defer view.leave()
@@ -23,16 +19,6 @@ func (x *indexInfo) isFilled(view *View) bool {
 	}
 	view.checkTable(x.open(view).table)
 	return x.ready(view) || x.TableIsEmpty(view.state)
-}
-
-// ReplaceIndex returns a part of a service that keeps an index up to date beside its successor, so that a table of any
-// size is indexed again without an outage. Operations read the old index until the successor is Ready. The previous release
-// can run and return at any time, because it finds its index intact. A later release lists only the successor.
-//
-// If both indexes are unique, writes do not wait for the fill. They are checked against the old index, and against the
-// rows that the successor has so far. The fill treats any other duplicate like one that existed before.
-func ReplaceIndex[Old, New, K, V any](old Index[Old, K, V], successor Index[New, K, V]) Part {
-	return replaceIndex(old.impl, successor.impl)
 }
 
 // replaceIndex returns the part that keeps an index beside its successor. It panics if they cannot be paired.

@@ -1,7 +1,6 @@
 package quorate
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -59,18 +58,6 @@ func decodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 
 func (t *tableInfo) hasTextRows() bool {
 	return t.rowType != nil && reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[engine.TextRow]())
-}
-
-// keyTextBytesMax is the size above which the JSON of a key is replaced by its base64, which is then shorter.
-const keyTextBytesMax = KeyBytesMax * 3 / 2
-
-// keyText returns the key of a row as JSON, from which parseKey returns exactly that key.
-func (t *tableInfo) keyText(rowKey []byte) string {
-	key := rowKey[len(t.prefix):]
-	if text, exact := bytes.CutPrefix(t.json.appendKey(nil, key, forExport), []byte(`,"key":`)); exact && len(text) <= keyTextBytesMax {
-		return string(text)
-	}
-	return "{" + string(storedTable{}.appendKey(nil, key, forExport)[1:]) + "}"
 }
 
 // parseKey is keyFromJSON, but also accepts {"stored_key":"…"}, and a number for a string, whose quotes a shell has removed.

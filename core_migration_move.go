@@ -23,43 +23,6 @@ type move struct {
 	unclear error
 }
 
-// Move declares that the rows of a table move to a new table with a different key. List it in Define instead of both
-// tables. The rows keep their expiry; rights and watches belong to the name of a table, and do not follow the rows.
-//
-// convert must depend only on its arguments, and must give each row a distinct key. oldKey maps a new key back
-// to the row's old key, or returns false if no old row can have that new key. With oldKey, calls that use
-// single rows continue while the leader moves the rows; ranges, indexes and watches of the new table wait. If
-// oldKey is nil, calls that use single rows wait too.
-//
-// Declarations compose: either table may come from Migrate, and a further Migrate, Move, Rename or Drop may continue
-// from the new table.
-//
-// A move begins under the same conditions as a migration: see Migrate. If its rehearsal fails for a row, from.Delete
-// deletes that row. The name of the old table cannot be used again.
-func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
-	var untyped conversion
-	if convert != nil {
-		untyped = func(from, into *slot) (bool, error) {
-			*into.Key.(*K), *into.Row.(*V) = convert(*from.Key.(*OldKey), *from.Row.(*Old))
-			return true, nil
-		}
-	}
-	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
-}
-
-// TryMove is like Move, for a function that can fail. ErrDropRow deletes the row. Any other error fails the rehearsal,
-// and each call that reads the row.
-func TryMove[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V, error), oldKey func(K) (OldKey, bool)) Part {
-	var untyped conversion
-	if convert != nil {
-		untyped = func(from, into *slot) (_ bool, err error) {
-			*into.Key.(*K), *into.Row.(*V), err = convert(*from.Key.(*OldKey), *from.Row.(*Old))
-			return keepsRow(err)
-		}
-	}
-	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
-}
-
 // newMove returns the declaration of a Move. oldKey, which may be nil, sets the key of a slot of the old table from a
 // slot of the new one, and reports whether there is such a key.
 func newMove(old, t *tableInfo, convert conversion, oldKey func(from, into *slot) bool) Part {
@@ -104,35 +67,6 @@ func (m *move) doubt() (warning error) {
 	return warning
 }
 
-// Rename is like Move, for two Tables or two Counters with the same types. If the new table comes from Migrate, the
-// rows enter its first version that has their types, and are converted from there.
-func Rename(from, to Part) Part {
-	m := &move{from: tableOf(from), to: tableOf(to), renames: true}
-	if m.from == nil || m.to == nil {
-		return &move{err: errors.New("quorate.Rename needs two tables from quorate.NewTable or quorate.NewCounters")}
-	}
-	entry, certain := entryVersion(m.from, m.to)
-	if entry == nil {
-		return &move{err: fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, m.from.fits(m.to))}
-	}
-	if !certain {
-		m.unclear = fmt.Errorf("it is not clear which version of %q the rows of %q have: give the old table the types of version 1, pass that version to quorate.Rename and keep each quorate.Migrate from it, or use quorate.Move",
-			m.to.name, m.from.name)
-	}
-	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
-		if m.unclear != nil {
-			view.fail(Errorf(CodeFailed, "%v", m.unclear))
-		}
-		newKey := append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...)
-		stored = append(codec.AppendVersion(nil, entry.version), m.from.knownFields(view, rowKey, stored)...)
-		return newKey, m.to.current(view, newKey, stored)
-	}
-	m.oldKey = func(_ *View, newKey []byte) []byte {
-		return append([]byte(m.from.prefix), newKey[len(m.to.prefix):]...)
-	}
-	return m
-}
-
 // entryVersion returns the version of a table in which renamed rows arrive, or nil if none has their types. A new name
 // starts at version 1, unless its declaration repeats the version and the Go type of the old table.
 func entryVersion(from, to *tableInfo) (entry *tableInfo, certain bool) {
@@ -175,15 +109,6 @@ func (t *tableInfo) knownFields(view *View, rowKey, stored []byte) []byte {
 	return row[:len(row)-len(unknown)]
 }
 
-// Formerly notes the earlier names of a table in its declaration, and returns the table. It replaces a Rename or Move that
-// has finished. The release is refused on data that still has a table with one of these names.
-//
-//	var orders = quorate.NewTable[int64, Order]("orders2").Formerly("orders")
-func (t Table[K, V]) Formerly(names ...string) Table[K, V] {
-	t.impl.addFormerNames(names)
-	return t
-}
-
 // addFormerNames notes earlier names of the table. It panics for a name that no other table can have.
 func (t *tableInfo) addFormerNames(names []string) {
 	for _, name := range names {
@@ -192,23 +117,6 @@ func (t *tableInfo) addFormerNames(names []string) {
 		}
 	}
 	t.formerly = append(t.formerly, names...)
-}
-
-// tableOf returns the table that a part is, or nil.
-func tableOf(part Part) *tableInfo {
-	if t, ok := part.(interface{ info() *tableInfo }); ok {
-		return t.info()
-	}
-	return nil
-}
-
-// Drop declares that the named table is deleted, with all its rows. List it in Define instead of the table.
-// The deletion begins under the same conditions as a migration: see Migrate. The name cannot be used again.
-func Drop(table string) Part {
-	if err := checkName(table); err != nil {
-		return &move{err: fmt.Errorf("quorate.Drop(%q): %w", table, err)}
-	}
-	return &move{from: untypedTable(table)}
 }
 
 func (m *move) addTo(s *Service) error {

@@ -1,10 +1,6 @@
 package quorate
 
 import (
-	"encoding/base64"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -105,22 +101,14 @@ func (s *Service) table(name string) *tableInfo {
 	return untypedTable(name)
 }
 
-// storedTable is the jsonTable of rows whose types are not known.
-type storedTable struct{}
-
-var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
-
-func (storedTable) appendKey(dst, key []byte, _ purpose) []byte {
-	return fmt.Appendf(dst, `,"stored_key":%q`, base64.StdEncoding.EncodeToString(key))
+// storedTable returns the table that converts the rows under a name, and the declaration that retires it, if any.
+// The rows of a table that the service does not have keep their stored bytes. It returns nil for an invalid name.
+func (s *Service) storedTable(name string) (*tableInfo, *route) {
+	if m := s.retired[name]; m != nil {
+		return m.from, m
+	}
+	if t := s.table(name); t != nil {
+		return t, nil
+	}
+	return untypedTable(name), nil
 }
-
-func (storedTable) appendLine(dst, key, stored []byte, _ purpose) []byte {
-	encode := base64.StdEncoding.EncodeToString
-	return fmt.Appendf(dst, `,"stored_key":%q,"stored_row":%q`, encode(key), encode(stored))
-}
-
-func (storedTable) keyFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
-
-func (storedTable) rowFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
-
-func (storedTable) check(_, _ []byte, _ int) error { return nil }

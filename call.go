@@ -1,0 +1,185 @@
+package quorate
+
+import (
+	"cmp"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
+)
+
+// Call is a command or query with its arguments and options. Service.Call returns one.
+type Call struct {
+	Name     string        // of the operation
+	ID       CallID        // chosen by the Executor if empty; see Once
+	Caller   string        // see WithCaller; servers set it to the user of the client
+	StaleMax time.Duration // see Stale
+	// TraceParent is as for WithTraceParent. Servers set it to what the client has sent, and a wrapper may replace it.
+	TraceParent string
+
+	// Deprecated: Use StaleMax.
+	Read time.Duration
+	// Deprecated: Package client acknowledges the replies of its sessions itself.
+	Settled uint64
+
+	// op is the operation, if it has been looked up.
+	op  *Operation
+	raw engine.Raw
+}
+
+// Args returns the command or query, such as a Take, so that a wrapper can authorize it. For TXN,
+// which runs several calls as one, it returns them as a []Call. It returns nil if the arguments
+// cannot be decoded, for example because the caller's release has reordered them.
+func (c Call) Args() any {
+	if c.op == nil || c.op.decode == nil || c.raw.Guessed || c.op.service.checkShapes(&c) != nil {
+		return nil
+	}
+	operation, err := c.op.decode(c.raw.Args)
+	if err != nil {
+		return nil
+	}
+	if calls, ok := operation.([]Call); ok {
+		for i := range calls {
+			calls[i].Caller = c.Caller
+			calls[i].raw.Database = cmp.Or(calls[i].raw.Database, c.raw.Database)
+		}
+	}
+	return operation
+}
+
+// Reply is the answer to a Call.
+type Reply struct {
+	Value    Value         // the result; of kind None after an error
+	Revision uint64        // of the transaction, or of the state that a query read; 0 if unknown
+	Age      time.Duration // upper bound on the age of that state, for a Stale query
+	Err      error         // nil or an *Error
+
+	// Deprecated: Use Revision.
+	Index uint64
+}
+
+// Call returns the call of a command or query, for Executor.Execute. It does not return an error for an
+// invalid command with the option Once, because that may be a retry of a command that was already
+// applied; the error is reported in the reply instead.
+func (s *Service) Call(operation any, options ...Option) (Call, error) {
+	value, err := structValue(operation)
+	if err != nil {
+		return Call{}, err
+	}
+	op, ok := s.byType[value.Type()]
+	if !ok && value.Type() == txnType {
+		return s.txnCall(value.Interface().(Txn), options)
+	}
+	if !ok {
+		return refuseType(value, options, Errorf(CodeUnknownOperation, "service %s has no operation of type %T: add quorate.Write[%[2]T](…) or quorate.Read[%[2]T](…) to its Define",
+			s.name, operation))
+	}
+	args, err := op.encode(value)
+	if err != nil {
+		return refuseGuessed(op, op.name, nil, options, argsError(err))
+	}
+	return s.newCall(op, args, options)
+}
+
+// structValue returns the struct that a command or query is, or points to.
+func structValue(operation any) (reflect.Value, error) {
+	value := reflect.ValueOf(operation)
+	for value.Kind() == reflect.Pointer && !value.IsNil() {
+		value = value.Elem()
+	}
+	if value.Kind() != reflect.Struct {
+		return value, Errorf(CodeInvalid, "a command or query is a struct or a pointer to one, not a %T that is %[1]v", operation)
+	}
+	return value, nil
+}
+
+// ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON object with
+// its arguments. Use it to build your own APIs. It returns the same errors as Call.
+func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, error) {
+	op := s.qualified(strings.ToUpper(name))
+	if op == nil || op.watch != nil {
+		return refuseJSON(op, name, args, options, s.unknown(name))
+	}
+	list, err := op.info.Signature.FromJSON(op.name, args)
+	if err != nil {
+		return refuseJSON(op, name, args, options, argsError(err))
+	}
+	return s.newCall(op, list, options)
+}
+
+// newCall checks and returns a call of an operation.
+func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call, error) {
+	call := Call{Name: op.name, op: op}
+	call.raw.Args, call.raw.Once, call.raw.Database = args, true, op.database
+	if len(options) > 0 {
+		changed := call // options make it escape, and most calls have none
+		for _, option := range options {
+			option(&changed)
+		}
+		call = changed
+	}
+	if _, err := s.check(call); err != nil {
+		return refuse(call, err)
+	}
+	call.raw.Checked = true
+	return call, nil
+}
+
+// A command with an id that is refused may be the retry of one that was applied: under an earlier
+// release, or when its Validate still accepted it. Only an Executor can find out. So the call carries
+// its error there, in engine.Raw.Refusal, and is answered with its cached reply or else with that error.
+
+// refuse returns the results of Service.Call for a call that cannot be executed. The error is nil if the
+// call may be a retry.
+func refuse(call Call, err error) (Call, error) {
+	call.raw.Refusal = err
+	if call.ID != "" && len(call.ID) <= CallIDBytesMax && (call.op == nil || call.op.writes) {
+		return call, nil
+	}
+	return call, err
+}
+
+// refuseGuessed is refuse for a call that this release cannot encode. The name, and the arguments that guess
+// returns, are probably those of another release. guess returns false if no release accepts the call. It may be
+// nil, and so may the operation.
+func refuseGuessed(op *Operation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
+	call := Call{op: op}
+	call.Name, call.raw.Database = engine.SplitName(strings.ToUpper(name))
+	for _, option := range options {
+		option(&call)
+	}
+	possible := call.ID != ""
+	call.raw.Args = args.NoGuess()
+	if possible && guess != nil {
+		call.raw.Args, possible = guess()
+	}
+	if !possible {
+		return Call{}, err
+	}
+	call.raw.Guessed = true
+	return refuse(call, err)
+}
+
+// refuseType is refuse for a command or query that the service does not have.
+func refuseType(operation reflect.Value, options []Option, err error) (Call, error) {
+	return refuseGuessed(nil, operation.Type().Name(), func() ([][]byte, bool) {
+		codec, err := args.CodecOf(operation.Type())
+		if err != nil {
+			return nil, false
+		}
+		list, err := codec.FromStruct(operation)
+		return list, err == nil
+	}, options, err)
+}
+
+// refuseJSON is refuse for arguments in JSON that the service does not accept. The operation may be nil.
+func refuseJSON(op *Operation, name string, body []byte, options []Option, err error) (Call, error) {
+	return refuseGuessed(op, name, func() ([][]byte, bool) {
+		if op == nil {
+			return args.GuessFromJSON(nil, body)
+		}
+		return args.GuessFromJSON(op.info.Signature.Arguments(), body)
+	}, options, err)
+}

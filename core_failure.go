@@ -1,0 +1,107 @@
+package quorate
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/gotype"
+)
+
+// fail ends the transaction or query with an error.
+func (v *View) fail(err *Error) {
+	if state, ok := v.state.(engine.ReplayState); ok {
+		state.Failed(err)
+	}
+	v.err = cmp.Or(v.err, error(err))
+	panic(failure{err})
+}
+
+// fault ends it because of a mistake in the service or damage to the state. As with a panic, the
+// details stay in this process.
+func (v *View) fault(format string, args ...any) {
+	v.fail(&Error{Code: CodePanicked, Message: "a table cannot be used", cause: fmt.Errorf("quorate: "+format, args...)})
+}
+
+// failure is the panic by which a method of a table ends the transaction.
+type failure struct{ err *Error }
+
+// Error is the message of the panic in a test that calls Apply directly.
+func (f failure) Error() string {
+	if f.err.Code == CodePanicked && f.err.cause != nil { // its message hides the details
+		return f.err.cause.Error()
+	}
+	return f.err.Error()
+}
+
+// asFailure returns the failure that a panic stands for, if any. An adapter of a key fails by a panic.
+func asFailure(p any) (failure, bool) {
+	if err, ok := p.(*gotype.Error); ok {
+		return failure{Errorf(CodeInvalid, "a key is not valid: %w", err)}, true
+	}
+	failed, ok := p.(failure)
+	return failed, ok
+}
+
+// runView runs a function on a view, which may be that of a transaction. It returns why the
+// transaction cannot be committed, or nil.
+func runView(view *View, fn func() error) (err error) {
+	defer recoverFailure(&err)
+	err = fn()
+	return view.failure(err)
+}
+
+func recoverFailure(err *error) {
+	if p := recover(); p != nil {
+		failed, ok := asFailure(p)
+		if !ok {
+			panic(p)
+		}
+		local := *failed.err
+		local.Message = failed.Error()
+		*err = &local
+	}
+}
+
+// attempt returns the failure of a conversion, instead of ending the transaction or query. fn must not write.
+func (v *View) attempt(fn func()) (err error) {
+	before := v.err
+	defer func() { v.err = before }()
+	defer recoverFailure(&err)
+	fn()
+	return nil
+}
+
+// isInCall reports whether a function that recovers the failures of tables is on the stack. It is slow.
+func isInCall() bool {
+	stack := make([]uintptr, 64)
+	depth := runtime.Callers(0, stack)
+	for depth == len(stack) {
+		stack = make([]uintptr, 8*depth)
+		depth = runtime.Callers(0, stack)
+	}
+	for frames := runtime.CallersFrames(stack[:depth]); ; {
+		frame, more := frames.Next()
+		switch frame.Function {
+		case modulePath + ".(*Operation).runCommand", modulePath + ".(*Operation).runQuery", modulePath + ".runView":
+			return true
+		}
+		if !more {
+			return false
+		}
+	}
+}
+
+// panicError returns the error of an operation that is panicking with p. Its message does not have the text of the panic,
+// which is not meant for callers.
+func panicError(operation string, p any) error {
+	if failed, ok := asFailure(p); ok {
+		return replicableError(failed.err)
+	}
+	if p == engine.ErrAbandoned {
+		return Errorf(CodeTooSlow, "operation %s took too long; none of its writes were applied", operation)
+	}
+	return &Error{Code: CodePanicked, Message: "operation " + operation + " panicked", cause: fmt.Errorf("%v\n%s", p, debug.Stack())}
+}

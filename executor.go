@@ -1,0 +1,196 @@
+package quorate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// Executor runs the operations of a service. It is a node, a client, or a wrapper that embeds an
+// Executor to authorize, log or count calls.
+//
+// A wrapper should also have this method, which returns the Executor that it wraps:
+//
+//	Unwrap() Executor
+//
+// Packages httpapi, respapi and auth follow Unwrap to the node, and use the node's users, cluster id,
+// member list and change notifications. If a wrapper implements one of the corresponding methods
+// (Cluster, Ended, RESPAddrs, AwaitRevision and others), they use the wrapper's method. Calls always go
+// through the wrapper.
+type Executor interface {
+	Service() *Service
+	// Execute runs calls in order and returns one reply for each. It is not a transaction:
+	// some calls may fail, and other callers' calls may run in between.
+	Execute(ctx context.Context, calls []Call) []Reply
+}
+
+// DB is an Executor that also runs functions of this process in transactions. It is a node, or a
+// Local of package quoratetest.
+type DB interface {
+	Executor
+	// Update runs fn in a transaction and returns once its writes are committed. If fn
+	// returns an error, Update undoes its writes and returns the same error.
+	//
+	// On the leader, fn runs between commands. On other nodes it runs on a snapshot, and again
+	// if a row that it has read changes before its writes are committed. Use a Command for rows
+	// that many callers change concurrently. Since fn may run again, it must have no other side
+	// effects. It must also not call the DB.
+	Update(ctx context.Context, fn func(tx *Tx) error) error
+	// View runs fn on a snapshot with every write that was acknowledged before the call. The snapshot
+	// can be read for 10 minutes.
+	View(ctx context.Context, fn func(view *View) error, options ...Option) error
+}
+
+// Do runs a command and returns its result once a majority of the nodes has stored its writes on
+// disk. It retries until ctx ends, or for 5 s if ctx has no deadline. The command takes effect at
+// most once; after an error, OutcomeUnknown reports whether it may have.
+func Do[R any](ctx context.Context, on Executor, cmd Command[R], options ...Option) (R, error) {
+	var result R
+	err := run(ctx, on, cmd, options, &result)
+	return result, err
+}
+
+// Ask runs a query. It sees every write that was acknowledged before the call. It retries like Do.
+func Ask[R any](ctx context.Context, on Executor, q Query[R], options ...Option) (R, error) {
+	var result R
+	err := run(ctx, on, q, options, &result)
+	return result, err
+}
+
+// UpdateOnce is DB.Update with an id and a result. Like a command with Once, it can be retried safely, through any node
+// and from another process: for at least an hour, calls with the same id take effect once, and return the
+// result or error of the first call.
+//
+//	ticket, err := quorate.UpdateOnce(ctx, n, id, func(tx *quorate.Tx) (int64, error) {
+//		return next.Add(tx, "visa", 1), nil
+//	})
+//
+// A retry may skip fn, or run it and discard the run. Use only the returned result, not variables that fn has set. The
+// result and the error are treated like a command's: see Once for the size limit, and test the error with errors.Is.
+//
+// A function has no arguments to compare, so if the same user passes a different function with the same id,
+// that call also gets the first reply. With an empty id, each call takes effect.
+//
+// The argument on must be a node, a DB from package quoratetest, or a wrapper that passes the context to either.
+func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R, error)) (R, error) {
+	var zero, result R
+	err := updateOnce(ctx, on, id, &result, func(tx *Tx) (Value, error) {
+		produced, err := fn(tx)
+		if err != nil {
+			return Value{}, err
+		}
+		return valueFrom(produced)
+	})
+	if err != nil {
+		return zero, err
+	}
+	return result, nil
+}
+
+// run calls a command or query, and sets what result points to.
+func run(ctx context.Context, on Executor, operation any, options []Option, result any) error {
+	call, err := guardedCall(ctx, on, operation, options)
+	if err := on.Service().leaveSizeToNode(&call, err); err != nil {
+		return err
+	}
+	if call.Caller == "" {
+		call.Caller = CallerOf(ctx)
+	}
+	call.TraceParent = cmp.Or(call.TraceParent, TraceParentOf(ctx))
+	return execute(ctx, on, call, result)
+}
+
+// execute runs one call, and sets what result points to.
+func execute(ctx context.Context, on Executor, call Call, result any) error {
+	replies := on.Execute(ctx, []Call{call})
+	if len(replies) != 1 {
+		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
+	}
+	if call.raw.Revision != nil {
+		*call.raw.Revision = replies[0].Revision
+	}
+	if err := replies[0].Err; err != nil {
+		if _, ok := errors.AsType[*Error](err); !ok {
+			err = &Error{Code: CodeInternal, OutcomeUnknown: true, Message: err.Error(), cause: err}
+		}
+		return err
+	}
+	value := replies[0].Value
+	if call.op != nil {
+		value, _ = call.op.info.Signature.Result.WithOwnNames(value)
+	}
+	return readResult(value, result)
+}
+
+// readResult sets what result points to.
+func readResult(value Value, result any) error {
+	if err := value.Into(result); err != nil {
+		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the result of the call cannot be read: " + err.Error()}
+	}
+	return nil
+}
+
+// guardedCall is Service.Call under the guard of an Executor, if that is a node.
+func guardedCall(ctx context.Context, on Executor, operation any, options []Option) (Call, error) {
+	s, guard := on.Service(), engine.GuardOf(on)
+	value, err := structValue(operation)
+	if guard != nil && err == nil {
+		if op := s.byType[value.Type()]; op != nil && op.info.UserCode&engine.InCheck != 0 {
+			return s.watchedCall(guard, engine.CallInfo{Operation: op.name, Caller: CallerOf(ctx)}, operation, options)
+		}
+	}
+	return s.Call(operation, options...)
+}
+
+// watchedCall is Service.Call with a time limit. Like the function of View, it runs on the goroutine of its caller.
+func (s *Service) watchedCall(guard engine.Guard, info engine.CallInfo, operation any, options []Option) (call Call, err error) {
+	if tooSlow := guard.Watch(info, func() { call, err = s.Call(operation, options...) }); tooSlow != nil {
+		return refuse(call, tooSlow)
+	}
+	info.ID = string(call.ID)
+	if err != nil {
+		guard.Failed(info, err)
+	} else if call.raw.Refusal != nil {
+		guard.Failed(info, call.raw.Refusal)
+	}
+	return call, err
+}
+
+// updateOnce is UpdateOnce, and sets what result points to.
+func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *Tx) (Value, error)) error {
+	schema, err := resultSchema(reflect.TypeOf(result).Elem())
+	if err != nil {
+		return Errorf(CodeInvalid, "the result of the function: %v", err)
+	}
+	if len(id) > CallIDBytesMax {
+		return Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(id), CallIDBytesMax)
+	}
+	once := &engine.Once{ID: string(id)}
+	if id != "" {
+		ctx = engine.WithOnce(ctx, once)
+	}
+	err = on.Update(ctx, func(tx *Tx) error {
+		if id != "" && !once.Accepted {
+			return Errorf(CodeInvalid, "%T cannot update under an id: it must pass its context to a node", on)
+		}
+		produced, err := fn(tx)
+		if err == nil {
+			once.Produced = produced
+		}
+		return err
+	})
+	if _, coded := errors.AsType[*Error](err); err != nil && !coded {
+		err = replicableError(err) // without an id, Update returns the error of fn as it is
+	}
+	if err != nil {
+		return err
+	}
+	if id == "" {
+		once.Result = once.Produced
+	}
+	value, _ := schema.WithOwnNames(once.Result)
+	return readResult(value, result)
+}
