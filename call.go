@@ -24,26 +24,32 @@ type Call struct {
 	// Deprecated: Package client acknowledges the replies of its sessions itself.
 	Settled uint64
 
-	// op is the operation, if it has been looked up.
-	op  *Operation
-	raw engine.Raw
+	callPart
 }
+
+type callPart = coreCallPart
+
+func (c *Call) core() *coreCall { return coreCallOf(c) }
 
 // Args returns the command or query, such as a Take, so that a wrapper can authorize it. For TXN,
 // which runs several calls as one, it returns them as a []Call. It returns nil if the arguments
 // cannot be decoded, for example because the caller's release has reordered them.
 func (c Call) Args() any {
-	if c.op == nil || c.op.decode == nil || c.raw.Guessed || c.op.service.checkShapes(&c) != nil {
-		return nil
-	}
-	operation, err := c.op.decode(c.raw.Args)
-	if err != nil {
-		return nil
+	operation := c.core().Decode(c.Name)
+	if inner, ok := operation.([]coreTxnCall); ok {
+		var calls []Call
+		for _, one := range inner {
+			call := Call{Name: one.Name}
+			*call.core() = one.Call
+			calls = append(calls, call)
+		}
+		operation = calls
 	}
 	if calls, ok := operation.([]Call); ok {
 		for i := range calls {
 			calls[i].Caller = c.Caller
-			calls[i].raw.Database = cmp.Or(calls[i].raw.Database, c.raw.Database)
+			raw := &calls[i].core().Raw
+			raw.Database = cmp.Or(raw.Database, c.core().Raw.Database)
 		}
 	}
 	return operation
@@ -68,17 +74,17 @@ func (s *Service) Call(operation any, options ...Option) (Call, error) {
 	if err != nil {
 		return Call{}, err
 	}
-	op, ok := s.byType[value.Type()]
-	if !ok && value.Type() == txnType {
+	op := s.core().OperationOfType(value.Type())
+	if op == nil && value.Type() == reflect.TypeFor[Txn]() {
 		return s.txnCall(value.Interface().(Txn), options)
 	}
-	if !ok {
+	if op == nil {
 		return refuseType(value, options, Errorf(CodeUnknownOperation, "service %s has no operation of type %T: add quorate.Write[%[2]T](…) or quorate.Read[%[2]T](…) to its Define",
-			s.name, operation))
+			s.Name(), operation))
 	}
-	args, err := op.encode(value)
+	args, err := op.Encode(value)
 	if err != nil {
-		return refuseGuessed(op, op.name, nil, options, argsError(err))
+		return refuseGuessed(op, op.Name(), nil, options, err)
 	}
 	return s.newCall(op, args, options)
 }
@@ -98,21 +104,29 @@ func structValue(operation any) (reflect.Value, error) {
 // ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON object with
 // its arguments. Use it to build your own APIs. It returns the same errors as Call.
 func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, error) {
-	op := s.qualified(strings.ToUpper(name))
-	if op == nil || op.watch != nil {
-		return refuseJSON(op, name, args, options, s.unknown(name))
+	op := s.core().Qualified(strings.ToUpper(name))
+	if op == nil || op.Watched() != nil {
+		return refuseJSON(op, name, args, options, s.core().Unknown(name))
 	}
-	list, err := op.info.Signature.FromJSON(op.name, args)
+	list, err := op.Info().Signature.FromJSON(op.Name(), args)
 	if err != nil {
-		return refuseJSON(op, name, args, options, argsError(err))
+		return refuseJSON(op, name, args, options, coreArgsError(err))
 	}
 	return s.newCall(op, list, options)
 }
 
+// callOf returns a call of an operation, without arguments.
+func callOf(op *coreOperation) Call {
+	call := Call{Name: op.Name()}
+	call.core().Op = op
+	return call
+}
+
 // newCall checks and returns a call of an operation.
-func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call, error) {
-	call := Call{Name: op.name, op: op}
-	call.raw.Args, call.raw.Once, call.raw.Database = args, true, op.database
+func (s *Service) newCall(op *coreOperation, args [][]byte, options []Option) (Call, error) {
+	call := callOf(op)
+	raw := &call.core().Raw
+	raw.Args, raw.Once, raw.Database = args, true, op.Database()
 	if len(options) > 0 {
 		changed := call // options make it escape, and most calls have none
 		for _, option := range options {
@@ -120,10 +134,10 @@ func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call,
 		}
 		call = changed
 	}
-	if _, err := s.check(call); err != nil {
+	if _, err := s.core().Check(call.Name, string(call.ID), call.Caller, call.core()); err != nil {
 		return refuse(call, err)
 	}
-	call.raw.Checked = true
+	raw.Checked = true
 	return call, nil
 }
 
@@ -134,8 +148,8 @@ func (s *Service) newCall(op *Operation, args [][]byte, options []Option) (Call,
 // refuse returns the results of Service.Call for a call that cannot be executed. The error is nil if the
 // call may be a retry.
 func refuse(call Call, err error) (Call, error) {
-	call.raw.Refusal = err
-	if call.ID != "" && len(call.ID) <= CallIDBytesMax && (call.op == nil || call.op.writes) {
+	call.core().Raw.Refusal = err
+	if call.ID != "" && len(call.ID) <= CallIDBytesMax && (call.core().Op == nil || call.core().Op.Writes()) {
 		return call, nil
 	}
 	return call, err
@@ -144,21 +158,22 @@ func refuse(call Call, err error) (Call, error) {
 // refuseGuessed is refuse for a call that this release cannot encode. The name, and the arguments that guess
 // returns, are probably those of another release. guess returns false if no release accepts the call. It may be
 // nil, and so may the operation.
-func refuseGuessed(op *Operation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
-	call := Call{op: op}
-	call.Name, call.raw.Database = engine.SplitName(strings.ToUpper(name))
+func refuseGuessed(op *coreOperation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
+	var call Call
+	call.core().Op = op
+	call.Name, call.core().Raw.Database = engine.SplitName(strings.ToUpper(name))
 	for _, option := range options {
 		option(&call)
 	}
 	possible := call.ID != ""
-	call.raw.Args = args.NoGuess()
+	call.core().Raw.Args = args.NoGuess()
 	if possible && guess != nil {
-		call.raw.Args, possible = guess()
+		call.core().Raw.Args, possible = guess()
 	}
 	if !possible {
 		return Call{}, err
 	}
-	call.raw.Guessed = true
+	call.core().Raw.Guessed = true
 	return refuse(call, err)
 }
 
@@ -175,11 +190,11 @@ func refuseType(operation reflect.Value, options []Option, err error) (Call, err
 }
 
 // refuseJSON is refuse for arguments in JSON that the service does not accept. The operation may be nil.
-func refuseJSON(op *Operation, name string, body []byte, options []Option, err error) (Call, error) {
+func refuseJSON(op *coreOperation, name string, body []byte, options []Option, err error) (Call, error) {
 	return refuseGuessed(op, name, func() ([][]byte, bool) {
 		if op == nil {
 			return args.GuessFromJSON(nil, body)
 		}
-		return args.GuessFromJSON(op.info.Signature.Arguments(), body)
+		return args.GuessFromJSON(op.Info().Signature.Arguments(), body)
 	}, options, err)
 }

@@ -11,22 +11,22 @@ import (
 // the process has made.
 var catalog struct {
 	sync.Mutex
-	byName map[string][]*tableInfo // one table for each pair of key type and row type
-	listed map[*tableInfo]bool     // those in byName that some service lists
+	byName map[string][]*coreTable // one table for each pair of key type and row type
+	listed map[*coreTable]bool     // those in byName that some service lists
 }
 
 // catalogMax bounds the names in the catalog: a command can make tables with names from its
 // arguments. The rows of the other tables are exported as stored bytes.
 const catalogMax = 4096
 
-func addToCatalog(t *tableInfo) {
+func addToCatalog(t *coreTable) {
 	catalog.Lock()
 	defer catalog.Unlock()
 	if catalog.byName == nil {
-		catalog.byName, catalog.listed = make(map[string][]*tableInfo), make(map[*tableInfo]bool)
+		catalog.byName, catalog.listed = make(map[string][]*coreTable), make(map[*coreTable]bool)
 	}
 	known := catalog.byName[t.name]
-	isAlike := func(other *tableInfo) bool { return other.keyType == t.keyType && other.rowType == t.rowType }
+	isAlike := func(other *coreTable) bool { return other.keyType == t.keyType && other.rowType == t.rowType }
 	switch i := slices.IndexFunc(known, isAlike); {
 	case i >= 0 && catalog.listed[known[i]]: // the new one may stay unlisted
 		delete(catalog.listed, known[i])
@@ -36,7 +36,7 @@ func addToCatalog(t *tableInfo) {
 	}
 }
 
-func markListed(t *tableInfo) {
+func markListed(t *coreTable) {
 	catalog.Lock()
 	defer catalog.Unlock()
 	if slices.Contains(catalog.byName[t.name], t) {
@@ -45,7 +45,7 @@ func markListed(t *tableInfo) {
 }
 
 // fromCatalog returns the tables with a name that no service lists, and those that one does.
-func fromCatalog(name string) (unlisted, listed []*tableInfo) {
+func fromCatalog(name string) (unlisted, listed []*coreTable) {
 	catalog.Lock()
 	defer catalog.Unlock()
 	for _, t := range catalog.byName[name] {
@@ -59,11 +59,11 @@ func fromCatalog(name string) (unlisted, listed []*tableInfo) {
 }
 
 // listsTables reports whether the service has only the tables that it lists.
-func (s *Service) listsTables() bool { return len(s.tables) > 0 }
+func (s *coreService) listsTables() bool { return len(s.tables) > 0 }
 
-// hasTable reports whether a table is known to belong to the service. A service without a list has
+// HasTable reports whether a table is known to belong to the service. A service without a list has
 // those that no other service lists.
-func (s *Service) hasTable(name string) bool {
+func (s *coreService) HasTable(name string) bool {
 	if s.listsTables() {
 		return s.tables[name] != nil
 	}
@@ -71,20 +71,20 @@ func (s *Service) hasTable(name string) bool {
 	return len(unlisted) > 0
 }
 
-// tableNames returns the sorted names for which hasTable is true.
-func (s *Service) tableNames() []string {
+// tableNames returns the sorted names for which HasTable is true.
+func (s *coreService) tableNames() []string {
 	if s.listsTables() {
 		return slices.Sorted(maps.Keys(s.tables))
 	}
 	catalog.Lock()
 	names := slices.Sorted(maps.Keys(catalog.byName))
 	catalog.Unlock()
-	return slices.DeleteFunc(names, func(name string) bool { return !s.hasTable(name) })
+	return slices.DeleteFunc(names, func(name string) bool { return !s.HasTable(name) })
 }
 
 // table returns the table that converts the rows under a name, or nil if the service cannot have
 // such rows. If the types are unknown or ambiguous, the rows keep their stored bytes.
-func (s *Service) table(name string) *tableInfo {
+func (s *coreService) table(name string) *coreTable {
 	switch {
 	case name == rawTable.name:
 		return rawTable
@@ -103,7 +103,7 @@ func (s *Service) table(name string) *tableInfo {
 
 // storedTable returns the table that converts the rows under a name, and the declaration that retires it, if any.
 // The rows of a table that the service does not have keep their stored bytes. It returns nil for an invalid name.
-func (s *Service) storedTable(name string) (*tableInfo, *route) {
+func (s *coreService) storedTable(name string) (*coreTable, *route) {
 	if m := s.retired[name]; m != nil {
 		return m.from, m
 	}
@@ -112,3 +112,6 @@ func (s *Service) storedTable(name string) (*tableInfo, *route) {
 	}
 	return untypedTable(name), nil
 }
+
+// ListedTable returns the table with a name that the service lists, or nil.
+func (s *coreService) ListedTable(name string) *coreTable { return s.tables[name] }

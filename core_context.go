@@ -3,28 +3,31 @@ package quorate
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"github.com/quorate/quorate/internal/engine"
 )
 
-// callerKey is the context key of the caller.
-type callerKey struct{}
-
-// Context keys. The value of callKey is an engine.CallInfo.
+// The keys of the values that package quorate reads from a context.
 type (
-	callKey  struct{}
-	traceKey struct{}
+	// CallKey has an engine.CallInfo.
+	coreCallKey struct{}
+	// CallerKey has the name of a user.
+	coreCallerKey struct{}
+	// TraceKey has a result of engine.TraceParent.
+	coreTraceKey struct{}
 )
 
-// callContext is the result of View.Context.
+// callContext is the result of Handle.Context.
 type callContext struct {
 	context.Context
 	cancel context.CancelFunc
 }
 
 func newCallContext(at *engine.ApplyContext) *callContext {
-	ctx := context.WithValue(context.Background(), callKey{}, at.CallInfo())
-	ctx = WithTraceParent(WithCaller(ctx, at.Caller), at.TraceParent)
+	ctx := context.WithValue(context.Background(), coreCallKey{}, at.CallInfo())
+	ctx = context.WithValue(ctx, coreCallerKey{}, at.Caller)
+	ctx = context.WithValue(ctx, coreTraceKey{}, engine.TraceParent(at.TraceParent))
 	c := new(callContext)
 	if at.Began.IsZero() {
 		c.Context, c.cancel = context.WithCancel(ctx)
@@ -37,4 +40,39 @@ func newCallContext(at *engine.ApplyContext) *callContext {
 // hasTimedOut reports whether an error is that of the deadline. c may be nil.
 func (c *callContext) hasTimedOut(err error) bool {
 	return c != nil && c.Err() == context.DeadlineExceeded && errors.Is(err, context.DeadlineExceeded)
+}
+
+// Context is quorate.View.Context.
+func (h *coreHandle) Context() context.Context {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.context == nil {
+		h.context = newCallContext(&h.at)
+	}
+	if h.ended {
+		h.context.cancel()
+	} else {
+		h.at.ReadCaller = true
+	}
+	return h.context
+}
+
+// Caller is quorate.View.Caller.
+func (h *coreHandle) Caller() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.ended {
+		h.at.ReadCaller = true
+	}
+	return h.at.Caller
+}
+
+// Log is quorate.View.Log.
+func (h *coreHandle) Log() *slog.Logger {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.at.Log == nil {
+		return slog.New(slog.DiscardHandler)
+	}
+	return h.at.CallInfo().Log(h.at.Log)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
-	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/values"
 )
 
 // A call may select one of several tables by a number: see engine.Databases. A service that has them all has each operation once
@@ -20,7 +20,7 @@ type operationKey struct {
 
 // findDatabases sets ServiceInfo.Databases. A program from before databases may use the name of one for its own table.
 // It keeps that table, may move or drop it, and has only database 0 meanwhile.
-func (s *Service) findDatabases() {
+func (s *coreService) findDatabases() {
 	var all engine.Databases
 	found := 0
 	for name, t := range s.tables {
@@ -39,7 +39,7 @@ func (s *Service) findDatabases() {
 }
 
 // named returns the operation with a name in a database, or nil.
-func (s *Service) named(name string, database int) *Operation {
+func (s *coreService) named(name string, database int) *coreOperation {
 	if database == 0 {
 		return s.byName[name]
 	}
@@ -49,12 +49,12 @@ func (s *Service) named(name string, database int) *Operation {
 	return s.inDatabases()[operationKey{name, database}]
 }
 
-// qualified returns the operation with a name from engine.QualifiedName, or nil.
-func (s *Service) qualified(name string) *Operation { return s.named(engine.SplitName(name)) }
+// Qualified returns the operation with a name from engine.QualifiedName, or nil.
+func (s *coreService) Qualified(name string) *coreOperation { return s.named(engine.SplitName(name)) }
 
 // copyForDatabases returns the operations of all databases but 0.
-func (s *Service) copyForDatabases() map[operationKey]*Operation {
-	all := make(map[operationKey]*Operation)
+func (s *coreService) copyForDatabases() map[operationKey]*coreOperation {
+	all := make(map[operationKey]*coreOperation)
 	for i := range s.operations {
 		for database := 1; database < len(s.info.Databases.Tables()); database++ {
 			if op := s.operations[i].in(database); op != nil {
@@ -66,7 +66,7 @@ func (s *Service) copyForDatabases() map[operationKey]*Operation {
 }
 
 // in returns the operation in a database. It is nil for the watch of a table that is in no database.
-func (o *Operation) in(database int) *Operation {
+func (o *coreOperation) in(database int) *coreOperation {
 	op, all := *o, o.service.info.Databases
 	op.database = database
 	if o.watch != nil {
@@ -79,40 +79,40 @@ func (o *Operation) in(database int) *Operation {
 		return &op
 	}
 	op.info.Container = true // o checks the rights
-	op.apply = func(tx *Tx, list [][]byte) (Value, error) {
-		return tx.inDatabase(all, database, func() (Value, error) { return o.runCommand(tx, list) })
+	op.apply = func(tx *coreHandle, list [][]byte) (values.Value, error) {
+		return tx.inDatabase(all, database, func() (values.Value, error) { return o.RunCommand(tx, list) })
 	}
-	op.read = func(view *View, list [][]byte) (Value, error) {
-		return view.inDatabase(all, database, func() (Value, error) { return o.runQuery(view, list) })
+	op.read = func(view *coreHandle, list [][]byte) (values.Value, error) {
+		return view.inDatabase(all, database, func() (values.Value, error) { return o.RunQuery(view, list) })
 	}
 	return &op
 }
 
 // inDatabase runs fn in a database other than 0.
-func (v *View) inDatabase(all engine.Databases, database int, fn func() (Value, error)) (Value, error) {
-	if err := all.Check(v.at.Level); err != nil {
-		return Value{}, err
+func (h *coreHandle) inDatabase(all engine.Databases, database int, fn func() (values.Value, error)) (values.Value, error) {
+	if err := all.Check(h.at.Level); err != nil {
+		return values.Value{}, err
 	}
-	defer func(outer int) { v.at.Database = outer }(v.at.Database)
-	v.at.Database = database
+	defer func(outer int) { h.at.Database = outer }(h.at.Database)
+	h.at.Database = database
 	return fn()
 }
 
-// inTxn returns a call as a part of another one.
-func inTxn(c Call) args.Call {
-	return args.Call{Name: engine.QualifiedName(c.Name, c.raw.Database), Args: c.raw.Args}
-}
-
 // otherDatabases returns the keys in other databases that a step of the watch of a table follows, and that the user may read.
-func (v *View) otherDatabases(watched string, step engine.Step) (keys acl.Ranges) {
-	all := v.service.describe().Databases
+func (h *coreHandle) otherDatabases(watched string, step engine.Step) (keys acl.Ranges) {
+	all := h.service.Info().Databases
 	if all == nil {
 		return nil
 	}
-	for _, name := range all.Followed(watched, step, v.at.User) {
-		table := v.service.tables[name]
-		keys = append(keys, v.readable(table, prefixRange(table.prefix))...)
+	for _, name := range all.Followed(watched, step, h.at.User) {
+		table := h.service.tables[name]
+		keys = append(keys, h.readable(table, prefixRange(table.prefix))...)
 	}
 	slices.SortFunc(keys, func(a, b acl.Range) int { return strings.Compare(a.Start, b.Start) })
 	return keys
+}
+
+// SetDatabase makes it the table of a database other than 0.
+func (t *coreTable) SetDatabase(of engine.Databases, number int) {
+	t.databases, t.database = of, number
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// exportRows calls write with a line of JSON for each row of the state, in the order of the tables and their keys.
-func exportRows(view *View, write func(line []byte) error) error {
+// ExportRows calls write with a line of JSON for each row of the state, in the order of the tables and their keys.
+func coreExportRows(view *coreHandle, write func(line []byte) error) error {
 	if err := exportRange(view, prefixRange(rawTable.prefix), write); err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func exportRows(view *View, write func(line []byte) error) error {
 	return exportLinks(view, write)
 }
 
-func exportRange(view *View, within keyRange, write func(line []byte) error) error {
+func exportRange(view *coreHandle, within keyRange, write func(line []byte) error) error {
 	var line []byte
 	t := rawTable
 	var retired *route // of t
@@ -39,7 +39,7 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
 			name, _, _ := strings.Cut(string(stateKey), "\x00")
 			if t, retired = view.service.storedTable(name); t == nil {
-				return Errorf(CodeInternal, "the key %.64q belongs to no table", stateKey)
+				return coreErrorf(coreCodeInternal, "the key %.64q belongs to no table", stateKey)
 			}
 		}
 		var err error
@@ -65,7 +65,7 @@ func exportRange(view *View, within keyRange, write func(line []byte) error) err
 
 // appendExported appends a row as it will be after all migrations. A row that they fail on keeps its table and its version,
 // so that it can be corrected, and does not withhold the other rows of a backup.
-func (t *tableInfo) appendExported(dst []byte, view *View, retired *route, stateKey, stored []byte, p purpose) (line []byte, err error) {
+func (t *coreTable) appendExported(dst []byte, view *coreHandle, retired *route, stateKey, stored []byte, p purpose) (line []byte, err error) {
 	expiry := view.expiry(stateKey)
 	failed := view.attempt(func() {
 		if retired == nil {
@@ -82,7 +82,7 @@ func (t *tableInfo) appendExported(dst []byte, view *View, retired *route, state
 }
 
 // appendRow appends a row of the table as a JSON object.
-func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte, expires time.Time, p purpose) ([]byte, error) {
+func (t *coreTable) appendRow(dst []byte, view *coreHandle, stateKey, stored []byte, expires time.Time, p purpose) ([]byte, error) {
 	dst, err := values.Bytes(t.name).AppendJSON(append(dst, `{"table":`...))
 	if err != nil {
 		return nil, err
@@ -98,11 +98,11 @@ func (t *tableInfo) appendRow(dst []byte, view *View, stateKey, stored []byte, e
 	return append(dst, '}'), nil
 }
 
-// tableRows yields the stored key and the JSON of each row of a table that the user may read, from a stored key on.
-func tableRows(view *View, name string, from []byte, yield func(key, line []byte) bool) error {
+// ListRows yields the stored key and the JSON of each row of a table that the user may read, from a stored key on.
+func coreListRows(view *coreHandle, name string, from []byte, yield func(key, line []byte) bool) error {
 	t := view.service.table(name)
-	if !view.service.hasTable(name) || t.indirectBytes != nil { // the rows of an indirect table are parts of others, and have no rights
-		return Errorf(CodeNotFound, "there is no table %.64q", name)
+	if !view.service.HasTable(name) || t.indirect != nil { // the rows of an indirect table are parts of others, and have no rights
+		return coreErrorf(coreCodeNotFound, "there is no table %.64q", name)
 	}
 	within := prefixRange(t.prefix)
 	within.start = append([]byte(t.prefix), from...)
@@ -115,19 +115,25 @@ func tableRows(view *View, name string, from []byte, yield func(key, line []byte
 	return nil
 }
 
-// tableNames returns the tables for tableRows.
-func tableNames(s *Service) []string {
+// RowTables returns the names of the tables for ListRows.
+func coreRowTables(s *coreService) []string {
 	names := []string{}
 	for _, name := range s.tableNames() {
-		if s.table(name).indirectBytes == nil {
+		if s.table(name).indirect == nil {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// importRow stores the row in a line of exportRows. It returns engine.ErrExpired instead if the row has expired.
-func importRow(tx *Tx, line []byte) error {
+// ImportRow stores the row in a line of ExportRows, or returns engine.ErrExpired or engine.ErrNoRow. After any other error, the
+// caller must fail the transaction.
+func coreImportRow(tx *coreHandle, line []byte) error {
+	defer func() { tx.err = nil }() // the caller's error names the line
+	return coreRunView(tx, func() error { return importRow(tx, line) })
+}
+
+func importRow(tx *coreHandle, line []byte) error {
 	fields, key, row, err := splitLine(line)
 	if err != nil {
 		return err
@@ -145,12 +151,12 @@ func importRow(tx *Tx, line []byte) error {
 	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
 		return errors.New("a raw key must not be empty")
 	}
-	stateKey, stored, err := t.parseRow(&tx.View, &fields, key, row)
+	stateKey, stored, err := t.parseRow(tx, &fields, key, row)
 	if err != nil {
 		return fmt.Errorf("table %s: %w", t.name, err)
 	}
 	if retired != nil && stored != nil {
-		t, stateKey, stored = retired.imported(&tx.View, stateKey, stored)
+		t, stateKey, stored = retired.imported(tx, stateKey, stored)
 	}
 	if stored == nil && tx.chainOf(t) != nil {
 		return engine.ErrNoRow
@@ -176,7 +182,7 @@ func importRow(tx *Tx, line []byte) error {
 
 // parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.
 // stored is nil if a migration drops the row.
-func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
+func (t *coreTable) parseRow(view *coreHandle, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
 	stateKey, stored, err = t.decodeRow(view.service, fields, key, row)
 	if err == nil && t.version > 1 {
 		stored = t.current(view, stateKey, stored)
@@ -186,7 +192,7 @@ func (t *tableInfo) parseRow(view *View, fields *lineFields, key, row json.RawMe
 }
 
 // decodeRow is parseRow, but the row keeps the version of its line.
-func (t *tableInfo) decodeRow(s *Service, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
+func (t *coreTable) decodeRow(s *coreService, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
 	if fields.Version == 0 && t.rowType != nil { // a release without the table exports the version as a part of the row
 		fields.Version, fields.StoredRow = codec.SplitVersion(fields.StoredRow)
 	}

@@ -7,10 +7,13 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 )
 
-// extension is a part that one package of the library lists in a service, and another looks up: see bridge.Extend.
+// extension is a part that one package of the library lists in a service, and another looks up: see Extend.
 type extension struct{ engine.Extension }
 
-func (e *extension) addTo(s *Service) error {
+// Extend returns a part that adds a value to ServiceInfo.Extensions.
+func coreExtend(e engine.Extension) corePart { return &extension{e} }
+
+func (e *extension) addTo(s *coreService) error {
 	i := slices.IndexFunc(s.extensions, func(other *extension) bool { return other.Name == e.Name })
 	if i < 0 {
 		s.extensions = append(s.extensions, e)
@@ -22,26 +25,16 @@ func (e *extension) addTo(s *Service) error {
 }
 
 // extendOperations marks the operations that run user code of an extension.
-func (s *Service) extendOperations() error {
+func (s *coreService) extendOperations() error {
 	for _, e := range s.extensions {
 		if e.RunsIn == "" {
 			continue
 		}
-		i := slices.IndexFunc(s.operations, func(op Operation) bool { return op.name == e.RunsIn })
+		i := slices.IndexFunc(s.operations, func(op coreOperation) bool { return op.name == e.RunsIn })
 		if i < 0 {
 			return fmt.Errorf("%s needs the operation %s: list the service that has it", e.Name, e.RunsIn)
 		}
 		s.operations[i].info.UserCode |= engine.InBody
 	}
 	return nil
-}
-
-// markUpkeep implements the hook Upkeep.
-func markUpkeep(part Part) Part {
-	if op, ok := part.(Operation); ok {
-		op.upkeep = true
-		return op
-	}
-	part.(*trigger).upkeep = true
-	return part
 }

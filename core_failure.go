@@ -10,28 +10,28 @@ import (
 	"github.com/quorate/quorate/internal/types/gotype"
 )
 
-// fail ends the transaction or query with an error.
-func (v *View) fail(err *Error) {
-	if state, ok := v.state.(engine.ReplayState); ok {
+// fail ends the transaction or query with an error, which has a code.
+func (h *coreHandle) fail(err error) {
+	if state, ok := h.state.(engine.ReplayState); ok {
 		state.Failed(err)
 	}
-	v.err = cmp.Or(v.err, error(err))
+	h.err = cmp.Or(h.err, err)
 	panic(failure{err})
 }
 
 // fault ends it because of a mistake in the service or damage to the state. As with a panic, the
 // details stay in this process.
-func (v *View) fault(format string, args ...any) {
-	v.fail(&Error{Code: CodePanicked, Message: "a table cannot be used", cause: fmt.Errorf("quorate: "+format, args...)})
+func (h *coreHandle) fault(format string, args ...any) {
+	h.fail(coreErrorFields{Code: coreCodePanicked, Message: "a table cannot be used", Cause: fmt.Errorf("quorate: "+format, args...)}.Err())
 }
 
 // failure is the panic by which a method of a table ends the transaction.
-type failure struct{ err *Error }
+type failure struct{ err error }
 
 // Error is the message of the panic in a test that calls Apply directly.
 func (f failure) Error() string {
-	if f.err.Code == CodePanicked && f.err.cause != nil { // its message hides the details
-		return f.err.cause.Error()
+	if e, _ := coreHooks.ErrorOf(f.err); e.Code == coreCodePanicked && e.Cause != nil { // its message hides the details
+		return e.Cause.Error()
 	}
 	return f.err.Error()
 }
@@ -39,18 +39,18 @@ func (f failure) Error() string {
 // asFailure returns the failure that a panic stands for, if any. An adapter of a key fails by a panic.
 func asFailure(p any) (failure, bool) {
 	if err, ok := p.(*gotype.Error); ok {
-		return failure{Errorf(CodeInvalid, "a key is not valid: %w", err)}, true
+		return failure{coreErrorf(coreCodeInvalid, "a key is not valid: %w", err)}, true
 	}
 	failed, ok := p.(failure)
 	return failed, ok
 }
 
-// runView runs a function on a view, which may be that of a transaction. It returns why the
+// RunView runs a function on a view, which may be that of a transaction. It returns why the
 // transaction cannot be committed, or nil.
-func runView(view *View, fn func() error) (err error) {
+func coreRunView(view *coreHandle, fn func() error) (err error) {
 	defer recoverFailure(&err)
 	err = fn()
-	return view.failure(err)
+	return view.Failure(err)
 }
 
 func recoverFailure(err *error) {
@@ -59,16 +59,16 @@ func recoverFailure(err *error) {
 		if !ok {
 			panic(p)
 		}
-		local := *failed.err
+		local, _ := coreHooks.ErrorOf(failed.err)
 		local.Message = failed.Error()
-		*err = &local
+		*err = local.Err()
 	}
 }
 
 // attempt returns the failure of a conversion, instead of ending the transaction or query. fn must not write.
-func (v *View) attempt(fn func()) (err error) {
-	before := v.err
-	defer func() { v.err = before }()
+func (h *coreHandle) attempt(fn func()) (err error) {
+	before := h.err
+	defer func() { h.err = before }()
 	defer recoverFailure(&err)
 	fn()
 	return nil
@@ -84,8 +84,9 @@ func isInCall() bool {
 	}
 	for frames := runtime.CallersFrames(stack[:depth]); ; {
 		frame, more := frames.Next()
+		const core = modulePath + "."
 		switch frame.Function {
-		case modulePath + ".(*Operation).runCommand", modulePath + ".(*Operation).runQuery", modulePath + ".runView":
+		case core + "(*coreOperation).RunCommand", core + "(*coreOperation).RunQuery", core + "coreRunView":
 			return true
 		}
 		if !more {
@@ -98,10 +99,10 @@ func isInCall() bool {
 // which is not meant for callers.
 func panicError(operation string, p any) error {
 	if failed, ok := asFailure(p); ok {
-		return replicableError(failed.err)
+		return coreReplicableError(failed.err)
 	}
 	if p == engine.ErrAbandoned {
-		return Errorf(CodeTooSlow, "operation %s took too long; none of its writes were applied", operation)
+		return coreErrorf(coreCodeTooSlow, "operation %s took too long; none of its writes were applied", operation)
 	}
-	return &Error{Code: CodePanicked, Message: "operation " + operation + " panicked", cause: fmt.Errorf("%v\n%s", p, debug.Stack())}
+	return coreErrorFields{Code: coreCodePanicked, Message: "operation " + operation + " panicked", Cause: fmt.Errorf("%v\n%s", p, debug.Stack())}.Err()
 }

@@ -15,24 +15,24 @@ import (
 	"github.com/quorate/quorate/internal/types/index"
 )
 
-// indexInfo is an Index without type parameters. Package index has the format of its entries.
-type indexInfo struct {
+// Index is a quorate.Index without type parameters. Package index has the format of its entries.
+type coreIndex struct {
 	index.ID
-	table    *tableInfo
+	table    *coreTable
 	unique   bool
 	key      codec.Key
 	keyType  reflect.Type
 	prefix   string // of its entries
 	readyKey []byte
 	// predecessor is the old index of a ReplaceIndex, or nil.
-	predecessor *indexInfo
+	predecessor *coreIndex
 	// keyOf sets the Key of a slot from keys to the key of a row in the index, and reports whether the row has one.
-	keyOf func(row, key *slot) bool
+	keyOf func(row, key *coreSlot) bool
 	keys  sync.Pool // of *slot
 }
 
-// newIndex adds an index to a table, which may be nil. It panics if that is not possible.
-func newIndex(table *tableInfo, name string, keyType reflect.Type, unique bool, keyOf func(row, key *slot) bool) *indexInfo {
+// NewIndex adds an index to a table, which may be nil. It panics if that is not possible.
+func coreNewIndex(table *coreTable, name string, keyType reflect.Type, unique bool, keyOf func(row, key *coreSlot) bool) *coreIndex {
 	check := func(what string, err error) {
 		if err != nil {
 			panic(fmt.Sprintf("quorate: index %q: %s%v", name, what, err))
@@ -46,7 +46,7 @@ func newIndex(table *tableInfo, name string, keyType reflect.Type, unique bool, 
 	check("key: ", err)
 
 	id := index.ID{Table: table.name, Name: name}
-	x := &indexInfo{ID: id, table: table, unique: unique, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey(), keyOf: keyOf}
+	x := &coreIndex{ID: id, table: table, unique: unique, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey(), keyOf: keyOf}
 	x.keys.New = func() any { return newSlot(&x.keys, keyType, reflect.TypeFor[struct{}]()) }
 	table.indexes = append(table.indexes, x)
 	return x
@@ -55,7 +55,7 @@ func newIndex(table *tableInfo, name string, keyType reflect.Type, unique bool, 
 // zeroIndex is the error for the zero Index.
 const zeroIndex = "an index is the zero Index: create it with quorate.NewIndex"
 
-func (x *indexInfo) addTo(s *Service) error {
+func (x *coreIndex) addTo(s *coreService) error {
 	if x == nil {
 		return errors.New(zeroIndex)
 	}
@@ -67,23 +67,23 @@ func (x *indexInfo) addTo(s *Service) error {
 }
 
 // checkListed returns an error if a service does not list the index.
-func (x *indexInfo) checkListed(s *Service) *Error {
+func (x *coreIndex) checkListed(s *coreService) error {
 	if s == nil || s.indexes[x.Name] == x {
 		return nil
 	}
-	return Errorf(CodeInternal, "index %q of table %q is not part of service %q: list it in quorate.Define(%[3]q, …)", x.Name, x.Table, s.name)
+	return coreErrorf(coreCodeInternal, "index %q of table %q is not part of service %q: list it in quorate.Define(%[3]q, …)", x.Name, x.Table, s.name)
 }
 
-// get returns a slot with the first row that has the index key behind a pointer, or nil.
-func (x *indexInfo) get(view *View, key any) *slot {
+// Get returns a slot with the first row that has the index key behind a pointer, or nil.
+func (x *coreIndex) Get(view *coreHandle, key any) *coreSlot {
 	defer view.leave()
 	if !view.enter() {
 		return nil
 	}
-	var first *slot
-	for row := range x.open(view).rows(view, x.entryRange(view, []bound{{kind: boundEqual, key: key}}), false) {
+	var first *coreSlot
+	for row := range x.open(view).rows(view, x.entryRange(view, []coreBound{{Kind: coreBoundEqual, Key: key}}), false) {
 		if first != nil {
-			view.fail(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
+			view.fail(coreErrorf(coreCodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
 				fmt.Sprint(first.key.Interface()), fmt.Sprint(row.key.Interface()), x.Table, x.Name))
 		}
 		first = row
@@ -94,17 +94,17 @@ func (x *indexInfo) get(view *View, key any) *slot {
 	return first
 }
 
-// scanRows returns the rows whose index keys are within all bounds.
-func (x *indexInfo) scanRows(view *View, bounds []bound, backward bool) scan {
+// ScanRows returns the rows whose index keys are within all bounds.
+func (x *coreIndex) ScanRows(view *coreHandle, bounds []coreBound, backward bool) coreScan {
 	defer view.leave()
 	if !view.enter() {
-		return scan{}
+		return coreScan{}
 	}
-	return scan{view, x.open(view).rows(view, x.entryRange(view, bounds), backward)}
+	return coreScan{view, x.open(view).rows(view, x.entryRange(view, bounds), backward)}
 }
 
 // open ends the call unless its service lists the index, which may be nil.
-func (x *indexInfo) open(view *View) *indexInfo {
+func (x *coreIndex) open(view *coreHandle) *coreIndex {
 	if x == nil {
 		view.fault(zeroIndex)
 	}
@@ -115,29 +115,29 @@ func (x *indexInfo) open(view *View) *indexInfo {
 }
 
 // entryRange returns the entries that are within all bounds. Those of one key begin with that key.
-func (x *indexInfo) entryRange(view *View, bounds []bound) keyRange {
+func (x *coreIndex) entryRange(view *coreHandle, bounds []coreBound) keyRange {
 	within := prefixRange(x.prefix)
 	for _, b := range bounds {
 		key := b.encode(view, x.Name, x.prefix, x.key)
-		switch b.kind {
-		case boundAfter:
+		switch b.Kind {
+		case coreBoundAfter:
 			within.raiseStart(prefixEnd(key))
-		case boundUpTo:
+		case coreBoundUpTo:
 			within.lowerEnd(prefixEnd(key))
-		case boundEqual:
-			within.intersect(boundPrefix, key)
-		case boundPrefix:
-			within.intersect(boundPrefix, key[:len(key)-codec.StringEndBytes])
+		case coreBoundEqual:
+			within.intersect(coreBoundPrefix, key)
+		case coreBoundPrefix:
+			within.intersect(coreBoundPrefix, key[:len(key)-codec.StringEndBytes])
 		default:
-			within.intersect(b.kind, key)
+			within.intersect(b.Kind, key)
 		}
 	}
 	return within
 }
 
 // rows yields the rows of some entries, as far as the user may read them.
-func (x *indexInfo) rows(view *View, within keyRange, backward bool) iter.Seq[*slot] {
-	return func(yield func(*slot) bool) {
+func (x *coreIndex) rows(view *coreHandle, within keyRange, backward bool) iter.Seq[*coreSlot] {
+	return func(yield func(*coreSlot) bool) {
 		view.checkTable(x.table)
 		view.awaitWhole(x.table)
 		if within.empty() {
@@ -165,22 +165,22 @@ func (x *indexInfo) rows(view *View, within keyRange, backward bool) iter.Seq[*s
 	}
 }
 
-func (x *indexInfo) mayRead(view *View, rowKey []byte) bool {
+func (x *coreIndex) mayRead(view *coreHandle, rowKey []byte) bool {
 	return !view.restricts(x.table) || view.at.User.Readable.Contain(rowKey)
 }
 
-func (x *indexInfo) ready(view *View) bool {
+func (x *coreIndex) ready(view *coreHandle) bool {
 	_, found := view.state.Get(x.readyKey)
 	return found
 }
 
-func (x *indexInfo) failNotReady(view *View) {
+func (x *coreIndex) failNotReady(view *coreHandle) {
 	task, _ := x.Task(view.state)
 	view.await(index.NotReady{Task: task})
 }
 
 // rowKey returns the key in the state of the row to which an entry belongs.
-func (x *indexInfo) rowKey(view *View, entry, value []byte) []byte {
+func (x *coreIndex) rowKey(view *coreHandle, entry, value []byte) []byte {
 	size, n := binary.Uvarint(value)
 	if n <= 0 || size > uint64(len(entry)-len(x.prefix)) {
 		view.fault("entry %.64q of index %s is damaged", entry[len(x.prefix):], x.Name)
@@ -190,19 +190,19 @@ func (x *indexInfo) rowKey(view *View, entry, value []byte) []byte {
 }
 
 // rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
-func (x *indexInfo) rowWithEntry(view *View, entry, rowKey []byte) *slot {
+func (x *coreIndex) rowWithEntry(view *coreHandle, entry, rowKey []byte) *coreSlot {
 	if stored, found := view.get(rowKey); found {
 		row := x.table.decode(view, rowKey, stored)
 		if own, _ := x.entry(rowKey, row); bytes.Equal(own, entry) {
 			return row
 		}
-		row.release()
+		row.Release()
 	}
 	return nil
 }
 
 // row returns the row of an entry. It must be one that has this entry.
-func (x *indexInfo) row(view *View, entry, rowKey []byte) *slot {
+func (x *coreIndex) row(view *coreHandle, entry, rowKey []byte) *coreSlot {
 	if row := x.rowWithEntry(view, entry, rowKey); row != nil {
 		return row
 	}
@@ -212,29 +212,29 @@ func (x *indexInfo) row(view *View, entry, rowKey []byte) *slot {
 }
 
 // entry returns the key of the entry of a row, nil if it has none or cannot have one.
-func (x *indexInfo) entry(rowKey []byte, row *slot) (entry []byte, err *Error) {
+func (x *coreIndex) entry(rowKey []byte, row *coreSlot) (entry []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			message := fmt.Sprintf("the function of index %q panicked for %s", x.Name, x.table.rowName(rowKey))
-			entry, err = nil, &Error{Code: CodePanicked, Message: message, cause: fmt.Errorf("%s: %v\n%s", message, p, debug.Stack())}
+			entry, err = nil, coreErrorFields{Code: coreCodePanicked, Message: message, Cause: fmt.Errorf("%s: %v\n%s", message, p, debug.Stack())}.Err()
 		}
 	}()
-	key := x.keys.Get().(*slot)
+	key := x.keys.Get().(*coreSlot)
 	if x.keyOf(row, key) {
 		key.buf = x.key.Append(append(key.buf[:0], x.prefix...), key.key)
 		entry = slices.Concat(key.buf, rowKey[len(x.table.prefix):])
 	}
-	key.release()
-	if len(entry) > KeyBytesMax {
-		return nil, Errorf(CodeTooLarge, "the keys of %s in index %q and in its table have %d bytes together, over the limit of %d",
-			x.table.rowName(rowKey), x.Name, len(entry)-len(x.prefix), KeyBytesMax-len(x.prefix))
+	key.Release()
+	if len(entry) > coreKeyBytesMax {
+		return nil, coreErrorf(coreCodeTooLarge, "the keys of %s in index %q and in its table have %d bytes together, over the limit of %d",
+			x.table.rowName(rowKey), x.Name, len(entry)-len(x.prefix), coreKeyBytesMax-len(x.prefix))
 	}
 	return entry, nil
 }
 
 // storedEntry is entry for a row that has yet to be decoded.
-func (x *indexInfo) storedEntry(view *View, rowKey, stored []byte) ([]byte, *Error) {
+func (x *coreIndex) storedEntry(view *coreHandle, rowKey, stored []byte) ([]byte, error) {
 	row := x.table.decode(view, rowKey, stored)
-	defer row.release()
+	defer row.Release()
 	return x.entry(rowKey, row)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/quorate/quorate/internal/types/index"
 )
 
-// isFilled reports whether a lookup neither scans the table nor waits.
-func (x *indexInfo) isFilled(view *View) bool {
+// IsFilled reports whether a lookup neither scans the table nor waits.
+func (x *coreIndex) IsFilled(view *coreHandle) bool {
 	defer view.leave()
 	if !view.enter() {
 		return false
@@ -21,8 +21,8 @@ func (x *indexInfo) isFilled(view *View) bool {
 	return x.ready(view) || x.TableIsEmpty(view.state)
 }
 
-// replaceIndex returns the part that keeps an index beside its successor. It panics if they cannot be paired.
-func replaceIndex(old, successor *indexInfo) Part {
+// ReplaceIndex returns the part that keeps an index beside its successor. It panics if they cannot be paired.
+func coreReplaceIndex(old, successor *coreIndex) corePart {
 	switch {
 	case old == nil || successor == nil:
 		panic("quorate: ReplaceIndex: " + zeroIndex)
@@ -33,9 +33,9 @@ func replaceIndex(old, successor *indexInfo) Part {
 	return indexReplacement{old, successor}
 }
 
-type indexReplacement struct{ old, successor *indexInfo }
+type indexReplacement struct{ old, successor *coreIndex }
 
-func (r indexReplacement) addTo(s *Service) error {
+func (r indexReplacement) addTo(s *coreService) error {
 	return cmp.Or(r.old.addTo(s), r.successor.addTo(s))
 }
 
@@ -51,7 +51,7 @@ const (
 
 // computeEntries scans the table for the entries that the index would have in a range. If that is over a limit, or a
 // row cannot have an entry, the call has to wait for the index.
-func (x *indexInfo) computeEntries(view *View, within keyRange) (found []computedEntry) {
+func (x *coreIndex) computeEntries(view *coreHandle, within keyRange) (found []computedEntry) {
 	scan := func(deadline time.Time) bool {
 		rows, size := prefixRange(x.table.prefix), 0
 		for rowKey, stored := range view.unexpired(view.state.Scan(rows.start, rows.end)) {
@@ -74,7 +74,7 @@ func (x *indexInfo) computeEntries(view *View, within keyRange) (found []compute
 }
 
 // scannedEntry returns the entry of a row for computeEntries.
-func (x *indexInfo) scannedEntry(view *View, rowKey, stored []byte) (entry []byte, err *Error) {
+func (x *coreIndex) scannedEntry(view *coreHandle, rowKey, stored []byte) (entry []byte, err error) {
 	if !view.skipsFailedRows {
 		return x.storedEntry(view, rowKey, stored)
 	}
@@ -83,8 +83,8 @@ func (x *indexInfo) scannedEntry(view *View, rowKey, stored []byte) (entry []byt
 }
 
 // scanTable is rows for an index that is not ready.
-func (x *indexInfo) scanTable(view *View, within keyRange, backward bool) iter.Seq[*slot] {
-	return func(yield func(*slot) bool) {
+func (x *coreIndex) scanTable(view *coreHandle, within keyRange, backward bool) iter.Seq[*coreSlot] {
+	return func(yield func(*coreSlot) bool) {
 		found := x.computeEntries(view, within)
 		if backward {
 			slices.Reverse(found)
@@ -102,7 +102,7 @@ func (x *indexInfo) scanTable(view *View, within keyRange, backward bool) iter.S
 }
 
 // isTaken reports whether another row has the key of an entry in a unique index, which need not be ready.
-func (x *indexInfo) isTaken(view *View, entry, rowKey []byte) bool {
+func (x *coreIndex) isTaken(view *coreHandle, entry, rowKey []byte) bool {
 	switch old := x.predecessor; {
 	case x.ready(view):
 		return x.duplicate(view, entry, rowKey) != nil

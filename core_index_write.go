@@ -10,10 +10,10 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// indexedRow is what the indexes of a table have of one row. Each write to a row is between Tx.beforeWrite and
+// indexedRow is what the indexes of a table have of one row. Each write to a row is between beforeWrite and
 // afterWrite, which compare it. It is made from the stored bytes, so an index function sees the same row each time.
 type indexedRow struct {
-	table  *tableInfo
+	table  *coreTable
 	rowKey []byte
 	// entries has one for each index of the table, nil if the row is not in it.
 	entries [][]byte
@@ -21,78 +21,78 @@ type indexedRow struct {
 }
 
 // unindexedRow returns a row that has no entries.
-func (t *tableInfo) unindexedRow(rowKey []byte) *indexedRow {
+func (t *coreTable) unindexedRow(rowKey []byte) *indexedRow {
 	return &indexedRow{table: t, rowKey: rowKey, entries: make([][]byte, len(t.indexes))}
 }
 
 // beforeWrite returns a row that is about to be written, nil if its table has no index.
-func (t *Tx) beforeWrite(table *tableInfo, rowKey []byte) *indexedRow {
-	if table.indexes == nil && !t.migrates {
+func (h *coreHandle) beforeWrite(table *coreTable, rowKey []byte) *indexedRow {
+	if table.indexes == nil && !h.migrates {
 		return nil
 	}
-	return t.prepareWrite(table, rowKey)
+	return h.prepareWrite(table, rowKey)
 }
 
-func (t *Tx) prepareWrite(table *tableInfo, rowKey []byte) *indexedRow {
-	l := t.chainOf(table)
-	unindexed := l != nil && l.admitWrite(t, rowKey)
+func (h *coreHandle) prepareWrite(table *coreTable, rowKey []byte) *indexedRow {
+	l := h.chainOf(table)
+	unindexed := l != nil && l.admitWrite(h, rowKey)
 	switch {
 	case table.indexes == nil:
 		return nil
 	case unindexed:
 		return table.unindexedRow(rowKey)
 	}
-	return t.oldRow(table, rowKey)
+	return h.oldRow(table, rowKey)
 }
 
 // afterWrite updates the indexes of a row that was written.
-func (t *Tx) afterWrite(old *indexedRow) {
+func (h *coreHandle) afterWrite(old *indexedRow) {
 	if old != nil {
-		t.reindex(old)
+		h.reindex(old)
 	}
 }
 
-func (t *Tx) oldRow(table *tableInfo, rowKey []byte) *indexedRow {
-	if err := table.checkIndexesListed(t.service); err != nil {
-		t.fail(err)
+func (h *coreHandle) oldRow(table *coreTable, rowKey []byte) *indexedRow {
+	if err := table.checkIndexesListed(h.service); err != nil {
+		h.fail(err)
 	}
 	if table.previous != nil {
-		if stored, found := t.get(rowKey); found && table.isOlder(stored) {
-			return t.olderRow(table, rowKey, stored)
+		if stored, found := h.get(rowKey); found && table.isOlder(stored) {
+			return h.olderRow(table, rowKey, stored)
 		}
 	}
-	if t.repairs {
-		return t.repairedRow(table, rowKey)
+	if h.repairs {
+		return h.repairedRow(table, rowKey)
 	}
 	// A row that is older than an index may be one that cannot have an entry. It must be possible to replace it.
-	row, _ := t.indexedRow(table, rowKey)
+	row, _ := h.indexedRow(table, rowKey)
 	return row
 }
 
 // repairedRow is oldRow for a row that may be undecodable, or may block the fill of an index. The check of a unique key must
 // then not wait for that fill, which other such rows may block too.
-func (t *Tx) repairedRow(table *tableInfo, rowKey []byte) (row *indexedRow) {
-	var failed *Error
-	err := t.attempt(func() { row, failed = t.indexedRow(table, rowKey) })
+func (h *coreHandle) repairedRow(table *coreTable, rowKey []byte) (row *indexedRow) {
+	var failed error
+	err := h.attempt(func() { row, failed = h.indexedRow(table, rowKey) })
 	if err != nil {
 		row = table.unindexedRow(rowKey)
 		for _, x := range table.indexes {
-			t.removeEntry(x.ID, rowKey)
+			h.removeEntry(x.ID, rowKey)
 		}
 	}
 	if err == nil && failed == nil {
 		return row
 	}
-	schema.Touch(t.state, table.name) // ends the backoff of a failing fill
-	t.skipsFailedRows = true
-	if t.at.Scans != nil {
-		t.at.Scans = &index.ScanBudget{TimeMax: t.at.Scans.TimeMax} // the shared budget has given up on this table
+	schema.Touch(h.writable, table.name) // ends the backoff of a failing fill
+	h.skipsFailedRows = true
+	if h.at.Scans != nil {
+		h.at.Scans = &index.ScanBudget{TimeMax: h.at.Scans.TimeMax} // the shared budget has given up on this table
 	}
 	return row
 }
 
 // checkIndexesListed returns an error if a service lacks an index of the table.
-func (t *tableInfo) checkIndexesListed(s *Service) *Error {
+func (t *coreTable) checkIndexesListed(s *coreService) error {
 	for _, x := range t.indexes {
 		if err := x.checkListed(s); err != nil {
 			return err
@@ -102,17 +102,17 @@ func (t *tableInfo) checkIndexesListed(s *Service) *Error {
 }
 
 // indexedRow returns the entries that a row should have. The error is that of an index in which it cannot have one.
-func (t *Tx) indexedRow(table *tableInfo, rowKey []byte) (r *indexedRow, failed *Error) {
+func (h *coreHandle) indexedRow(table *coreTable, rowKey []byte) (r *indexedRow, failed error) {
 	r = table.unindexedRow(rowKey)
-	stored, found := t.get(rowKey)
+	stored, found := h.get(rowKey)
 	if !found {
 		return r, nil // if it has expired, so have its entries
 	}
-	r.expiry = t.state.Expiry(rowKey)
-	row := table.decode(&t.View, rowKey, stored)
-	defer row.release()
+	r.expiry = h.state.Expiry(rowKey)
+	row := table.decode(h, rowKey, stored)
+	defer row.Release()
 	for i, x := range table.indexes {
-		var err *Error
+		var err error
 		if r.entries[i], err = x.entry(rowKey, row); err != nil {
 			failed = err
 		}
@@ -121,25 +121,25 @@ func (t *Tx) indexedRow(table *tableInfo, rowKey []byte) (r *indexedRow, failed 
 }
 
 // reindex updates the entries of rows that were written. It checks unique indexes last, so rows can swap their keys.
-func (t *Tx) reindex(rows ...*indexedRow) {
+func (h *coreHandle) reindex(rows ...*indexedRow) {
 	type added struct {
-		index         *indexInfo
+		index         *coreIndex
 		entry, rowKey []byte
 	}
 	var unchecked []added
 	for _, old := range rows {
-		now, err := t.indexedRow(old.table, old.rowKey)
+		now, err := h.indexedRow(old.table, old.rowKey)
 		if err != nil {
-			t.fail(err)
+			h.fail(err)
 		}
 		for i, x := range old.table.indexes {
 			entry := now.entries[i]
 			moved := !bytes.Equal(old.entries[i], entry)
 			if moved && old.entries[i] != nil {
-				t.delete(old.entries[i])
+				h.delete(old.entries[i])
 			}
 			if entry != nil && (moved || now.expiry != old.expiry) {
-				x.put(t, entry, now.rowKey, now.expiry)
+				x.put(h, entry, now.rowKey, now.expiry)
 			}
 			if entry != nil && moved && x.unique {
 				unchecked = append(unchecked, added{x, entry, now.rowKey})
@@ -147,31 +147,31 @@ func (t *Tx) reindex(rows ...*indexedRow) {
 		}
 	}
 	for _, a := range unchecked {
-		a.index.checkUnique(t, a.entry, a.rowKey)
+		a.index.checkUnique(h, a.entry, a.rowKey)
 	}
 }
 
 // put stores the entry of a row.
-func (x *indexInfo) put(tx *Tx, entry, rowKey []byte, expiry logtime.Time) {
+func (x *coreIndex) put(tx *coreHandle, entry, rowKey []byte, expiry logtime.Time) {
 	tx.set(entry, binary.AppendUvarint(tx.alloc(binary.MaxVarintLen16), uint64(len(rowKey)-len(x.table.prefix))))
 	if expiry != 0 {
-		tx.state.SetExpiry(entry, expiry)
+		tx.writable.SetExpiry(entry, expiry)
 	}
 }
 
 // checkUnique ends the transaction unless a row is the only one with its key.
-func (x *indexInfo) checkUnique(tx *Tx, entry, rowKey []byte) {
-	if l := tx.chainOf(x.table); l != nil && !x.ready(&tx.View) && l.waits(&tx.View) {
+func (x *coreIndex) checkUnique(tx *coreHandle, entry, rowKey []byte) {
+	if l := tx.chainOf(x.table); l != nil && !x.ready(tx) && l.waits(tx) {
 		return // a failed row was replaced, so another rehearsal will compare all keys
 	}
 	tx.awaitWhole(x.table)
-	if x.isTaken(&tx.View, entry, rowKey) { // the user may have no right to know by which row
-		tx.fail(Errorf(CodeConflict, "another row of table %q has the same key in the unique index %q", x.Table, x.Name))
+	if x.isTaken(tx, entry, rowKey) { // the user may have no right to know by which row
+		tx.fail(coreErrorf(coreCodeConflict, "another row of table %q has the same key in the unique index %q", x.Table, x.Name))
 	}
 }
 
 // duplicate returns the key of another row with the same key in the index, or nil.
-func (x *indexInfo) duplicate(view *View, entry, rowKey []byte) []byte {
+func (x *coreIndex) duplicate(view *coreHandle, entry, rowKey []byte) []byte {
 	key := entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
 	for other, value := range view.unexpired(view.state.Scan(key, prefixEnd(key))) {
 		if !bytes.Equal(other, entry) {
@@ -181,13 +181,13 @@ func (x *indexInfo) duplicate(view *View, entry, rowKey []byte) []byte {
 	return nil
 }
 
-// fillIndex implements the hook FillIndex.
-func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
+// FillIndex adds the entry of a row to an index. If that is unique and has the key already, it names both rows.
+func coreFillIndex(tx *coreHandle, name string, rowKey, stored []byte) (duplicates string) {
 	x := tx.service.indexes[name]
 	if tx.hidden(rowKey, stored) {
 		return ""
 	}
-	entry, err := x.storedEntry(&tx.View, rowKey, stored)
+	entry, err := x.storedEntry(tx, rowKey, stored)
 	if err != nil {
 		tx.fail(err)
 	}
@@ -198,14 +198,15 @@ func fillIndex(tx *Tx, name string, rowKey, stored []byte) (duplicates string) {
 	if !x.unique {
 		return ""
 	}
-	if other := x.duplicate(&tx.View, entry, rowKey); other != nil {
+	if other := x.duplicate(tx, entry, rowKey); other != nil {
 		return fmt.Sprintf("%s and %s", x.table.keyText(other), x.table.keyText(rowKey))
 	}
 	return ""
 }
 
-// replayIndexed implements the hook ReplayIndexed.
-func replayIndexed(tx *Tx, replay func(admit func(key []byte) bool) error) error {
+// ReplayIndexed runs replay, which repeats the writes of another node on the state below a transaction, and then updates
+// the indexes. replay calls admit before each write, and skips that if it returns false: the other node may have other indexes.
+func coreReplayIndexed(tx *coreHandle, replay func(admit func(key []byte) bool) error) error {
 	var rows []*indexedRow
 	seen := make(map[string]bool)
 	tx.repairs = true // the other node has decided whether it may write the rows

@@ -103,7 +103,7 @@ func (t *typedTable) keyFromJSON(raw json.RawMessage, own bool) (key []byte, err
 
 // isWrittenAsNull reports whether the JSON of a value is null, by its marshaling methods or in its plain form.
 func isWrittenAsNull(value any) bool {
-	for _, convert := range []func(any) (Value, error){values.Show, values.Of} {
+	for _, convert := range []func(any) (values.Value, error){values.Show, values.Of} {
 		if converted, err := convert(value); err == nil {
 			if text, _ := converted.AppendJSON(nil); string(text) == "null" {
 				return true
@@ -228,7 +228,7 @@ func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err er
 	key, row = given["key"], given["row"]
 	delete(given, "key")
 	delete(given, "row")
-	delete(given, "note") // showRow adds these two for the reader
+	delete(given, "note") // ShowRow adds these two for the reader
 	delete(given, "visible")
 	rest, err := json.Marshal(given)
 	if err == nil {

@@ -2,18 +2,21 @@ package quorate
 
 import (
 	"iter"
-	"slices"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"time"
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/values"
 )
 
-// This file has the unexported parts of legacy.go, and of the hooks that
-// internal/legacy/legacy.go describes.
+// This file has the machinery of what package quorate keeps from release v0.1.0. Package legacy describes it.
 
 // rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.
-var rawTable = &tableInfo{name: engine.RawPrefix[:len(engine.RawPrefix)-1], prefix: engine.RawPrefix, json: storedTable{}}
+var rawTable = &coreTable{name: engine.RawPrefix[:len(engine.RawPrefix)-1], prefix: engine.RawPrefix, json: storedTable{}}
 
 // coversRaw reports whether rights are for all keys, and so for the raw ones. No pattern but *
 // covers this key: it is shorter than each row.
@@ -21,141 +24,201 @@ func coversRaw(ranges acl.Ranges) bool { return ranges.Contain([]byte{1}) }
 
 // rawKey returns the key of the state for a raw key. It checks the rights, and the length of a key
 // that is to be written.
-func (v *View) rawKey(key []byte, to access) []byte {
-	switch u := v.at.User; {
+func (h *coreHandle) rawKey(key []byte, to access) []byte {
+	switch u := h.at.User; {
 	case u != nil && to == toRead && !coversRaw(u.Readable):
-		v.fail(Errorf(CodeForbidden, "user %s has no permissions to read raw keys: that needs %%R~*", u.Name))
+		h.fail(coreErrorf(coreCodeForbidden, "user %s has no permissions to read raw keys: that needs %%R~*", u.Name))
 	case u != nil && to == toWrite && !coversRaw(u.Writable):
-		v.fail(Errorf(CodeForbidden, "user %s has no permissions to write raw keys: that needs %%W~*", u.Name))
+		h.fail(coreErrorf(coreCodeForbidden, "user %s has no permissions to write raw keys: that needs %%W~*", u.Name))
 	case to == toWrite && len(key) == 0:
-		v.fail(Errorf(CodeInvalid, "a key must not be empty"))
-	case to == toWrite && len(key) > KeyBytesMax:
-		v.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
+		h.fail(coreErrorf(coreCodeInvalid, "a key must not be empty"))
+	case to == toWrite && len(key) > coreKeyBytesMax:
+		h.fail(coreErrorf(coreCodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), coreKeyBytesMax))
 	}
-	return append(append(v.alloc(len(engine.RawPrefix)+len(key)), engine.RawPrefix...), key...)
+	return append(append(h.alloc(len(engine.RawPrefix)+len(key)), engine.RawPrefix...), key...)
+}
+
+// use calls fn as one use of the handle, unless its call has ended.
+func (h *coreHandle) use(fn func()) {
+	defer h.leave()
+	if h.enter() {
+		fn()
+	}
+}
+
+// GetRaw returns the value of a raw key, and whether it exists.
+func (h *coreHandle) GetRaw(key []byte) (value []byte, found bool) {
+	h.use(func() { value, found = h.get(h.rawKey(key, toRead)) })
+	return value, found
+}
+
+// RawExpiry returns when a raw key expires; zero if it never does, or does not exist.
+func (h *coreHandle) RawExpiry(key []byte) (expiry time.Time) {
+	h.use(func() { expiry = h.expiry(h.rawKey(key, toRead)) })
+	return expiry
+}
+
+// SetRaw stores a value under a raw key, with an expiry unless that is zero.
+func (h *coreHandle) SetRaw(key, value []byte, expiry time.Time) {
+	h.use(func() { h.setWithExpiry(h.rawKey(key, toWrite), value, expiry) })
+}
+
+// ReplaceRaw stores a value under a raw key, and keeps its expiry.
+func (h *coreHandle) ReplaceRaw(key, value []byte) {
+	h.use(func() { h.replace(h.rawKey(key, toWrite), value) })
+}
+
+// SetRawExpiry changes when a raw key expires, and reports whether it exists.
+func (h *coreHandle) SetRawExpiry(key []byte, expiry time.Time) (found bool) {
+	h.use(func() {
+		var value []byte
+		if value, found = h.get(h.rawKey(key, toRead)); found {
+			h.setWithExpiry(h.rawKey(key, toWrite), value, expiry)
+		}
+	})
+	return found
+}
+
+// DeleteRaw deletes a raw key if it exists.
+func (h *coreHandle) DeleteRaw(key []byte) {
+	h.use(func() { h.delete(h.rawKey(key, toWrite)) })
+}
+
+// ScanRaw is quorate.View.Scan.
+func (h *coreHandle) ScanRaw(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return h.guardScan(func() iter.Seq2[[]byte, []byte] {
+		within := prefixRange(rawTable.prefix)
+		within.raiseStart(h.rawKey(start, toRead))
+		if end != nil {
+			within.lowerEnd(h.rawKey(end, toRead))
+		}
+		return func(yield func([]byte, []byte) bool) {
+			if within.empty() {
+				return
+			}
+			for key, value := range h.unexpired(h.state.Scan(within.start, within.end)) {
+				if !yield(key[len(rawTable.prefix):], value) {
+					return
+				}
+			}
+		}
+	})
 }
 
 // replay is the position of a call in a log of release v0.1.0.
 type replay struct{ index, seed uint64 }
 
-// replayed implements the hook Replayed. The call gets a copy of its operation, so other calls
-// pay nothing for replays.
-func replayed(s *Service, call Call, index, seed uint64) (Call, error) {
-	op, ok := s.lookup(&call)
-	if !ok {
-		return Call{}, s.unknown(call.Name)
-	}
-	own, at := *op, &replay{index, seed}
-	own.apply = func(tx *Tx, list [][]byte) (Value, error) {
+// Replayed returns a copy of an operation that runs as it did in a log of release v0.1.0, so other calls pay nothing for replays.
+func (o *coreOperation) Replayed(index, seed uint64) *coreOperation {
+	own, at := *o, &replay{index, seed}
+	own.apply = func(tx *coreHandle, list [][]byte) (values.Value, error) {
 		tx.legacyReplay = at
-		return op.apply(tx, list)
+		return o.apply(tx, list)
 	}
-	own.read = func(view *View, list [][]byte) (Value, error) {
+	own.read = func(view *coreHandle, list [][]byte) (values.Value, error) {
 		view.legacyReplay = at
-		return op.read(view, list)
+		return o.read(view, list)
 	}
-	call.op, call.raw.Checked = &own, true
-	return call, nil
+	return &own
+}
+
+// Index is quorate.View.Index.
+func (h *coreHandle) Index() uint64 {
+	if h.legacyReplay != nil {
+		return h.legacyReplay.index
+	}
+	return h.at.Revision
+}
+
+// Rand is quorate.Tx.Rand.
+func (h *coreHandle) Rand() *rand.Rand {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.rand != nil:
+	case h.legacyReplay != nil:
+		h.rand = rand.New(rand.NewPCG(h.legacyReplay.seed, h.legacyReplay.index))
+	default:
+		h.rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	}
+	return h.rand
 }
 
 // callDepthMax bounds how deep Tx.Call and Txn.Apply nest.
 const callDepthMax = 4
 
-// descend begins a nested call, which ascend ends.
-func (t *Tx) descend(name string) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch {
-	case t.service == nil:
-		return Errorf(CodeInvalid, "a command cannot run %.64q in a transaction without a service", name)
-	case t.depth == callDepthMax:
-		return Errorf(CodeInvalid, "a command cannot run %.64q: calls nest at most %d deep", name, callDepthMax)
+// CallNested is quorate.Tx.Call for a call with a name.
+func (h *coreHandle) CallNested(name string, call coreCall) (values.Value, error) {
+	if err := h.descend(name); err != nil {
+		return values.Value{}, err
 	}
-	t.depth++
+	defer h.ascend()
+	return h.Call(h.service.Nested(name, call))
+}
+
+// RunNestedTxn is quorate.Txn.Apply.
+func (h *coreHandle) RunNestedTxn(txn args.Txn) (args.TxnResult, error) {
+	if err := h.descend(args.TxnName); err != nil {
+		return args.TxnResult{}, err
+	}
+	defer h.ascend()
+	return h.runTxn(txn)
+}
+
+// descend begins a nested call, which ascend ends.
+func (h *coreHandle) descend(name string) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.service == nil:
+		return coreErrorf(coreCodeInvalid, "a command cannot run %.64q in a transaction without a service", name)
+	case h.depth == callDepthMax:
+		return coreErrorf(coreCodeInvalid, "a command cannot run %.64q: calls nest at most %d deep", name, callDepthMax)
+	}
+	h.depth++
 	return nil
 }
 
-func (t *Tx) ascend() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.depth--
+func (h *coreHandle) ascend() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.depth--
 }
 
-// legacyOperation returns the operation of a call from NewCall, or nil. The service may be nil.
-func (s *Service) legacyOperation(call *Call) *Operation {
-	switch op := call.op; {
-	case s == nil || op == nil || op.service != nil || op.name != call.Name:
-		return nil
-	case op.kind == txnType:
-		return s.byName[args.TxnName]
-	default:
-		return s.byType[op.kind]
+// Unresolved returns the operation of a call from quorate.NewCall, which has no service. Its arguments decode to a given value.
+func coreUnresolved(kind reflect.Type, decoded any) *coreOperation {
+	return &coreOperation{name: strings.ToUpper(kind.Name()), kind: kind, decode: func([][]byte) (any, error) { return decoded, nil }}
+}
+
+// IsUnresolved reports whether the operation of a call has no service, like one of Unresolved.
+func (c *coreCall) IsUnresolved() bool { return c.Op != nil && c.Op.service == nil }
+
+// ResolveLegacy gives a call from quorate.NewCall the name and the operation that its type has in a service, which may be nil.
+func (s *coreService) ResolveLegacy(name *string, call *coreCall) {
+	if s == nil || !call.IsUnresolved() || call.Op.name != *name {
+		return
+	}
+	op := s.byType[call.Op.kind]
+	if isPublic(call.Op.kind, "Txn") {
+		op = s.byName[args.TxnName]
+	}
+	if op != nil {
+		*name, call.Op = op.name, op
 	}
 }
 
-// nested returns a call as a part of another one. The service may be nil.
-func (s *Service) nested(call Call) args.Call {
-	if op := s.legacyOperation(&call); op != nil {
-		call.Name = op.name
+// Nested is InTxn for a call that a user has made. The service may be nil.
+func (s *coreService) Nested(name string, call coreCall) args.Call {
+	s.ResolveLegacy(&name, &call)
+	if call.Raw.Guessed {
+		name += "?" // no operation has such a name, so it cannot run
 	}
-	if call.raw.Guessed {
-		call.Name += "?" // no operation has such a name, so it cannot run
-	}
-	return inTxn(call)
-}
-
-// resolveCalls implements legacy.Calls.
-func resolveCalls(s *Service, calls []Call) []Call {
-	cloned := false
-	for i := range calls {
-		if c := &calls[i]; c.Read == 0 && c.Settled == 0 && (c.op == nil || c.op.service != nil) {
-			continue
-		}
-		if !cloned {
-			calls, cloned = slices.Clone(calls), true
-		}
-		c := &calls[i]
-		if op := s.legacyOperation(c); op != nil {
-			c.Name, c.op = op.name, op
-		}
-		c.StaleMax, c.Read = max(c.StaleMax, c.Read), 0
-		c.raw.AckedBelow, c.Settled = max(c.raw.AckedBelow, c.Settled), 0
-	}
-	return calls
-}
-
-// withOutcome implements the hook WithOutcome. It returns a copy, because errors are shared.
-func withOutcome(err error) error {
-	e, ok := err.(*Error)
-	if !ok || e == nil || !e.OutcomeUnknown || e.Outcome == Unknown {
-		return err
-	}
-	filled := *e
-	filled.Outcome, filled.original = Unknown, e
-	return &filled
+	return call.InTxn(name)
 }
 
 // noteReplayed tells the state of a replay that a table is used.
-func (v *View) noteReplayed(t *tableInfo) {
-	if state, ok := v.state.(engine.ReplayState); ok {
+func (h *coreHandle) noteReplayed(t *coreTable) {
+	if state, ok := h.state.(engine.ReplayState); ok {
 		state.Opened(t.name, t.counters)
-	}
-}
-
-func (v *View) scanRaw(start, end []byte) iter.Seq2[[]byte, []byte] {
-	within := prefixRange(rawTable.prefix)
-	within.raiseStart(v.rawKey(start, toRead))
-	if end != nil {
-		within.lowerEnd(v.rawKey(end, toRead))
-	}
-	return func(yield func([]byte, []byte) bool) {
-		if within.empty() {
-			return
-		}
-		for key, value := range v.unexpired(v.state.Scan(within.start, within.end)) {
-			if !yield(key[len(rawTable.prefix):], value) {
-				return
-			}
-		}
 	}
 }

@@ -1,37 +1,63 @@
 package quorate
 
-import "fmt"
+import (
+	"fmt"
+	"time"
 
-type sizeLimit int
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/engine"
+)
 
-func (l sizeLimit) addTo(s *Service) error {
-	if l < ArgsBytesMax || l > SizeLimitMax {
-		return fmt.Errorf("quorate.SizeLimit(%d): the limit must be from %d (1 MiB) to %d (8 MiB)", l, ArgsBytesMax, SizeLimitMax)
+// Limits that package quorate publishes and documents.
+const (
+	coreTxBytesMax     = 16 << 20
+	coreArgsBytesMax   = level.SizeLimitUsual
+	coreCallIDBytesMax = 96
+	coreKeyBytesMax    = 4 << 10
+	coreRowBytesMax    = coreArgsBytesMax + engine.RowFieldsBytes
+	coreWaitMax        = 20 * time.Minute
+)
+
+// SizeLimit is the part of quorate.SizeLimit.
+type coreSizeLimit int
+
+func (l coreSizeLimit) addTo(s *coreService) error {
+	if l < coreArgsBytesMax || l > engine.SizeLimitMax {
+		return fmt.Errorf("quorate.SizeLimit(%d): the limit must be from %d (1 MiB) to %d (8 MiB)", l, coreArgsBytesMax, engine.SizeLimitMax)
 	}
 	s.sizeLimit = max(s.sizeLimit, int(l))
 	return nil
 }
 
-// checkSize implements the hook CheckSize.
-func checkSize(size, limit int, advice string) error {
+// CheckSize refuses arguments over a limit.
+func coreCheckSize(size, limit int, advice string) error {
 	if size > limit {
-		return Errorf(CodeTooLarge, "arguments of %d bytes are over the limit of %d%s", size, limit, advice)
+		return coreErrorf(coreCodeTooLarge, "arguments of %d bytes are over the limit of %d%s", size, limit, advice)
 	}
 	return nil
 }
 
-// leaveSizeToNode implements the hook LeaveSizeToNode.
-func (s *Service) leaveSizeToNode(call *Call, refusal error) error {
-	if call.raw.ArgsBytes() > s.SizeLimit() && !call.raw.Guessed {
-		call.raw.Refusal = nil
+// LeaveSizeToNode returns the refusal of a call, which may be nil. But a call over the size limit of the service loses
+// its refusal, because its node may have a higher limit. The Executor checks it again.
+func (s *coreService) LeaveSizeToNode(call *coreCall, refusal error) error {
+	if call.Raw.ArgsBytes() > s.SizeLimit() && !call.Raw.Guessed {
+		call.Raw.Refusal = nil
 		return nil
 	}
 	return refusal
 }
 
 // checkRowSize ends the transaction if a row is over the limit. what begins the message.
-func (v *View) checkRowSize(what string, size int) {
-	if limit, advice := v.at.RowLimit(v.service.SizeLimit()); size > limit {
-		v.fail(Errorf(CodeTooLarge, "%s over the limit of %d%s", what, limit, advice))
+func (h *coreHandle) checkRowSize(what string, size int) {
+	if limit, advice := h.at.RowLimit(h.service.SizeLimit()); size > limit {
+		h.fail(coreErrorf(coreCodeTooLarge, "%s over the limit of %d%s", what, limit, advice))
 	}
+}
+
+// SizeLimit returns the limit on the arguments of a call. The service may be nil.
+func (s *coreService) SizeLimit() int {
+	if s == nil {
+		return coreArgsBytesMax
+	}
+	return max(s.sizeLimit, coreArgsBytesMax)
 }

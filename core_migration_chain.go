@@ -15,7 +15,7 @@ import (
 // table of the chain. A write to a row moves it first, and a read of one key looks into all tables. Everything else
 // waits until the old tables are gone.
 type chain struct {
-	table  *tableInfo // nil if the rows are deleted
+	table  *coreTable // nil if the rows are deleted
 	routes []*route
 	// converts is false if the rows are only renamed.
 	converts bool
@@ -26,12 +26,12 @@ type route struct {
 	*move
 	chain *chain
 	// target is the newest version under the name to which the move leads. next continues from it, if it is retired too.
-	target *tableInfo
+	target *coreTable
 	next   *route
 }
 
 // joinChains connects the declarations of a service that is being defined.
-func (s *Service) joinChains() error {
+func (s *coreService) joinChains() error {
 	names := slices.Sorted(maps.Keys(s.retired))
 	sources := make(map[string]string)
 	for _, name := range names {
@@ -66,7 +66,7 @@ func (s *Service) joinChains() error {
 }
 
 // connect finds the target of a route, and lists it in the service unless a later declaration replaces it.
-func (r *route) connect(s *Service) error {
+func (r *route) connect(s *coreService) error {
 	r.next = s.retired[r.to.name]
 	switch listed := s.tables[r.to.name]; {
 	case r.next != nil:
@@ -92,7 +92,7 @@ func (r *route) connect(s *Service) error {
 }
 
 // join adds a connected route to its chain.
-func (r *route) join(s *Service) error {
+func (r *route) join(s *coreService) error {
 	last := r
 	for hops := 0; last.next != nil; hops++ {
 		if hops == len(s.retired) {
@@ -115,7 +115,7 @@ func (r *route) join(s *Service) error {
 }
 
 // forward returns the key and the bytes that a row has at the end of the route, or nil for both if the row is dropped.
-func (r *route) forward(view *View, oldKey, stored []byte) (newKey, converted []byte) {
+func (r *route) forward(view *coreHandle, oldKey, stored []byte) (newKey, converted []byte) {
 	newKey, stored = oldKey, r.from.current(view, oldKey, stored)
 	for hop := r; hop != nil && stored != nil; hop = hop.next {
 		newKey, stored = hop.convert(view, newKey, stored)
@@ -137,7 +137,7 @@ func (r *route) keepsKeys() bool { return r == nil || r.renames && r.next.keepsK
 func (r *route) reversible() bool { return r == nil || r.oldKey != nil && r.next.reversible() }
 
 // back returns the key that a row had at the start of the route, or nil if it cannot have had one.
-func (r *route) back(view *View, key []byte) []byte {
+func (r *route) back(view *coreHandle, key []byte) []byte {
 	if r.next != nil {
 		key = r.next.back(view, key)
 	}
@@ -148,7 +148,7 @@ func (r *route) back(view *View, key []byte) []byte {
 }
 
 // stage returns how far the old table is retired. Without a record, only its rows can tell.
-func (r *route) stage(view *View) schema.Stage {
+func (r *route) stage(view *coreHandle) schema.Stage {
 	if stage, _ := schema.StageOf(view.state, r.from.recordKey); stage != schema.Unrecorded {
 		return stage
 	}
@@ -164,7 +164,7 @@ func (r *route) stage(view *View) schema.Stage {
 }
 
 // waits reports whether a migration of the chain has not begun.
-func (c *chain) waits(view *View) bool {
+func (c *chain) waits(view *coreHandle) bool {
 	if slices.ContainsFunc(c.routes, func(r *route) bool { return r.stage(view) == schema.Live }) {
 		return true
 	}
@@ -177,14 +177,14 @@ func (c *chain) waits(view *View) bool {
 }
 
 // await ends a transaction or query that has to wait for the migrations of a table in the chain.
-func (c *chain) await(view *View, table string) {
+func (c *chain) await(view *coreHandle, table string) {
 	view.await(schema.NotReady{Table: table, Begun: !c.waits(view), Failed: view.failedRehearsal() != nil})
 }
 
 // await ends the transaction or query with an error after which it is retried.
-func (v *View) await(cause error) {
-	v.fail(&Error{Code: CodeUnavailable, Message: cause.Error(), cause: cause})
+func (h *coreHandle) await(cause error) {
+	h.fail(coreErrorFields{Code: coreCodeUnavailable, Message: cause.Error(), Cause: cause}.Err())
 }
 
 // failedRehearsal returns why the waiting migrations cannot begin, or nil.
-func (v *View) failedRehearsal() *schema.Failure { return schema.LoadFailure(v.state, v.at.Term) }
+func (h *coreHandle) failedRehearsal() *schema.Failure { return schema.LoadFailure(h.state, h.at.Term) }

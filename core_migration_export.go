@@ -21,9 +21,9 @@ func appendLink(dst, from, to []byte) []byte {
 
 // exportLinks writes the stored links, and those of the renames that the export has applied. A state without references
 // needs none.
-func exportLinks(view *View, write func(line []byte) error) error {
+func exportLinks(view *coreHandle, write func(line []byte) error) error {
 	s := view.service
-	if !slices.ContainsFunc(s.referrers, func(t *tableInfo) bool { return schema.HasRows(view.state, t.name) }) {
+	if !slices.ContainsFunc(s.referrers, func(t *coreTable) bool { return schema.HasRows(view.state, t.name) }) {
 		return nil
 	}
 	for from, to := range schema.Links(view.state) {
@@ -41,17 +41,17 @@ func exportLinks(view *View, write func(line []byte) error) error {
 	return nil
 }
 
-func importLink(tx *Tx, from, to []byte) error {
+func importLink(tx *coreHandle, from, to []byte) error {
 	if len(from) == 0 || len(to) == 0 {
 		return errors.New("a link needs stored_key and stored_row")
 	}
-	schema.Link(tx.state, from, to)
+	schema.Link(tx.writable, from, to)
 	return engine.ErrNoRow
 }
 
 // appendMoved appends a row of a retired table as it will be in the new table, after a line with its link if it needs one.
 // It appends nothing if the row is dropped.
-func (r *route) appendMoved(dst []byte, view *View, oldKey, stored []byte, p purpose) ([]byte, error) {
+func (r *route) appendMoved(dst []byte, view *coreHandle, oldKey, stored []byte, p purpose) ([]byte, error) {
 	newKey, stored := r.forward(view, oldKey, stored)
 	if stored == nil {
 		return dst, nil
@@ -64,7 +64,7 @@ func (r *route) appendMoved(dst []byte, view *View, oldKey, stored []byte, p pur
 
 // imported returns where and how to store an imported row of a retired table. A row that may need a link stays in its
 // table for the cluster to move, because its references may come later in the file.
-func (r *route) imported(view *View, oldKey, stored []byte) (table *tableInfo, rowKey, row []byte) {
+func (r *route) imported(view *coreHandle, oldKey, stored []byte) (table *coreTable, rowKey, row []byte) {
 	if r.chain.table == nil {
 		return r.from, oldKey, stored
 	}

@@ -10,27 +10,27 @@ import (
 
 // move is a declaration that retires a table. Its rows go to another table, or are deleted.
 type move struct {
-	from, to *tableInfo // to is nil if the rows are deleted
+	from, to *coreTable // to is nil if the rows are deleted
 	err      error      // what is wrong with the declaration; Define refuses it
 	// convert takes a row in the version of from, and returns its key and bytes in the version of to. The bytes are nil
 	// if the row is dropped.
-	convert func(view *View, rowKey, stored []byte) (newKey, converted []byte)
+	convert func(view *coreHandle, rowKey, stored []byte) (newKey, converted []byte)
 	// oldKey returns the key in the state that a row of the new table had, nil if it cannot have had one. oldKey
 	// itself is nil if that is not known.
-	oldKey func(view *View, newKey []byte) []byte
+	oldKey func(view *coreHandle, newKey []byte) []byte
 	// renames is true for a Rename. unclear is why it cannot take rows. Define accepts that, since there may be none left.
 	renames bool
 	unclear error
 }
 
-// newMove returns the declaration of a Move. oldKey, which may be nil, sets the key of a slot of the old table from a
+// Move returns the declaration of quorate.Move. oldKey, which may be nil, sets the key of a slot of the old table from a
 // slot of the new one, and reports whether there is such a key.
-func newMove(old, t *tableInfo, convert conversion, oldKey func(from, into *slot) bool) Part {
+func coreMove(old, t *coreTable, convert coreConversion, oldKey func(from, into *coreSlot) bool) corePart {
 	if old == nil || t == nil || convert == nil {
 		return &move{err: errors.New("quorate.Move needs two tables from quorate.NewTable and a function")}
 	}
 	m := &move{from: old, to: t}
-	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
+	m.convert = func(view *coreHandle, rowKey, stored []byte) ([]byte, []byte) {
 		defer old.explainPanic(view, rowKey)
 		if row := old.convert(view, rowKey, stored, t, convert); row != nil {
 			return t.stateKey(view, row, noAccess), t.takeRow(view, nil, row)
@@ -38,11 +38,11 @@ func newMove(old, t *tableInfo, convert conversion, oldKey func(from, into *slot
 		return nil, nil
 	}
 	if oldKey != nil {
-		m.oldKey = func(view *View, newKey []byte) []byte {
+		m.oldKey = func(view *coreHandle, newKey []byte) []byte {
 			defer t.explainPanic(view, newKey)
-			from, into := t.decodeKey(view, newKey), old.slot()
-			defer from.release()
-			defer into.release()
+			from, into := t.decodeKey(view, newKey), old.Slot()
+			defer from.Release()
+			defer into.Release()
 			if oldKey(from, into) {
 				return old.stateKey(view, into, noAccess)
 			}
@@ -67,9 +67,37 @@ func (m *move) doubt() (warning error) {
 	return warning
 }
 
+// Rename returns the declaration of quorate.Rename. Either table may be nil.
+func coreRename(from, to *coreTable) corePart {
+	m := &move{from: from, to: to, renames: true}
+	if m.from == nil || m.to == nil {
+		return &move{err: errors.New("quorate.Rename needs two tables from quorate.NewTable or quorate.NewCounters")}
+	}
+	entry, certain := entryVersion(m.from, m.to)
+	if entry == nil {
+		return &move{err: fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, m.from.fits(m.to))}
+	}
+	if !certain {
+		m.unclear = fmt.Errorf("it is not clear which version of %q the rows of %q have: give the old table the types of version 1, pass that version to quorate.Rename and keep each quorate.Migrate from it, or use quorate.Move",
+			m.to.name, m.from.name)
+	}
+	m.convert = func(view *coreHandle, rowKey, stored []byte) ([]byte, []byte) {
+		if m.unclear != nil {
+			view.fail(coreErrorf(coreCodeFailed, "%v", m.unclear))
+		}
+		newKey := append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...)
+		stored = append(codec.AppendVersion(nil, entry.version), m.from.knownFields(view, rowKey, stored)...)
+		return newKey, m.to.current(view, newKey, stored)
+	}
+	m.oldKey = func(_ *coreHandle, newKey []byte) []byte {
+		return append([]byte(m.from.prefix), newKey[len(m.to.prefix):]...)
+	}
+	return m
+}
+
 // entryVersion returns the version of a table in which renamed rows arrive, or nil if none has their types. A new name
 // starts at version 1, unless its declaration repeats the version and the Go type of the old table.
-func entryVersion(from, to *tableInfo) (entry *tableInfo, certain bool) {
+func entryVersion(from, to *coreTable) (entry *coreTable, certain bool) {
 	for t := to; t != nil; t = t.previous {
 		if from.fits(t) == nil {
 			entry = t
@@ -84,12 +112,12 @@ func entryVersion(from, to *tableInfo) (entry *tableInfo, certain bool) {
 }
 
 // extends reports whether the table can have rows that were stored with the types of a version, or of an earlier one.
-func (t *tableInfo) extends(version *tableInfo) bool {
+func (t *coreTable) extends(version *coreTable) bool {
 	return version != nil && (version.fits(t) == nil || t.extends(version.previous))
 }
 
 // fits returns why another table cannot take the rows of this one as they are, or nil.
-func (t *tableInfo) fits(other *tableInfo) error {
+func (t *coreTable) fits(other *coreTable) error {
 	from, to := t.shape(), other.shape()
 	err := errors.Join(shape.CompareKeys(from.Key, to.Key), shape.CompareRows(from.Row, to.Row))
 	if err == nil && !shape.Covers(to.Row, from.Row) {
@@ -100,7 +128,7 @@ func (t *tableInfo) fits(other *tableInfo) error {
 
 // knownFields returns a row without its version, and without the fields that an earlier release has left behind. The
 // record of a renamed table does not have them.
-func (t *tableInfo) knownFields(view *View, rowKey, stored []byte) []byte {
+func (t *coreTable) knownFields(view *coreHandle, rowKey, stored []byte) []byte {
 	_, row := codec.SplitVersion(stored)
 	unknown, err := t.row.Unknown(new(codec.Reader), row)
 	if err != nil {
@@ -109,8 +137,8 @@ func (t *tableInfo) knownFields(view *View, rowKey, stored []byte) []byte {
 	return row[:len(row)-len(unknown)]
 }
 
-// addFormerNames notes earlier names of the table. It panics for a name that no other table can have.
-func (t *tableInfo) addFormerNames(names []string) {
+// AddFormerNames notes earlier names of the table. It panics for a name that no other table can have.
+func (t *coreTable) AddFormerNames(names []string) {
 	for _, name := range names {
 		if checkName(name) != nil || name == t.name {
 			panic(fmt.Sprintf("quorate: table %q: Formerly needs the name of another table, not %q", t.name, name))
@@ -119,7 +147,15 @@ func (t *tableInfo) addFormerNames(names []string) {
 	t.formerly = append(t.formerly, names...)
 }
 
-func (m *move) addTo(s *Service) error {
+// Drop returns the declaration of quorate.Drop.
+func coreDrop(table string) corePart {
+	if err := checkName(table); err != nil {
+		return &move{err: fmt.Errorf("quorate.Drop(%q): %w", table, err)}
+	}
+	return &move{from: untypedTable(table)}
+}
+
+func (m *move) addTo(s *coreService) error {
 	if m.err != nil {
 		return m.err
 	}

@@ -9,28 +9,28 @@ import (
 )
 
 // chainOf returns the chain to which a table belongs, or nil if the table has no declarations.
-func (v *View) chainOf(t *tableInfo) *chain {
-	if !v.migrates {
+func (h *coreHandle) chainOf(t *coreTable) *chain {
+	if !h.migrates {
 		return nil
 	}
-	return v.service.chains[t.name]
+	return h.service.chains[t.name]
 }
 
 // awaitWhole ends the transaction or query unless a table has all its rows.
-func (v *View) awaitWhole(t *tableInfo) {
-	c := v.chainOf(t)
+func (h *coreHandle) awaitWhole(t *coreTable) {
+	c := h.chainOf(t)
 	if c == nil {
 		return
 	}
 	for _, r := range c.routes {
-		if r.stage(v) != schema.Gone {
-			c.await(v, t.name)
+		if r.stage(h) != schema.Gone {
+			c.await(h, t.name)
 		}
 	}
 }
 
 // origins yields the keys in the old tables under which a row may still be stored, with their routes.
-func (c *chain) origins(view *View, newKey []byte) iter.Seq2[*route, []byte] {
+func (c *chain) origins(view *coreHandle, newKey []byte) iter.Seq2[*route, []byte] {
 	return func(yield func(*route, []byte) bool) {
 		for _, r := range c.routes {
 			if r.stage(view) == schema.Gone {
@@ -48,7 +48,7 @@ func (c *chain) origins(view *View, newKey []byte) iter.Seq2[*route, []byte] {
 
 // arriving returns what the row under oldKey will store under newKey. It returns nil if there is no such row, or if the
 // row gets another key: several new keys may lead back to it.
-func (r *route) arriving(view *View, oldKey, newKey []byte) []byte {
+func (r *route) arriving(view *coreHandle, oldKey, newKey []byte) []byte {
 	stored, found := view.get(oldKey)
 	if !found {
 		return nil
@@ -62,13 +62,13 @@ func (r *route) arriving(view *View, oldKey, newKey []byte) []byte {
 
 // unmoved returns a row that has not arrived in its new table yet: its old key in the state, nil if there is no such row,
 // and what the new table will store.
-func (v *View) unmoved(t *tableInfo, newKey []byte) (oldKey, stored []byte) {
-	c := v.chainOf(t)
+func (h *coreHandle) unmoved(t *coreTable, newKey []byte) (oldKey, stored []byte) {
+	c := h.chainOf(t)
 	if c == nil {
 		return nil, nil
 	}
-	for r, oldKey := range c.origins(v, newKey) {
-		if stored := r.arriving(v, oldKey, newKey); stored != nil {
+	for r, oldKey := range c.origins(h, newKey) {
+		if stored := r.arriving(h, oldKey, newKey); stored != nil {
 			return oldKey, stored
 		}
 	}
@@ -76,28 +76,28 @@ func (v *View) unmoved(t *tableInfo, newKey []byte) (oldKey, stored []byte) {
 }
 
 // rowExpiry returns when a row of a table expires, even if the row has yet to be moved there.
-func (v *View) rowExpiry(t *tableInfo, rowKey []byte) time.Time {
-	if v.chainOf(t) == nil {
-		return v.expiry(rowKey)
+func (h *coreHandle) rowExpiry(t *coreTable, rowKey []byte) time.Time {
+	if h.chainOf(t) == nil {
+		return h.expiry(rowKey)
 	}
-	if oldKey, _ := v.unmoved(t, rowKey); oldKey != nil {
-		return v.expiry(oldKey)
+	if oldKey, _ := h.unmoved(t, rowKey); oldKey != nil {
+		return h.expiry(oldKey)
 	}
-	if _, found := v.get(rowKey); !found {
+	if _, found := h.get(rowKey); !found {
 		return time.Time{}
 	}
-	return v.expiry(rowKey)
+	return h.expiry(rowKey)
 }
 
 // dropped reports whether a key of the state is a row that the function of a TryMigrate drops. Like an expired row, it is
 // invisible until the leader deletes it.
-func (v *View) dropped(key, stored []byte) (dropped bool) {
-	if !v.service.dropsRows {
+func (h *coreHandle) dropped(key, stored []byte) (dropped bool) {
+	if !h.service.dropsRows {
 		return false
 	}
 	name, _, _ := bytes.Cut(key, []byte{0})
-	if t := v.service.tables[string(name)]; t != nil && t.dropsRows {
-		_ = v.attempt(func() { dropped = t.current(v, key, stored) == nil }) // decoding the row reports the error
+	if t := h.service.tables[string(name)]; t != nil && t.dropsRows {
+		_ = h.attempt(func() { dropped = t.current(h, key, stored) == nil }) // decoding the row reports the error
 	}
 	return dropped
 }

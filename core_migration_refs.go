@@ -8,13 +8,13 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// ref returns the reference to the row under the key in a slot.
-func (t *tableInfo) ref(tx *Tx, s *slot) []byte {
+// Ref returns the reference to the row under the key in a slot.
+func (t *coreTable) Ref(tx *coreHandle, s *coreSlot) []byte {
 	defer tx.leave()
 	if !tx.enter() {
 		return nil
 	}
-	rowKey := t.open(&tx.View).takeKey(&tx.View, s, toWrite)
+	rowKey := t.open(tx).takeKey(tx, s, toWrite)
 	if c := tx.chainOf(t); c != nil {
 		rowKey = c.reference(tx, rowKey)
 	}
@@ -22,10 +22,10 @@ func (t *tableInfo) ref(tx *Tx, s *slot) []byte {
 }
 
 // reference returns the key by which to refer to a row. While the older release can return, that is the key which it knows.
-func (c *chain) reference(tx *Tx, rowKey []byte) []byte {
+func (c *chain) reference(tx *coreHandle, rowKey []byte) []byte {
 	var oldKey []byte
-	if c.waits(&tx.View) {
-		_, oldKey = c.locate(&tx.View, rowKey, tx.failedRehearsal())
+	if c.waits(tx) {
+		_, oldKey = c.locate(tx, rowKey, tx.failedRehearsal())
 	} else {
 		_, oldKey, _ = c.fetch(tx, rowKey)
 	}
@@ -35,11 +35,40 @@ func (c *chain) reference(tx *Tx, rowKey []byte) []byte {
 	return oldKey
 }
 
+// DeleteRef deletes the row to which a reference leads, if it exists.
+func (h *coreHandle) DeleteRef(ref []byte) {
+	defer h.leave()
+	if !h.enter() {
+		return
+	}
+	name, key, _ := bytes.Cut(resolve(h, ref), []byte{0})
+	table := h.service.table(string(name))
+	listed := table // whose rights apply
+	if retired := h.service.retired[string(name)]; retired != nil {
+		table, listed = retired.from, retired.chain.table
+	}
+	if listed != nil {
+		h.checkRow(listed, append([]byte(listed.prefix), key...), toWrite)
+	}
+	if table != nil {
+		h.deleteRow(table, append([]byte(table.prefix), key...))
+	}
+}
+
 // aliasesMax bounds the names that a reference follows. Only edited exports can have links that form a cycle.
 const aliasesMax = 256
 
-func (r RowRef) aliases(view *View) []RowRef {
-	aliases := []RowRef{r.resolve(view)}
+// Aliases is quorate.RowRef.Aliases.
+func (h *coreHandle) Aliases(ref []byte) [][]byte {
+	defer h.leave()
+	if !h.enter() {
+		return nil
+	}
+	return aliasesOf(h, ref)
+}
+
+func aliasesOf(view *coreHandle, ref []byte) [][]byte {
+	aliases := [][]byte{resolve(view, ref)}
 	for i := 0; i < len(aliases) && len(aliases) < aliasesMax; i++ {
 		name, key, _ := bytes.Cut(aliases[i], []byte{0})
 		if former := view.formerName(name); former != nil {
@@ -53,7 +82,7 @@ func (r RowRef) aliases(view *View) []RowRef {
 }
 
 // resolve returns the reference to where the row is now.
-func (r RowRef) resolve(view *View) RowRef {
+func resolve(view *coreHandle, r []byte) []byte {
 	for range aliasesMax {
 		name, key, _ := bytes.Cut(r, []byte{0})
 		if view.service.tables[string(name)] != nil {
@@ -74,48 +103,46 @@ func (r RowRef) resolve(view *View) RowRef {
 }
 
 // nextName returns the name to which a table was renamed, or nil.
-func (v *View) nextName(name []byte) []byte {
-	if r := v.service.retired[string(name)]; r != nil && r.hasRenamed(v) {
+func (h *coreHandle) nextName(name []byte) []byte {
+	if r := h.service.retired[string(name)]; r != nil && r.hasRenamed(h) {
 		return []byte(r.to.name)
 	}
-	return schema.Successor(v.state, name)
+	return schema.Successor(h.state, name)
 }
 
 // formerName is the reverse of nextName.
-func (v *View) formerName(name []byte) []byte {
-	for _, r := range v.service.retired {
-		if r.to != nil && r.to.name == string(name) && r.hasRenamed(v) {
+func (h *coreHandle) formerName(name []byte) []byte {
+	for _, r := range h.service.retired {
+		if r.to != nil && r.to.name == string(name) && r.hasRenamed(h) {
 			return []byte(r.from.name)
 		}
 	}
-	return schema.Predecessor(v.state, name)
+	return schema.Predecessor(h.state, name)
 }
 
 // hasRenamed reports whether the route is a Rename that has begun. It has no link while release v0.3.0 leads.
-func (r *route) hasRenamed(view *View) bool { return r.renames && r.stage(view) != schema.Live }
+func (r *route) hasRenamed(view *coreHandle) bool { return r.renames && r.stage(view) != schema.Live }
 
 // needsLink reports whether a row gets a new key on the route, and a stored reference may mean that row.
-func (r *route) needsLink(view *View, oldKey []byte) bool {
-	return !r.keepsKeys() && slices.ContainsFunc(view.service.referrers, func(t *tableInfo) bool { return t.mayRefer(view, oldKey) })
+func (r *route) needsLink(view *coreHandle, oldKey []byte) bool {
+	return !r.keepsKeys() && slices.ContainsFunc(view.service.referrers, func(t *coreTable) bool { return t.mayRefer(view, oldKey) })
 }
-
-var rowRefType = reflect.TypeFor[RowRef]()
 
 // mayRefer reports whether a table that stores references may have one to a row. Only a table whose keys are the
 // references can tell exactly.
-func (t *tableInfo) mayRefer(view *View, rowKey []byte) bool {
-	if t.keyType != rowRefType || hasRefs(t.rowType) {
+func (t *coreTable) mayRefer(view *coreHandle, rowKey []byte) bool {
+	if !isPublic(t.keyType, "RowRef") || hasRefs(t.rowType) {
 		return schema.HasRows(view.state, t.name)
 	}
-	return slices.ContainsFunc(RowRef(rowKey).aliases(view), func(alias RowRef) bool {
+	return slices.ContainsFunc(aliasesOf(view, rowKey), func(alias []byte) bool {
 		_, found := view.state.Get(append([]byte(t.prefix), alias...))
 		return found
 	})
 }
 
 // findReferrers notes the tables of a service that can store references.
-func (s *Service) findReferrers() {
-	note := func(t *tableInfo) {
+func (s *coreService) findReferrers() {
+	note := func(t *coreTable) {
 		for ; t != nil && t.rowType != nil; t = t.previous {
 			if hasRefs(t.keyType) || hasRefs(t.rowType) {
 				s.referrers = append(s.referrers, t)
@@ -135,6 +162,9 @@ func hasRefs(t reflect.Type) bool {
 	seen := make(map[reflect.Type]bool)
 	for todo := []reflect.Type{t}; len(todo) > 0; todo = todo[1:] {
 		t := todo[0]
+		if isPublic(t, "RowRef") {
+			return true
+		}
 		if seen[t] {
 			continue
 		}
@@ -150,5 +180,5 @@ func hasRefs(t reflect.Type) bool {
 			}
 		}
 	}
-	return seen[rowRefType]
+	return false
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/values"
 )
 
-// rehearse implements the hook Rehearse.
-func rehearse(view *View, key, value []byte, to engine.Rehearsal) error {
+// Rehearse returns the error with which MigrateRow would fail for a key of the state, and writes nothing.
+func coreRehearse(view *coreHandle, key, value []byte, to engine.Rehearsal) error {
 	if view.expired(key) {
 		return nil
 	}
@@ -24,8 +25,8 @@ func rehearse(view *View, key, value []byte, to engine.Rehearsal) error {
 	})
 }
 
-// rehearseRow does what migrateRow does, except for the writes.
-func rehearseRow(view *View, rowKey, stored []byte, to engine.Rehearsal) {
+// rehearseRow does what MigrateRow does, except for the writes.
+func rehearseRow(view *coreHandle, rowKey, stored []byte, to engine.Rehearsal) {
 	to.Enter(rowKey)
 	name, _, _ := bytes.Cut(rowKey, []byte{0})
 	l, r := view.service.chains[string(name)], view.service.retired[string(name)]
@@ -53,7 +54,7 @@ func rehearseRow(view *View, rowKey, stored []byte, to engine.Rehearsal) {
 }
 
 // rehearse fails if the migration of a row would leave its entry behind.
-func (x *indexInfo) rehearse(view *View, entry, value []byte, to engine.Rehearsal) {
+func (x *coreIndex) rehearse(view *coreHandle, entry, value []byte, to engine.Rehearsal) {
 	rowKey := x.rowKey(view, entry, value)
 	to.Enter(rowKey)
 	stored, found := view.state.Get(rowKey)
@@ -65,18 +66,18 @@ func (x *indexInfo) rehearse(view *View, entry, value []byte, to engine.Rehearsa
 			return
 		}
 	}
-	view.fail(Errorf(CodeFailed, "the migration removes %s from the index %q: give the index a new name", x.table.rowName(rowKey), x.Name))
+	view.fail(coreErrorf(coreCodeFailed, "the migration removes %s from the index %q: give the index a new name", x.table.rowName(rowKey), x.Name))
 }
 
 // indexOfEntry returns the index of the service to which an entry belongs.
-func (s *Service) indexOfEntry(entry []byte) *indexInfo {
+func (s *coreService) indexOfEntry(entry []byte) *coreIndex {
 	_, rest, _ := bytes.Cut(entry[len(index.Prefix):], []byte{0})
 	name, _, _ := bytes.Cut(rest, []byte{0})
 	return s.indexes[string(name)]
 }
 
-// describeKey implements the hook DescribeKey.
-func describeKey(s *Service, key []byte) string {
+// DescribeKey names a row, or a key that it has claimed in a rehearsal.
+func coreDescribeKey(s *coreService, key []byte) string {
 	if key[0] == 0 {
 		x := s.indexOfEntry(key)
 		return fmt.Sprintf("key %s of the unique index %q", showKey(x.key, x.keyType, key[len(x.prefix):]), x.Name)
@@ -84,18 +85,6 @@ func describeKey(s *Service, key []byte) string {
 	name, _, _ := bytes.Cut(key, []byte{0})
 	table, _ := s.storedTable(string(name))
 	return table.rowName(key)
-}
-
-// rehearsalName is the name of the steps of a rehearsal in the log. No operation can have it.
-const rehearsalName = "Rehearsal"
-
-// rehearsalStep implements the hook RehearsalStep.
-func rehearsalStep(s *Service, fn func(*View)) Call {
-	read := func(view *View, _ [][]byte) (Value, error) {
-		fn(view)
-		return Value{}, nil
-	}
-	return Call{Name: rehearsalName, op: &Operation{name: rehearsalName, service: s, read: read, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}}
 }
 
 func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
@@ -107,4 +96,13 @@ func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
 		return fmt.Sprintf("%.200q", value.Interface())
 	}
 	return fmt.Sprintf("%.200s", fmt.Sprintf("%+v", value.Interface()))
+}
+
+// RehearsalStep returns a query that runs a function in this process. No operation of a service can have its name.
+func coreRehearsalStep(s *coreService, fn func(*coreHandle)) *coreOperation {
+	read := func(view *coreHandle, _ [][]byte) (values.Value, error) {
+		fn(view)
+		return values.Value{}, nil
+	}
+	return &coreOperation{name: "Rehearsal", service: s, read: read, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
 }

@@ -15,42 +15,42 @@ import (
 // an administrator replaces a failed row in its old form.
 
 // deleteRow deletes a row of a listed or retired table.
-func (t *Tx) deleteRow(table *tableInfo, rowKey []byte) {
-	switch c := t.chainOf(table); {
-	case c != nil && c.waits(&t.View):
-		c.deleteWaiting(t, table, rowKey)
+func (h *coreHandle) deleteRow(table *coreTable, rowKey []byte) {
+	switch c := h.chainOf(table); {
+	case c != nil && c.waits(h):
+		c.deleteWaiting(h, table, rowKey)
 	case c != nil && c.table != table: // the indexes of a retired table are being deleted
-		t.delete(rowKey)
+		h.delete(rowKey)
 	default:
-		old := t.beforeWrite(table, rowKey)
-		t.delete(rowKey)
-		t.afterWrite(old)
+		old := h.beforeWrite(table, rowKey)
+		h.delete(rowKey)
+		h.afterWrite(old)
 	}
 }
 
 // isRetired reports whether a table is the source of a Move or Rename of the service.
-func (v *View) isRetired(t *tableInfo) bool {
-	if !v.migrates || t == nil {
+func (h *coreHandle) isRetired(t *coreTable) bool {
+	if !h.migrates || t == nil {
 		return false
 	}
-	r := v.service.retired[t.name]
+	r := h.service.retired[t.name]
 	return r != nil && r.from.keyType == t.keyType
 }
 
 // mayHaveMoved reports whether a row may have left a retired table, so that deleting it there would have no effect.
-func (v *View) mayHaveMoved(t *tableInfo, rowKey []byte) bool {
-	_, found := v.state.Get(rowKey)
-	return !found && v.service.retired[t.name].stage(v) != schema.Live
+func (h *coreHandle) mayHaveMoved(t *coreTable, rowKey []byte) bool {
+	_, found := h.state.Get(rowKey)
+	return !found && h.service.retired[t.name].stage(h) != schema.Live
 }
 
 // deleteWaiting is deleteRow before the migrations have begun.
-func (c *chain) deleteWaiting(tx *Tx, table *tableInfo, rowKey []byte) {
+func (c *chain) deleteWaiting(tx *coreHandle, table *coreTable, rowKey []byte) {
 	failure := tx.failedRehearsal()
 	if failure == nil {
-		c.await(&tx.View, table.name)
+		c.await(tx, table.name)
 	}
 	if table == c.table {
-		if r, oldKey := c.locate(&tx.View, rowKey, failure); r != nil {
+		if r, oldKey := c.locate(tx, rowKey, failure); r != nil {
 			table, rowKey = r.from, oldKey
 		}
 	}
@@ -61,7 +61,7 @@ func (c *chain) deleteWaiting(tx *Tx, table *tableInfo, rowKey []byte) {
 
 // locate returns the key in an old table that stands for a new key, whether or not it has a row. The route is nil if there
 // is no such key. failure may be nil.
-func (c *chain) locate(view *View, newKey []byte, failure *schema.Failure) (via *route, key []byte) {
+func (c *chain) locate(view *coreHandle, newKey []byte, failure *schema.Failure) (via *route, key []byte) {
 	if _, arrived := view.state.Get(newKey); arrived {
 		return nil, nil
 	}
@@ -83,23 +83,23 @@ func (c *chain) locate(view *View, newKey []byte, failure *schema.Failure) (via 
 
 // beginByRepair begins the migrations if no failed row remains but the one that is about to be overwritten. Otherwise it
 // ends the transaction. It reports whether it has removed the row from its indexes.
-func (c *chain) beginByRepair(tx *Tx, rowKey []byte) (unindexed bool) {
+func (c *chain) beginByRepair(tx *coreHandle, rowKey []byte) (unindexed bool) {
 	failure := tx.failedRehearsal()
-	if failure == nil || !failure.Complete || c.leavesFailedRows(&tx.View, rowKey, failure) {
-		c.await(&tx.View, c.table.name)
+	if failure == nil || !failure.Complete || c.leavesFailedRows(tx, rowKey, failure) {
+		c.await(tx, c.table.name)
 	}
-	release := schemaOf(tx.service)
+	release := coreSchemaOf(tx.service)
 	if !bytes.Equal(schema.Digest(release), failure.Release) {
-		c.await(&tx.View, c.table.name)
+		c.await(tx, c.table.name)
 	}
-	if err := schema.Begin(tx.state, release); err != nil {
+	if err := schema.Begin(tx.writable, release); err != nil {
 		tx.fault("%v", err)
 	}
 	return failure.Lists(rowKey) && tx.unindex(c.table, rowKey, failure)
 }
 
 // leavesFailedRows reports whether a failed row remains after a row has been overwritten.
-func (c *chain) leavesFailedRows(view *View, rowKey []byte, failure *schema.Failure) bool {
+func (c *chain) leavesFailedRows(view *coreHandle, rowKey []byte, failure *schema.Failure) bool {
 	if r, oldKey := c.locate(view, rowKey, failure); r != nil {
 		rowKey = oldKey
 	}
@@ -107,17 +107,17 @@ func (c *chain) leavesFailedRows(view *View, rowKey []byte, failure *schema.Fail
 }
 
 // isOldForm reports whether a row of a waiting chain has the table and the version in which the older release stores it.
-func (c *chain) isOldForm(view *View, table *tableInfo, stored []byte) bool {
+func (c *chain) isOldForm(view *coreHandle, table *coreTable, stored []byte) bool {
 	version, _ := codec.SplitVersion(stored)
 	stage, recorded := schema.StageOf(view.state, table.recordKey)
 	return c.table != nil && stage == schema.Live && version == max(recorded, 1) && (table != c.table || version < table.version)
 }
 
 // replaceFailed replaces a failed row in its old form. The leader then rehearses again, and a rollback remains possible.
-func (c *chain) replaceFailed(tx *Tx, table *tableInfo, row engine.Row) {
+func (c *chain) replaceFailed(tx *coreHandle, table *coreTable, row engine.Row) {
 	failure := tx.failedRehearsal()
 	if failure == nil || !tx.unindex(table, row.Key, failure) {
-		c.await(&tx.View, table.name)
+		c.await(tx, table.name)
 	}
 	c.admitOldForm(tx, table, row.Key, row.Stored, failure)
 	tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
@@ -128,59 +128,59 @@ func (c *chain) replaceFailed(tx *Tx, table *tableInfo, row engine.Row) {
 
 // admitOldForm ends the transaction unless a row replaces a failed row, and can be migrated. It invalidates the indexes
 // that only the older release can update.
-func (c *chain) admitOldForm(tx *Tx, table *tableInfo, rowKey, stored []byte, failure *schema.Failure) {
-	if !failure.Lists(rowKey) || !c.isOldForm(&tx.View, table, stored) {
-		c.await(&tx.View, table.name)
+func (c *chain) admitOldForm(tx *coreHandle, table *coreTable, rowKey, stored []byte, failure *schema.Failure) {
+	if !failure.Lists(rowKey) || !c.isOldForm(tx, table, stored) {
+		c.await(tx, table.name)
 	}
 	if table == c.table {
-		table.checkConverted(&tx.View, rowKey, rowKey, table.current(&tx.View, rowKey, stored))
+		table.checkConverted(tx, rowKey, rowKey, table.current(tx, rowKey, stored))
 	} else {
-		newKey, converted := tx.service.retired[table.name].verified(&tx.View, rowKey, stored)
-		c.table.entriesOf(&tx.View, newKey, converted)
+		newKey, converted := tx.service.retired[table.name].verified(tx, rowKey, stored)
+		c.table.entriesOf(tx, newKey, converted)
 	}
 	for _, id := range index.OfTable(tx.state, table.name) {
 		if !slices.Contains(tx.service.info.Indexes, id) {
-			id.Invalidate(tx.state)
-			schema.Touch(tx.state, id.Table)
+			id.Invalidate(tx.writable)
+			schema.Touch(tx.writable, id.Table)
 		}
 	}
 }
 
 // unindex removes a row of a waiting table from all its indexes, including those that only the older release has. It
 // reports whether the row exists.
-func (t *Tx) unindex(table *tableInfo, rowKey []byte, failure *schema.Failure) (found bool) {
-	stored, found := t.state.Get(rowKey)
+func (h *coreHandle) unindex(table *coreTable, rowKey []byte, failure *schema.Failure) (found bool) {
+	stored, found := h.state.Get(rowKey)
 	if !found {
 		return false
 	}
-	ids := index.OfTable(t.state, table.name)
+	ids := index.OfTable(h.state, table.name)
 	var entries [][]byte
 	if !failure.Hung && table.indexes != nil {
-		_ = t.attempt(func() { entries = table.entriesOf(&t.View, rowKey, stored) }) // without them, the indexes are searched
+		_ = h.attempt(func() { entries = table.entriesOf(h, rowKey, stored) }) // without them, the indexes are searched
 	}
 	for i, entry := range entries {
 		x := table.indexes[i]
-		if x.lacks(&t.View, entry, rowKey) || entry == nil && (!failure.Complete || failure.Lists(rowKey)) {
+		if x.lacks(h, entry, rowKey) || entry == nil && (!failure.Complete || failure.Lists(rowKey)) {
 			continue
 		}
 		if entry != nil {
-			t.delete(entry)
+			h.delete(entry)
 		}
 		ids = slices.DeleteFunc(ids, func(id index.ID) bool { return id == x.ID })
 	}
 	for _, id := range ids {
-		t.removeEntry(id, rowKey)
+		h.removeEntry(id, rowKey)
 	}
 	return true
 }
 
 // olderRow is oldRow for a row that has yet to be converted. If its entries cannot be computed, it removes them.
-func (t *Tx) olderRow(table *tableInfo, rowKey, stored []byte) *indexedRow {
+func (h *coreHandle) olderRow(table *coreTable, rowKey, stored []byte) *indexedRow {
 	row := table.unindexedRow(rowKey)
-	row.expiry = t.state.Expiry(rowKey)
-	if t.attempt(func() { _, row.entries = table.verified(&t.View, rowKey, stored) }) != nil {
+	row.expiry = h.state.Expiry(rowKey)
+	if h.attempt(func() { _, row.entries = table.verified(h, rowKey, stored) }) != nil {
 		for _, x := range table.indexes {
-			t.removeEntry(x.ID, rowKey)
+			h.removeEntry(x.ID, rowKey)
 		}
 	}
 	return row
@@ -190,33 +190,33 @@ func (t *Tx) olderRow(table *tableInfo, rowKey, stored []byte) *indexedRow {
 const searchedEntriesMax = 200_000
 
 // removeEntry removes a row whose index key is unknown from an index. An index that is too large to search is rebuilt.
-func (t *Tx) removeEntry(id index.ID, rowKey []byte) {
-	read, done := id.RemoveRow(t.state, rowKey, searchedEntriesMax-t.searchedEntries)
-	t.searchedEntries += read
+func (h *coreHandle) removeEntry(id index.ID, rowKey []byte) {
+	read, done := id.RemoveRow(h.writable, rowKey, searchedEntriesMax-h.searchedEntries)
+	h.searchedEntries += read
 	if !done {
-		id.Invalidate(t.state)
-		schema.Touch(t.state, id.Table)
+		id.Invalidate(h.writable)
+		schema.Touch(h.writable, id.Table)
 	}
 }
 
 // replayGate applies the rules for waiting tables to a transaction that another node has run, possibly with the older
 // release. So no untried row is stored between a rehearsal and the beginning of its migrations.
 type replayGate struct {
-	tx *Tx
+	tx *coreHandle
 	// waiting and failure describe the state before the transaction. waiting has each name of the waiting chains.
 	waiting map[string]*chain
 	failure *schema.Failure
 	written [][]byte
 }
 
-func newReplayGate(tx *Tx) *replayGate {
+func newReplayGate(tx *coreHandle) *replayGate {
 	g := &replayGate{tx: tx}
 	if !tx.migrates {
 		return g
 	}
 	g.waiting, g.failure = make(map[string]*chain), tx.failedRehearsal()
 	for name, c := range tx.service.chains {
-		if c.waits(&tx.View) {
+		if c.waits(tx) {
 			g.waiting[name] = c
 		}
 	}
@@ -226,7 +226,7 @@ func newReplayGate(tx *Tx) *replayGate {
 // admit is called before the first write to a row of a waiting table. It removes the row from its indexes.
 func (g *replayGate) admit(name string, rowKey []byte) {
 	if g.failure == nil {
-		g.waiting[name].await(&g.tx.View, name)
+		g.waiting[name].await(g.tx, name)
 	}
 	table, _ := g.tx.service.storedTable(name)
 	g.tx.unindex(table, rowKey, g.failure)
@@ -238,7 +238,7 @@ func (g *replayGate) finish() {
 	for _, rowKey := range g.written {
 		name, _, _ := bytes.Cut(rowKey, []byte{0})
 		c := g.waiting[string(name)]
-		if stored, found := g.tx.state.Get(rowKey); found && c.waits(&g.tx.View) {
+		if stored, found := g.tx.state.Get(rowKey); found && c.waits(g.tx) {
 			table, _ := g.tx.service.storedTable(string(name))
 			c.admitOldForm(g.tx, table, rowKey, stored, g.failure)
 		}

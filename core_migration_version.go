@@ -9,18 +9,18 @@ import (
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
-// conversion sets a slot of a new table or version from a slot of the old one, and reports whether the row is kept.
-type conversion func(from, into *slot) (keep bool, err error)
+// Conversion sets a slot of a new table or version from a slot of the old one, and reports whether the row is kept.
+type coreConversion func(from, into *coreSlot) (keep bool, err error)
 
-// nextVersion returns the version of a table whose rows have another type. mayDrop is false if convert keeps every row.
+// NextVersion returns the version of a table whose rows have another type. mayDrop is false if convert keeps every row.
 // It panics without a table or a conversion.
-func nextVersion(old *tableInfo, rowType reflect.Type, convert conversion, mayDrop bool) *tableInfo {
+func coreNextVersion(old *coreTable, rowType reflect.Type, convert coreConversion, mayDrop bool) *coreTable {
 	if old == nil || convert == nil {
 		panic("quorate: Migrate needs a table from quorate.NewTable and a function")
 	}
-	t := newTable(old.name, old.keyType, rowType)
+	t := coreNewTable(old.name, old.keyType, rowType)
 	t.version, t.previous, t.dropsRows = old.version+1, old, mayDrop || old.dropsRows
-	t.upgrade = func(view *View, rowKey, stored []byte) []byte {
+	t.upgrade = func(view *coreHandle, rowKey, stored []byte) []byte {
 		defer old.explainPanic(view, rowKey)
 		if row := old.convert(view, rowKey, stored, t, convert); row != nil {
 			return t.takeRow(view, nil, row)
@@ -30,7 +30,8 @@ func nextVersion(old *tableInfo, rowType reflect.Type, convert conversion, mayDr
 	return t
 }
 
-func (t *tableInfo) setVersion(version int) {
+// SetVersion sets the version of a new table. It panics if that is not possible.
+func (t *coreTable) SetVersion(version int) {
 	if version < 1 || t.version != 1 {
 		panic(fmt.Sprintf("quorate: table %q: AtVersion needs a positive number, and must directly follow NewTable", t.name))
 	}
@@ -38,7 +39,7 @@ func (t *tableInfo) setVersion(version int) {
 }
 
 // atVersion returns a version of the table, or nil if the release does not declare it.
-func (t *tableInfo) atVersion(version int) *tableInfo {
+func (t *coreTable) atVersion(version int) *coreTable {
 	for t != nil && max(t.version, 1) != version {
 		t = t.previous
 	}
@@ -46,13 +47,13 @@ func (t *tableInfo) atVersion(version int) *tableInfo {
 }
 
 // isOlder reports whether a stored row has yet to be converted.
-func (t *tableInfo) isOlder(stored []byte) bool {
+func (t *coreTable) isOlder(stored []byte) bool {
 	version, _ := codec.SplitVersion(stored)
 	return version < t.version
 }
 
 // current returns a stored row as this version of the table stores it, or nil if a migration drops the row.
-func (t *tableInfo) current(view *View, rowKey, stored []byte) []byte {
+func (t *coreTable) current(view *coreHandle, rowKey, stored []byte) []byte {
 	version, _ := codec.SplitVersion(stored)
 	if version == t.version {
 		return stored
@@ -67,44 +68,44 @@ func (t *tableInfo) current(view *View, rowKey, stored []byte) []byte {
 }
 
 // currentRow is current without the version.
-func (t *tableInfo) currentRow(view *View, rowKey, stored []byte) []byte {
+func (t *coreTable) currentRow(view *coreHandle, rowKey, stored []byte) []byte {
 	_, row := codec.SplitVersion(t.current(view, rowKey, stored))
 	return row
 }
 
 // convert returns a slot of another table with what a conversion makes of a row, or nil if it drops the row.
-func (t *tableInfo) convert(view *View, rowKey, stored []byte, to *tableInfo, convert conversion) *slot {
-	from, into := t.decode(view, rowKey, stored), to.slot()
+func (t *coreTable) convert(view *coreHandle, rowKey, stored []byte, to *coreTable, convert coreConversion) *coreSlot {
+	from, into := t.decode(view, rowKey, stored), to.Slot()
 	keep, err := convert(from, into)
 	if err != nil {
-		view.fail(Errorf(CodeFailed, "the migration of table %q failed for row %s: %.500s", t.name, t.keyText(rowKey), err.Error()))
+		view.fail(coreErrorf(coreCodeFailed, "the migration of table %q failed for row %s: %.500s", t.name, t.keyText(rowKey), err.Error()))
 	}
-	from.release()
+	from.Release()
 	if !keep {
-		into.release()
+		into.Release()
 		return nil
 	}
 	return into
 }
 
 // explainPanic adds the row to the panic of a function that converts it.
-func (t *tableInfo) explainPanic(view *View, rowKey []byte) {
+func (t *coreTable) explainPanic(view *coreHandle, rowKey []byte) {
 	p := recover()
 	if _, failed := p.(failure); failed {
 		panic(p)
 	}
 	if p != nil {
 		message := fmt.Sprintf("the migration of table %q panicked", t.name)
-		view.fail(&Error{Code: CodePanicked, Message: message, cause: fmt.Errorf("%s for row %s: %v\n%s", message, t.keyText(rowKey), p, debug.Stack())})
+		view.fail(coreErrorFields{Code: coreCodePanicked, Message: message, Cause: fmt.Errorf("%s for row %s: %v\n%s", message, t.keyText(rowKey), p, debug.Stack())}.Err())
 	}
 }
 
 // checkConverted fails if a row of the table is over a limit after its migration.
-func (t *tableInfo) checkConverted(view *View, oldKey, newKey, stored []byte) {
-	if len(stored) > RowBytesMax {
+func (t *coreTable) checkConverted(view *coreHandle, oldKey, newKey, stored []byte) {
+	if len(stored) > coreRowBytesMax {
 		view.checkRowSize(fmt.Sprintf("%s has %d bytes after its migration,", t.rowName(oldKey), len(stored)), len(stored))
 	}
-	if len(newKey) > KeyBytesMax && engine.CountedKeyBytes(newKey) > KeyBytesMax {
-		view.fail(Errorf(CodeTooLarge, "%s has a key of %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(newKey), KeyBytesMax))
+	if len(newKey) > coreKeyBytesMax && engine.CountedKeyBytes(newKey) > coreKeyBytesMax {
+		view.fail(coreErrorf(coreCodeTooLarge, "%s has a key of %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(newKey), coreKeyBytesMax))
 	}
 }

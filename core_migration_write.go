@@ -10,8 +10,8 @@ import (
 // admitWrite ends the transaction if a write to a row has to wait for a migration. If the row is still in an old table,
 // admitWrite moves it. A row that cannot be converted becomes a zero row with the same expiry. admitWrite reports
 // whether the row is now in no index.
-func (c *chain) admitWrite(tx *Tx, rowKey []byte) (unindexed bool) {
-	if c.waits(&tx.View) {
+func (c *chain) admitWrite(tx *coreHandle, rowKey []byte) (unindexed bool) {
+	if c.waits(tx) {
 		unindexed = c.beginByRepair(tx, rowKey)
 	}
 	if c.table.dropsRows {
@@ -32,12 +32,12 @@ func (c *chain) admitWrite(tx *Tx, rowKey []byte) (unindexed bool) {
 
 // fetch moves a row to the table of the chain, if it is still in an old table. If the row cannot be converted, fetch
 // leaves it and returns where it is. converted is set if only an index has failed.
-func (c *chain) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey, converted []byte) {
-	for r, oldKey := range c.origins(&tx.View, newKey) {
+func (c *chain) fetch(tx *coreHandle, newKey []byte) (stuck *route, oldKey, converted []byte) {
+	for r, oldKey := range c.origins(tx, newKey) {
 		var stored []byte
 		err := tx.attempt(func() {
-			stored = r.arriving(&tx.View, oldKey, newKey)
-			c.table.entriesOf(&tx.View, newKey, stored)
+			stored = r.arriving(tx, oldKey, newKey)
+			c.table.entriesOf(tx, newKey, stored)
 		})
 		if err != nil {
 			return r, oldKey, stored
@@ -49,8 +49,9 @@ func (c *chain) fetch(tx *Tx, newKey []byte) (stuck *route, oldKey, converted []
 	return nil, nil, nil
 }
 
-// migrateRow implements the hook Migrate.
-func migrateRow(tx *Tx, name string, rowKey, stored []byte) (written int, duplicates string) {
+// MigrateRow converts or moves a row of a table whose migration has begun, and returns how many bytes that has written.
+// duplicates is as for FillIndex.
+func coreMigrateRow(tx *coreHandle, name string, rowKey, stored []byte) (written int, duplicates string) {
 	before := tx.writtenBytes
 	if r := tx.service.retired[name]; r != nil {
 		duplicates = r.moveRow(tx, rowKey, stored)
@@ -61,11 +62,11 @@ func migrateRow(tx *Tx, name string, rowKey, stored []byte) (written int, duplic
 }
 
 // convertRow stores a row in the version of its table, in a step of the leader.
-func (t *tableInfo) convertRow(tx *Tx, rowKey, stored []byte) {
+func (t *coreTable) convertRow(tx *coreHandle, rowKey, stored []byte) {
 	if !t.isOlder(stored) || tx.expired(rowKey) {
 		return
 	}
-	if stored, _ = t.verified(&tx.View, rowKey, stored); stored == nil {
+	if stored, _ = t.verified(tx, rowKey, stored); stored == nil {
 		tx.delete(rowKey)
 	} else {
 		tx.replace(rowKey, stored)
@@ -73,7 +74,7 @@ func (t *tableInfo) convertRow(tx *Tx, rowKey, stored []byte) {
 }
 
 // verified is current, but also returns the row's entries, and fails if the row cannot be stored with its indexes as they are.
-func (t *tableInfo) verified(view *View, rowKey, stored []byte) (converted []byte, entries [][]byte) {
+func (t *coreTable) verified(view *coreHandle, rowKey, stored []byte) (converted []byte, entries [][]byte) {
 	converted = t.current(view, rowKey, stored)
 	t.checkConverted(view, rowKey, rowKey, converted)
 	entries = t.entriesOf(view, rowKey, converted)
@@ -86,22 +87,22 @@ func (t *tableInfo) verified(view *View, rowKey, stored []byte) (converted []byt
 }
 
 // mustHave fails unless the index has the entry of a converted row.
-func (x *indexInfo) mustHave(view *View, entry, rowKey []byte) {
+func (x *coreIndex) mustHave(view *coreHandle, entry, rowKey []byte) {
 	if _, found := view.state.Get(entry); !found {
-		view.fail(Errorf(CodeFailed, "the migration gives %s another key in the index %q: give the index a new name", x.table.rowName(rowKey), x.Name))
+		view.fail(coreErrorf(coreCodeFailed, "the migration gives %s another key in the index %q: give the index a new name", x.table.rowName(rowKey), x.Name))
 	}
 }
 
 // entriesOf returns a row's entry in each index, nil where it has none. stored is nil for no row.
-func (t *tableInfo) entriesOf(view *View, rowKey, stored []byte) [][]byte {
+func (t *coreTable) entriesOf(view *coreHandle, rowKey, stored []byte) [][]byte {
 	entries := make([][]byte, len(t.indexes))
 	if stored == nil || t.indexes == nil {
 		return entries
 	}
 	row := t.decode(view, rowKey, stored)
-	defer row.release()
+	defer row.Release()
 	for i, x := range t.indexes {
-		var err *Error
+		var err error
 		if entries[i], err = x.entry(rowKey, row); err != nil {
 			view.fail(err)
 		}
@@ -110,7 +111,7 @@ func (t *tableInfo) entriesOf(view *View, rowKey, stored []byte) [][]byte {
 }
 
 // lacks reports whether the index has passed a row, and yet does not have its entry.
-func (x *indexInfo) lacks(view *View, entry, rowKey []byte) bool {
+func (x *coreIndex) lacks(view *coreHandle, entry, rowKey []byte) bool {
 	if entry == nil {
 		return false
 	}
@@ -120,9 +121,9 @@ func (x *indexInfo) lacks(view *View, entry, rowKey []byte) bool {
 
 // moveRow moves a row of the old table, in a step of the leader. It names two rows that have the same key in
 // a unique index.
-func (r *route) moveRow(tx *Tx, oldKey, stored []byte) (duplicates string) {
+func (r *route) moveRow(tx *coreHandle, oldKey, stored []byte) (duplicates string) {
 	if !tx.expired(oldKey) {
-		if newKey, stored := r.verified(&tx.View, oldKey, stored); stored != nil {
+		if newKey, stored := r.verified(tx, oldKey, stored); stored != nil {
 			return r.place(tx, oldKey, newKey, stored)
 		}
 	}
@@ -131,20 +132,20 @@ func (r *route) moveRow(tx *Tx, oldKey, stored []byte) (duplicates string) {
 }
 
 // verified is forward, but fails if the new key does not lead back to the old one.
-func (r *route) verified(view *View, oldKey, stored []byte) (newKey, converted []byte) {
+func (r *route) verified(view *coreHandle, oldKey, stored []byte) (newKey, converted []byte) {
 	newKey, converted = r.forward(view, oldKey, stored)
 	if converted != nil && r.reversible() && !bytes.Equal(r.back(view, newKey), oldKey) {
-		view.fail(Errorf(CodeFailed, "%s becomes %s, which the second function of quorate.Move does not map back to the old key",
+		view.fail(coreErrorf(coreCodeFailed, "%s becomes %s, which the second function of quorate.Move does not map back to the old key",
 			r.from.rowName(oldKey), r.chain.table.rowName(newKey)))
 	}
 	return newKey, converted
 }
 
 // place replaces a row of the old table by one of the new table, and adds it to the indexes.
-func (r *route) place(tx *Tx, oldKey, newKey, stored []byte) (duplicates string) {
+func (r *route) place(tx *coreHandle, oldKey, newKey, stored []byte) (duplicates string) {
 	r.relocate(tx, oldKey, newKey, stored)
 	for _, x := range r.chain.table.indexes {
-		if rows := fillIndex(tx, x.Name, newKey, stored); rows != "" {
+		if rows := coreFillIndex(tx, x.Name, newKey, stored); rows != "" {
 			duplicates = rows
 		}
 	}
@@ -152,17 +153,17 @@ func (r *route) place(tx *Tx, oldKey, newKey, stored []byte) (duplicates string)
 }
 
 // relocate is place without the indexes. The row keeps its expiry and its references.
-func (r *route) relocate(tx *Tx, oldKey, newKey, stored []byte) {
+func (r *route) relocate(tx *coreHandle, oldKey, newKey, stored []byte) {
 	if _, taken := tx.get(newKey); taken {
-		tx.fail(Errorf(CodeConflict, "%s gets a key which another row has: %s", r.from.rowName(oldKey), r.chain.table.rowName(newKey)))
+		tx.fail(coreErrorf(coreCodeConflict, "%s gets a key which another row has: %s", r.from.rowName(oldKey), r.chain.table.rowName(newKey)))
 	}
-	if r.needsLink(&tx.View, oldKey) {
-		schema.Link(tx.state, oldKey, newKey)
+	if r.needsLink(tx, oldKey) {
+		schema.Link(tx.writable, oldKey, newKey)
 	}
 	expiry := tx.state.Expiry(oldKey)
 	tx.delete(oldKey)
 	tx.set(newKey, stored)
 	if expiry != 0 {
-		tx.state.SetExpiry(newKey, expiry)
+		tx.writable.SetExpiry(newKey, expiry)
 	}
 }

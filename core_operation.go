@@ -7,17 +7,54 @@ import (
 
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
 )
 
-// newCommand returns the operation for a type of commands. apply gets a pointer to one.
-func newCommand(name, doc string, kind, result reflect.Type, apply func(tx *Tx, command any) (Value, error)) Operation {
+// Operation is a quorate.Operation, or a function that runs like one.
+type coreOperation struct {
+	name     string
+	doc      string
+	writes   bool
+	info     engine.OperationInfo
+	upkeep   bool         // see MarkUpkeep
+	database int          // not 0 in a copy that Operation.in has made
+	kind     reflect.Type // the struct whose fields are the arguments
+	result   reflect.Type
+	service  *coreService // set by Define
+	watch    *watchInfo   // nil unless the operation publishes a table
+	err      error        // what is wrong with the type; Define refuses it
+	encode   func(operation reflect.Value) ([][]byte, error)
+	decode   func(args [][]byte) (any, error)
+	check    func(args [][]byte) error
+	apply    func(tx *coreHandle, args [][]byte) (values.Value, error)
+	read     func(view *coreHandle, args [][]byte) (values.Value, error)
+}
+
+// Name returns the name of the operation.
+func (o *coreOperation) Name() string { return o.name }
+
+// Doc returns its description.
+func (o *coreOperation) Doc() string { return o.doc }
+
+// Writes reports whether it is a command.
+func (o *coreOperation) Writes() bool { return o.writes }
+
+// Info returns what other packages know of it. That may be changed until the operation is listed in a service.
+func (o *coreOperation) Info() *engine.OperationInfo { return &o.info }
+
+// MarkUpkeep marks it as upkeep: work that keeps or gives back what a caller already has, such as the renewal, release and
+// expiry of a lock. Package admission refuses upkeep last.
+func (o *coreOperation) MarkUpkeep() { o.upkeep = true }
+
+// NewCommand returns the operation for a type of commands. apply gets a pointer to one.
+func coreNewCommand(name, doc string, kind, result reflect.Type, apply func(tx *coreHandle, command any) (values.Value, error)) coreOperation {
 	op, binder := newOperation(name, doc, kind, result)
 	op.writes = true
-	op.apply = func(tx *Tx, list [][]byte) (Value, error) {
+	op.apply = func(tx *coreHandle, list [][]byte) (values.Value, error) {
 		c, err := binder.Bind(list)
 		if err != nil {
-			return Value{}, argsError(err)
+			return values.Value{}, coreArgsError(err)
 		}
 		if tx.legacyReplay != nil {
 			binder.KeepZeros(c, list)
@@ -29,13 +66,13 @@ func newCommand(name, doc string, kind, result reflect.Type, apply func(tx *Tx, 
 	return op
 }
 
-// newQuery is newCommand for a type of queries.
-func newQuery(name, doc string, kind, result reflect.Type, read func(view *View, query any) (Value, error)) Operation {
+// NewQuery is NewCommand for a type of queries.
+func coreNewQuery(name, doc string, kind, result reflect.Type, read func(view *coreHandle, query any) (values.Value, error)) coreOperation {
 	op, binder := newOperation(name, doc, kind, result)
-	op.read = func(view *View, list [][]byte) (Value, error) {
+	op.read = func(view *coreHandle, list [][]byte) (values.Value, error) {
 		q, err := binder.Bind(list)
 		if err != nil {
-			return Value{}, argsError(err)
+			return values.Value{}, coreArgsError(err)
 		}
 		if view.legacyReplay != nil {
 			binder.KeepZeros(q, list)
@@ -48,12 +85,12 @@ func newQuery(name, doc string, kind, result reflect.Type, read func(view *View,
 }
 
 // newOperation returns what commands and queries have in common.
-func newOperation(name, doc string, kind, resultType reflect.Type) (Operation, *args.Binder) {
-	op := Operation{name: name, doc: strings.TrimSpace(doc), kind: kind, result: resultType}
+func newOperation(name, doc string, kind, resultType reflect.Type) (coreOperation, *args.Binder) {
+	op := coreOperation{name: name, doc: strings.TrimSpace(doc), kind: kind, result: resultType}
 	if kind.Kind() == reflect.Pointer {
 		op.kind = kind.Elem()
 	}
-	result, err := resultSchema(op.result)
+	result, err := coreResultSchema(op.result)
 	if err != nil {
 		op.err = fmt.Errorf("its result: %w", err)
 		return op, nil
@@ -75,9 +112,9 @@ func newOperation(name, doc string, kind, resultType reflect.Type) (Operation, *
 	return op, binder
 }
 
-// resultSchema returns the schema of a type of results, or why results cannot have it.
-func resultSchema(t reflect.Type) (args.Schema, error) {
-	if t == txnResultType {
+// ResultSchema returns the schema of a type of results, or why results cannot have it.
+func coreResultSchema(t reflect.Type) (args.Schema, error) {
+	if isPublic(t, "TxnResult") {
 		return args.TxnResultSchema(), nil
 	}
 	if err := values.CheckType(t); err != nil {
@@ -86,10 +123,10 @@ func resultSchema(t reflect.Type) (args.Schema, error) {
 	return args.ResultSchema(t), nil
 }
 
-// commonValue converts the result behind a pointer, if it has one of the common types.
-func commonValue(pointer any) (Value, bool) {
+// CommonValue converts the result behind a pointer, if it has one of the common types.
+func coreCommonValue(pointer any) (values.Value, bool) {
 	switch r := pointer.(type) {
-	case *Value:
+	case *values.Value:
 		return *r, true
 	case *int64:
 		return values.Int(*r), true
@@ -100,7 +137,7 @@ func commonValue(pointer any) (Value, bool) {
 	case *[]byte:
 		return values.Bytes(*r), true
 	}
-	return Value{}, false
+	return values.Value{}, false
 }
 
 // operationNameMax bounds the name of an operation, which is part of every call.
@@ -109,7 +146,7 @@ const operationNameMax = engine.NameBytesMax
 // operationLetters are the characters that the name of an operation may have.
 const operationLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
-func (o *Operation) validate() error {
+func (o *coreOperation) validate() error {
 	fits := func(name string) bool {
 		return name != "" && len(name) <= operationNameMax && strings.Trim(name, operationLetters) == ""
 	}
@@ -127,75 +164,81 @@ func (o *Operation) validate() error {
 }
 
 // checkArgs returns why a call with these arguments cannot be executed, or nil.
-func (o *Operation) checkArgs(list [][]byte) (err error) {
+func (o *coreOperation) checkArgs(list [][]byte) (err error) {
 	if len(list) > args.CountMax {
-		return Errorf(CodeTooLarge, "%d arguments are over the limit of %d", len(list), args.CountMax)
+		return coreErrorf(coreCodeTooLarge, "%d arguments are over the limit of %d", len(list), args.CountMax)
 	}
 	defer func() {
 		if p := recover(); p != nil {
 			err = panicError(o.name, p)
 		}
 	}()
-	return argsError(o.check(list))
+	return coreArgsError(o.check(list))
 }
 
-// runCommand runs a command in tx, and ends tx. The caller drops its writes if there is an error. A panic
-// becomes an error of code CodePanicked, whose cause is the panic with its stack.
-func (o *Operation) runCommand(tx *Tx, args [][]byte) (v Value, err error) {
-	defer o.endCall(&tx.View, &v, &err)
+// RunCommand runs a command in tx, and ends tx. The caller drops its writes if there is an error. A panic
+// becomes an error of code CodePanicked, whose cause is the panic with its stack, and engine.ErrAbandoned one of code CodeTooSlow.
+func (o *coreOperation) RunCommand(tx *coreHandle, args [][]byte) (v values.Value, err error) {
+	defer o.endCall(tx, &v, &err)
 	if !o.info.Container {
-		tx.checkOperation(o.name, true)
+		tx.CheckOperation(o.name, true)
 	}
 	v, err = o.apply(tx, args)
-	return v, replicableError(err)
+	return v, coreReplicableError(err)
 }
 
-// runQuery runs a query on view. Errors are as for run.
-func (o *Operation) runQuery(view *View, args [][]byte) (v Value, err error) {
+// RunQuery runs a query on view. Errors are as for RunCommand.
+func (o *coreOperation) RunQuery(view *coreHandle, args [][]byte) (v values.Value, err error) {
 	defer o.endCall(view, &v, &err)
 	if !o.info.Container {
-		view.checkOperation(o.name, false)
+		view.CheckOperation(o.name, false)
 	}
 	v, err = o.read(view, args)
-	return v, replicableError(err)
+	return v, coreReplicableError(err)
 }
 
 // endCall ends the handle of a call, and turns a panic or the failure of a table into the error of the call. It must be deferred.
-func (o *Operation) endCall(view *View, v *Value, err *error) {
-	failed := view.end()
+func (o *coreOperation) endCall(view *coreHandle, v *values.Value, err *error) {
+	failed := view.End()
 	if p := recover(); p != nil {
-		*v, *err = Value{}, panicError(o.name, p)
+		*v, *err = values.Value{}, panicError(o.name, p)
 	} else if failed != nil && *err == nil {
-		*v, *err = Value{}, replicableError(failed)
+		*v, *err = values.Value{}, coreReplicableError(failed)
 	}
 }
 
-// functionOperation returns an operation that runs a function in a transaction.
-func functionOperation(s *Service, fn func(*Tx) error) *Operation {
-	return &Operation{
-		name: functionName, writes: true, service: s, info: engine.OperationInfo{Container: true, UserCode: engine.InBody},
-		apply: func(tx *Tx, _ [][]byte) (Value, error) {
-			return Value{}, runView(&tx.View, func() error { return fn(tx) })
-		},
+// userCodeOf returns where an operation with the given types runs code of the user. An operation for which it returns 0
+// must not pass its handle to such code.
+func userCodeOf(kind, result reflect.Type, validates bool) engine.UserCode {
+	switch kind.PkgPath() {
+	case modulePath, modulePath + "/internal/core", modulePath + "/kv", modulePath + "/kv/redis", modulePath + "/lease":
+		return 0
 	}
+	code := engine.InBody
+	if validates {
+		code |= engine.InValidate
+	}
+	if gotype.CallsUser(kind) {
+		code |= engine.InArguments
+	}
+	if gotype.CallsUser(result) {
+		code |= engine.InResult
+	}
+	return code
 }
 
-// functionName is the name of a function in errors. No operation can have it.
-const functionName = "Update"
-
-// functionWithResult implements the hook FunctionWithResult.
-func functionWithResult(s *Service, fn func(*Tx) (Value, error)) Call {
-	op := functionOperation(s, nil)
-	op.apply = func(tx *Tx, _ [][]byte) (Value, error) {
-		var result Value
-		err := runView(&tx.View, func() (err error) {
+// Function returns a command that runs a function in this process. No operation of a service can have its name.
+func coreFunction(s *coreService, name string, fn func(*coreHandle) (values.Value, error)) *coreOperation {
+	apply := func(tx *coreHandle, _ [][]byte) (values.Value, error) {
+		var result values.Value
+		err := coreRunView(tx, func() (err error) {
 			result, err = fn(tx)
 			return err
 		})
 		if err != nil {
-			return Value{}, err
+			return values.Value{}, err
 		}
 		return result, nil
 	}
-	return Call{Name: functionName, op: op}
+	return &coreOperation{name: name, writes: true, service: s, apply: apply, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
 }

@@ -7,41 +7,43 @@ import (
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
-type boundKind uint8
+// BoundKind is the function of package quorate that has made a bound.
+type coreBoundKind uint8
 
+// The kinds of bounds. The zero kind has no effect.
 const (
-	unbounded boundKind = iota
-	boundFrom
-	boundAfter
-	boundBefore
-	boundUpTo
-	boundPrefix
-	boundFields
-	boundEqual
+	_ coreBoundKind = iota
+	coreBoundFrom
+	coreBoundAfter
+	coreBoundBefore
+	coreBoundUpTo
+	coreBoundPrefix
+	coreBoundFields
+	coreBoundEqual
 )
 
-// bound is a Bound without its type parameter.
-type bound struct {
-	kind   boundKind
-	key    any // points to the key
-	fields int
+// Bound is a quorate.Bound without its type parameter.
+type coreBound struct {
+	Kind   coreBoundKind
+	Key    any // points to the key
+	Fields int // of the key that count, for BoundFields
 }
 
 // encode returns the key of the bound after a prefix. It fails if PrefixFields was called with a number of fields that
 // is not a prefix of the key of the named table or index.
-func (b bound) encode(view *View, name, prefix string, key codec.Key) []byte {
+func (b coreBound) encode(view *coreHandle, name, prefix string, key codec.Key) []byte {
 	switch {
-	case b.kind != boundFields:
-	case b.fields > 0 && b.fields < len(key):
-		key = key[:b.fields]
+	case b.Kind != coreBoundFields:
+	case b.Fields > 0 && b.Fields < len(key):
+		key = key[:b.Fields]
 	case len(key) == 1:
-		view.fault("PrefixFields(key, %d) for table %s, whose key is not a struct: use From, UpTo or Prefix", b.fields, name)
+		view.fault("PrefixFields(key, %d) for table %s, whose key is not a struct: use From, UpTo or Prefix", b.Fields, name)
 	default:
 		view.fault("PrefixFields(key, %d) for table %s, whose key has %d fields: use 1 to %d, or Get for a whole key",
-			b.fields, name, len(key), len(key)-1)
+			b.Fields, name, len(key), len(key)-1)
 	}
 	const keyBytesUsual = 32
-	return key.Append(append(make([]byte, 0, len(prefix)+keyBytesUsual), prefix...), reflect.ValueOf(b.key).Elem())
+	return key.Append(append(make([]byte, 0, len(prefix)+keyBytesUsual), prefix...), reflect.ValueOf(b.Key).Elem())
 }
 
 // keyRange is the keys of the state from start up to, but not including, end.
@@ -51,20 +53,20 @@ type keyRange struct{ start, end []byte }
 func prefixRange(prefix string) keyRange { return keyRange{[]byte(prefix), prefixEnd([]byte(prefix))} }
 
 // intersect limits the range by a bound with an encoded key.
-func (s *keyRange) intersect(kind boundKind, key []byte) {
+func (s *keyRange) intersect(kind coreBoundKind, key []byte) {
 	switch kind {
-	case boundFrom:
+	case coreBoundFrom:
 		s.raiseStart(key)
-	case boundAfter:
+	case coreBoundAfter:
 		s.raiseStart(successor(key))
-	case boundBefore:
+	case coreBoundBefore:
 		s.lowerEnd(key)
-	case boundUpTo:
+	case coreBoundUpTo:
 		s.lowerEnd(successor(key))
-	case boundEqual:
+	case coreBoundEqual:
 		s.raiseStart(key)
 		s.lowerEnd(successor(key))
-	case boundPrefix, boundFields:
+	case coreBoundPrefix, coreBoundFields:
 		s.raiseStart(key)
 		s.lowerEnd(prefixEnd(key))
 	}

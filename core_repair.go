@@ -12,10 +12,12 @@ import (
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
-// This file implements engine.RepairHooks. Unlike the methods of Table, they work on rows that cannot be decoded,
-// converted or indexed.
+// Package rows reads and writes single rows with these functions. They fail as the methods of a Table do, but also work on rows
+// that cannot be decoded, converted or indexed.
 
-func decodeLine(s *Service, line []byte, version int) (row engine.Row, err error) {
+// DecodeLine checks the types in a line of ExportRows, which may lack the row. version applies if the line has none; 0 is the
+// newest. The error wraps engine.ErrNoRow for a link or a dropped table. If only the row is invalid, the result has its key.
+func coreDecodeLine(s *coreService, line []byte, version int) (row engine.Row, err error) {
 	fields, key, content, err := splitLine(line)
 	if err != nil {
 		return row, err
@@ -25,9 +27,9 @@ func decodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 	case fields.Table == "", (key == nil) == (fields.StoredKey == nil), content != nil && fields.StoredRow != nil:
 		return row, errors.New("a line needs a table and one key, and has at most one row")
 	case fields.Table == linksTable, retired != nil && retired.chain.table == nil:
-		return row, Errorf(CodeNotFound, "table %q is dropped or internal: %w", fields.Table, engine.ErrNoRow)
-	case retired == nil && t != rawTable && !s.hasTable(fields.Table):
-		return row, Errorf(CodeNotFound, "service %s has no table %.64q; its tables are %q", s.name, fields.Table, tableNames(s))
+		return row, coreErrorf(coreCodeNotFound, "table %q is dropped or internal: %w", fields.Table, engine.ErrNoRow)
+	case retired == nil && t != rawTable && !s.HasTable(fields.Table):
+		return row, coreErrorf(coreCodeNotFound, "service %s has no table %.64q; its tables are %q", s.name, fields.Table, coreRowTables(s))
 	case t == rawTable && len(fields.StoredKey) == 0:
 		return row, errors.New("a raw key needs stored_key")
 	}
@@ -36,9 +38,9 @@ func decodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 			return row, err
 		}
 	}
-	row = engine.Row{Table: t.name, Key: append([]byte(t.prefix), fields.StoredKey...), Indirect: t.indirectBytes != nil, Record: t.hasTextRows()}
-	if len(row.Key) > KeyBytesMax && engine.CountedKeyBytes(row.Key) > KeyBytesMax {
-		return row, Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(row.Key), KeyBytesMax)
+	row = engine.Row{Table: t.name, Key: append([]byte(t.prefix), fields.StoredKey...), Indirect: t.indirect != nil, Record: t.hasTextRows()}
+	if len(row.Key) > coreKeyBytesMax && engine.CountedKeyBytes(row.Key) > coreKeyBytesMax {
+		return row, coreErrorf(coreCodeTooLarge, "a key of %d bytes is over the limit of %d", len(row.Key), coreKeyBytesMax)
 	}
 	if content == nil && fields.StoredRow == nil {
 		return row, nil
@@ -56,12 +58,12 @@ func decodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 	return row, err
 }
 
-func (t *tableInfo) hasTextRows() bool {
+func (t *coreTable) hasTextRows() bool {
 	return t.rowType != nil && reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[engine.TextRow]())
 }
 
 // parseKey is keyFromJSON, but also accepts {"stored_key":"…"}, and a number for a string, whose quotes a shell has removed.
-func (t *tableInfo) parseKey(raw json.RawMessage, own bool) ([]byte, error) {
+func (t *coreTable) parseKey(raw json.RawMessage, own bool) ([]byte, error) {
 	if _, err := strconv.ParseFloat(string(raw), 64); err == nil && t.keyType != nil && t.keyType.Kind() == reflect.String {
 		if key, err := t.json.keyFromJSON(strconv.AppendQuote(nil, string(raw)), own); err == nil {
 			return key, nil
@@ -75,28 +77,30 @@ func (t *tableInfo) parseKey(raw json.RawMessage, own bool) ([]byte, error) {
 	return key, err
 }
 
-func nameRow(s *Service, row engine.Row) string {
+// NameRow names a row in a message.
+func coreNameRow(s *coreService, row engine.Row) string {
 	t, _ := s.storedTable(row.Table)
 	return t.rowName(row.Key)
 }
 
 // repairedTable returns the table of a row, and checks the rights. A retired table has the rights of its successor.
-func (v *View) repairedTable(row engine.Row, to access) (*tableInfo, *route) {
-	t, retired := v.service.storedTable(row.Table)
+func (h *coreHandle) repairedTable(row engine.Row, to access) (*coreTable, *route) {
+	t, retired := h.service.storedTable(row.Table)
 	switch {
 	case t == rawTable:
-		v.rawKey(row.Key[len(t.prefix):], to)
-	case t.indirectBytes != nil: // the row may be a part of any key
-		v.rawKey([]byte(t.name), to)
+		h.rawKey(row.Key[len(t.prefix):], to)
+	case t.indirect != nil: // the row may be a part of any key
+		h.rawKey([]byte(t.name), to)
 	case retired != nil:
-		v.checkRow(retired.chain.table, []byte(retired.chain.table.prefix), to)
+		h.checkRow(retired.chain.table, []byte(retired.chain.table.prefix), to)
 	default:
-		v.checkRow(t, row.Key, to)
+		h.checkRow(t, row.Key, to)
 	}
 	return t, retired
 }
 
-func findRow(view *View, at engine.Row) engine.Row {
+// FindRow returns the existing row with the key of another. It is converted only if its migration has begun and succeeds.
+func coreFindRow(view *coreHandle, at engine.Row) engine.Row {
 	t, retired := view.repairedTable(at, toRead)
 	c, found := view.chainOf(t), at
 	var via *route
@@ -123,7 +127,8 @@ func findRow(view *View, at engine.Row) engine.Row {
 	return found
 }
 
-func showRow(view *View, row engine.Row) (line []byte, partial bool, err error) {
+// ShowRow returns the line of an existing row. partial means that the row can be decoded, but its JSON would lose something.
+func coreShowRow(view *coreHandle, row engine.Row) (line []byte, partial bool, err error) {
 	t, _ := view.service.storedTable(row.Table)
 	stored, note := row.Stored, ""
 	if t.rowType != nil {
@@ -149,7 +154,7 @@ func showRow(view *View, row engine.Row) (line []byte, partial bool, err error) 
 
 // readable returns the version of the table that has stored a row, and the row as this release would encode it, with the
 // fields that were appended since. If the row cannot be decoded, it is returned unchanged with the cause.
-func (t *tableInfo) readable(stored []byte) (typed *tableInfo, encoded []byte, problem string) {
+func (t *coreTable) readable(stored []byte) (typed *coreTable, encoded []byte, problem string) {
 	version, content := codec.SplitVersion(stored)
 	if typed = t.atVersion(version); typed == nil {
 		return untypedTable(t.name), stored, fmt.Sprintf("this release does not know version %d of the table", version)
@@ -169,7 +174,8 @@ func (t *tableInfo) readable(stored []byte) (typed *tableInfo, encoded []byte, p
 	return typed, encoded, ""
 }
 
-func convertRow(view *View, row engine.Row) engine.Row {
+// ConvertRow returns where and how a decoded row must be stored now. Stored is nil if a migration drops it.
+func coreConvertRow(view *coreHandle, row engine.Row) engine.Row {
 	t, retired := view.service.storedTable(row.Table)
 	switch c := view.chainOf(t); {
 	case c == nil, c.waits(view) && c.isOldForm(view, t, row.Stored):
@@ -184,7 +190,8 @@ func convertRow(view *View, row engine.Row) engine.Row {
 	return row
 }
 
-func storeRow(tx *Tx, row engine.Row) error {
+// StoreRow stores a result of ConvertRow, or deletes the row if Stored is nil.
+func coreStoreRow(tx *coreHandle, row engine.Row) error {
 	t, retired := tx.repairedTable(row, toWrite)
 	if t.database != 0 {
 		if err := t.databases.Check(tx.at.Level); err != nil {
@@ -195,7 +202,7 @@ func storeRow(tx *Tx, row engine.Row) error {
 	switch c := tx.chainOf(t); {
 	case row.Stored == nil:
 		tx.deleteRow(t, row.Key)
-	case c != nil && c.waits(&tx.View) && (retired != nil || t.isOlder(row.Stored)):
+	case c != nil && c.waits(tx) && (retired != nil || t.isOlder(row.Stored)):
 		c.replaceFailed(tx, t, row)
 	case retired != nil:
 		tx.setWithExpiry(row.Key, row.Stored, row.Expiry)

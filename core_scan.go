@@ -2,15 +2,15 @@ package quorate
 
 import "iter"
 
-// scan is the rows of a range, as a part of a handle. The zero scan has none.
-type scan struct {
-	view *View
+// Scan is the rows of a range, as a part of a handle. The zero Scan has none.
+type coreScan struct {
+	view *coreHandle
 	// rows yields slots, which its loop releases. It runs while the handle is locked.
-	rows iter.Seq[*slot]
+	rows iter.Seq[*coreSlot]
 }
 
-// each calls yield with each row, until that returns false. yield must not keep the slot.
-func (s scan) each(yield func(*slot) bool) {
+// Each calls yield with each row, until that returns false. yield must not keep the slot.
+func (s coreScan) Each(yield func(*coreSlot) bool) {
 	if s.rows == nil {
 		return
 	}
@@ -19,29 +19,29 @@ func (s scan) each(yield func(*slot) bool) {
 	if !l.begin() {
 		return
 	}
-	s.rows(func(row *slot) bool {
+	s.rows(func(row *coreSlot) bool {
 		l.pause()
 		more := yield(row)
-		row.release()
+		row.Release()
 		return l.resume(more)
 	})
 }
 
-// scanState is ReadState.Scan for code that users may call with a handle that has ended.
-func scanState(view *View, start, end []byte) iter.Seq2[[]byte, []byte] {
+// ScanState is ReadState.Scan for code that users may call with a handle that has ended.
+func coreScanState(view *coreHandle, start, end []byte) iter.Seq2[[]byte, []byte] {
 	return view.guardScan(func() iter.Seq2[[]byte, []byte] { return view.state.Scan(start, end) })
 }
 
 // guardScan returns the scan of the state that begin makes, as a part of the handle.
-func (v *View) guardScan(begin func() iter.Seq2[[]byte, []byte]) (seq iter.Seq2[[]byte, []byte]) {
+func (h *coreHandle) guardScan(begin func() iter.Seq2[[]byte, []byte]) (seq iter.Seq2[[]byte, []byte]) {
 	seq = func(func(key, value []byte) bool) {}
-	defer v.leave()
-	if !v.enter() {
+	defer h.leave()
+	if !h.enter() {
 		return seq
 	}
 	stored := begin()
 	return func(yield func(key, value []byte) bool) {
-		l := loop{view: v}
+		l := loop{view: h}
 		defer l.end()
 		if !l.begin() {
 			return
@@ -55,7 +55,7 @@ func (v *View) guardScan(begin func() iter.Seq2[[]byte, []byte]) (seq iter.Seq2[
 
 // loop locks a handle while a scan advances, and unlocks it while the body of the user's loop runs.
 type loop struct {
-	view   *View
+	view   *coreHandle
 	locked bool
 }
 

@@ -4,15 +4,82 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
-func (s *Service) define(parts []Part) error {
+// Service is a quorate.Service. It is immutable after Define.
+type coreService struct {
+	name       string
+	operations []coreOperation // the commands and queries, of which TXN is the last; then the watches
+	callable   int             // number of commands and queries
+	byName     map[string]*coreOperation
+	byType     map[reflect.Type]*coreOperation
+	tables     map[string]*coreTable
+	indexes    map[string]*coreIndex
+	triggers   map[string]*coreTrigger
+	extensions []*extension
+	info       engine.ServiceInfo
+	sizeLimit  int // 0 for the default
+	// inDatabases returns the operations of the databases other than 0.
+	inDatabases func() map[operationKey]*coreOperation
+	// retired has the tables that are moved or dropped, by name. chains has them too, with their targets and the
+	// tables from Migrate.
+	retired map[string]*route
+	chains  map[string]*chain
+	// migrates is true if there is a chain, and dropsRows if a table has Table.dropsRows.
+	migrates, dropsRows bool
+	// referrers has the tables whose keys or rows can contain a RowRef.
+	referrers []*coreTable
+	// published has the result of quorate.Service.Operations, whose type this package cannot name.
+	published any
+}
+
+// Part is what a quorate.Part adds to a service.
+type corePart interface {
+	// addTo adds the part to a service that is being defined.
+	addTo(s *coreService) error
+}
+
+// Define returns a service with some parts, and keeps what publish makes of its commands and queries. It panics if the parts do
+// not fit together.
+func coreDefine(name string, parts []corePart, publish func([]coreOperation) any) *coreService {
+	s := newService(name)
+	if err := s.define(parts); err != nil {
+		panic(fmt.Sprintf("quorate: define service %q: %v", name, err))
+	}
+	s.published = publish(s.Operations())
+	return s
+}
+
+func newService(name string) *coreService {
+	s := &coreService{
+		name: name, byName: make(map[string]*coreOperation), byType: make(map[reflect.Type]*coreOperation), tables: make(map[string]*coreTable),
+		indexes: make(map[string]*coreIndex), retired: make(map[string]*route), chains: make(map[string]*chain),
+		triggers: make(map[string]*coreTrigger),
+	}
+	s.info.Shapes = sync.OnceValue(s.describeCalls)
+	s.inDatabases = sync.OnceValue(s.copyForDatabases)
+	return s
+}
+
+// Carrying returns a service that only carries a trigger or an extension into Define. A *quorate.Service is the one
+// quorate.Part that other packages can make.
+func coreCarrying(name string, part corePart) *coreService {
+	s := newService(name)
+	if err := part.addTo(s); err != nil {
+		panic(err)
+	}
+	return s
+}
+
+func (s *coreService) define(parts []corePart) error {
 	if s.name == "" {
 		return errors.New("a service needs a name")
 	}
@@ -30,8 +97,8 @@ func (s *Service) define(parts []Part) error {
 	if err := s.joinChains(); err != nil {
 		return err
 	}
-	isWatch := func(op Operation) bool { return op.watch != nil }
-	watches := slices.DeleteFunc(slices.Clone(s.operations), func(op Operation) bool { return !isWatch(op) })
+	isWatch := func(op coreOperation) bool { return op.watch != nil }
+	watches := slices.DeleteFunc(slices.Clone(s.operations), func(op coreOperation) bool { return !isWatch(op) })
 	s.operations = slices.DeleteFunc(s.operations, isWatch)
 	s.callable, s.operations = len(s.operations), append(s.operations, watches...)
 	for _, table := range s.tables {
@@ -56,20 +123,32 @@ func (s *Service) define(parts []Part) error {
 // noService describes a nil service.
 var noService engine.ServiceInfo
 
-// describe implements the hook Describe.
-func (s *Service) describe() *engine.ServiceInfo {
+// Info returns what other packages know of the service, which may be nil.
+func (s *coreService) Info() *engine.ServiceInfo {
 	if s == nil {
 		return &noService
 	}
 	return &s.info
 }
 
-// watches returns the operations that publish tables.
-func (s *Service) watches() []Operation { return s.operations[s.callable:] }
+// Name returns the name of the service.
+func (s *coreService) Name() string { return s.name }
+
+// Operations returns the commands and queries, of which TXN is the last.
+func (s *coreService) Operations() []coreOperation { return s.operations[:s.callable] }
+
+// Published returns what Define has kept for package quorate.
+func (s *coreService) Published() any { return s.published }
+
+// OperationOfType returns the operation whose arguments are a struct, or nil.
+func (s *coreService) OperationOfType(t reflect.Type) *coreOperation { return s.byType[t] }
+
+// Watches returns the operations that publish tables.
+func (s *coreService) Watches() []coreOperation { return s.operations[s.callable:] }
 
 // addTo adds all parts of a service except TXN, which each service has for itself. A part that both
 // services have, such as that of a third package that they use, is added once.
-func (s *Service) addTo(outer *Service) error {
+func (s *coreService) addTo(outer *coreService) error {
 	outer.sizeLimit = max(outer.sizeLimit, s.sizeLimit)
 	for _, info := range s.indexes {
 		if err := info.addTo(outer); err != nil {
@@ -106,7 +185,7 @@ func (s *Service) addTo(outer *Service) error {
 	return nil
 }
 
-func (o Operation) addTo(s *Service) error {
+func (o coreOperation) addTo(s *coreService) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
@@ -118,7 +197,7 @@ func (o Operation) addTo(s *Service) error {
 	if slices.ContainsFunc(s.operations, o.yieldsTo) {
 		return nil
 	}
-	s.operations = slices.DeleteFunc(s.operations, func(other Operation) bool { return other.yieldsTo(o) })
+	s.operations = slices.DeleteFunc(s.operations, func(other coreOperation) bool { return other.yieldsTo(o) })
 	for i := range s.operations {
 		other := &s.operations[i]
 		switch same := other.kind == o.kind && other.info.WatchedTable == o.info.WatchedTable; {
@@ -142,6 +221,14 @@ func (o Operation) addTo(s *Service) error {
 }
 
 // yieldsTo reports whether another operation replaces this one. A command line does not tell dashes from underscores.
-func (o Operation) yieldsTo(other Operation) bool {
+func (o coreOperation) yieldsTo(other coreOperation) bool {
 	return o.info.Yields && !other.info.Yields && o.name == strings.ReplaceAll(other.name, "-", "_")
+}
+
+// userCode returns where any operation of the service runs code of the user.
+func (s *coreService) userCode() (code engine.UserCode) {
+	for i := range s.operations {
+		code |= s.operations[i].info.UserCode
+	}
+	return code
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // shape returns the shapes of a table and of the versions that it can convert.
-func (t *tableInfo) shape() shape.Table {
+func (t *coreTable) shape() shape.Table {
 	if t.rowType == nil {
 		return shape.Table{}
 	}
@@ -24,8 +24,8 @@ func (t *tableInfo) shape() shape.Table {
 	return s
 }
 
-// schemaOf implements the hook Schema.
-func schemaOf(s *Service) *shape.Schema {
+// SchemaOf returns the shapes that a service declares.
+func coreSchemaOf(s *coreService) *shape.Schema {
 	declared := &shape.Schema{
 		Tables: make(map[string]shape.Table), Indexes: make(map[string]shape.Index), Operations: make(map[string]shape.Operation),
 		Partial: !s.listsTables(),
@@ -53,7 +53,7 @@ func schemaOf(s *Service) *shape.Schema {
 }
 
 func resultShape(t reflect.Type) *shape.Type {
-	if t == nil || t == txnResultType {
+	if t == nil || isPublic(t, "TxnResult") {
 		return nil
 	}
 	return shape.Result(t)
@@ -63,36 +63,37 @@ func resultShape(t reflect.Type) *shape.Type {
 // releases agree on its operation.
 
 // describeCalls returns the shapes of the operations of a service, and of the tables that it publishes.
-func (s *Service) describeCalls() *shape.Calls {
-	declared := &shape.Schema{Operations: schemaOf(s).Operations, Tables: make(map[string]shape.Table)}
-	for _, op := range s.watches() {
+func (s *coreService) describeCalls() *shape.Calls {
+	declared := &shape.Schema{Operations: coreSchemaOf(s).Operations, Tables: make(map[string]shape.Table)}
+	for _, op := range s.Watches() {
 		declared.Tables[op.info.WatchedTable] = op.watch.table.shape()
 	}
 	return shape.NewCalls(declared)
 }
 
-// checkShapes implements the hook CheckShapes.
-func (s *Service) checkShapes(call *Call) error {
-	sent := call.raw.Shapes
-	if from := call.op; sent == nil && from != nil && from.service != s && s != nil {
+// CheckShapes returns why a service, which may be nil, would misread a call that another one has encoded.
+func (s *coreService) CheckShapes(name string, call *coreCall) error {
+	sent := call.Raw.Shapes
+	if from := call.Op; sent == nil && from != nil && from.service != s && s != nil {
 		// Another service of this process has encoded the call. Nearly always it is a part of this one.
-		if own := s.byName[call.Name]; own != nil && (own.kind != from.kind || own.name == args.TxnName) {
-			sent = from.service.describe().CallShapes()
+		if own := s.byName[name]; own != nil && (own.kind != from.kind || own.name == args.TxnName) {
+			sent = from.service.Info().CallShapes()
 		}
 	}
 	if sent == nil {
 		return nil
 	}
-	if err := engine.ShapeConflict(call.Name, call.raw.Args, sent, shape.Untold, s.describe().CallShapes()); err != nil {
-		return Errorf(CodeInvalid, "%v", err)
+	if err := engine.ShapeConflict(name, call.Raw.Args, sent, shape.Untold, s.Info().CallShapes()); err != nil {
+		return coreErrorf(coreCodeInvalid, "%v", err)
 	}
 	return nil
 }
 
-// hiddenFields implements the hook HiddenFields.
-func hiddenFields(s *Service) (warnings []string) {
+// HiddenFields returns a sentence for each exported field in the rows, arguments and results of a service that is lost
+// because of its tag json:"-", and has no tag quorate.
+func coreHiddenFields(s *coreService) (warnings []string) {
 	add := func(t reflect.Type, format, name string) {
-		if t == nil || t == txnResultType {
+		if t == nil || isPublic(t, "TxnResult") {
 			return
 		}
 		for _, path := range gotype.LostFields(t) {

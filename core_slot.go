@@ -7,11 +7,11 @@ import (
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
-// slot is reusable memory for one key and one row. Typed code sets and reads the two variables directly, and the plans of
+// Slot is reusable memory for one key and one row. Typed code sets and reads the two variables directly, and the plans of
 // package codec work on them in place. So a row is neither boxed nor allocated between its user and its bytes.
 //
 // A function that takes a slot from its caller releases it, unless it panics or returns the slot.
-type slot struct {
+type coreSlot struct {
 	// Key and Row point to the variables, which are zero in a new slot. Both are nil in a slot of the zero table.
 	Key, Row any
 
@@ -24,21 +24,21 @@ type slot struct {
 // slotBytesMax bounds the buffer that a slot keeps. Most rows fit.
 const slotBytesMax = 16 << 10
 
-func newSlot(pool *sync.Pool, keyType, rowType reflect.Type) *slot {
+func newSlot(pool *sync.Pool, keyType, rowType reflect.Type) *coreSlot {
 	key, row := reflect.New(keyType), reflect.New(rowType)
-	return &slot{Key: key.Interface(), Row: row.Interface(), key: key.Elem(), row: row.Elem(), pool: pool}
+	return &coreSlot{Key: key.Interface(), Row: row.Interface(), key: key.Elem(), row: row.Elem(), pool: pool}
 }
 
-// slot returns a slot for the types of the table, which may be nil.
-func (t *tableInfo) slot() *slot {
+// Slot returns a slot for the types of the table, which may be nil.
+func (t *coreTable) Slot() *coreSlot {
 	if t == nil {
-		return new(slot)
+		return new(coreSlot)
 	}
-	return t.slots.Get().(*slot)
+	return t.slots.Get().(*coreSlot)
 }
 
-// release clears the slot for its next user.
-func (s *slot) release() {
+// Release clears the slot for its next user.
+func (s *coreSlot) Release() {
 	s.key.SetZero()
 	s.row.SetZero()
 	s.reader = codec.Reader{}
@@ -48,7 +48,7 @@ func (s *slot) release() {
 }
 
 // stateKey returns the key in a slot as a key of the state, and checks the rights for it.
-func (t *tableInfo) stateKey(view *View, s *slot, to access) []byte {
+func (t *coreTable) stateKey(view *coreHandle, s *coreSlot, to access) []byte {
 	s.buf = t.key.Append(append(s.buf[:0], t.prefix...), s.key)
 	rowKey := append(view.alloc(len(s.buf)), s.buf...)
 	view.checkRow(t, rowKey, to)
@@ -56,28 +56,28 @@ func (t *tableInfo) stateKey(view *View, s *slot, to access) []byte {
 }
 
 // takeKey is stateKey, and releases the slot.
-func (t *tableInfo) takeKey(view *View, s *slot, to access) []byte {
+func (t *coreTable) takeKey(view *coreHandle, s *coreSlot, to access) []byte {
 	rowKey := t.stateKey(view, s, to)
-	s.release()
+	s.Release()
 	return rowKey
 }
 
 // takeRow returns the row in a slot as it is stored under rowKey, and releases the slot. It keeps the fields of the
 // existing row that only a newer release knows, unless rowKey is nil.
-func (t *tableInfo) takeRow(view *View, rowKey []byte, s *slot) []byte {
+func (t *coreTable) takeRow(view *coreHandle, rowKey []byte, s *coreSlot) []byte {
 	var err error
 	s.buf, err = t.row.Append(codec.AppendVersion(s.buf[:0], t.version), s.row, t.unknownFields(view, rowKey, &s.reader))
 	if err != nil {
-		view.fail(Errorf(CodeInvalid, "a row of table %s cannot be stored: %w", t.name, err))
+		view.fail(coreErrorf(coreCodeInvalid, "a row of table %s cannot be stored: %w", t.name, err))
 	}
 	stored := append(view.alloc(len(s.buf)), s.buf...)
-	s.release()
+	s.Release()
 	return stored
 }
 
 // decodeKey returns a slot with the key of a row.
-func (t *tableInfo) decodeKey(view *View, rowKey []byte) *slot {
-	s := t.slot()
+func (t *coreTable) decodeKey(view *coreHandle, rowKey []byte) *coreSlot {
+	s := t.Slot()
 	if rest, ok := t.key.Read(s.key, rowKey[len(t.prefix):]); !ok || len(rest) > 0 {
 		view.fault("key %s of table %s is not a %s: it is damaged, or the table had a different key type", t.keyText(rowKey), t.name, t.keyType)
 	}
@@ -85,14 +85,14 @@ func (t *tableInfo) decodeKey(view *View, rowKey []byte) *slot {
 }
 
 // decode returns a slot with a key and its row.
-func (t *tableInfo) decode(view *View, rowKey, stored []byte) *slot {
+func (t *coreTable) decode(view *coreHandle, rowKey, stored []byte) *coreSlot {
 	s := t.decodeKey(view, rowKey)
 	t.readRow(view, rowKey, stored, s)
 	return s
 }
 
 // readRow decodes a row into a slot that has none.
-func (t *tableInfo) readRow(view *View, rowKey, stored []byte, into *slot) {
+func (t *coreTable) readRow(view *coreHandle, rowKey, stored []byte, into *coreSlot) {
 	if t.version > 1 {
 		stored = t.currentRow(view, rowKey, stored)
 	}
@@ -100,7 +100,7 @@ func (t *tableInfo) readRow(view *View, rowKey, stored []byte, into *slot) {
 }
 
 // unknownFields returns the encoded fields of the row under rowKey that the type of its rows does not have.
-func (t *tableInfo) unknownFields(view *View, rowKey []byte, r *codec.Reader) []byte {
+func (t *coreTable) unknownFields(view *coreHandle, rowKey []byte, r *codec.Reader) []byte {
 	if !t.row.Grows() || rowKey == nil {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (t *tableInfo) unknownFields(view *View, rowKey []byte, r *codec.Reader) []
 }
 
 // mustRead fails if the row under rowKey could not be read.
-func (t *tableInfo) mustRead(view *View, rowKey []byte, err error) {
+func (t *coreTable) mustRead(view *coreHandle, rowKey []byte, err error) {
 	if err != nil {
 		view.fault("row %s of table %s is not a %s: %w; a newer release wrote it, or it is damaged",
 			t.keyText(rowKey), t.name, t.rowType, err)

@@ -14,8 +14,8 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// tableInfo is a Table without type parameters. Its keys and rows come and go in a slot.
-type tableInfo struct {
+// Table is a quorate.Table without type parameters. Its keys and rows come and go in a slot.
+type coreTable struct {
 	name   string
 	prefix string // of all its keys in the state
 	json   jsonTable
@@ -28,8 +28,8 @@ type tableInfo struct {
 	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
 	// returns what this version stores for a row of that one, or nil to drop the row.
 	version  int
-	previous *tableInfo
-	upgrade  func(view *View, rowKey, stored []byte) []byte
+	previous *coreTable
+	upgrade  func(view *coreHandle, rowKey, stored []byte) []byte
 	// dropsRows is true if this version or an earlier one comes from TryMigrate.
 	dropsRows bool
 	formerly  []string
@@ -39,10 +39,10 @@ type tableInfo struct {
 	// program with the same name replaces this table.
 	database  int
 	databases engine.Databases
-	// indirectBytes is set if the rows need no rights. It returns the size of those that belong to some keys.
-	indirectBytes func(*View, acl.Ranges) int64
+	// indirect is set if the rows need no rights: see SetIndirect.
+	indirect func(*coreHandle, acl.Ranges) []string
 	// indexes is all that NewIndex has made of the table.
-	indexes []*indexInfo
+	indexes []*coreIndex
 }
 
 // All tables share one ordered space of keys. Each key begins with the name of its table and a zero
@@ -53,7 +53,7 @@ type tableInfo struct {
 // tableNameMax bounds the name of a table, which is part of each of its keys.
 const tableNameMax = 64
 
-const _ = uint(KeyBytesMax/2 - tableNameMax - 1) // at least half of a key remains for the user
+const _ = uint(coreKeyBytesMax/2 - tableNameMax - 1) // at least half of a key remains for the user
 
 // checkName returns why a table or an index cannot have a name, or nil.
 func checkName(name string) error {
@@ -67,15 +67,15 @@ func checkName(name string) error {
 }
 
 // untypedTable returns a table whose rows keep their stored bytes, or nil if no table can have the name.
-func untypedTable(name string) *tableInfo {
+func untypedTable(name string) *coreTable {
 	if checkName(name) != nil {
 		return nil
 	}
-	return &tableInfo{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: storedTable{}}
+	return &coreTable{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: storedTable{}}
 }
 
-// newTable returns a table, with the plans by which its types are encoded. It panics if a type is not supported.
-func newTable(name string, keyType, rowType reflect.Type) *tableInfo {
+// NewTable returns a table, with the plans by which its types are encoded. It panics if a type is not supported.
+func coreNewTable(name string, keyType, rowType reflect.Type) *coreTable {
 	check := func(what string, err error) {
 		if err != nil {
 			panic(fmt.Sprintf("quorate: table %q: %s%v", name, what, err))
@@ -95,7 +95,7 @@ func newTable(name string, keyType, rowType reflect.Type) *tableInfo {
 	return t
 }
 
-func (t *tableInfo) addTo(s *Service) error {
+func (t *coreTable) addTo(s *coreService) error {
 	if t == nil {
 		return errors.New(zeroTable)
 	}
@@ -115,18 +115,21 @@ func (t *tableInfo) addTo(s *Service) error {
 const zeroTable = "a table is the zero Table: create it with quorate.NewTable"
 
 // rowName names a row in a message.
-func (t *tableInfo) rowName(rowKey []byte) string {
+func (t *coreTable) rowName(rowKey []byte) string {
 	return fmt.Sprintf("row %s of table %q", t.keyText(rowKey), t.name)
 }
 
 // keyTextBytesMax is the size above which the JSON of a key is replaced by its base64, which is then shorter.
-const keyTextBytesMax = KeyBytesMax * 3 / 2
+const keyTextBytesMax = coreKeyBytesMax * 3 / 2
 
 // keyText returns the key of a row as JSON, from which parseKey returns exactly that key.
-func (t *tableInfo) keyText(rowKey []byte) string {
+func (t *coreTable) keyText(rowKey []byte) string {
 	key := rowKey[len(t.prefix):]
 	if text, exact := bytes.CutPrefix(t.json.appendKey(nil, key, forExport), []byte(`,"key":`)); exact && len(text) <= keyTextBytesMax {
 		return string(text)
 	}
 	return "{" + string(storedTable{}.appendKey(nil, key, forExport)[1:]) + "}"
 }
+
+// MarkCounters notes that the table belongs to a quorate.Counters.
+func (t *coreTable) MarkCounters() { t.counters = true }

@@ -6,7 +6,7 @@ import (
 )
 
 // open fails unless the service of a view may use the table, which may be nil. A service that lists any table must list it.
-func (t *tableInfo) open(view *View) *tableInfo {
+func (t *coreTable) open(view *coreHandle) *coreTable {
 	if t == nil {
 		view.fault(zeroTable)
 	}
@@ -16,8 +16,8 @@ func (t *tableInfo) open(view *View) *tableInfo {
 	return t
 }
 
-// get reads the row under the key in a slot. It returns that slot, or nil if there is no row.
-func (t *tableInfo) get(view *View, s *slot) *slot {
+// Get reads the row under the key in a slot. It returns that slot, or nil if there is no row.
+func (t *coreTable) Get(view *coreHandle, s *coreSlot) *coreSlot {
 	defer view.leave()
 	if !view.enter() {
 		return nil
@@ -29,74 +29,74 @@ func (t *tableInfo) get(view *View, s *slot) *slot {
 		found = stored != nil
 	}
 	if !found {
-		s.release()
+		s.Release()
 		return nil
 	}
 	t.readRow(view, rowKey, stored, s)
 	return s
 }
 
-// put stores the row in a slot, with an expiry unless that is zero. It keeps the fields that only a newer release knows.
-func (t *tableInfo) put(tx *Tx, s *slot, expiry time.Time) {
+// Put stores the row in a slot, with an expiry unless that is zero. It keeps the fields that only a newer release knows.
+func (t *coreTable) Put(tx *coreHandle, s *coreSlot, expiry time.Time) {
 	defer tx.leave()
 	if !tx.enter() {
 		return
 	}
-	rowKey := t.open(&tx.View).stateKey(&tx.View, s, toWrite)
+	rowKey := t.open(tx).stateKey(tx, s, toWrite)
 	old := tx.beforeWrite(t, rowKey)
-	tx.setWithExpiry(rowKey, t.takeRow(&tx.View, rowKey, s), expiry)
+	tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
 	tx.afterWrite(old)
 }
 
-// overwrite is put, but discards the fields that only a newer release knows.
-func (t *tableInfo) overwrite(tx *Tx, s *slot, expiry time.Time) {
+// Overwrite is Put, but discards the fields that only a newer release knows.
+func (t *coreTable) Overwrite(tx *coreHandle, s *coreSlot, expiry time.Time) {
 	defer tx.leave()
 	if !tx.enter() {
 		return
 	}
-	rowKey := t.open(&tx.View).stateKey(&tx.View, s, toWrite)
+	rowKey := t.open(tx).stateKey(tx, s, toWrite)
 	old := tx.beforeWrite(t, rowKey)
-	tx.setWithExpiry(rowKey, t.takeRow(&tx.View, nil, s), expiry)
+	tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
 	tx.afterWrite(old)
 }
 
-// replace is put, but keeps the expiry of the existing row.
-func (t *tableInfo) replace(tx *Tx, s *slot) {
+// Replace is Put, but keeps the expiry of the existing row.
+func (t *coreTable) Replace(tx *coreHandle, s *coreSlot) {
 	defer tx.leave()
 	if !tx.enter() {
 		return
 	}
-	rowKey := t.open(&tx.View).stateKey(&tx.View, s, toWrite)
+	rowKey := t.open(tx).stateKey(tx, s, toWrite)
 	old := tx.beforeWrite(t, rowKey)
-	tx.replace(rowKey, t.takeRow(&tx.View, rowKey, s))
+	tx.replace(rowKey, t.takeRow(tx, rowKey, s))
 	tx.afterWrite(old)
 }
 
-// add adds n to the counter under the key in a slot, and returns the sum. The rows of the table are of type int64.
-func (t *tableInfo) add(tx *Tx, s *slot, n int64) int64 {
+// Add adds n to the counter under the key in a slot, and returns the sum. The rows of the table are of type int64.
+func (t *coreTable) Add(tx *coreHandle, s *coreSlot, n int64) int64 {
 	defer tx.leave()
 	if !tx.enter() {
 		return 0
 	}
-	rowKey := t.open(&tx.View).stateKey(&tx.View, s, toRead|toWrite)
+	rowKey := t.open(tx).stateKey(tx, s, toRead|toWrite)
 	tx.unmoved(t, rowKey) // fails for a row that cannot be converted, which beforeWrite would discard
 	old := tx.beforeWrite(t, rowKey)
 	if stored, found := tx.get(rowKey); found {
-		t.readRow(&tx.View, rowKey, stored, s)
+		t.readRow(tx, rowKey, stored, s)
 	}
 	counter := s.Row.(*int64)
 	sum := *counter + n
 	if (sum > *counter) != (n > 0) {
-		tx.fail(Errorf(CodeOverflow, "counter %.64s of %s is %d: adding %d does not fit 64 bits", fmt.Sprint(s.key.Interface()), t.name, *counter, n))
+		tx.fail(coreErrorf(coreCodeOverflow, "counter %.64s of %s is %d: adding %d does not fit 64 bits", fmt.Sprint(s.key.Interface()), t.name, *counter, n))
 	}
 	*counter = sum
-	tx.replace(rowKey, t.takeRow(&tx.View, rowKey, s))
+	tx.replace(rowKey, t.takeRow(tx, rowKey, s))
 	tx.afterWrite(old)
 	return sum
 }
 
-// expiry returns when the row under the key in a slot expires; zero if it never does, or does not exist.
-func (t *tableInfo) expiry(view *View, s *slot) time.Time {
+// Expiry returns when the row under the key in a slot expires; zero if it never does, or does not exist.
+func (t *coreTable) Expiry(view *coreHandle, s *coreSlot) time.Time {
 	defer view.leave()
 	if !view.enter() {
 		return time.Time{}
@@ -104,68 +104,68 @@ func (t *tableInfo) expiry(view *View, s *slot) time.Time {
 	return view.rowExpiry(t, t.open(view).takeKey(view, s, toRead))
 }
 
-// delete deletes the row under the key in a slot, if it exists.
-func (t *tableInfo) delete(tx *Tx, s *slot) {
+// Delete deletes the row under the key in a slot, if it exists.
+func (t *coreTable) Delete(tx *coreHandle, s *coreSlot) {
 	defer tx.leave()
 	if !tx.enter() {
 		return
 	}
-	if !tx.isRetired(t) || tx.mayHaveMoved(t, t.stateKey(&tx.View, s, toWrite)) {
-		t.open(&tx.View)
+	if !tx.isRetired(t) || tx.mayHaveMoved(t, t.stateKey(tx, s, toWrite)) {
+		t.open(tx)
 	}
-	tx.deleteRow(t, t.takeKey(&tx.View, s, toWrite))
+	tx.deleteRow(t, t.takeKey(tx, s, toWrite))
 }
 
-// scanRows returns the keys and rows within all bounds.
-func (t *tableInfo) scanRows(view *View, bounds []bound, backward bool) scan {
-	return t.scan(view, bounds, backward, (*tableInfo).decode)
+// ScanRows returns the keys and rows within all bounds.
+func (t *coreTable) ScanRows(view *coreHandle, bounds []coreBound, backward bool) coreScan {
+	return t.scan(view, bounds, backward, (*coreTable).decode)
 }
 
-// scanKeys returns the keys within all bounds, in ascending order. It decodes no row.
-func (t *tableInfo) scanKeys(view *View, bounds []bound) scan {
-	return t.scan(view, bounds, false, func(t *tableInfo, view *View, rowKey, _ []byte) *slot { return t.decodeKey(view, rowKey) })
+// ScanKeys returns the keys within all bounds, in ascending order. It decodes no row.
+func (t *coreTable) ScanKeys(view *coreHandle, bounds []coreBound) coreScan {
+	return t.scan(view, bounds, false, func(t *coreTable, view *coreHandle, rowKey, _ []byte) *coreSlot { return t.decodeKey(view, rowKey) })
 }
 
-func (t *tableInfo) scan(view *View, bounds []bound, backward bool, decode func(t *tableInfo, view *View, rowKey, stored []byte) *slot) scan {
+func (t *coreTable) scan(view *coreHandle, bounds []coreBound, backward bool, decode func(t *coreTable, view *coreHandle, rowKey, stored []byte) *coreSlot) coreScan {
 	defer view.leave()
 	if !view.enter() {
-		return scan{}
+		return coreScan{}
 	}
 	within := t.open(view).keyRange(view, bounds)
 	if within.empty() {
-		return scan{}
+		return coreScan{}
 	}
 	stored := view.scan(t, within, backward)
-	return scan{view, func(yield func(*slot) bool) {
+	return coreScan{view, func(yield func(*coreSlot) bool) {
 		stored(func(rowKey, row []byte) bool { return view.hidden(rowKey, row) || yield(decode(t, view, rowKey, row)) })
 	}}
 }
 
 // keyRange returns the keys of the state that are within all bounds.
-func (t *tableInfo) keyRange(view *View, bounds []bound) keyRange {
+func (t *coreTable) keyRange(view *coreHandle, bounds []coreBound) keyRange {
 	within := prefixRange(t.prefix)
 	for _, b := range bounds {
-		within.intersect(b.kind, b.encode(view, t.name, t.prefix, t.key))
+		within.intersect(b.Kind, b.encode(view, t.name, t.prefix, t.key))
 	}
 	return within
 }
 
 // checkListed fails if the service lists tables, but not this one.
-func (v *View) checkListed(t *tableInfo) {
-	if v.service != nil && v.service.listsTables() {
-		switch listed := v.service.tables[t.name]; listed {
+func (h *coreHandle) checkListed(t *coreTable) {
+	if h.service != nil && h.service.listsTables() {
+		switch listed := h.service.tables[t.name]; listed {
 		case t:
 		case nil:
-			v.fail(Errorf(CodeInternal, "table %q is not part of service %q: list it in quorate.Define(%[2]q, …)", t.name, v.service.name))
+			h.fail(coreErrorf(coreCodeInternal, "table %q is not part of service %q: list it in quorate.Define(%[2]q, …)", t.name, h.service.name))
 		default:
-			v.fail(Errorf(CodeInternal, "table %q was made twice with quorate.NewTable, and service %q lists the other one: use one variable", t.name, v.service.name))
+			h.fail(coreErrorf(coreCodeInternal, "table %q was made twice with quorate.NewTable, and service %q lists the other one: use one variable", t.name, h.service.name))
 		}
 	}
-	if t.version > 1 && v.service != nil && !v.service.listsTables() {
-		v.fail(Errorf(CodeInternal, "table %q has a version, so service %q must list its tables in quorate.Define", t.name, v.service.name))
+	if t.version > 1 && h.service != nil && !h.service.listsTables() {
+		h.fail(coreErrorf(coreCodeInternal, "table %q has a version, so service %q must list its tables in quorate.Define", t.name, h.service.name))
 	}
-	if v.legacyReplay != nil {
-		v.noteReplayed(t)
+	if h.legacyReplay != nil {
+		h.noteReplayed(t)
 	}
-	v.lastTable = t
+	h.lastTable = t
 }

@@ -5,49 +5,61 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/values"
 )
 
-type trigger struct {
-	name   string
-	fn     func(*Tx) error
-	upkeep bool // see bridge.Upkeep
+// Trigger is the part of quorate.Trigger.
+type coreTrigger struct {
+	Name string
+	Run  func(*coreHandle) (values.Value, error)
+	// Upkeep is as for Operation.MarkUpkeep.
+	Upkeep bool
 }
 
-func (t *trigger) addTo(s *Service) error {
-	if t.name == "" || t.fn == nil {
+func (t *coreTrigger) addTo(s *coreService) error {
+	if t.Name == "" || t.Run == nil {
 		return errors.New("quorate.Trigger needs a name and a function")
 	}
-	if other := s.triggers[t.name]; other != nil && other != t {
-		return fmt.Errorf("two triggers are called %q: rename one", t.name)
+	if other := s.triggers[t.Name]; other != nil && other != t {
+		return fmt.Errorf("two triggers are called %q: rename one", t.Name)
 	}
-	s.triggers[t.name] = t
+	s.triggers[t.Name] = t
 	return nil
 }
 
-// triggerCalls implements the hook Triggers.
-func triggerCalls(s *Service) (calls []Call) {
+// Triggers returns a command for each trigger of the service.
+func (s *coreService) Triggers() (commands []*coreOperation) {
 	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
-		op := functionOperation(s, s.triggers[name].fn)
-		op.name = "trigger " + name
-		op.upkeep = s.triggers[name].upkeep
-		calls = append(calls, Call{Name: op.name, op: op})
+		op := coreFunction(s, "trigger "+name, s.triggers[name].Run)
+		op.upkeep = s.triggers[name].Upkeep
+		commands = append(commands, op)
 	}
-	return calls
+	return commands
 }
 
+// restoreFunc is the value of the extension that OnRestore returns.
 type restoreFunc struct {
 	name string
-	run  func(*Tx) error
+	run  func(*coreHandle) (values.Value, error)
 }
 
-// restoreCalls implements the hook RestoreCalls.
-func restoreCalls(s *Service) (calls []Call) {
-	for _, value := range s.describe().Extensions {
+// OnRestore returns the part of quorate.OnRestore.
+func coreOnRestore(name string, run func(*coreHandle) (values.Value, error)) corePart {
+	if name == "" || run == nil {
+		panic("quorate.OnRestore needs a name and a function")
+	}
+	name = "on restore " + name
+	return coreExtend(engine.Extension{Name: name, Value: restoreFunc{name, run}})
+}
+
+// RestoreFuncs returns a command for each function of OnRestore.
+func (s *coreService) RestoreFuncs() (commands []*coreOperation) {
+	for _, value := range s.Info().Extensions {
 		if f, ok := value.(restoreFunc); ok {
-			op := functionOperation(s, f.run)
-			op.name = f.name
-			calls = append(calls, Call{Name: op.name, op: op})
+			commands = append(commands, coreFunction(s, f.name, f.run))
 		}
 	}
-	return calls
+	return commands
 }

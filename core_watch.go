@@ -17,13 +17,13 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// changeFeed runs a watch. For each page it calls add with each row, and then yield, until that returns false. add must not keep
+// ChangeFeed runs a watch. For each page it calls add with each row, and then yield, until that returns false. add must not keep
 // the slot, which has no row if that was deleted. After an error, the rows of that page do not count.
-type changeFeed func(add func(row *slot, deleted, expired bool), yield func(revision uint64, reset bool, err error) bool)
+type coreChangeFeed func(add func(row *coreSlot, deleted, expired bool), yield func(revision uint64, reset bool, err error) bool)
 
-// watch returns the changes of the table after a revision.
-func (t *tableInfo) watch(ctx context.Context, on Executor, after uint64, bounds []bound) changeFeed {
-	return func(add func(*slot, bool, bool), yield func(uint64, bool, error) bool) {
+// Watch returns the changes of the table after a revision.
+func (t *coreTable) Watch(ctx context.Context, on coreExecutor, after uint64, bounds []coreBound) coreChangeFeed {
+	return func(add func(*coreSlot, bool, bool), yield func(uint64, bool, error) bool) {
 		w, err := t.watcher(ctx, on, after, bounds)
 		if err != nil {
 			yield(0, false, err)
@@ -43,13 +43,14 @@ func (t *tableInfo) watch(ctx context.Context, on Executor, after uint64, bounds
 	}
 }
 
-type eagerKey struct{}
+// EagerKey is the context key of quorate.WithoutPacing.
+type coreEagerKey struct{}
 
-// newWatch returns the operation that publishes a table, which may be nil.
-func newWatch(table *tableInfo, name, doc string) Operation {
-	op := newQuery(name, doc, reflect.TypeFor[watchStep](), reflect.TypeFor[engine.Page](), func(view *View, _ any) (Value, error) {
+// NewWatch returns the operation that publishes a table, which may be nil.
+func coreNewWatch(table *coreTable, name, doc string) coreOperation {
+	op := coreNewQuery(name, doc, reflect.TypeFor[watchStep](), reflect.TypeFor[engine.Page](), func(view *coreHandle, _ any) (values.Value, error) {
 		// Executors answer from their log, except where a step cannot wait.
-		return Value{}, view.failure(Errorf(CodeInvalid, "a watch must be the only call of an Execute, and needs a node or a quoratetest.Local"))
+		return values.Value{}, view.Failure(coreErrorf(coreCodeInvalid, "a watch must be the only call of an Execute, and needs a node or a quoratetest.Local"))
 	})
 	if table == nil {
 		op.err = errors.New(zeroTable)
@@ -62,26 +63,40 @@ func newWatch(table *tableInfo, name, doc string) Operation {
 
 // watchInfo is the part of an Operation that publishes a table.
 type watchInfo struct {
-	table *tableInfo
+	table *coreTable
 	// show, if not nil, returns what is shown as JSON of the row behind a pointer.
-	show func(row any) Value
+	show func(row any) values.Value
 	// needs is another operation that a user must be allowed to call, or "".
 	needs string
+}
+
+// Watched returns the table that the operation publishes, or nil.
+func (o *coreOperation) Watched() *coreTable {
+	if o.watch == nil {
+		return nil
+	}
+	return o.watch.table
+}
+
+// ShowAs makes a watch show its rows in JSON as the results of a function, and only to users who may also call another operation.
+func (o *coreOperation) ShowAs(show func(row any) values.Value, needs string) {
+	o.watch.show, o.watch.needs = show, needs
 }
 
 // watchStep is the arguments of a watch.
 type watchStep engine.Step
 
-// readStep returns the step in the arguments of a watch, and the keys in it that the user of the view may read.
-func (o *Operation) readStep(view *View, args [][]byte) (step engine.Step, keys acl.Ranges, err error) {
+// ReadStep returns the step in the arguments of a watch, and the keys in it that the user of the view may read.
+func (o *coreOperation) ReadStep(view *coreHandle, args [][]byte) (step engine.Step, keys acl.Ranges, err error) {
 	decoded, err := o.decode(args)
 	if err != nil {
-		return step, nil, argsError(err)
+		return step, nil, coreArgsError(err)
 	}
 	step = engine.Step(decoded.(watchStep))
-	err = runView(view, func() error {
-		if view.checkOperation(o.name, false); o.watch.needs != "" {
-			view.checkOperation(o.watch.needs, false)
+	err = coreRunView(view, func() error {
+		view.CheckOperation(o.name, false)
+		if o.watch.needs != "" {
+			view.CheckOperation(o.watch.needs, false)
 		}
 		within := prefixRange(o.watch.table.prefix)
 		within.raiseStart(step.Start)
@@ -99,8 +114,8 @@ const unpublishedName = "Table.Watch"
 
 // watcher is a watch under way.
 type watcher struct {
-	on   Executor
-	op   *Operation
+	on   coreExecutor
+	op   *coreOperation
 	step engine.Step
 	// shapes has the table as the watcher reads it.
 	shapes *shape.Calls
@@ -116,11 +131,11 @@ type watcher struct {
 	served bool
 }
 
-func (t *tableInfo) watcher(ctx context.Context, on Executor, after uint64, bounds []bound) (*watcher, error) {
+func (t *coreTable) watcher(ctx context.Context, on coreExecutor, after uint64, bounds []coreBound) (*watcher, error) {
 	service := on.Service()
-	w := &watcher{on: on, step: engine.Step{After: after, Eager: ctx.Value(eagerKey{}) != nil}, follow: true, yielded: time.Now(), starting: true}
-	view := &View{service: service}
-	err := runView(view, func() error {
+	w := &watcher{on: on, step: engine.Step{After: after, Eager: ctx.Value(coreEagerKey{}) != nil}, follow: true, yielded: time.Now(), starting: true}
+	view := &coreHandle{service: service}
+	err := coreRunView(view, func() error {
 		within := t.open(view).keyRange(view, bounds)
 		w.step.Start, w.step.End = within.start, within.end
 		return nil
@@ -132,13 +147,13 @@ func (t *tableInfo) watcher(ctx context.Context, on Executor, after uint64, boun
 	if service.info.Databases == nil {
 		database = 0
 	}
-	for _, published := range service.watches() {
+	for _, published := range service.Watches() {
 		if op := service.named(published.name, database); op != nil && op.watch.table == t {
-			w.op, w.shapes = op, service.describe().CallShapes()
+			w.op, w.shapes = op, service.Info().CallShapes()
 			return w, nil
 		}
 	}
-	op := newWatch(t, unpublishedName, "")
+	op := coreNewWatch(t, unpublishedName, "")
 	w.op, op.service = &op, service
 	w.shapes = shape.NewCalls(&shape.Schema{Tables: map[string]shape.Table{t.name: t.shape()}})
 	return w, nil
@@ -171,7 +186,7 @@ func (w *watcher) pages(ctx context.Context) iter.Seq2[engine.Page, error] {
 			listing := len(w.step.From) > 0
 			page, err := w.next(ctx)
 			if err != nil {
-				if !yield(engine.Page{}, err) || ctx.Err() != nil || !passes(err) {
+				if !yield(engine.Page{}, err) || ctx.Err() != nil || !isRetryable(err) {
 					return
 				}
 				continue
@@ -190,10 +205,10 @@ func (w *watcher) pages(ctx context.Context) iter.Seq2[engine.Page, error] {
 	}
 }
 
-// passes reports whether a later step may succeed after an error.
-func passes(err error) bool {
-	code := CodeOf(err)
-	return code == CodeUnavailable || code == CodeOverloaded
+// isRetryable reports whether a later step may succeed after an error.
+func isRetryable(err error) bool {
+	code := coreCodeOf(err)
+	return code == coreCodeUnavailable || code == coreCodeOverloaded
 }
 
 // next makes the next step, with retries.
@@ -213,12 +228,12 @@ func (w *watcher) next(ctx context.Context) (engine.Page, error) {
 		if failingSince.IsZero() {
 			failingSince, firstError = began, time.Now()
 		}
-		if ctx.Err() == nil && !passes(err) {
+		if ctx.Err() == nil && !isRetryable(err) {
 			return page, err
 		}
 		w.step.Wait = min(w.step.Wait, time.Second) // so that the end of an outage shows before the next one begins
 		if backoff.Sleep(ctx, watchRetry) {
-			outage := CodeOf(err) == CodeUnavailable && !w.starting && time.Since(firstError) >= outagePatience
+			outage := coreCodeOf(err) == coreCodeUnavailable && !w.starting && time.Since(firstError) >= outagePatience
 			if w.step.Eager || outage || time.Since(failingSince) >= watchPatience {
 				return page, err
 			}
@@ -262,39 +277,38 @@ func (w *watcher) advance(page *engine.Page) {
 
 // try makes the step once.
 func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
-	call := Call{Name: w.op.name, Caller: CallerOf(ctx), op: w.op}
-	if call.raw.Args, err = w.op.encode(reflect.ValueOf(watchStep(w.step))); err != nil {
-		return page, argsError(err)
+	call := coreCall{Op: w.op}
+	if call.Raw.Args, err = w.op.Encode(reflect.ValueOf(watchStep(w.step))); err != nil {
+		return page, err
 	}
-	call.raw.Shapes, call.raw.Database = w.shapes, w.op.database
-	call.raw.StepWait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
+	call.Raw.Shapes, call.Raw.Database = w.shapes, w.op.database
+	call.Raw.StepWait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
 	ctx, cancel := context.WithTimeoutCause(engine.WithAffinity(ctx, &w.affinity), stepTimeout, &engine.StepTimeout{Watch: ctx})
 	defer cancel()
-	err = execute(ctx, w.on, call, &page)
-	if e, ok := err.(*Error); ok && errors.Is(e.cause, context.DeadlineExceeded) {
+	err = w.on.Run(ctx, call, &page)
+	if e, coded := coreHooks.ErrorOf(err); coded != nil && coded == err && errors.Is(e.Cause, context.DeadlineExceeded) {
 		// The deadline is that of the step. A watcher must not take it for the end of its own context.
-		own := *e
-		own.cause = nil
-		err = &own
+		e.Cause = nil
+		err = e.Err()
 	}
 	if errors.Is(err, engine.ErrMemberUnreached) && w.served {
-		err = Errorf(CodeUnavailable, "%v", err) // the members that publish the table are down
+		err = coreErrorf(coreCodeUnavailable, "%v", err) // the members that publish the table are down
 	}
 	w.served = w.served || err == nil
-	if CodeOf(err) == CodeUnknownOperation && call.Name == unpublishedName {
-		err = Errorf(CodeUnknownOperation, "clients cannot watch the table %q: add quorate.Watch(table, …) to the Define of its service", w.op.watch.table.name)
+	if coreCodeOf(err) == coreCodeUnknownOperation && w.op.name == unpublishedName {
+		err = coreErrorf(coreCodeUnknownOperation, "clients cannot watch the table %q: add quorate.Watch(table, …) to the Define of its service", w.op.watch.table.name)
 	}
 	return page, err
 }
 
-// readChanges decodes the changes of a page, as changeFeed describes.
-func (t *tableInfo) readChanges(data []byte, add func(row *slot, deleted, expired bool)) error {
-	view := new(View)
-	return runView(view, func() error {
+// readChanges decodes the changes of a page, as ChangeFeed describes.
+func (t *coreTable) readChanges(data []byte, add func(row *coreSlot, deleted, expired bool)) error {
+	view := new(coreHandle)
+	return coreRunView(view, func() error {
 		for len(data) > 0 {
 			c, rest, ok := engine.ReadChange(data)
 			if !ok || !bytes.HasPrefix(c.Key, []byte(t.prefix)) {
-				return Errorf(CodeInternal, "the changes of table %s are malformed", t.name)
+				return coreErrorf(coreCodeInternal, "the changes of table %s are malformed", t.name)
 			}
 			data = rest
 			row := t.decodeKey(view, c.Key)
@@ -306,15 +320,25 @@ func (t *tableInfo) readChanges(data []byte, add func(row *slot, deleted, expire
 				t.readRow(view, c.Key, c.Value, row)
 			}
 			add(row, c.Deleted, c.Expired)
-			row.release()
+			row.Release()
 		}
 		return nil
 	})
 }
 
-// WatchJSON implements engine.Table.
-func (h tableHooks) WatchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
-	t := h.table
+// WatchEncoded yields the changes after a revision, from the first key of the table up to a key of the state.
+func (t *coreTable) WatchEncoded(ctx context.Context, on coreExecutor, after uint64, end []byte) iter.Seq2[engine.Page, error] {
+	w, err := t.watcher(ctx, on, after, nil)
+	if err != nil {
+		return func(yield func(engine.Page, error) bool) { yield(engine.Page{}, err) }
+	}
+	w.step.End = end
+	return w.pages(ctx)
+}
+
+// WatchJSON calls yield with the changes of the table until that returns false. The first call comes immediately. It
+// returns the first error that Watch would yield.
+func (t *coreTable) WatchJSON(ctx context.Context, on coreExecutor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
 	prefix, err := t.prefixBound(options.Prefix)
 	if err != nil {
 		return err
@@ -329,7 +353,7 @@ func (h tableHooks) WatchJSON(ctx context.Context, on Executor, options engine.J
 			return err
 		}
 		changes := engine.JSONChanges{Revision: page.Revision, Reset: page.Reset}
-		changes.Rows, err = t.changesJSON(page.Changes, h.showKey, w.op.watch.show)
+		changes.Rows, err = t.changesJSON(page.Changes, options.ShowKey, w.op.watch.show)
 		if err != nil || !yield(changes) {
 			return err
 		}
@@ -338,7 +362,7 @@ func (h tableHooks) WatchJSON(ctx context.Context, on Executor, options engine.J
 }
 
 // prefixBound returns the bounds for the keys of the table that begin with a text. The table may be nil.
-func (t *tableInfo) prefixBound(prefix string) ([]bound, error) {
+func (t *coreTable) prefixBound(prefix string) ([]coreBound, error) {
 	if prefix == "" || t == nil {
 		return nil, nil
 	}
@@ -349,17 +373,17 @@ func (t *tableInfo) prefixBound(prefix string) ([]bound, error) {
 	case kind == reflect.Slice && t.keyType.Elem().Kind() == reflect.Uint8:
 		key.Elem().SetBytes([]byte(prefix))
 	default:
-		return nil, Errorf(CodeInvalid, "a prefix needs a table whose keys are strings")
+		return nil, coreErrorf(coreCodeInvalid, "a prefix needs a table whose keys are strings")
 	}
-	return []bound{{kind: boundPrefix, key: key.Interface()}}, nil
+	return []coreBound{{Kind: coreBoundPrefix, Key: key.Interface()}}, nil
 }
 
 // changesJSON converts the changes of a page to JSON. The functions get a pointer to a key or a row, and either may be nil.
-func (t *tableInfo) changesJSON(data []byte, showKey func(key any) bool, showRow func(row any) Value) ([]engine.Change, error) {
+func (t *coreTable) changesJSON(data []byte, showKey func(key any) bool, showRow func(row any) values.Value) ([]engine.Change, error) {
 	var converted []engine.Change
 	var text []byte // shared by all
 	var failure error
-	add := func(v Value, err error) []byte {
+	add := func(v values.Value, err error) []byte {
 		from := len(text)
 		if err == nil {
 			text, err = v.AppendJSON(text)
@@ -370,7 +394,7 @@ func (t *tableInfo) changesJSON(data []byte, showKey func(key any) bool, showRow
 		}
 		return text[from:]
 	}
-	err := t.readChanges(data, func(row *slot, deleted, expired bool) {
+	err := t.readChanges(data, func(row *coreSlot, deleted, expired bool) {
 		if showKey != nil && !showKey(row.Key) {
 			return
 		}
@@ -386,8 +410,8 @@ func (t *tableInfo) changesJSON(data []byte, showKey func(key any) bool, showRow
 }
 
 // shown is values.Show for the key or row behind a pointer. It does not allocate common ones.
-func shown(pointer any) (Value, error) {
-	if value, ok := commonValue(pointer); ok {
+func shown(pointer any) (values.Value, error) {
+	if value, ok := coreCommonValue(pointer); ok {
 		return value, nil
 	}
 	return values.Show(reflect.ValueOf(pointer).Elem().Interface())

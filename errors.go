@@ -6,9 +6,6 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
-
-	"github.com/quorate/quorate/internal/types/args"
-	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // Code identifies a kind of error. Services define codes of their own.
@@ -67,9 +64,9 @@ type Error struct {
 	Leader string
 
 	cause error  // never leaves this process
-	wraps string // digests of the errors that it wraps; see errors.go
+	wraps string // digests of the errors that it wraps
 	// original is the error of which this one is a copy with Outcome set. Then only OutcomeUnknown counts.
-	original *Error
+	original error
 }
 
 // Errorf returns an error with a code, for commands and queries to return. It formats as fmt.Errorf does,
@@ -83,7 +80,11 @@ func Errorf(code Code, format string, args ...any) *Error {
 		// This saves an allocation. If it passed args itself, go vet would refuse %w in callers.
 		return &Error{Code: code, Message: fmt.Sprintf(format, args[0:]...)}
 	}
-	formatted := fmt.Errorf(format, args...)
+	return withCode(code, fmt.Errorf(format, args...))
+}
+
+// withCode returns a result of fmt.Errorf with a code.
+func withCode(code Code, formatted error) *Error {
 	wrapped := unwrapAll(formatted)
 	e := &Error{Code: code, Message: formatted.Error(), OutcomeUnknown: slices.ContainsFunc(wrapped, OutcomeUnknown)}
 	switch {
@@ -111,41 +112,6 @@ func (e *Error) Unwrap() error {
 		return nil
 	}
 	return e.cause
-}
-
-// argsError returns an error about the arguments of a call as an *Error. One without a code, such
-// as of Validate, is of CodeInvalid.
-func argsError(err error) error {
-	if err == nil {
-		return nil
-	}
-	code := CodeInvalid
-	coded, ok := errors.AsType[*Error](err)
-	if ok {
-		code = coded.Code
-	}
-	if e, ok := errors.AsType[*args.Error](err); ok {
-		invalid := &Error{Code: code, Message: e.Message, Field: e.Field}
-		if p, ok := errors.AsType[*gotype.Panic](err); ok {
-			invalid.cause = p
-		}
-		return invalid
-	}
-	if ok && err == error(coded) {
-		return err
-	}
-	return flatten(err, CodeInvalid)
-}
-
-// replicableError returns the error of an operation as it can be remembered and sent.
-func replicableError(err error) error {
-	if err == nil {
-		return nil
-	}
-	sent := flatten(err, CodeFailed)
-	sent.OutcomeUnknown, sent.Outcome = false, NotApplied
-	sent.Field = "" // cached replies have none either
-	return sent
 }
 
 // Retryable reports whether a call that failed with err may be retried: another attempt cannot apply it twice,
@@ -335,13 +301,13 @@ func unwrapAll(err error) []error {
 	return nil
 }
 
-// flatten returns a new *Error with the text of err. It is a copy of the first *Error in the chain of err.
+// flatten returns an Error with the text of err. It is a copy of the first *Error in the chain of err.
 // If there is none, it has the given code.
-func flatten(err error, code Code) *Error {
-	flat := &Error{Code: code}
+func flatten(err error, code Code) Error {
+	flat := Error{Code: code}
 	first, coded := errors.AsType[*Error](err)
 	if coded {
-		*flat = *first
+		flat = *first
 	}
 	if flat.Code == "" {
 		flat.Code = code
@@ -355,15 +321,4 @@ func flatten(err error, code Code) *Error {
 		flat.cause = err
 	}
 	return flat
-}
-
-// withCause implements the hook WithCause.
-func withCause(err, cause error) error {
-	e, ok := err.(*Error)
-	if !ok || cause == nil {
-		return err
-	}
-	caused := *e
-	caused.cause = errors.Join(e.cause, cause)
-	return &caused
 }

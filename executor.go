@@ -93,7 +93,7 @@ func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R
 // run calls a command or query, and sets what result points to.
 func run(ctx context.Context, on Executor, operation any, options []Option, result any) error {
 	call, err := guardedCall(ctx, on, operation, options)
-	if err := on.Service().leaveSizeToNode(&call, err); err != nil {
+	if err := on.Service().core().LeaveSizeToNode(call.core(), err); err != nil {
 		return err
 	}
 	if call.Caller == "" {
@@ -109,8 +109,8 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 	if len(replies) != 1 {
 		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
 	}
-	if call.raw.Revision != nil {
-		*call.raw.Revision = replies[0].Revision
+	if call.core().Raw.Revision != nil {
+		*call.core().Raw.Revision = replies[0].Revision
 	}
 	if err := replies[0].Err; err != nil {
 		if _, ok := errors.AsType[*Error](err); !ok {
@@ -119,8 +119,8 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 		return err
 	}
 	value := replies[0].Value
-	if call.op != nil {
-		value, _ = call.op.info.Signature.Result.WithOwnNames(value)
+	if call.core().Op != nil {
+		value, _ = call.core().Op.Info().Signature.Result.WithOwnNames(value)
 	}
 	return readResult(value, result)
 }
@@ -138,8 +138,8 @@ func guardedCall(ctx context.Context, on Executor, operation any, options []Opti
 	s, guard := on.Service(), engine.GuardOf(on)
 	value, err := structValue(operation)
 	if guard != nil && err == nil {
-		if op := s.byType[value.Type()]; op != nil && op.info.UserCode&engine.InCheck != 0 {
-			return s.watchedCall(guard, engine.CallInfo{Operation: op.name, Caller: CallerOf(ctx)}, operation, options)
+		if op := s.core().OperationOfType(value.Type()); op != nil && op.Info().UserCode&engine.InCheck != 0 {
+			return s.watchedCall(guard, engine.CallInfo{Operation: op.Name(), Caller: CallerOf(ctx)}, operation, options)
 		}
 	}
 	return s.Call(operation, options...)
@@ -153,15 +153,15 @@ func (s *Service) watchedCall(guard engine.Guard, info engine.CallInfo, operatio
 	info.ID = string(call.ID)
 	if err != nil {
 		guard.Failed(info, err)
-	} else if call.raw.Refusal != nil {
-		guard.Failed(info, call.raw.Refusal)
+	} else if call.core().Raw.Refusal != nil {
+		guard.Failed(info, call.core().Raw.Refusal)
 	}
 	return call, err
 }
 
 // updateOnce is UpdateOnce, and sets what result points to.
 func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *Tx) (Value, error)) error {
-	schema, err := resultSchema(reflect.TypeOf(result).Elem())
+	schema, err := coreResultSchema(reflect.TypeOf(result).Elem())
 	if err != nil {
 		return Errorf(CodeInvalid, "the result of the function: %v", err)
 	}
@@ -183,7 +183,7 @@ func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *T
 		return err
 	})
 	if _, coded := errors.AsType[*Error](err); err != nil && !coded {
-		err = replicableError(err) // without an id, Update returns the error of fn as it is
+		err = coreReplicableError(err) // without an id, Update returns the error of fn as it is
 	}
 	if err != nil {
 		return err

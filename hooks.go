@@ -1,81 +1,54 @@
 package quorate
 
-import "github.com/quorate/quorate/internal/engine"
+import (
+	"context"
+	"errors"
+)
 
-// The packages that run services need unexported parts of this one. They cannot be exported, and
-// an internal package that this one imports cannot import it to reach them. So this package hands
-// functions to internal/engine, and package bridge gives them to the rest of the module.
+// Package core cannot import the types of this package, so it gets the few functions that need them.
 func init() {
-	engine.Quorate = &engine.Hooks[Service, Operation, Part, Call, Tx, View, Reader, Executor]{
-		Services: engine.ServiceHooks[Service, Operation, Part, Call, engineTable]{
-			Describe:     (*Service).describe,
-			Info:         func(o *Operation) *engine.OperationInfo { return &o.info },
-			Schema:       schemaOf,
-			HiddenFields: hiddenFields,
-			Watches:      (*Service).watches,
-			Triggers:     triggerCalls,
-			RestoreCalls: restoreCalls,
-			HasTable:     (*Service).hasTable,
-			TableOf:      hooksOf,
-			ListedTable:  func(s *Service, name string) engineTable { return tableHooks{table: s.tables[name]} },
-			Extend:       func(e engine.Extension) Part { return &extension{e} },
-			Upkeep:       markUpkeep,
-		},
-		Calls: engine.CallHooks[Service, Operation, Call, Tx, View]{
-			Raw:                func(c *Call) *engine.Raw { return &c.raw },
-			NewCall:            func(name string, args [][]byte) Call { return Call{Name: name, raw: engine.Raw{Args: args}} },
-			FunctionWithResult: functionWithResult,
-			Lookup:             (*Service).lookup,
-			Bind:               func(o *Operation, c *Call) { c.op = o },
-			Check:              (*Service).check,
-			CheckSize:          checkSize,
-			LeaveSizeToNode:    (*Service).leaveSizeToNode,
-			CheckShapes:        (*Service).checkShapes,
-			IsUpkeep:           (*Service).isUpkeep,
-			Apply:              (*Operation).runCommand,
-			Read:               (*Operation).runQuery,
-			Call:               func(tx *Tx, c Call) (Value, error) { return tx.call(inTxn(c)) },
-			ReadStep:           (*Operation).readStep,
-		},
-		Errors: engine.ErrorHooks{
-			ArgsError:       argsError,
-			ReplicableError: replicableError,
-			WithCause:       withCause,
-			Wraps:           func(err error) *string { return &err.(*Error).wraps },
-		},
-		Handles: engine.HandleHooks[Service, Tx, View, Reader]{
-			OpenTx:         (*Tx).open,
-			OpenView:       (*View).open,
-			EndView:        (*View).end,
-			ViewOf:         Reader.view,
-			Inside:         func(v *View) (*Service, engine.ReadState, *engine.ApplyContext) { return v.service, v.state, &v.at },
-			RunView:        runView,
-			BeginSpan:      (*View).beginSpan,
-			EndSpan:        (*View).endSpan,
-			Isolate:        (*Tx).isolate,
-			CheckOperation: (*View).checkOperation,
-			ScanState:      scanState,
-			Alloc:          (*View).guardedAlloc,
-		},
-		Rows: engine.RowHooks[Service, Call, Tx, View]{
-			Export: exportRows,
-			Import: func(tx *Tx, line []byte) error {
-				defer func() { tx.err = nil }() // the caller fails the transaction, and names the line
-				return runView(&tx.View, func() error { return importRow(tx, line) })
-			},
-			Tables:        tableNames,
-			List:          tableRows,
-			StoredBytes:   (*View).storedBytes,
-			FillIndex:     fillIndex,
-			ReplayIndexed: replayIndexed,
-			Migrate:       migrateRow,
-			Rehearse:      rehearse,
-			RehearsalStep: rehearsalStep,
-			DescribeKey:   describeKey,
-		},
-		Repair: engine.RepairHooks[Service, Tx, View]{
-			Decode: decodeLine, Name: nameRow, Find: findRow, Show: showRow, Convert: convertRow, Store: storeRow,
-		},
-		Legacy: engine.LegacyHooks[Service, Call]{Calls: resolveCalls, WithOutcome: withOutcome, Replayed: replayed},
+	coreHooks.NewError = newError
+	coreHooks.ErrorOf = func(err error) (coreErrorFields, error) {
+		if e, ok := errors.AsType[*Error](err); ok && e != nil {
+			return e.fields(), e
+		}
+		return coreErrorFields{}, nil
 	}
+	coreHooks.Coded = func(code string, formatted error) error { return withCode(Code(code), formatted) }
+	coreHooks.Flatten = func(err error, code string) coreErrorFields {
+		flat := flatten(err, Code(code))
+		return flat.fields()
+	}
+	coreHooks.NewTx = func() (any, *coreHandle) {
+		tx := new(Tx)
+		return tx, tx.core()
+	}
+	coreHooks.HandleOf = func(reader any) *coreHandle { return reader.(Reader).core() }
+	coreHooks.ExecutorOf = func(on any) coreExecutor { return executorAdapter{on.(Executor)} }
+}
+
+func newError(f coreErrorFields) error {
+	return &Error{
+		Code: Code(f.Code), Message: f.Message, Field: f.Field, Value: f.Value, OutcomeUnknown: f.OutcomeUnknown,
+		Outcome: Outcome(f.Outcome), Leader: f.Leader, cause: f.Cause, wraps: f.Wraps, original: f.Original,
+	}
+}
+
+// fields is the inverse of newError.
+func (e *Error) fields() coreErrorFields {
+	return coreErrorFields{
+		Code: string(e.Code), Message: e.Message, Field: e.Field, Value: e.Value, OutcomeUnknown: e.OutcomeUnknown,
+		Outcome: uint8(e.Outcome), Leader: e.Leader, Cause: e.cause, Wraps: e.wraps, Original: e.original,
+	}
+}
+
+// executorAdapter implements coreExecutor.
+type executorAdapter struct{ on Executor }
+
+func (e executorAdapter) Service() *coreService { return e.on.Service().core() }
+
+func (e executorAdapter) Run(ctx context.Context, inner coreCall, result any) error {
+	call := Call{Name: inner.Op.Name(), Caller: CallerOf(ctx)}
+	*call.core() = inner
+	return execute(ctx, e.on, call, result)
 }

@@ -12,29 +12,29 @@ import (
 // such calls are retried and eventually fail with CodeUnavailable. ReplaceIndex avoids both.
 type Index[I, K, V any] struct {
 	_    [0]*Change[I, Change[K, V]] // indexes of other types cannot be converted to this one
-	impl *indexInfo
+	impl *coreIndex
 }
 
 // NewIndex returns an index of the rows for which key returns true. Every service that has the
 // table must list the index in Define. The function key must depend only on its arguments; if
 // you change the function, change the name too.
 func NewIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
-	return Index[I, K, V]{impl: newIndex(table.impl, name, reflect.TypeFor[I](), false, indexFunc(key))}
+	return Index[I, K, V]{impl: coreNewIndex(table.impl, name, reflect.TypeFor[I](), false, indexFunc(key))}
 }
 
 // NewUniqueIndex is like NewIndex, but a write fails with CodeConflict if another row has the same
 // index key.
 func NewUniqueIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
-	return Index[I, K, V]{impl: newIndex(table.impl, name, reflect.TypeFor[I](), true, indexFunc(key))}
+	return Index[I, K, V]{impl: coreNewIndex(table.impl, name, reflect.TypeFor[I](), true, indexFunc(key))}
 }
 
-func (x Index[I, K, V]) addTo(s *Service) error { return x.impl.addTo(s) }
+func (x Index[I, K, V]) corePart() corePart { return x.impl }
 
 // Get returns the first row with the given index key, along with the row's key in the table.
 // It fails with CodeConflict if the index is unique and several rows already had that key
 // when the index was added.
 func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
-	found := x.impl.get(from.view(), new(key))
+	found := x.impl.Get(from.core(), new(key))
 	if found != nil {
 		rowKey = *found.Key.(*K)
 	}
@@ -45,17 +45,17 @@ func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
 // Range yields the rows within all bounds, ordered by index key and then by table key. The loop
 // may write to the table; it does not visit rows that it has added or moved.
 func (x Index[I, K, V]) Range(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return typedRows[K, V](x.impl.scanRows(from.view(), untypedBounds(bounds), false))
+	return typedRows[K, V](x.impl.ScanRows(from.core(), untypedBounds(bounds), false))
 }
 
 // Backward is like Range, but in descending order.
 func (x Index[I, K, V]) Backward(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return typedRows[K, V](x.impl.scanRows(from.view(), untypedBounds(bounds), true))
+	return typedRows[K, V](x.impl.ScanRows(from.core(), untypedBounds(bounds), true))
 }
 
 // Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An
 // operation can use it to choose between the two indexes of a ReplaceIndex.
-func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.isFilled(from.view()) }
+func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.IsFilled(from.core()) }
 
 // ReplaceIndex returns a part of a service that keeps an index up to date beside its successor, so that a table of any
 // size is indexed again without an outage. Operations read the old index until the successor is Ready. The previous release
@@ -64,5 +64,5 @@ func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.isFilled(from.vi
 // If both indexes are unique, writes do not wait for the fill. They are checked against the old index, and against the
 // rows that the successor has so far. The fill treats any other duplicate like one that existed before.
 func ReplaceIndex[Old, New, K, V any](old Index[Old, K, V], successor Index[New, K, V]) Part {
-	return replaceIndex(old.impl, successor.impl)
+	return part{coreReplaceIndex(old.impl, successor.impl)}
 }

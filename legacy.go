@@ -3,16 +3,14 @@ package quorate
 import (
 	"iter"
 	"math/rand/v2"
-	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/types/args"
 )
 
 // This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
-// programs compile. legacy_support.go has their unexported parts.
+// programs compile.
 
 // The original names of the codes.
 //
@@ -93,7 +91,7 @@ func Leading[K any](key K, fields int) Bound[K] { return PrefixFields(key, field
 //
 // Deprecated: Use PutWithExpiry, for which the zero time means never.
 func (t Table[K, V]) PutUntil(tx *Tx, key K, row V, end time.Time) {
-	t.impl.put(tx, withRow(t.impl, key, row), nonzero(end))
+	t.impl.Put(tx.core(), withRow(t.impl, key, row), nonzero(end))
 }
 
 // Value returns a counter, 0 if it does not exist.
@@ -112,35 +110,20 @@ func (v *View) Clock() time.Time { return v.Now() }
 // Index returns the revision.
 //
 // Deprecated: Use Revision.
-func (v *View) Index() uint64 {
-	if v.legacyReplay != nil {
-		return v.legacyReplay.index
-	}
-	return v.Revision()
-}
+func (v *View) Index() uint64 { return v.core().Index() }
 
 // Get returns the value of a raw key, which must not be modified, and whether it exists.
 //
 // Raw keys are separate from all tables. A user needs rights for all keys (~*) to use them.
 //
 // Deprecated: Use a Table.
-func (v *View) Get(key []byte) (value []byte, found bool) {
-	defer v.leave()
-	if !v.enter() {
-		return nil, false
-	}
-	return v.get(v.rawKey(key, toRead))
-}
+func (v *View) Get(key []byte) (value []byte, found bool) { return v.core().GetRaw(key) }
 
 // End returns when a raw key expires, and false if it never does or does not exist.
 //
 // Deprecated: Use Table.Expiry.
 func (v *View) End(key []byte) (end time.Time, ends bool) {
-	defer v.leave()
-	if !v.enter() {
-		return end, false
-	}
-	end = v.expiry(v.rawKey(key, toRead))
+	end = v.core().RawExpiry(key)
 	return end, !end.IsZero()
 }
 
@@ -149,98 +132,45 @@ func (v *View) End(key []byte) (end time.Time, ends bool) {
 // has added.
 //
 // Deprecated: Use Table.Range.
-func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
-	return v.guardScan(func() iter.Seq2[[]byte, []byte] { return v.scanRaw(start, end) })
-}
+func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] { return v.core().ScanRaw(start, end) }
 
 // Set stores a value under a raw key of 1 to KeyBytesMax bytes, without an expiry. It retains
 // the value slice.
 //
 // Deprecated: Use Table.Put.
-func (t *Tx) Set(key, value []byte) {
-	defer t.leave()
-	if !t.enter() {
-		return
-	}
-	t.set(t.rawKey(key, toWrite), value)
-}
+func (t *Tx) Set(key, value []byte) { t.core().SetRaw(key, value, time.Time{}) }
 
 // Replace is like Set, but keeps the expiry of the key.
 //
 // Deprecated: Use Table.Replace.
-func (t *Tx) Replace(key, value []byte) {
-	defer t.leave()
-	if !t.enter() {
-		return
-	}
-	t.replace(t.rawKey(key, toWrite), value)
-}
+func (t *Tx) Replace(key, value []byte) { t.core().ReplaceRaw(key, value) }
 
 // SetUntil is like Set, with an expiry. It deletes the key if end is in the past or is the zero time.
 //
 // Deprecated: Use Table.PutWithExpiry.
-func (t *Tx) SetUntil(key, value []byte, end time.Time) {
-	defer t.leave()
-	if !t.enter() {
-		return
-	}
-	t.setWithExpiry(t.rawKey(key, toWrite), value, nonzero(end))
-}
+func (t *Tx) SetUntil(key, value []byte, end time.Time) { t.core().SetRaw(key, value, nonzero(end)) }
 
 // SetEnd changes when a raw key expires; the zero time means never. It reports whether the key
 // exists.
 //
 // Deprecated: Use Table.PutWithExpiry.
-func (t *Tx) SetEnd(key []byte, end time.Time) bool {
-	defer t.leave()
-	if !t.enter() {
-		return false
-	}
-	value, found := t.get(t.rawKey(key, toRead))
-	if found {
-		t.setWithExpiry(t.rawKey(key, toWrite), value, end)
-	}
-	return found
-}
+func (t *Tx) SetEnd(key []byte, end time.Time) bool { return t.core().SetRawExpiry(key, end) }
 
 // Delete deletes a raw key if it exists.
 //
 // Deprecated: Use Table.Delete.
-func (t *Tx) Delete(key []byte) {
-	defer t.leave()
-	if !t.enter() {
-		return
-	}
-	t.delete(t.rawKey(key, toWrite))
-}
+func (t *Tx) Delete(key []byte) { t.core().DeleteRaw(key) }
 
 // Rand returns random numbers, which differ for each command.
 //
 // Deprecated: Use math/rand/v2 or crypto/rand: only the leader runs a command.
-func (t *Tx) Rand() *rand.Rand {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch {
-	case t.rand != nil:
-	case t.legacyReplay != nil:
-		t.rand = rand.New(rand.NewPCG(t.legacyReplay.seed, t.legacyReplay.index))
-	default:
-		t.rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	}
-	return t.rand
-}
+func (t *Tx) Rand() *rand.Rand { return t.core().Rand() }
 
 // Call runs an operation of the same service as a part of this command. If the operation fails,
 // its writes are undone, and the command can continue. Calls nest at most four deep.
 //
 // Deprecated: Call Apply or Read of the operation, inside Savepoint.
-func (t *Tx) Call(call Call) (Value, error) {
-	if err := t.descend(call.Name); err != nil {
-		return Value{}, err
-	}
-	defer t.ascend()
-	return t.call(t.service.nested(call))
-}
+func (t *Tx) Call(call Call) (Value, error) { return t.core().CallNested(call.Name, *call.core()) }
 
 // NewCall returns the call of a command or query. An Executor finds the operation by its type. If
 // the call is part of a Txn, the operation's name must be the name of its type in upper case.
@@ -251,7 +181,6 @@ func NewCall(operation any) (Call, error) {
 	if err != nil {
 		return Call{}, err
 	}
-	op := &Operation{name: strings.ToUpper(value.Type().Name()), kind: value.Type()}
 	decoded := value.Interface()
 	var list [][]byte
 	if txn, ok := decoded.(Txn); ok {
@@ -261,11 +190,10 @@ func NewCall(operation any) (Call, error) {
 		list, err = args.FromStructWithZeros(value)
 	}
 	if err != nil {
-		return Call{}, argsError(err)
+		return Call{}, coreArgsError(err)
 	}
-	op.decode = func([][]byte) (any, error) { return decoded, nil }
-	call := Call{Name: op.name, op: op}
-	call.raw.Args = list
+	call := callOf(coreUnresolved(value.Type(), decoded))
+	call.core().Raw.Args = list
 	return call, nil
 }
 
@@ -306,15 +234,9 @@ type TxnReply struct {
 	Err   *Error // set only with Txn.Each
 }
 
-var txnType, txnResultType = reflect.TypeFor[Txn](), reflect.TypeFor[TxnResult]()
-
 // Apply implements Command.
 func (t Txn) Apply(tx *Tx) (TxnResult, error) {
-	if err := tx.descend(args.TxnName); err != nil {
-		return TxnResult{}, err
-	}
-	defer tx.ascend()
-	result, err := tx.runTxn(t.resolve(tx.service))
+	result, err := tx.core().RunNestedTxn(t.resolve(tx.core().Service()))
 	if err != nil {
 		return TxnResult{}, err
 	}
@@ -338,36 +260,37 @@ func nonzero(end time.Time) time.Time {
 
 // txnCall returns the call of a Txn.
 func (s *Service) txnCall(t Txn, options []Option) (Call, error) {
-	list, err := t.resolve(s).Encode()
+	list, err := t.resolve(s.core()).Encode()
 	if err != nil {
-		return Call{}, argsError(err)
+		return Call{}, coreArgsError(err)
 	}
-	call, err := s.newCall(s.byName[args.TxnName], list, options)
-	if err == nil && call.raw.Refusal == nil {
+	call, err := s.newCall(s.core().Qualified(args.TxnName), list, options)
+	if err == nil && call.core().Raw.Refusal == nil {
 		return call, nil
 	}
 	parts := slices.Concat(t.Then, t.Else)
 	for _, c := range t.If {
 		parts = append(parts, c.Call)
 	}
-	if i := slices.IndexFunc(parts, func(c Call) bool { return c.raw.Guessed }); i >= 0 {
-		call.raw.Guessed = true
-		return refuse(call, parts[i].raw.Refusal)
+	if i := slices.IndexFunc(parts, func(c Call) bool { return c.core().Raw.Guessed }); i >= 0 {
+		call.core().Raw.Guessed = true
+		return refuse(call, parts[i].core().Raw.Refusal)
 	}
 	return call, err
 }
 
 // resolve returns the transaction with the names that its operations have in a service, which may be nil.
-func (t Txn) resolve(s *Service) args.Txn {
+func (t Txn) resolve(s *coreService) args.Txn {
+	nested := func(call Call) args.Call { return s.Nested(call.Name, *call.core()) }
 	txn := args.Txn{Each: t.Each}
 	for _, c := range t.If {
-		txn.If = append(txn.If, args.Condition{Call: s.nested(c.Call), Equals: c.Equals, Fails: string(c.Fails)})
+		txn.If = append(txn.If, args.Condition{Call: nested(c.Call), Equals: c.Equals, Fails: string(c.Fails)})
 	}
 	for _, call := range t.Then {
-		txn.Then = append(txn.Then, s.nested(call))
+		txn.Then = append(txn.Then, nested(call))
 	}
 	for _, call := range t.Else {
-		txn.Else = append(txn.Else, s.nested(call))
+		txn.Else = append(txn.Else, nested(call))
 	}
 	return txn
 }
@@ -399,8 +322,7 @@ func (r *TxnResult) value() Value {
 		if reply.Err == nil {
 			result.Results[i].Value = reply.Value
 		} else {
-			e := replyError(reply.Err)
-			result.Results[i] = args.TxnReply{Code: string(e.Code), Message: e.Message, Value: e.Value}
+			result.Results[i] = coreFailedReply(reply.Err)
 		}
 	}
 	return result.Value()

@@ -3,8 +3,8 @@ package quorate
 import (
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // Limits of one call. SizeLimit raises ArgsBytesMax and RowBytesMax.
@@ -21,20 +21,19 @@ const (
 // SizeLimitMax is the highest argument of SizeLimit.
 const SizeLimitMax = 8 << 20
 
-// Internal packages repeat these limits.
-var _ = [...][0]int{[SizeLimitMax - engine.SizeLimitMax]int{}, [ArgsBytesMax - level.SizeLimitUsual]int{}}
+// Internal packages repeat these limits. This compiles only if they agree.
+var _ = [...][0]int{
+	[TxBytesMax - coreTxBytesMax]int{}, [ArgsBytesMax - coreArgsBytesMax]int{}, [CallIDBytesMax - coreCallIDBytesMax]int{},
+	[KeyBytesMax - coreKeyBytesMax]int{}, [RowBytesMax - coreRowBytesMax]int{}, [WaitMax - coreWaitMax]int{},
+	[SizeLimitMax - engine.SizeLimitMax]int{}, [ArgsMax - args.CountMax]int{},
+}
 
 // SizeLimit returns a part of a service that raises the limit on the arguments of a call, from ArgsBytesMax up to SizeLimitMax.
 // A row, and a result that Once keeps, may be 1 KiB larger. If the parts of a service have several limits, the highest applies.
 //
 // A raised limit needs cluster level 3. A new cluster begins there. In an existing cluster, deploy the limit on all members and
 // then finish the upgrade. If a later release lowers the limit, it can still read and delete the larger rows, but not migrate them.
-func SizeLimit(bytes int) Part { return sizeLimit(bytes) }
+func SizeLimit(bytes int) Part { return part{coreSizeLimit(bytes)} }
 
 // SizeLimit returns the limit on the arguments of a call: ArgsBytesMax, unless a part has raised it.
-func (s *Service) SizeLimit() int {
-	if s == nil {
-		return ArgsBytesMax
-	}
-	return max(s.sizeLimit, ArgsBytesMax)
-}
+func (s *Service) SizeLimit() int { return s.core().SizeLimit() }

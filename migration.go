@@ -2,10 +2,7 @@ package quorate
 
 import (
 	"errors"
-	"fmt"
 	"reflect"
-
-	"github.com/quorate/quorate/internal/types/codec"
 )
 
 // Migrate returns the next version of a table, whose rows have the type V. List only the returned table in
@@ -26,14 +23,14 @@ import (
 // If the rehearsal fails, the status names the row. Rows can then be read and deleted, and the last failed row can
 // be overwritten. Package rows can replace each failed row in its old version.
 func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) Table[K, V] {
-	var untyped conversion
+	var untyped coreConversion
 	if convert != nil {
-		untyped = func(from, into *slot) (bool, error) {
+		untyped = func(from, into *coreSlot) (bool, error) {
 			*into.Row.(*V) = convert(*from.Key.(*K), *from.Row.(*Old))
 			return true, nil
 		}
 	}
-	return Table[K, V]{impl: nextVersion(old.impl, reflect.TypeFor[V](), untyped, false)}
+	return Table[K, V]{impl: coreNextVersion(old.impl, reflect.TypeFor[V](), untyped, false)}
 }
 
 // ErrDropRow is returned, or wrapped, by the function of TryMigrate or TryMove to delete a row instead of converting it.
@@ -42,14 +39,14 @@ var ErrDropRow = errors.New("the migration drops the row")
 // TryMigrate is like Migrate, for a function that can fail. ErrDropRow deletes the row; an index that contains such a
 // row needs a new name. Any other error fails the rehearsal, and each call that reads the row.
 func TryMigrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) (V, error)) Table[K, V] {
-	var untyped conversion
+	var untyped coreConversion
 	if convert != nil {
-		untyped = func(from, into *slot) (_ bool, err error) {
+		untyped = func(from, into *coreSlot) (_ bool, err error) {
 			*into.Row.(*V), err = convert(*from.Key.(*K), *from.Row.(*Old))
 			return keepsRow(err)
 		}
 	}
-	return Table[K, V]{impl: nextVersion(old.impl, reflect.TypeFor[V](), untyped, true)}
+	return Table[K, V]{impl: coreNextVersion(old.impl, reflect.TypeFor[V](), untyped, true)}
 }
 
 // keepsRow returns the results of a conversion whose function has returned an error, which may be nil.
@@ -65,7 +62,7 @@ func keepsRow(err error) (bool, error) {
 //
 //	var accounts = quorate.NewTable[string, Account]("accounts").AtVersion(2)
 func (t Table[K, V]) AtVersion(version int) Table[K, V] {
-	t.impl.setVersion(version)
+	t.impl.SetVersion(version)
 	return t
 }
 
@@ -83,64 +80,39 @@ func (t Table[K, V]) AtVersion(version int) Table[K, V] {
 // A move begins under the same conditions as a migration: see Migrate. If its rehearsal fails for a row, from.Delete
 // deletes that row. The name of the old table cannot be used again.
 func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
-	var untyped conversion
+	var untyped coreConversion
 	if convert != nil {
-		untyped = func(from, into *slot) (bool, error) {
+		untyped = func(from, into *coreSlot) (bool, error) {
 			*into.Key.(*K), *into.Row.(*V) = convert(*from.Key.(*OldKey), *from.Row.(*Old))
 			return true, nil
 		}
 	}
-	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
+	return part{coreMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))}
 }
 
 // TryMove is like Move, for a function that can fail. ErrDropRow deletes the row. Any other error fails the rehearsal,
 // and each call that reads the row.
 func TryMove[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V, error), oldKey func(K) (OldKey, bool)) Part {
-	var untyped conversion
+	var untyped coreConversion
 	if convert != nil {
-		untyped = func(from, into *slot) (_ bool, err error) {
+		untyped = func(from, into *coreSlot) (_ bool, err error) {
 			*into.Key.(*K), *into.Row.(*V), err = convert(*from.Key.(*OldKey), *from.Row.(*Old))
 			return keepsRow(err)
 		}
 	}
-	return newMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))
+	return part{coreMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))}
 }
 
 // Rename is like Move, for two Tables or two Counters with the same types. If the new table comes from Migrate, the
 // rows enter its first version that has their types, and are converted from there.
-func Rename(from, to Part) Part {
-	m := &move{from: tableOf(from), to: tableOf(to), renames: true}
-	if m.from == nil || m.to == nil {
-		return &move{err: errors.New("quorate.Rename needs two tables from quorate.NewTable or quorate.NewCounters")}
-	}
-	entry, certain := entryVersion(m.from, m.to)
-	if entry == nil {
-		return &move{err: fmt.Errorf("table %q cannot be renamed to %q: %w: use quorate.Move", m.from.name, m.to.name, m.from.fits(m.to))}
-	}
-	if !certain {
-		m.unclear = fmt.Errorf("it is not clear which version of %q the rows of %q have: give the old table the types of version 1, pass that version to quorate.Rename and keep each quorate.Migrate from it, or use quorate.Move",
-			m.to.name, m.from.name)
-	}
-	m.convert = func(view *View, rowKey, stored []byte) ([]byte, []byte) {
-		if m.unclear != nil {
-			view.fail(Errorf(CodeFailed, "%v", m.unclear))
-		}
-		newKey := append([]byte(m.to.prefix), rowKey[len(m.from.prefix):]...)
-		stored = append(codec.AppendVersion(nil, entry.version), m.from.knownFields(view, rowKey, stored)...)
-		return newKey, m.to.current(view, newKey, stored)
-	}
-	m.oldKey = func(_ *View, newKey []byte) []byte {
-		return append([]byte(m.from.prefix), newKey[len(m.to.prefix):]...)
-	}
-	return m
-}
+func Rename(from, to Part) Part { return part{coreRename(tableOf(from), tableOf(to))} }
 
 // tableOf returns the table that a part is, or nil.
-func tableOf(part Part) *tableInfo {
-	if t, ok := part.(interface{ info() *tableInfo }); ok {
-		return t.info()
+func tableOf(p Part) (table *coreTable) {
+	if p != nil {
+		table, _ = p.corePart().(*coreTable)
 	}
-	return nil
+	return table
 }
 
 // Formerly notes the earlier names of a table in its declaration, and returns the table. It replaces a Rename or Move that
@@ -148,7 +120,7 @@ func tableOf(part Part) *tableInfo {
 //
 //	var orders = quorate.NewTable[int64, Order]("orders2").Formerly("orders")
 func (t Table[K, V]) Formerly(names ...string) Table[K, V] {
-	t.impl.addFormerNames(names)
+	t.impl.AddFormerNames(names)
 	return t
 }
 
@@ -159,9 +131,4 @@ func (c Counters[K]) Formerly(names ...string) Counters[K] {
 
 // Drop declares that the named table is deleted, with all its rows. List it in Define instead of the table.
 // The deletion begins under the same conditions as a migration: see Migrate. The name cannot be used again.
-func Drop(table string) Part {
-	if err := checkName(table); err != nil {
-		return &move{err: fmt.Errorf("quorate.Drop(%q): %w", table, err)}
-	}
-	return &move{from: untypedTable(table)}
-}
+func Drop(table string) Part { return part{coreDrop(table)} }

@@ -26,50 +26,35 @@ type Validator interface {
 }
 
 // Operation is a command or query of a service, with the name that all APIs use.
-type Operation struct {
-	name     string
-	doc      string
-	writes   bool
-	info     engine.OperationInfo
-	upkeep   bool         // see bridge.Upkeep
-	database int          // not 0 in a copy that Operation.in has made
-	kind     reflect.Type // the struct whose fields are the arguments
-	result   reflect.Type
-	service  *Service   // set by Define
-	watch    *watchInfo // nil unless the operation publishes a table
-	err      error      // what is wrong with the type; Define refuses it
-	encode   func(operation reflect.Value) ([][]byte, error)
-	decode   func(args [][]byte) (any, error)
-	check    func(args [][]byte) error
-	apply    func(tx *Tx, args [][]byte) (Value, error)
-	read     func(view *View, args [][]byte) (Value, error)
-}
+type Operation coreOperation
 
 // Write declares the command C as an operation. The name is in upper case, such as
 // "TAKE"; doc describes it in help texts.
 func Write[C Command[R], R any](name, doc string) Operation {
-	return newCommand(name, doc, reflect.TypeFor[C](), reflect.TypeFor[R](), func(tx *Tx, command any) (Value, error) {
-		result, err := (*command.(*C)).Apply(tx)
-		return resultOf(&tx.View, result, err)
-	})
+	return Operation(coreNewCommand(name, doc, reflect.TypeFor[C](), reflect.TypeFor[R](), func(h *coreHandle, command any) (Value, error) {
+		result, err := (*command.(*C)).Apply(h.Tx().(*Tx))
+		return resultOf(h, result, err)
+	}))
 }
 
 // Read declares the query Q as an operation. See Write.
 func Read[Q Query[R], R any](name, doc string) Operation {
-	return newQuery(name, doc, reflect.TypeFor[Q](), reflect.TypeFor[R](), func(view *View, query any) (Value, error) {
-		result, err := (*query.(*Q)).Read(view)
-		return resultOf(view, result, err)
-	})
+	return Operation(coreNewQuery(name, doc, reflect.TypeFor[Q](), reflect.TypeFor[R](), func(h *coreHandle, query any) (Value, error) {
+		result, err := (*query.(*Q)).Read((*View)(h))
+		return resultOf(h, result, err)
+	}))
 }
 
+func (o Operation) corePart() corePart { return coreOperation(o) }
+
 // Name returns the name of the operation.
-func (o Operation) Name() string { return o.name }
+func (o Operation) Name() string { return (*coreOperation)(&o).Name() }
 
 // Doc returns the description of the operation.
-func (o Operation) Doc() string { return o.doc }
+func (o Operation) Doc() string { return (*coreOperation)(&o).Doc() }
 
 // Writes reports whether the operation is a command.
-func (o Operation) Writes() bool { return o.writes }
+func (o Operation) Writes() bool { return (*coreOperation)(&o).Writes() }
 
 // Blocked returns the error with which a command or query reports that it cannot proceed yet:
 //

@@ -42,9 +42,9 @@ func Stale(age time.Duration) Option { return func(c *Call) { c.StaleMax = max(a
 // only call passed to Execute.
 func Wait(d time.Duration) Option {
 	return func(c *Call) {
-		c.raw.Wait = nil
+		c.core().Raw.Wait = nil
 		if d > 0 {
-			c.raw.Wait = &engine.Wait{Max: d}
+			c.core().Raw.Wait = &engine.Wait{Max: d}
 		}
 	}
 }
@@ -54,6 +54,6 @@ func Wait(d time.Duration) Option {
 func RevisionInto(revision *uint64) Option {
 	return func(c *Call) {
 		*revision = 0
-		c.raw.Revision = revision
+		c.core().Raw.Revision = revision
 	}
 }

@@ -1,7 +1,6 @@
 package quorate
 
 import (
-	"bytes"
 	"iter"
 	"reflect"
 	"time"
@@ -15,76 +14,74 @@ import (
 // change, unless the release declares it: see Migrate, Move, Rename and Drop.
 type Table[K, V any] struct {
 	_    [0]*Change[K, V] // tables of other types cannot be converted to this one
-	impl *tableInfo
+	impl *coreTable
 }
 
 // NewTable returns the table with the given name of 1 to 64 bytes. List it in Define. NewTable
 // panics if a type is not supported; the message says what to write instead.
 func NewTable[K, V any](name string) Table[K, V] {
-	return Table[K, V]{impl: newTable(name, reflect.TypeFor[K](), reflect.TypeFor[V]())}
+	return Table[K, V]{impl: coreNewTable(name, reflect.TypeFor[K](), reflect.TypeFor[V]())}
 }
 
-func (t Table[K, V]) addTo(s *Service) error { return t.impl.addTo(s) }
-
-func (t Table[K, V]) info() *tableInfo { return t.impl }
+func (t Table[K, V]) corePart() corePart { return t.impl }
 
 // Get returns the row under key, and whether it exists.
 func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
-	return takeRow[V](t.impl.get(from.view(), withKey(t.impl, key)))
+	return takeRow[V](t.impl.Get(from.core(), withKey(t.impl, key)))
 }
 
 // Put stores a row that never expires.
 func (t Table[K, V]) Put(tx *Tx, key K, row V) {
-	t.impl.put(tx, withRow(t.impl, key, row), time.Time{})
+	t.impl.Put(tx.core(), withRow(t.impl, key, row), time.Time{})
 }
 
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
 // never expires.
 func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
-	t.impl.put(tx, withRow(t.impl, key, row), expiry)
+	t.impl.Put(tx.core(), withRow(t.impl, key, row), expiry)
 }
 
 // Overwrite is like Put, for a row that is unrelated to the existing row, for example when a lock
 // or a seat gets a new owner. It discards the fields that only a newer release knows.
 func (t Table[K, V]) Overwrite(tx *Tx, key K, row V) {
-	t.impl.overwrite(tx, withRow(t.impl, key, row), time.Time{})
+	t.impl.Overwrite(tx.core(), withRow(t.impl, key, row), time.Time{})
 }
 
 // OverwriteWithExpiry is like Overwrite, but sets an expiry as PutWithExpiry does.
 func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
-	t.impl.overwrite(tx, withRow(t.impl, key, row), expiry)
+	t.impl.Overwrite(tx.core(), withRow(t.impl, key, row), expiry)
 }
 
 // Replace stores a row and keeps the expiry of the existing row.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
-	t.impl.replace(tx, withRow(t.impl, key, row))
+	t.impl.Replace(tx.core(), withRow(t.impl, key, row))
 }
 
 // Expiry returns when a row expires. It is the zero time if the row never expires or does not
 // exist.
 func (t Table[K, V]) Expiry(from Reader, key K) time.Time {
-	return t.impl.expiry(from.view(), withKey(t.impl, key))
+	return t.impl.Expiry(from.core(), withKey(t.impl, key))
 }
 
 // Delete deletes a row if it exists.
 func (t Table[K, V]) Delete(tx *Tx, key K) {
-	t.impl.delete(tx, withKey(t.impl, key))
+	t.impl.Delete(tx.core(), withKey(t.impl, key))
 }
 
 // Range yields the rows within all bounds, in ascending order of their keys. The loop may write to
 // the table; it does not visit rows that it has added.
 func (t Table[K, V]) Range(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
-	return typedRows[K, V](t.impl.scanRows(from.view(), untypedBounds(bounds), false))
+	return typedRows[K, V](t.impl.ScanRows(from.core(), untypedBounds(bounds), false))
 }
 
 // Backward is like Range, but in descending order.
 func (t Table[K, V]) Backward(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
-	return typedRows[K, V](t.impl.scanRows(from.view(), untypedBounds(bounds), true))
+	return typedRows[K, V](t.impl.ScanRows(from.core(), untypedBounds(bounds), true))
 }
 
 // Keys yields the keys of Range without decoding the rows.
 func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
-	return typedKeys[K](t.impl.scanKeys(from.view(), untypedBounds(bounds)))
+	return typedKeys[K](t.impl.ScanKeys(from.core(), untypedBounds(bounds)))
 }
 
 // Counters is a table of integers. A counter that does not exist is 0.
@@ -93,14 +90,14 @@ type Counters[K any] struct{ Table[K, int64] }
 // NewCounters returns the counters with the given name. See NewTable.
 func NewCounters[K any](name string) Counters[K] {
 	t := NewTable[K, int64](name)
-	t.impl.counters = true
+	t.impl.MarkCounters()
 	return Counters[K]{t}
 }
 
 // Add adds n to a counter and returns the sum. It keeps the expiry of the counter. An overflow ends
 // the transaction with CodeOverflow.
 func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
-	return c.impl.add(tx, withKey(c.impl, key), n)
+	return c.impl.Add(tx.core(), withKey(c.impl, key), n)
 }
 
 // RowRef refers to a row of any table. It can be stored in keys and rows, so that code which does not know the
@@ -113,35 +110,16 @@ type RowRef []byte
 
 // Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
 // the row.
-func (t Table[K, V]) Ref(tx *Tx, key K) RowRef { return t.impl.ref(tx, withKey(t.impl, key)) }
+func (t Table[K, V]) Ref(tx *Tx, key K) RowRef { return t.impl.Ref(tx.core(), withKey(t.impl, key)) }
 
 // Delete deletes the row if it exists, as Table.Delete does.
-func (r RowRef) Delete(tx *Tx) {
-	defer tx.leave()
-	if !tx.enter() {
-		return
-	}
-	name, key, _ := bytes.Cut(r.resolve(&tx.View), []byte{0})
-	table := tx.service.table(string(name))
-	listed := table // whose rights apply
-	if retired := tx.service.retired[string(name)]; retired != nil {
-		table, listed = retired.from, retired.chain.table
-	}
-	if listed != nil {
-		tx.checkRow(listed, append([]byte(listed.prefix), key...), toWrite)
-	}
-	if table != nil {
-		tx.deleteRow(table, append([]byte(table.prefix), key...))
-	}
-}
+func (r RowRef) Delete(tx *Tx) { tx.core().DeleteRef(r) }
 
 // Aliases returns the references that mean the same row: first the current one, and then those from before each
 // Rename or Move.
-func (r RowRef) Aliases(from Reader) []RowRef {
-	view := from.view()
-	defer view.leave()
-	if !view.enter() {
-		return nil
+func (r RowRef) Aliases(from Reader) (aliases []RowRef) {
+	for _, alias := range from.core().Aliases(r) {
+		aliases = append(aliases, alias)
 	}
-	return r.aliases(view)
+	return aliases
 }

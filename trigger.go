@@ -1,7 +1,5 @@
 package quorate
 
-import "github.com/quorate/quorate/internal/engine"
-
 // Trigger returns a part of a service whose function the leader runs as a transaction, without a caller: once when it
 // becomes leader, and again whenever a row or range that the last run read changes, even if that run made the change. To
 // also run at a given time, the function returns BlockedUntil, which undoes the writes of that run.
@@ -13,7 +11,9 @@ import "github.com/quorate/quorate/internal/engine"
 // A panic or an error other than Blocked undoes the writes of the run. The function then runs again after a second, or
 // after a minute if it has exceeded the time limit of a command. Writes do not wake it meanwhile, but a new leader runs it
 // immediately. Until a run succeeds, the status, the metrics and the leader's log report the failure.
-func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: name, fn: fn} }
+func Trigger(name string, fn func(tx *Tx) error) Part {
+	return part{&coreTrigger{Name: name, Run: onHandle(fn)}}
+}
 
 // OnRestore returns a part of a service whose function runs as a transaction when a restore or a recovery begins a new
 // cluster, before that serves any call. Its Tx.Revision is above every revision of the earlier clusters. So a service with
@@ -24,9 +24,13 @@ func Trigger(name string, fn func(tx *Tx) error) Part { return &trigger{name: na
 // No migration has run yet, so a function cannot use a table that this release would have to migrate first: restore with the
 // earlier release then.
 func OnRestore(name string, fn func(tx *Tx) error) Part {
-	if name == "" || fn == nil {
-		panic("quorate.OnRestore needs a name and a function")
+	return part{coreOnRestore(name, onHandle(fn))}
+}
+
+// onHandle converts a function, which may be nil.
+func onHandle(fn func(*Tx) error) func(*coreHandle) (Value, error) {
+	if fn == nil {
+		return nil
 	}
-	name = "on restore " + name
-	return &extension{engine.Extension{Name: name, Value: restoreFunc{name, fn}}}
+	return func(h *coreHandle) (Value, error) { return Value{}, fn(h.Tx().(*Tx)) }
 }

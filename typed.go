@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"context"
 	"iter"
 
 	"github.com/quorate/quorate/values"
@@ -12,8 +13,8 @@ import (
 // withKey returns a slot of a table with a key. That of the zero Table stays empty, and its use fails.
 //
 //go:noinline
-func withKey[K any](t *tableInfo, key K) *slot {
-	s := t.slot()
+func withKey[K any](t *coreTable, key K) *coreSlot {
+	s := t.Slot()
 	if into, ok := s.Key.(*K); ok {
 		*into = key
 	}
@@ -23,7 +24,7 @@ func withKey[K any](t *tableInfo, key K) *slot {
 // withRow is withKey for a key and a row.
 //
 //go:noinline
-func withRow[K, V any](t *tableInfo, key K, row V) *slot {
+func withRow[K, V any](t *coreTable, key K, row V) *coreSlot {
 	s := withKey(t, key)
 	if into, ok := s.Row.(*V); ok {
 		*into = row
@@ -34,41 +35,41 @@ func withRow[K, V any](t *tableInfo, key K, row V) *slot {
 // takeRow returns the row in a slot, which it releases. A nil slot has no row.
 //
 //go:noinline
-func takeRow[V any](s *slot) (row V, ok bool) {
+func takeRow[V any](s *coreSlot) (row V, ok bool) {
 	if s == nil {
 		return row, false
 	}
 	row = *s.Row.(*V)
-	s.release()
+	s.Release()
 	return row, true
 }
 
 //go:noinline
-func typedRows[K, V any](rows scan) iter.Seq2[K, V] {
+func typedRows[K, V any](rows coreScan) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
-		rows.each(func(s *slot) bool { return yield(*s.Key.(*K), *s.Row.(*V)) })
+		rows.Each(func(s *coreSlot) bool { return yield(*s.Key.(*K), *s.Row.(*V)) })
 	}
 }
 
 //go:noinline
-func typedKeys[K any](rows scan) iter.Seq[K] {
+func typedKeys[K any](rows coreScan) iter.Seq[K] {
 	return func(yield func(K) bool) {
-		rows.each(func(s *slot) bool { return yield(*s.Key.(*K)) })
+		rows.Each(func(s *coreSlot) bool { return yield(*s.Key.(*K)) })
 	}
 }
 
 //go:noinline
-func untypedBounds[K any](bounds []Bound[K]) []bound {
-	untyped := make([]bound, len(bounds))
+func untypedBounds[K any](bounds []Bound[K]) []coreBound {
+	untyped := make([]coreBound, len(bounds))
 	for i, b := range bounds {
-		untyped[i] = bound{kind: b.kind, key: new(b.key), fields: b.fields}
+		untyped[i] = coreBound{Kind: b.kind, Key: new(b.key), Fields: b.fields}
 	}
 	return untyped
 }
 
 //go:noinline
-func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *slot) bool {
-	return func(row, into *slot) (ok bool) {
+func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *coreSlot) bool {
+	return func(row, into *coreSlot) (ok bool) {
 		*into.Key.(*I), ok = key(*row.Key.(*K), *row.Row.(*V))
 		return ok
 	}
@@ -77,21 +78,26 @@ func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *slot) bool
 // oldKeyFunc returns nil for nil.
 //
 //go:noinline
-func oldKeyFunc[K, OldKey any](oldKey func(K) (OldKey, bool)) func(from, into *slot) bool {
+func oldKeyFunc[K, OldKey any](oldKey func(K) (OldKey, bool)) func(from, into *coreSlot) bool {
 	if oldKey == nil {
 		return nil
 	}
-	return func(from, into *slot) (ok bool) {
+	return func(from, into *coreSlot) (ok bool) {
 		*into.Key.(*OldKey), ok = oldKey(*from.Key.(*K))
 		return ok
 	}
 }
 
 //go:noinline
-func typedChanges[K, V any](feed changeFeed) iter.Seq2[Changes[K, V], error] {
+func changesOf[K any](ctx context.Context, on Executor, t *coreTable, after uint64, bounds []Bound[K]) coreChangeFeed {
+	return t.Watch(ctx, executorAdapter{on}, after, untypedBounds(bounds))
+}
+
+//go:noinline
+func typedChanges[K, V any](feed coreChangeFeed) iter.Seq2[Changes[K, V], error] {
 	return func(yield func(Changes[K, V], error) bool) {
 		var rows []Change[K, V]
-		feed(func(s *slot, deleted, expired bool) {
+		feed(func(s *coreSlot, deleted, expired bool) {
 			change := Change[K, V]{Key: *s.Key.(*K), Expired: expired}
 			if !deleted {
 				change.Row = new(*s.Row.(*V))
@@ -109,9 +115,9 @@ func typedChanges[K, V any](feed changeFeed) iter.Seq2[Changes[K, V], error] {
 }
 
 // resultOf converts what Apply or Read has returned.
-func resultOf[R any](view *View, result R, err error) (Value, error) {
+func resultOf[R any](h *coreHandle, result R, err error) (Value, error) {
 	if err != nil {
-		return Value{}, view.failure(err)
+		return Value{}, h.Failure(err)
 	}
 	return valueFrom(result)
 }
@@ -119,7 +125,7 @@ func resultOf[R any](view *View, result R, err error) (Value, error) {
 // valueFrom is values.Of for a result whose type is known. It does not convert common results to an
 // interface, which would allocate them.
 func valueFrom[R any](result R) (Value, error) {
-	if value, ok := commonValue(&result); ok {
+	if value, ok := coreCommonValue(&result); ok {
 		return value, nil
 	}
 	if txn, ok := any(&result).(*TxnResult); ok {

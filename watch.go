@@ -31,20 +31,18 @@ type Change[K, V any] struct {
 // continues after such an error, so does the watch, even if the node or client is closed. The watch ends with
 // the error of ctx or with a permanent error, such as CodeForbidden.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
-	return typedChanges[K, V](t.impl.watch(ctx, on, after, untypedBounds(bounds)))
+	return typedChanges[K, V](changesOf(ctx, on, t.impl, after, bounds))
 }
 
 // WithoutPacing returns a context in which Table.Watch on a node is never delayed for the sake of writers. It then also yields
 // whenever the revision has moved, and yields errors immediately. It is for the few watches by which a server of your
 // own keeps its clients up to date. A watch through a client is still paced.
 func WithoutPacing(ctx context.Context) context.Context {
-	return context.WithValue(ctx, eagerKey{}, true)
+	return context.WithValue(ctx, coreEagerKey{}, true)
 }
 
 // Watch declares an operation by which clients can watch a table. Without such an operation, a table
 // can be watched only from within a node's process. See Write.
 func Watch[K, V any](table Table[K, V], name, doc string) Operation {
-	return newWatch(table.impl, name, doc)
+	return Operation(coreNewWatch(table.impl, name, doc))
 }
-
-func (t Table[K, V]) hooks() engineTable { return tableHooks{table: t.impl} }

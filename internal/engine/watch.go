@@ -129,6 +129,8 @@ type JSONWatch struct {
 	Prefix string
 	// Follow is false if the watch ends when it has reached the present.
 	Follow bool
+	// ShowKey, if not nil, gets a pointer to each key, and reports whether the watch yields it.
+	ShowKey func(key any) bool
 }
 
 // JSONChanges is a quorate.Changes whose keys and rows are JSON.
