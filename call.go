@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -27,16 +28,16 @@ type Call struct {
 	callPart
 }
 
-type callPart = coreCallPart
+type callPart = core.CallPart
 
-func (c *Call) core() *coreCall { return coreCallOf(c) }
+func (c *Call) core() *core.Call { return core.CallOf(c) }
 
 // Args returns the command or query, such as a Take, so that a wrapper can authorize it. For TXN,
 // which runs several calls as one, it returns them as a []Call. It returns nil if the arguments
 // cannot be decoded, for example because the caller's release has reordered them.
 func (c Call) Args() any {
 	operation := c.core().Decode(c.Name)
-	if inner, ok := operation.([]coreTxnCall); ok {
+	if inner, ok := operation.([]core.TxnCall); ok {
 		var calls []Call
 		for _, one := range inner {
 			call := Call{Name: one.Name}
@@ -110,20 +111,20 @@ func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, 
 	}
 	list, err := op.Info().Signature.FromJSON(op.Name(), args)
 	if err != nil {
-		return refuseJSON(op, name, args, options, coreArgsError(err))
+		return refuseJSON(op, name, args, options, core.ArgsError(err))
 	}
 	return s.newCall(op, list, options)
 }
 
 // callOf returns a call of an operation, without arguments.
-func callOf(op *coreOperation) Call {
+func callOf(op *core.Operation) Call {
 	call := Call{Name: op.Name()}
 	call.core().Op = op
 	return call
 }
 
 // newCall checks and returns a call of an operation.
-func (s *Service) newCall(op *coreOperation, args [][]byte, options []Option) (Call, error) {
+func (s *Service) newCall(op *core.Operation, args [][]byte, options []Option) (Call, error) {
 	call := callOf(op)
 	raw := &call.core().Raw
 	raw.Args, raw.Once, raw.Database = args, true, op.Database()
@@ -158,7 +159,7 @@ func refuse(call Call, err error) (Call, error) {
 // refuseGuessed is refuse for a call that this release cannot encode. The name, and the arguments that guess
 // returns, are probably those of another release. guess returns false if no release accepts the call. It may be
 // nil, and so may the operation.
-func refuseGuessed(op *coreOperation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
+func refuseGuessed(op *core.Operation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
 	var call Call
 	call.core().Op = op
 	call.Name, call.core().Raw.Database = engine.SplitName(strings.ToUpper(name))
@@ -190,7 +191,7 @@ func refuseType(operation reflect.Value, options []Option, err error) (Call, err
 }
 
 // refuseJSON is refuse for arguments in JSON that the service does not accept. The operation may be nil.
-func refuseJSON(op *coreOperation, name string, body []byte, options []Option, err error) (Call, error) {
+func refuseJSON(op *core.Operation, name string, body []byte, options []Option, err error) (Call, error) {
 	return refuseGuessed(op, name, func() ([][]byte, bool) {
 		if op == nil {
 			return args.GuessFromJSON(nil, body)

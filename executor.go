@@ -6,6 +6,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -161,7 +162,7 @@ func (s *Service) watchedCall(guard engine.Guard, info engine.CallInfo, operatio
 
 // updateOnce is UpdateOnce, and sets what result points to.
 func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *Tx) (Value, error)) error {
-	schema, err := coreResultSchema(reflect.TypeOf(result).Elem())
+	schema, err := core.ResultSchema(reflect.TypeOf(result).Elem())
 	if err != nil {
 		return Errorf(CodeInvalid, "the result of the function: %v", err)
 	}
@@ -183,7 +184,7 @@ func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *T
 		return err
 	})
 	if _, coded := errors.AsType[*Error](err); err != nil && !coded {
-		err = coreReplicableError(err) // without an id, Update returns the error of fn as it is
+		err = core.ReplicableError(err) // without an id, Update returns the error of fn as it is
 	}
 	if err != nil {
 		return err

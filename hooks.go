@@ -3,31 +3,33 @@ package quorate
 import (
 	"context"
 	"errors"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Package core cannot import the types of this package, so it gets the few functions that need them.
 func init() {
-	coreHooks.NewError = newError
-	coreHooks.ErrorOf = func(err error) (coreErrorFields, error) {
+	core.Hooks.NewError = newError
+	core.Hooks.ErrorOf = func(err error) (core.ErrorFields, error) {
 		if e, ok := errors.AsType[*Error](err); ok && e != nil {
 			return e.fields(), e
 		}
-		return coreErrorFields{}, nil
+		return core.ErrorFields{}, nil
 	}
-	coreHooks.Coded = func(code string, formatted error) error { return withCode(Code(code), formatted) }
-	coreHooks.Flatten = func(err error, code string) coreErrorFields {
+	core.Hooks.Coded = func(code string, formatted error) error { return withCode(Code(code), formatted) }
+	core.Hooks.Flatten = func(err error, code string) core.ErrorFields {
 		flat := flatten(err, Code(code))
 		return flat.fields()
 	}
-	coreHooks.NewTx = func() (any, *coreHandle) {
+	core.Hooks.NewTx = func() (any, *core.Handle) {
 		tx := new(Tx)
 		return tx, tx.core()
 	}
-	coreHooks.HandleOf = func(reader any) *coreHandle { return reader.(Reader).core() }
-	coreHooks.ExecutorOf = func(on any) coreExecutor { return executorAdapter{on.(Executor)} }
+	core.Hooks.HandleOf = func(reader any) *core.Handle { return reader.(Reader).core() }
+	core.Hooks.ExecutorOf = func(on any) core.Executor { return executorAdapter{on.(Executor)} }
 }
 
-func newError(f coreErrorFields) error {
+func newError(f core.ErrorFields) error {
 	return &Error{
 		Code: Code(f.Code), Message: f.Message, Field: f.Field, Value: f.Value, OutcomeUnknown: f.OutcomeUnknown,
 		Outcome: Outcome(f.Outcome), Leader: f.Leader, cause: f.Cause, wraps: f.Wraps, original: f.Original,
@@ -35,19 +37,19 @@ func newError(f coreErrorFields) error {
 }
 
 // fields is the inverse of newError.
-func (e *Error) fields() coreErrorFields {
-	return coreErrorFields{
+func (e *Error) fields() core.ErrorFields {
+	return core.ErrorFields{
 		Code: string(e.Code), Message: e.Message, Field: e.Field, Value: e.Value, OutcomeUnknown: e.OutcomeUnknown,
 		Outcome: uint8(e.Outcome), Leader: e.Leader, Cause: e.cause, Wraps: e.wraps, Original: e.original,
 	}
 }
 
-// executorAdapter implements coreExecutor.
+// executorAdapter implements core.Executor.
 type executorAdapter struct{ on Executor }
 
-func (e executorAdapter) Service() *coreService { return e.on.Service().core() }
+func (e executorAdapter) Service() *core.Service { return e.on.Service().core() }
 
-func (e executorAdapter) Run(ctx context.Context, inner coreCall, result any) error {
+func (e executorAdapter) Run(ctx context.Context, inner core.Call, result any) error {
 	call := Call{Name: inner.Op.Name(), Caller: CallerOf(ctx)}
 	*call.core() = inner
 	return execute(ctx, e.on, call, result)

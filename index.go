@@ -3,6 +3,8 @@ package quorate
 import (
 	"iter"
 	"reflect"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Index finds the rows of a table by another key, of type I. Each write to the table updates it.
@@ -12,23 +14,23 @@ import (
 // such calls are retried and eventually fail with CodeUnavailable. ReplaceIndex avoids both.
 type Index[I, K, V any] struct {
 	_    [0]*Change[I, Change[K, V]] // indexes of other types cannot be converted to this one
-	impl *coreIndex
+	impl *core.Index
 }
 
 // NewIndex returns an index of the rows for which key returns true. Every service that has the
 // table must list the index in Define. The function key must depend only on its arguments; if
 // you change the function, change the name too.
 func NewIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
-	return Index[I, K, V]{impl: coreNewIndex(table.impl, name, reflect.TypeFor[I](), false, indexFunc(key))}
+	return Index[I, K, V]{impl: core.NewIndex(table.impl, name, reflect.TypeFor[I](), false, indexFunc(key))}
 }
 
 // NewUniqueIndex is like NewIndex, but a write fails with CodeConflict if another row has the same
 // index key.
 func NewUniqueIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
-	return Index[I, K, V]{impl: coreNewIndex(table.impl, name, reflect.TypeFor[I](), true, indexFunc(key))}
+	return Index[I, K, V]{impl: core.NewIndex(table.impl, name, reflect.TypeFor[I](), true, indexFunc(key))}
 }
 
-func (x Index[I, K, V]) corePart() corePart { return x.impl }
+func (x Index[I, K, V]) corePart() core.Part { return x.impl }
 
 // Get returns the first row with the given index key, along with the row's key in the table.
 // It fails with CodeConflict if the index is unique and several rows already had that key
@@ -64,5 +66,5 @@ func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.IsFilled(from.co
 // If both indexes are unique, writes do not wait for the fill. They are checked against the old index, and against the
 // rows that the successor has so far. The fill treats any other duplicate like one that existed before.
 func ReplaceIndex[Old, New, K, V any](old Index[Old, K, V], successor Index[New, K, V]) Part {
-	return part{coreReplaceIndex(old.impl, successor.impl)}
+	return part{core.ReplaceIndex(old.impl, successor.impl)}
 }

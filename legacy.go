@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -190,9 +191,9 @@ func NewCall(operation any) (Call, error) {
 		list, err = args.FromStructWithZeros(value)
 	}
 	if err != nil {
-		return Call{}, coreArgsError(err)
+		return Call{}, core.ArgsError(err)
 	}
-	call := callOf(coreUnresolved(value.Type(), decoded))
+	call := callOf(core.Unresolved(value.Type(), decoded))
 	call.core().Raw.Args = list
 	return call, nil
 }
@@ -262,7 +263,7 @@ func nonzero(end time.Time) time.Time {
 func (s *Service) txnCall(t Txn, options []Option) (Call, error) {
 	list, err := t.resolve(s.core()).Encode()
 	if err != nil {
-		return Call{}, coreArgsError(err)
+		return Call{}, core.ArgsError(err)
 	}
 	call, err := s.newCall(s.core().Qualified(args.TxnName), list, options)
 	if err == nil && call.core().Raw.Refusal == nil {
@@ -280,7 +281,7 @@ func (s *Service) txnCall(t Txn, options []Option) (Call, error) {
 }
 
 // resolve returns the transaction with the names that its operations have in a service, which may be nil.
-func (t Txn) resolve(s *coreService) args.Txn {
+func (t Txn) resolve(s *core.Service) args.Txn {
 	nested := func(call Call) args.Call { return s.Nested(call.Name, *call.core()) }
 	txn := args.Txn{Each: t.Each}
 	for _, c := range t.If {
@@ -322,7 +323,7 @@ func (r *TxnResult) value() Value {
 		if reply.Err == nil {
 			result.Results[i].Value = reply.Value
 		} else {
-			result.Results[i] = coreFailedReply(reply.Err)
+			result.Results[i] = core.FailedReply(reply.Err)
 		}
 	}
 	return result.Value()

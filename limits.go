@@ -3,6 +3,7 @@ package quorate
 import (
 	"time"
 
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -23,8 +24,8 @@ const SizeLimitMax = 8 << 20
 
 // Internal packages repeat these limits. This compiles only if they agree.
 var _ = [...][0]int{
-	[TxBytesMax - coreTxBytesMax]int{}, [ArgsBytesMax - coreArgsBytesMax]int{}, [CallIDBytesMax - coreCallIDBytesMax]int{},
-	[KeyBytesMax - coreKeyBytesMax]int{}, [RowBytesMax - coreRowBytesMax]int{}, [WaitMax - coreWaitMax]int{},
+	[TxBytesMax - core.TxBytesMax]int{}, [ArgsBytesMax - core.ArgsBytesMax]int{}, [CallIDBytesMax - core.CallIDBytesMax]int{},
+	[KeyBytesMax - core.KeyBytesMax]int{}, [RowBytesMax - core.RowBytesMax]int{}, [WaitMax - core.WaitMax]int{},
 	[SizeLimitMax - engine.SizeLimitMax]int{}, [ArgsMax - args.CountMax]int{},
 }
 
@@ -33,7 +34,7 @@ var _ = [...][0]int{
 //
 // A raised limit needs cluster level 3. A new cluster begins there. In an existing cluster, deploy the limit on all members and
 // then finish the upgrade. If a later release lowers the limit, it can still read and delete the larger rows, but not migrate them.
-func SizeLimit(bytes int) Part { return part{coreSizeLimit(bytes)} }
+func SizeLimit(bytes int) Part { return part{core.SizeLimit(bytes)} }
 
 // SizeLimit returns the limit on the arguments of a call: ArgsBytesMax, unless a part has raised it.
 func (s *Service) SizeLimit() int { return s.core().SizeLimit() }

@@ -3,6 +3,8 @@ package quorate
 import (
 	"errors"
 	"reflect"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Migrate returns the next version of a table, whose rows have the type V. List only the returned table in
@@ -23,14 +25,14 @@ import (
 // If the rehearsal fails, the status names the row. Rows can then be read and deleted, and the last failed row can
 // be overwritten. Package rows can replace each failed row in its old version.
 func Migrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) V) Table[K, V] {
-	var untyped coreConversion
+	var untyped core.Conversion
 	if convert != nil {
-		untyped = func(from, into *coreSlot) (bool, error) {
+		untyped = func(from, into *core.Slot) (bool, error) {
 			*into.Row.(*V) = convert(*from.Key.(*K), *from.Row.(*Old))
 			return true, nil
 		}
 	}
-	return Table[K, V]{impl: coreNextVersion(old.impl, reflect.TypeFor[V](), untyped, false)}
+	return Table[K, V]{impl: core.NextVersion(old.impl, reflect.TypeFor[V](), untyped, false)}
 }
 
 // ErrDropRow is returned, or wrapped, by the function of TryMigrate or TryMove to delete a row instead of converting it.
@@ -39,14 +41,14 @@ var ErrDropRow = errors.New("the migration drops the row")
 // TryMigrate is like Migrate, for a function that can fail. ErrDropRow deletes the row; an index that contains such a
 // row needs a new name. Any other error fails the rehearsal, and each call that reads the row.
 func TryMigrate[K, Old, V any](old Table[K, Old], convert func(key K, row Old) (V, error)) Table[K, V] {
-	var untyped coreConversion
+	var untyped core.Conversion
 	if convert != nil {
-		untyped = func(from, into *coreSlot) (_ bool, err error) {
+		untyped = func(from, into *core.Slot) (_ bool, err error) {
 			*into.Row.(*V), err = convert(*from.Key.(*K), *from.Row.(*Old))
 			return keepsRow(err)
 		}
 	}
-	return Table[K, V]{impl: coreNextVersion(old.impl, reflect.TypeFor[V](), untyped, true)}
+	return Table[K, V]{impl: core.NextVersion(old.impl, reflect.TypeFor[V](), untyped, true)}
 }
 
 // keepsRow returns the results of a conversion whose function has returned an error, which may be nil.
@@ -80,37 +82,37 @@ func (t Table[K, V]) AtVersion(version int) Table[K, V] {
 // A move begins under the same conditions as a migration: see Migrate. If its rehearsal fails for a row, from.Delete
 // deletes that row. The name of the old table cannot be used again.
 func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
-	var untyped coreConversion
+	var untyped core.Conversion
 	if convert != nil {
-		untyped = func(from, into *coreSlot) (bool, error) {
+		untyped = func(from, into *core.Slot) (bool, error) {
 			*into.Key.(*K), *into.Row.(*V) = convert(*from.Key.(*OldKey), *from.Row.(*Old))
 			return true, nil
 		}
 	}
-	return part{coreMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))}
+	return part{core.Move(from.impl, to.impl, untyped, oldKeyFunc(oldKey))}
 }
 
 // TryMove is like Move, for a function that can fail. ErrDropRow deletes the row. Any other error fails the rehearsal,
 // and each call that reads the row.
 func TryMove[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V, error), oldKey func(K) (OldKey, bool)) Part {
-	var untyped coreConversion
+	var untyped core.Conversion
 	if convert != nil {
-		untyped = func(from, into *coreSlot) (_ bool, err error) {
+		untyped = func(from, into *core.Slot) (_ bool, err error) {
 			*into.Key.(*K), *into.Row.(*V), err = convert(*from.Key.(*OldKey), *from.Row.(*Old))
 			return keepsRow(err)
 		}
 	}
-	return part{coreMove(from.impl, to.impl, untyped, oldKeyFunc(oldKey))}
+	return part{core.Move(from.impl, to.impl, untyped, oldKeyFunc(oldKey))}
 }
 
 // Rename is like Move, for two Tables or two Counters with the same types. If the new table comes from Migrate, the
 // rows enter its first version that has their types, and are converted from there.
-func Rename(from, to Part) Part { return part{coreRename(tableOf(from), tableOf(to))} }
+func Rename(from, to Part) Part { return part{core.Rename(tableOf(from), tableOf(to))} }
 
 // tableOf returns the table that a part is, or nil.
-func tableOf(p Part) (table *coreTable) {
+func tableOf(p Part) (table *core.Table) {
 	if p != nil {
-		table, _ = p.corePart().(*coreTable)
+		table, _ = p.corePart().(*core.Table)
 	}
 	return table
 }
@@ -131,4 +133,4 @@ func (c Counters[K]) Formerly(names ...string) Counters[K] {
 
 // Drop declares that the named table is deleted, with all its rows. List it in Define instead of the table.
 // The deletion begins under the same conditions as a migration: see Migrate. The name cannot be used again.
-func Drop(table string) Part { return part{coreDrop(table)} }
+func Drop(table string) Part { return part{core.Drop(table)} }

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/values"
 )
@@ -26,12 +27,12 @@ type Validator interface {
 }
 
 // Operation is a command or query of a service, with the name that all APIs use.
-type Operation coreOperation
+type Operation core.Operation
 
 // Write declares the command C as an operation. The name is in upper case, such as
 // "TAKE"; doc describes it in help texts.
 func Write[C Command[R], R any](name, doc string) Operation {
-	return Operation(coreNewCommand(name, doc, reflect.TypeFor[C](), reflect.TypeFor[R](), func(h *coreHandle, command any) (Value, error) {
+	return Operation(core.NewCommand(name, doc, reflect.TypeFor[C](), reflect.TypeFor[R](), func(h *core.Handle, command any) (Value, error) {
 		result, err := (*command.(*C)).Apply(h.Tx().(*Tx))
 		return resultOf(h, result, err)
 	}))
@@ -39,22 +40,22 @@ func Write[C Command[R], R any](name, doc string) Operation {
 
 // Read declares the query Q as an operation. See Write.
 func Read[Q Query[R], R any](name, doc string) Operation {
-	return Operation(coreNewQuery(name, doc, reflect.TypeFor[Q](), reflect.TypeFor[R](), func(h *coreHandle, query any) (Value, error) {
+	return Operation(core.NewQuery(name, doc, reflect.TypeFor[Q](), reflect.TypeFor[R](), func(h *core.Handle, query any) (Value, error) {
 		result, err := (*query.(*Q)).Read((*View)(h))
 		return resultOf(h, result, err)
 	}))
 }
 
-func (o Operation) corePart() corePart { return coreOperation(o) }
+func (o Operation) corePart() core.Part { return core.Operation(o) }
 
 // Name returns the name of the operation.
-func (o Operation) Name() string { return (*coreOperation)(&o).Name() }
+func (o Operation) Name() string { return (*core.Operation)(&o).Name() }
 
 // Doc returns the description of the operation.
-func (o Operation) Doc() string { return (*coreOperation)(&o).Doc() }
+func (o Operation) Doc() string { return (*core.Operation)(&o).Doc() }
 
 // Writes reports whether the operation is a command.
-func (o Operation) Writes() bool { return (*coreOperation)(&o).Writes() }
+func (o Operation) Writes() bool { return (*core.Operation)(&o).Writes() }
 
 // Blocked returns the error with which a command or query reports that it cannot proceed yet:
 //

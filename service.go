@@ -1,18 +1,20 @@
 package quorate
 
-// Service is a set of tables and operations. It is immutable.
-type Service coreService
+import "github.com/quorate/quorate/internal/core"
 
-func (s *Service) core() *coreService { return (*coreService)(s) }
-func (s *Service) corePart() corePart { return s.core() }
+// Service is a set of tables and operations. It is immutable.
+type Service core.Service
+
+func (s *Service) core() *core.Service { return (*core.Service)(s) }
+func (s *Service) corePart() core.Part { return s.core() }
 
 // Part is a Table, Counters, an Index, an Operation, a *Service, or the result of SizeLimit, Trigger, OnRestore, Move, Rename or Drop.
-type Part interface{ corePart() corePart }
+type Part interface{ corePart() core.Part }
 
 // part is a Part that has no other methods.
-type part struct{ impl corePart }
+type part struct{ impl core.Part }
 
-func (p part) corePart() corePart { return p.impl }
+func (p part) corePart() core.Part { return p.impl }
 
 // Define returns a service with the given parts. A *Service contributes all of its own parts, so
 // services of several packages can be combined. Define panics if two parts have the same name or a
@@ -21,11 +23,11 @@ func (p part) corePart() corePart { return p.impl }
 // A service that lists any table must list every table that it uses. A service that lists no tables
 // may use any table.
 func Define(name string, parts ...Part) *Service {
-	untyped := make([]corePart, len(parts))
+	untyped := make([]core.Part, len(parts))
 	for i, p := range parts {
 		untyped[i] = p.corePart()
 	}
-	return (*Service)(coreDefine(name, untyped, func(operations []coreOperation) any {
+	return (*Service)(core.Define(name, untyped, func(operations []core.Operation) any {
 		public := make([]Operation, len(operations))
 		for i, op := range operations {
 			public[i] = Operation(op)

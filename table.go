@@ -4,6 +4,8 @@ import (
 	"iter"
 	"reflect"
 	"time"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Table is a set of rows of type V, sorted by keys of type K.
@@ -14,16 +16,16 @@ import (
 // change, unless the release declares it: see Migrate, Move, Rename and Drop.
 type Table[K, V any] struct {
 	_    [0]*Change[K, V] // tables of other types cannot be converted to this one
-	impl *coreTable
+	impl *core.Table
 }
 
 // NewTable returns the table with the given name of 1 to 64 bytes. List it in Define. NewTable
 // panics if a type is not supported; the message says what to write instead.
 func NewTable[K, V any](name string) Table[K, V] {
-	return Table[K, V]{impl: coreNewTable(name, reflect.TypeFor[K](), reflect.TypeFor[V]())}
+	return Table[K, V]{impl: core.NewTable(name, reflect.TypeFor[K](), reflect.TypeFor[V]())}
 }
 
-func (t Table[K, V]) corePart() corePart { return t.impl }
+func (t Table[K, V]) corePart() core.Part { return t.impl }
 
 // Get returns the row under key, and whether it exists.
 func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {

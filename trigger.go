@@ -1,5 +1,7 @@
 package quorate
 
+import "github.com/quorate/quorate/internal/core"
+
 // Trigger returns a part of a service whose function the leader runs as a transaction, without a caller: once when it
 // becomes leader, and again whenever a row or range that the last run read changes, even if that run made the change. To
 // also run at a given time, the function returns BlockedUntil, which undoes the writes of that run.
@@ -12,7 +14,7 @@ package quorate
 // after a minute if it has exceeded the time limit of a command. Writes do not wake it meanwhile, but a new leader runs it
 // immediately. Until a run succeeds, the status, the metrics and the leader's log report the failure.
 func Trigger(name string, fn func(tx *Tx) error) Part {
-	return part{&coreTrigger{Name: name, Run: onHandle(fn)}}
+	return part{&core.Trigger{Name: name, Run: onHandle(fn)}}
 }
 
 // OnRestore returns a part of a service whose function runs as a transaction when a restore or a recovery begins a new
@@ -24,13 +26,13 @@ func Trigger(name string, fn func(tx *Tx) error) Part {
 // No migration has run yet, so a function cannot use a table that this release would have to migrate first: restore with the
 // earlier release then.
 func OnRestore(name string, fn func(tx *Tx) error) Part {
-	return part{coreOnRestore(name, onHandle(fn))}
+	return part{core.OnRestore(name, onHandle(fn))}
 }
 
 // onHandle converts a function, which may be nil.
-func onHandle(fn func(*Tx) error) func(*coreHandle) (Value, error) {
+func onHandle(fn func(*Tx) error) func(*core.Handle) (Value, error) {
 	if fn == nil {
 		return nil
 	}
-	return func(h *coreHandle) (Value, error) { return Value{}, fn(h.Tx().(*Tx)) }
+	return func(h *core.Handle) (Value, error) { return Value{}, fn(h.Tx().(*Tx)) }
 }

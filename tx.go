@@ -4,16 +4,18 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Reader is a *View or a *Tx.
-type Reader interface{ core() *coreHandle }
+type Reader interface{ core() *core.Handle }
 
 // View is a snapshot of the state. It belongs to the call that received it, and so do its iterators. After that call has
 // ended, reads find nothing and writes have no effect. The node logs such a late use, and another call that makes one fails.
-type View coreHandle
+type View core.Handle
 
-func (v *View) core() *coreHandle { return (*coreHandle)(v) }
+func (v *View) core() *core.Handle { return (*core.Handle)(v) }
 
 // Caller returns the user for whom the operation runs, or "". See WithCaller.
 func (v *View) Caller() string { return v.core().Caller() }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/values"
 )
 
@@ -13,7 +14,7 @@ import (
 // withKey returns a slot of a table with a key. That of the zero Table stays empty, and its use fails.
 //
 //go:noinline
-func withKey[K any](t *coreTable, key K) *coreSlot {
+func withKey[K any](t *core.Table, key K) *core.Slot {
 	s := t.Slot()
 	if into, ok := s.Key.(*K); ok {
 		*into = key
@@ -24,7 +25,7 @@ func withKey[K any](t *coreTable, key K) *coreSlot {
 // withRow is withKey for a key and a row.
 //
 //go:noinline
-func withRow[K, V any](t *coreTable, key K, row V) *coreSlot {
+func withRow[K, V any](t *core.Table, key K, row V) *core.Slot {
 	s := withKey(t, key)
 	if into, ok := s.Row.(*V); ok {
 		*into = row
@@ -35,7 +36,7 @@ func withRow[K, V any](t *coreTable, key K, row V) *coreSlot {
 // takeRow returns the row in a slot, which it releases. A nil slot has no row.
 //
 //go:noinline
-func takeRow[V any](s *coreSlot) (row V, ok bool) {
+func takeRow[V any](s *core.Slot) (row V, ok bool) {
 	if s == nil {
 		return row, false
 	}
@@ -45,31 +46,31 @@ func takeRow[V any](s *coreSlot) (row V, ok bool) {
 }
 
 //go:noinline
-func typedRows[K, V any](rows coreScan) iter.Seq2[K, V] {
+func typedRows[K, V any](rows core.Scan) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
-		rows.Each(func(s *coreSlot) bool { return yield(*s.Key.(*K), *s.Row.(*V)) })
+		rows.Each(func(s *core.Slot) bool { return yield(*s.Key.(*K), *s.Row.(*V)) })
 	}
 }
 
 //go:noinline
-func typedKeys[K any](rows coreScan) iter.Seq[K] {
+func typedKeys[K any](rows core.Scan) iter.Seq[K] {
 	return func(yield func(K) bool) {
-		rows.Each(func(s *coreSlot) bool { return yield(*s.Key.(*K)) })
+		rows.Each(func(s *core.Slot) bool { return yield(*s.Key.(*K)) })
 	}
 }
 
 //go:noinline
-func untypedBounds[K any](bounds []Bound[K]) []coreBound {
-	untyped := make([]coreBound, len(bounds))
+func untypedBounds[K any](bounds []Bound[K]) []core.Bound {
+	untyped := make([]core.Bound, len(bounds))
 	for i, b := range bounds {
-		untyped[i] = coreBound{Kind: b.kind, Key: new(b.key), Fields: b.fields}
+		untyped[i] = core.Bound{Kind: b.kind, Key: new(b.key), Fields: b.fields}
 	}
 	return untyped
 }
 
 //go:noinline
-func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *coreSlot) bool {
-	return func(row, into *coreSlot) (ok bool) {
+func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *core.Slot) bool {
+	return func(row, into *core.Slot) (ok bool) {
 		*into.Key.(*I), ok = key(*row.Key.(*K), *row.Row.(*V))
 		return ok
 	}
@@ -78,26 +79,26 @@ func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *coreSlot) 
 // oldKeyFunc returns nil for nil.
 //
 //go:noinline
-func oldKeyFunc[K, OldKey any](oldKey func(K) (OldKey, bool)) func(from, into *coreSlot) bool {
+func oldKeyFunc[K, OldKey any](oldKey func(K) (OldKey, bool)) func(from, into *core.Slot) bool {
 	if oldKey == nil {
 		return nil
 	}
-	return func(from, into *coreSlot) (ok bool) {
+	return func(from, into *core.Slot) (ok bool) {
 		*into.Key.(*OldKey), ok = oldKey(*from.Key.(*K))
 		return ok
 	}
 }
 
 //go:noinline
-func changesOf[K any](ctx context.Context, on Executor, t *coreTable, after uint64, bounds []Bound[K]) coreChangeFeed {
+func changesOf[K any](ctx context.Context, on Executor, t *core.Table, after uint64, bounds []Bound[K]) core.ChangeFeed {
 	return t.Watch(ctx, executorAdapter{on}, after, untypedBounds(bounds))
 }
 
 //go:noinline
-func typedChanges[K, V any](feed coreChangeFeed) iter.Seq2[Changes[K, V], error] {
+func typedChanges[K, V any](feed core.ChangeFeed) iter.Seq2[Changes[K, V], error] {
 	return func(yield func(Changes[K, V], error) bool) {
 		var rows []Change[K, V]
-		feed(func(s *coreSlot, deleted, expired bool) {
+		feed(func(s *core.Slot, deleted, expired bool) {
 			change := Change[K, V]{Key: *s.Key.(*K), Expired: expired}
 			if !deleted {
 				change.Row = new(*s.Row.(*V))
@@ -115,7 +116,7 @@ func typedChanges[K, V any](feed coreChangeFeed) iter.Seq2[Changes[K, V], error]
 }
 
 // resultOf converts what Apply or Read has returned.
-func resultOf[R any](h *coreHandle, result R, err error) (Value, error) {
+func resultOf[R any](h *core.Handle, result R, err error) (Value, error) {
 	if err != nil {
 		return Value{}, h.Failure(err)
 	}
@@ -125,7 +126,7 @@ func resultOf[R any](h *coreHandle, result R, err error) (Value, error) {
 // valueFrom is values.Of for a result whose type is known. It does not convert common results to an
 // interface, which would allocate them.
 func valueFrom[R any](result R) (Value, error) {
-	if value, ok := coreCommonValue(&result); ok {
+	if value, ok := core.CommonValue(&result); ok {
 		return value, nil
 	}
 	if txn, ok := any(&result).(*TxnResult); ok {

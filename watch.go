@@ -3,6 +3,8 @@ package quorate
 import (
 	"context"
 	"iter"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Changes holds the writes of one or more whole transactions to a table, or one page of a full
@@ -38,11 +40,11 @@ func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bound
 // whenever the revision has moved, and yields errors immediately. It is for the few watches by which a server of your
 // own keeps its clients up to date. A watch through a client is still paced.
 func WithoutPacing(ctx context.Context) context.Context {
-	return context.WithValue(ctx, coreEagerKey{}, true)
+	return context.WithValue(ctx, core.EagerKey{}, true)
 }
 
 // Watch declares an operation by which clients can watch a table. Without such an operation, a table
 // can be watched only from within a node's process. See Write.
 func Watch[K, V any](table Table[K, V], name, doc string) Operation {
-	return Operation(coreNewWatch(table.impl, name, doc))
+	return Operation(core.NewWatch(table.impl, name, doc))
 }

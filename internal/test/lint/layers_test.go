@@ -18,6 +18,7 @@ var layers = [][]string{
 	{"internal/acl", "internal/resp"},
 	{"internal/types"},
 	{"internal/engine"},
+	{"internal/core"},
 	{"."},
 	{"internal/bridge", "internal/sys", "pki"},
 	{"internal/calls"},

@@ -1,0 +1,111 @@
+package core
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/quorate/quorate/internal/base/session"
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// Call is the part of a quorate.Call that users do not see.
+type Call struct {
+	// Op is the operation, if it has been looked up.
+	Op  *Operation
+	Raw engine.Raw
+}
+
+// CallPart is embedded in a quorate.Call. It has no exported field or method, so only CallOf reaches what it holds.
+type CallPart struct{ call Call }
+
+func (p *CallPart) inner() *Call { return &p.call }
+
+// CallOf returns the inner part of a *quorate.Call, to read or change it. It compiles to the address of a field.
+func CallOf(public interface{ inner() *Call }) *Call { return public.inner() }
+
+// Executor is a quorate.Executor.
+type Executor interface {
+	Service() *Service
+	// Run executes a call of its Op for the caller in a context, and sets what result points to.
+	Run(ctx context.Context, call Call, result any) error
+}
+
+// Encode returns the arguments of a command or query of the operation's type.
+func (o *Operation) Encode(operation reflect.Value) ([][]byte, error) {
+	list, err := o.encode(operation)
+	return list, ArgsError(err)
+}
+
+// Database returns the database in which the operation runs.
+func (o *Operation) Database() int { return o.database }
+
+// Decode returns the command or query of a call with a name, or nil: see quorate.Call.Args. For TXN it is a []TxnCall.
+func (c *Call) Decode(name string) (operation any) {
+	if c.Op == nil || c.Op.decode == nil || c.Raw.Guessed || c.Op.service.CheckShapes(name, c) != nil {
+		return nil
+	}
+	operation, err := c.Op.decode(c.Raw.Args)
+	if err != nil {
+		return nil
+	}
+	return operation
+}
+
+// Unknown returns the error for an operation that the service lacks.
+func (s *Service) Unknown(name string) error {
+	return Errorf(CodeUnknownOperation, "service %s has no operation %.64q", s.name, name)
+}
+
+// Lookup finds the operation of a call, or returns nil. A call from quorate.NewCall gets the name of its operation.
+func (s *Service) Lookup(name *string, call *Call) *Operation {
+	if op := call.Op; op != nil && op.service == s && op.name == *name && op.database == call.Raw.Database {
+		return op
+	}
+	s.ResolveLegacy(name, call)
+	return s.named(*name, call.Raw.Database)
+}
+
+// Check returns the operation of a call with a name, an id and a caller, or why the call cannot be executed.
+// Like Lookup, it may set the Op of the call.
+func (s *Service) Check(name, id, caller string, call *Call) (*Operation, error) {
+	if call.Raw.Refusal != nil {
+		return nil, call.Raw.Refusal
+	}
+	op := s.Lookup(&name, call)
+	switch wait := call.Raw.Wait; {
+	case op == nil:
+		return nil, s.Unknown(engine.QualifiedName(name, call.Raw.Database))
+	case len(id) > CallIDBytesMax:
+		return nil, Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(id), CallIDBytesMax)
+	case len(caller) > engine.CallerBytesMax:
+		return nil, Errorf(CodeInvalid, "a caller of %d bytes is over the limit of %d", len(caller), engine.CallerBytesMax)
+	case call.Raw.AckedBelow != 0 && !mayAcknowledge(id, call.Raw.AckedBelow):
+		return nil, Errorf(CodeInvalid, "call id %.64q cannot acknowledge the calls of its session below %d", id, call.Raw.AckedBelow)
+	case wait != nil && wait.Max > WaitMax:
+		return nil, Errorf(CodeInvalid, "a wait of %v is over the limit of %v: use a shorter wait and call again when it ends", wait.Max, WaitMax)
+	case call.Raw.Checked && op == call.Op:
+		return op, nil
+	}
+	if err := s.CheckShapes(name, call); err != nil {
+		return nil, err
+	}
+	if err := CheckSize(call.Raw.ArgsBytes(), s.SizeLimit(), engine.SizeAdviceFor(s.SizeLimit())); err != nil {
+		return op, err
+	}
+	return op, op.checkArgs(call.Raw.Args)
+}
+
+// mayAcknowledge reports whether a call id belongs to a session, and comes after all calls of that session below a number.
+func mayAcknowledge(id string, below uint64) bool {
+	_, number, ok := session.ParseID(id)
+	return ok && below <= number
+}
+
+// IsUpkeep reports whether the operation with a name is marked as upkeep: the given operation, or else that of the
+// service. Both may be nil, and the service of a client may lack the operation.
+func (s *Service) IsUpkeep(name string, op *Operation) bool {
+	if s != nil && (op == nil || op.name != name) {
+		op = s.byName[name]
+	}
+	return op != nil && op.name == name && op.upkeep
+}

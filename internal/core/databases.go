@@ -1,0 +1,116 @@
+package core
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/values"
+)
+
+// A call may select one of several tables by a number: see engine.Databases. A service that has them all has each operation once
+// for each number. Such a copy sets engine.ApplyContext.Database. Other tables are the same in all databases.
+
+// operationKey names an operation in a database other than 0.
+type operationKey struct {
+	name     string
+	database int
+}
+
+// findDatabases sets ServiceInfo.Databases. A program from before databases may use the name of one for its own table.
+// It keeps that table, may move or drop it, and has only database 0 meanwhile.
+func (s *Service) findDatabases() {
+	var all engine.Databases
+	found := 0
+	for name, t := range s.tables {
+		switch {
+		case t.database == 0:
+		case s.retired[name] != nil:
+			delete(s.tables, name)
+		default:
+			all = t.databases
+			found++
+		}
+	}
+	if all != nil && found == len(all.Tables())-1 {
+		s.info.Databases = all
+	}
+}
+
+// named returns the operation with a name in a database, or nil.
+func (s *Service) named(name string, database int) *Operation {
+	if database == 0 {
+		return s.byName[name]
+	}
+	if s.info.Databases == nil {
+		return nil
+	}
+	return s.inDatabases()[operationKey{name, database}]
+}
+
+// Qualified returns the operation with a name from engine.QualifiedName, or nil.
+func (s *Service) Qualified(name string) *Operation { return s.named(engine.SplitName(name)) }
+
+// copyForDatabases returns the operations of all databases but 0.
+func (s *Service) copyForDatabases() map[operationKey]*Operation {
+	all := make(map[operationKey]*Operation)
+	for i := range s.operations {
+		for database := 1; database < len(s.info.Databases.Tables()); database++ {
+			if op := s.operations[i].in(database); op != nil {
+				all[operationKey{op.name, database}] = op
+			}
+		}
+	}
+	return all
+}
+
+// in returns the operation in a database. It is nil for the watch of a table that is in no database.
+func (o *Operation) in(database int) *Operation {
+	op, all := *o, o.service.info.Databases
+	op.database = database
+	if o.watch != nil {
+		if o.info.WatchedTable != all.Tables()[0] {
+			return nil
+		}
+		table := o.service.tables[all.Tables()[database]]
+		op.info.WatchedTable = table.name
+		op.watch = &watchInfo{table: table, show: o.watch.show, needs: o.watch.needs}
+		return &op
+	}
+	op.info.Container = true // o checks the rights
+	op.apply = func(tx *Handle, list [][]byte) (values.Value, error) {
+		return tx.inDatabase(all, database, func() (values.Value, error) { return o.RunCommand(tx, list) })
+	}
+	op.read = func(view *Handle, list [][]byte) (values.Value, error) {
+		return view.inDatabase(all, database, func() (values.Value, error) { return o.RunQuery(view, list) })
+	}
+	return &op
+}
+
+// inDatabase runs fn in a database other than 0.
+func (h *Handle) inDatabase(all engine.Databases, database int, fn func() (values.Value, error)) (values.Value, error) {
+	if err := all.Check(h.at.Level); err != nil {
+		return values.Value{}, err
+	}
+	defer func(outer int) { h.at.Database = outer }(h.at.Database)
+	h.at.Database = database
+	return fn()
+}
+
+// otherDatabases returns the keys in other databases that a step of the watch of a table follows, and that the user may read.
+func (h *Handle) otherDatabases(watched string, step engine.Step) (keys acl.Ranges) {
+	all := h.service.Info().Databases
+	if all == nil {
+		return nil
+	}
+	for _, name := range all.Followed(watched, step, h.at.User) {
+		table := h.service.tables[name]
+		keys = append(keys, h.readable(table, prefixRange(table.prefix))...)
+	}
+	slices.SortFunc(keys, func(a, b acl.Range) int { return strings.Compare(a.Start, b.Start) })
+	return keys
+}
+
+// SetDatabase makes it the table of a database other than 0.
+func (t *Table) SetDatabase(of engine.Databases, number int) { t.databases, t.database = of, number }

@@ -1,0 +1,40 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quorate/quorate/internal/engine"
+)
+
+// extension is a part that one package of the library lists in a service, and another looks up: see Extend.
+type extension struct{ engine.Extension }
+
+// Extend returns a part that adds a value to ServiceInfo.Extensions.
+func Extend(e engine.Extension) Part { return &extension{e} }
+
+func (e *extension) addTo(s *Service) error {
+	i := slices.IndexFunc(s.extensions, func(other *extension) bool { return other.Name == e.Name })
+	if i < 0 {
+		s.extensions = append(s.extensions, e)
+		s.info.Extensions = append(s.info.Extensions, e.Value)
+	} else if s.extensions[i] != e {
+		return fmt.Errorf("two parts are called %s: rename one", e.Name)
+	}
+	return nil
+}
+
+// extendOperations marks the operations that run user code of an extension.
+func (s *Service) extendOperations() error {
+	for _, e := range s.extensions {
+		if e.RunsIn == "" {
+			continue
+		}
+		i := slices.IndexFunc(s.operations, func(op Operation) bool { return op.name == e.RunsIn })
+		if i < 0 {
+			return fmt.Errorf("%s needs the operation %s: list the service that has it", e.Name, e.RunsIn)
+		}
+		s.operations[i].info.UserCode |= engine.InBody
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+package core
+
+import "reflect"
+
+// Hooks reach the types that stay in package quorate, because users see their fields or implement them. That package imports
+// this one, and sets them when it is initialized.
+var Hooks struct {
+	// NewError returns a *quorate.Error. ErrorOf returns the first one in the chain of an error, and its fields; nil if there is none.
+	NewError func(ErrorFields) error
+	ErrorOf  func(error) (ErrorFields, error)
+	// Coded returns a result of fmt.Errorf as quorate.Errorf does.
+	Coded func(code string, formatted error) error
+	// Flatten returns the fields of a *quorate.Error with the text of an error. It has the given code unless the error has one.
+	Flatten func(err error, code string) ErrorFields
+
+	// NewTx returns a zero *quorate.Tx and its handle.
+	NewTx func() (tx any, h *Handle)
+	// HandleOf returns the handle of a quorate.Reader.
+	HandleOf func(reader any) *Handle
+	// ExecutorOf converts a quorate.Executor.
+	ExecutorOf func(on any) Executor
+}
+
+// modulePath is the import path of package quorate.
+const modulePath = "github.com/quorate/quorate"
+
+// isPublic reports whether a type, which may be nil, is the type of package quorate with a name.
+func isPublic(t reflect.Type, name string) bool {
+	return t != nil && t.Name() == name && t.PkgPath() == modulePath
+}

@@ -1,0 +1,240 @@
+package core
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"runtime/debug"
+	"slices"
+	"sync"
+
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/index"
+)
+
+// Index is a quorate.Index without type parameters. Package index has the format of its entries.
+type Index struct {
+	index.ID
+	table    *Table
+	unique   bool
+	key      codec.Key
+	keyType  reflect.Type
+	prefix   string // of its entries
+	readyKey []byte
+	// predecessor is the old index of a ReplaceIndex, or nil.
+	predecessor *Index
+	// keyOf sets the Key of a slot from keys to the key of a row in the index, and reports whether the row has one.
+	keyOf func(row, key *Slot) bool
+	keys  sync.Pool // of *slot
+}
+
+// NewIndex adds an index to a table, which may be nil. It panics if that is not possible.
+func NewIndex(table *Table, name string, keyType reflect.Type, unique bool, keyOf func(row, key *Slot) bool) *Index {
+	check := func(what string, err error) {
+		if err != nil {
+			panic(fmt.Sprintf("quorate: index %q: %s%v", name, what, err))
+		}
+	}
+	if table == nil {
+		check("", errors.New(zeroTable))
+	}
+	check("", checkName(name))
+	key, err := codec.LeadingKeyOf(keyType)
+	check("key: ", err)
+
+	id := index.ID{Table: table.name, Name: name}
+	x := &Index{ID: id, table: table, unique: unique, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey(), keyOf: keyOf}
+	x.keys.New = func() any { return newSlot(&x.keys, keyType, reflect.TypeFor[struct{}]()) }
+	table.indexes = append(table.indexes, x)
+	return x
+}
+
+// zeroIndex is the error for the zero Index.
+const zeroIndex = "an index is the zero Index: create it with quorate.NewIndex"
+
+func (x *Index) addTo(s *Service) error {
+	if x == nil {
+		return errors.New(zeroIndex)
+	}
+	if other, ok := s.indexes[x.Name]; ok && other != x {
+		return fmt.Errorf("two indexes are called %q: rename one, or use one variable for both", x.Name)
+	}
+	s.indexes[x.Name] = x
+	return x.table.addTo(s)
+}
+
+// checkListed returns an error if a service does not list the index.
+func (x *Index) checkListed(s *Service) error {
+	if s == nil || s.indexes[x.Name] == x {
+		return nil
+	}
+	return Errorf(CodeInternal, "index %q of table %q is not part of service %q: list it in quorate.Define(%[3]q, …)", x.Name, x.Table, s.name)
+}
+
+// Get returns a slot with the first row that has the index key behind a pointer, or nil.
+func (x *Index) Get(view *Handle, key any) *Slot {
+	defer view.leave()
+	if !view.enter() {
+		return nil
+	}
+	var first *Slot
+	for row := range x.open(view).rows(view, x.entryRange(view, []Bound{{Kind: BoundEqual, Key: key}}), false) {
+		if first != nil {
+			view.fail(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
+				fmt.Sprint(first.key.Interface()), fmt.Sprint(row.key.Interface()), x.Table, x.Name))
+		}
+		first = row
+		if !x.unique {
+			break
+		}
+	}
+	return first
+}
+
+// ScanRows returns the rows whose index keys are within all bounds.
+func (x *Index) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
+	defer view.leave()
+	if !view.enter() {
+		return Scan{}
+	}
+	return Scan{view, x.open(view).rows(view, x.entryRange(view, bounds), backward)}
+}
+
+// open ends the call unless its service lists the index, which may be nil.
+func (x *Index) open(view *Handle) *Index {
+	if x == nil {
+		view.fault(zeroIndex)
+	}
+	if err := x.checkListed(view.service); err != nil {
+		view.fail(err)
+	}
+	return x
+}
+
+// entryRange returns the entries that are within all bounds. Those of one key begin with that key.
+func (x *Index) entryRange(view *Handle, bounds []Bound) keyRange {
+	within := prefixRange(x.prefix)
+	for _, b := range bounds {
+		key := b.encode(view, x.Name, x.prefix, x.key)
+		switch b.Kind {
+		case BoundAfter:
+			within.raiseStart(prefixEnd(key))
+		case BoundUpTo:
+			within.lowerEnd(prefixEnd(key))
+		case BoundEqual:
+			within.intersect(BoundPrefix, key)
+		case BoundPrefix:
+			within.intersect(BoundPrefix, key[:len(key)-codec.StringEndBytes])
+		default:
+			within.intersect(b.Kind, key)
+		}
+	}
+	return within
+}
+
+// rows yields the rows of some entries, as far as the user may read them.
+func (x *Index) rows(view *Handle, within keyRange, backward bool) iter.Seq[*Slot] {
+	return func(yield func(*Slot) bool) {
+		view.checkTable(x.table)
+		view.awaitWhole(x.table)
+		if within.empty() {
+			return
+		}
+		if !x.ready(view) {
+			if !x.TableIsEmpty(view.state) { // an empty table needs no budget, as in a new cluster
+				x.scanTable(view, within, backward)(yield)
+			}
+			return
+		}
+		scan := view.state.Scan
+		if backward {
+			scan = view.state.ScanBackward
+		}
+		for entry, value := range view.unexpired(scan(within.start, within.end)) {
+			rowKey := x.rowKey(view, entry, value)
+			if !x.mayRead(view, rowKey) {
+				continue
+			}
+			if !yield(x.row(view, entry, rowKey)) {
+				return
+			}
+		}
+	}
+}
+
+func (x *Index) mayRead(view *Handle, rowKey []byte) bool {
+	return !view.restricts(x.table) || view.at.User.Readable.Contain(rowKey)
+}
+
+func (x *Index) ready(view *Handle) bool {
+	_, found := view.state.Get(x.readyKey)
+	return found
+}
+
+func (x *Index) failNotReady(view *Handle) {
+	task, _ := x.Task(view.state)
+	view.await(index.NotReady{Task: task})
+}
+
+// rowKey returns the key in the state of the row to which an entry belongs.
+func (x *Index) rowKey(view *Handle, entry, value []byte) []byte {
+	size, n := binary.Uvarint(value)
+	if n <= 0 || size > uint64(len(entry)-len(x.prefix)) {
+		view.fault("entry %.64q of index %s is damaged", entry[len(x.prefix):], x.Name)
+	}
+	key := entry[len(entry)-int(size):]
+	return append(append(view.alloc(len(x.table.prefix)+len(key)), x.table.prefix...), key...)
+}
+
+// rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
+func (x *Index) rowWithEntry(view *Handle, entry, rowKey []byte) *Slot {
+	if stored, found := view.get(rowKey); found {
+		row := x.table.decode(view, rowKey, stored)
+		if own, _ := x.entry(rowKey, row); bytes.Equal(own, entry) {
+			return row
+		}
+		row.Release()
+	}
+	return nil
+}
+
+// row returns the row of an entry. It must be one that has this entry.
+func (x *Index) row(view *Handle, entry, rowKey []byte) *Slot {
+	if row := x.rowWithEntry(view, entry, rowKey); row != nil {
+		return row
+	}
+	view.fault("index %s does not match row %.64q: its function has changed, or depends on more than the row; give the index a new name",
+		x.Name, rowKey[len(x.table.prefix):])
+	return nil
+}
+
+// entry returns the key of the entry of a row, nil if it has none or cannot have one.
+func (x *Index) entry(rowKey []byte, row *Slot) (entry []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			message := fmt.Sprintf("the function of index %q panicked for %s", x.Name, x.table.rowName(rowKey))
+			entry, err = nil, ErrorFields{Code: CodePanicked, Message: message, Cause: fmt.Errorf("%s: %v\n%s", message, p, debug.Stack())}.Err()
+		}
+	}()
+	key := x.keys.Get().(*Slot)
+	if x.keyOf(row, key) {
+		key.buf = x.key.Append(append(key.buf[:0], x.prefix...), key.key)
+		entry = slices.Concat(key.buf, rowKey[len(x.table.prefix):])
+	}
+	key.Release()
+	if len(entry) > KeyBytesMax {
+		return nil, Errorf(CodeTooLarge, "the keys of %s in index %q and in its table have %d bytes together, over the limit of %d",
+			x.table.rowName(rowKey), x.Name, len(entry)-len(x.prefix), KeyBytesMax-len(x.prefix))
+	}
+	return entry, nil
+}
+
+// storedEntry is entry for a row that has yet to be decoded.
+func (x *Index) storedEntry(view *Handle, rowKey, stored []byte) ([]byte, error) {
+	row := x.table.decode(view, rowKey, stored)
+	defer row.Release()
+	return x.entry(rowKey, row)
+}

@@ -1,0 +1,119 @@
+package core
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/types/index"
+)
+
+// IsFilled reports whether a lookup neither scans the table nor waits.
+func (x *Index) IsFilled(view *Handle) bool {
+	defer view.leave()
+	if !view.enter() {
+		return false
+	}
+	view.checkTable(x.open(view).table)
+	return x.ready(view) || x.TableIsEmpty(view.state)
+}
+
+// ReplaceIndex returns the part that keeps an index beside its successor. It panics if they cannot be paired.
+func ReplaceIndex(old, successor *Index) Part {
+	switch {
+	case old == nil || successor == nil:
+		panic("quorate: ReplaceIndex: " + zeroIndex)
+	case old.table != successor.table || old.Name == successor.Name:
+		panic(fmt.Sprintf("quorate: ReplaceIndex: indexes %q and %q must have the same table and different names", old.Name, successor.Name))
+	}
+	successor.predecessor = old
+	return indexReplacement{old, successor}
+}
+
+type indexReplacement struct{ old, successor *Index }
+
+func (r indexReplacement) addTo(s *Service) error {
+	return cmp.Or(r.old.addTo(s), r.successor.addTo(s))
+}
+
+// computedEntry is an entry that was computed from its row, instead of being read from the index.
+type computedEntry struct{ entry, rowKey []byte }
+
+const (
+	// computedBytesMax bounds the memory for the computed entries of one lookup: some 200,000 with short keys. Each
+	// takes computedEntryBytes besides its keys.
+	computedBytesMax   = 32 << 20
+	computedEntryBytes = 64
+)
+
+// computeEntries scans the table for the entries that the index would have in a range. If that is over a limit, or a
+// row cannot have an entry, the call has to wait for the index.
+func (x *Index) computeEntries(view *Handle, within keyRange) (found []computedEntry) {
+	scan := func(deadline time.Time) bool {
+		rows, size := prefixRange(x.table.prefix), 0
+		for rowKey, stored := range view.unexpired(view.state.Scan(rows.start, rows.end)) {
+			entry, err := x.scannedEntry(view, rowKey, stored)
+			if err != nil || size > computedBytesMax || time.Until(deadline) < 0 {
+				return false
+			}
+			if entry != nil && bytes.Compare(within.start, entry) <= 0 && bytes.Compare(entry, within.end) < 0 {
+				found = append(found, computedEntry{entry, bytes.Clone(rowKey)})
+				size += cap(entry) + len(rowKey) + computedEntryBytes
+			}
+		}
+		slices.SortFunc(found, func(a, b computedEntry) int { return bytes.Compare(a.entry, b.entry) })
+		return true
+	}
+	if !view.at.Scans.Scan(x.ID, &view.at.Scanned, scan) {
+		x.failNotReady(view)
+	}
+	return found
+}
+
+// scannedEntry returns the entry of a row for computeEntries.
+func (x *Index) scannedEntry(view *Handle, rowKey, stored []byte) (entry []byte, err error) {
+	if !view.skipsFailedRows {
+		return x.storedEntry(view, rowKey, stored)
+	}
+	_ = view.attempt(func() { entry, _ = x.storedEntry(view, rowKey, stored) }) // a failed row has no key
+	return entry, nil
+}
+
+// scanTable is rows for an index that is not ready.
+func (x *Index) scanTable(view *Handle, within keyRange, backward bool) iter.Seq[*Slot] {
+	return func(yield func(*Slot) bool) {
+		found := x.computeEntries(view, within)
+		if backward {
+			slices.Reverse(found)
+		}
+		for _, one := range found {
+			if !x.mayRead(view, one.rowKey) {
+				continue
+			}
+			// The loop may have deleted or moved the row.
+			if row := x.rowWithEntry(view, one.entry, one.rowKey); row != nil && !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+// isTaken reports whether another row has the key of an entry in a unique index, which need not be ready.
+func (x *Index) isTaken(view *Handle, entry, rowKey []byte) bool {
+	switch old := x.predecessor; {
+	case x.ready(view):
+		return x.duplicate(view, entry, rowKey) != nil
+	case view.at.Optimistic: // the leader checks, if its release has the index
+		return false
+	case old != nil && old.unique && old.ready(view):
+		task, _ := x.Task(view.state)
+		return task.Phase == index.Filling && x.duplicate(view, entry, rowKey) != nil // before that, entries may be stale
+	}
+	key := entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
+	return slices.ContainsFunc(x.computeEntries(view, prefixRange(string(key))), func(other computedEntry) bool {
+		return !bytes.Equal(other.entry, entry)
+	})
+}

@@ -1,0 +1,262 @@
+package core
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/text/notation"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
+	"github.com/quorate/quorate/values"
+)
+
+// A row as a line of JSON, outside its cluster:
+//
+//	{"table":"accounts","key":"ann","row":{"owner":"Ann","balance":300},"expires":"2026-12-24T18:00:00Z"}
+//
+// The key and the row are as in the arguments of operations. What these cannot express is stored_key and
+// stored_row, with the stored bytes in base64: a list in a Value, for instance, or fields that only a newer
+// release knows, or a table that the service does not have. So nothing is lost.
+//
+// A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
+// its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
+//
+// From cluster level 2 on, a row that is an engine.TextRow has a form of its own.
+//
+// A line has "own_json":true if its types are written by their marshaling methods. Release v0.2.0 wrote their plain form,
+// which may look the same and mean something else. So in a line without it, the plain form comes first.
+
+// purpose says what a line is for.
+type purpose uint8
+
+const (
+	// forExport loses nothing.
+	forExport purpose = iota
+	// forFirstLevel is forExport without the form of an engine.TextRow, which release v0.2.0 cannot read.
+	forFirstLevel
+	// forDisplay omits what marshalers and tags hide.
+	forDisplay
+)
+
+// lineFields are the fields of a line that do not depend on the types of the table.
+type lineFields struct {
+	Table     string `json:"table"`
+	Version   int    `json:"version"`
+	OwnJSON   bool   `json:"own_json"`
+	StoredKey []byte `json:"stored_key"`
+	StoredRow []byte `json:"stored_row"`
+	// Expires is parsed by parseExpiry.
+	Expires json.RawMessage `json:"expires"`
+}
+
+// jsonTable converts the rows of a table to JSON and back.
+type jsonTable interface {
+	// appendKey appends the field of a key, with a comma before it.
+	appendKey(dst, key []byte, p purpose) []byte
+	// appendLine appends the fields of a row, each with a comma before it.
+	appendLine(dst, key, stored []byte, p purpose) []byte
+	// keyFromJSON and rowFromJSON return what is stored for the JSON of a key or a row.
+	keyFromJSON(raw json.RawMessage, own bool) ([]byte, error)
+	rowFromJSON(raw json.RawMessage, own bool) ([]byte, error)
+	// check returns an error if the table cannot read what is stored.
+	check(key, stored []byte, sizeLimit int) error
+}
+
+// typedTable is the jsonTable of rows whose types are known.
+type typedTable struct {
+	keyType, rowType reflect.Type
+	key              codec.Key
+	row              codec.Row
+}
+
+// fromJSON returns a value of a type from JSON, as for a field in the arguments of an operation, but missing fields are zero.
+func fromJSON(t reflect.Type, field string, raw json.RawMessage, own bool) (reflect.Value, error) {
+	arguments := reflect.StructOf([]reflect.StructField{{Name: field, Type: t}})
+	c, err := args.CodecOf(arguments)
+	if err != nil {
+		return reflect.Value{}, err
+	}
+	value := reflect.New(arguments).Elem()
+	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{strings.ToLower(field): raw}, !own)
+}
+
+func (t *typedTable) keyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
+	value, err := fromJSON(t.keyType, "Key", raw, own)
+	if err != nil {
+		return nil, err
+	}
+	defer gotype.Recover(&err)
+	if string(raw) == "null" && !isWrittenAsNull(value.Interface()) {
+		return nil, errors.New(`field "key" is null`)
+	}
+	return t.key.Append(nil, value), nil
+}
+
+// isWrittenAsNull reports whether the JSON of a value is null, by its marshaling methods or in its plain form.
+func isWrittenAsNull(value any) bool {
+	for _, convert := range []func(any) (values.Value, error){values.Show, values.Of} {
+		if converted, err := convert(value); err == nil {
+			if text, _ := converted.AppendJSON(nil); string(text) == "null" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (t *typedTable) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
+	value := reflect.New(t.rowType).Elem()
+	var err error
+	if row, ok := value.Addr().Interface().(engine.TextRow); ok && raw[0] == '{' {
+		err = row.ParseRow(engine.RowText(raw))
+	} else {
+		value, err = fromJSON(t.rowType, "Row", raw, own)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t.row.Append(nil, value, nil)
+}
+
+func (t *typedTable) check(key, stored []byte, sizeLimit int) error {
+	k, v := reflect.New(t.keyType).Elem(), reflect.New(t.rowType).Elem()
+	if rest, ok := t.key.Read(k, key); !ok || len(rest) > 0 {
+		return fmt.Errorf("the key is not a %s", t.keyType)
+	}
+	if err := t.row.Read(new(codec.Reader), stored, v); err != nil {
+		return fmt.Errorf("the row is not a %s: %w", t.rowType, err)
+	}
+	if row, ok := v.Addr().Interface().(engine.TextRow); ok {
+		return row.CheckRow(key, sizeLimit)
+	}
+	return nil
+}
+
+func (t *typedTable) appendKey(dst, key []byte, p purpose) []byte {
+	k := reflect.New(t.keyType).Elem()
+	parseKey := t.keyFromJSON
+	if p == forDisplay && !gotype.ShownAsStored(t.keyType) {
+		parseKey = nil
+	}
+	_, readable := t.key.Read(k, key)
+	return appendExact(dst, "key", k.Interface(), readable, key, parseKey)
+}
+
+func (t *typedTable) appendLine(dst, key, stored []byte, p purpose) []byte {
+	v := reflect.New(t.rowType).Elem()
+	ownKey, ownRow := !gotype.ShownAsStored(t.keyType), !gotype.ShownAsStored(t.rowType)
+	parseRow := t.rowFromJSON
+	if p == forDisplay && ownRow {
+		parseRow = nil
+	}
+	if p != forDisplay && (ownKey || ownRow) {
+		dst = append(dst, `,"own_json":true`...)
+	}
+	dst = t.appendKey(dst, key, p)
+	readable := t.row.Read(new(codec.Reader), stored, v) == nil
+	if row, ok := v.Addr().Interface().(engine.TextRow); ok && readable && p == forExport {
+		if text := row.FormatRow(); text != nil {
+			if again, err := parseRow(json.RawMessage(text), true); err == nil && bytes.Equal(again, stored) {
+				return append(append(dst, `,"row":`...), text...)
+			}
+		}
+	}
+	return appendExact(dst, "row", v.Interface(), readable, stored, parseRow)
+}
+
+// appendExact appends a value as JSON if that is exactly what is stored, and otherwise the stored bytes. Without
+// parse, the JSON need not be exact, and null replaces the stored bytes, which may have secrets.
+func appendExact(dst []byte, name string, value any, readable bool, stored []byte, parse func(json.RawMessage, bool) ([]byte, error)) []byte {
+	if readable {
+		var text []byte
+		converted, err := values.Show(value)
+		if err == nil {
+			text, err = converted.AppendJSON(nil)
+		}
+		again := stored
+		if err == nil && parse != nil {
+			again, err = parse(text, true)
+		}
+		if err == nil && bytes.Equal(again, stored) {
+			return append(fmt.Appendf(dst, ",%q:", name), text...)
+		}
+	}
+	if parse == nil {
+		return fmt.Appendf(dst, ",%q:null", name)
+	}
+	return fmt.Appendf(dst, ",%q:%q", "stored_"+name, base64.StdEncoding.EncodeToString(stored))
+}
+
+// storedTable is the jsonTable of rows whose types are not known.
+type storedTable struct{}
+
+var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
+
+func (storedTable) appendKey(dst, key []byte, _ purpose) []byte {
+	return fmt.Appendf(dst, `,"stored_key":%q`, base64.StdEncoding.EncodeToString(key))
+}
+
+func (storedTable) appendLine(dst, key, stored []byte, _ purpose) []byte {
+	encode := base64.StdEncoding.EncodeToString
+	return fmt.Appendf(dst, `,"stored_key":%q,"stored_row":%q`, encode(key), encode(stored))
+}
+
+func (storedTable) keyFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
+
+func (storedTable) rowFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
+
+func (storedTable) check(_, _ []byte, _ int) error { return nil }
+
+// splitLine returns the fields of a line. key and row are nil if the line does not have them as JSON.
+func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err error) {
+	given, err := jsonwire.Object(line)
+	if err != nil {
+		return fields, nil, nil, err
+	}
+	if given["table"] == nil && (given["value"] != nil || given["then"] != nil) {
+		return fields, nil, nil, errors.New("this is the output of export, which import reads; restore reads the output of backup rows")
+	}
+	key, row = given["key"], given["row"]
+	delete(given, "key")
+	delete(given, "row")
+	delete(given, "note") // ShowRow adds these two for the reader
+	delete(given, "visible")
+	rest, err := json.Marshal(given)
+	if err == nil {
+		d := json.NewDecoder(bytes.NewReader(rest))
+		d.DisallowUnknownFields()
+		err = d.Decode(&fields)
+	}
+	return fields, key, row, err
+}
+
+// parseExpiry returns the time in the field "expires", or the zero time if there is none.
+func parseExpiry(raw json.RawMessage) (time.Time, error) {
+	if raw == nil || string(raw) == "null" {
+		return time.Time{}, nil
+	}
+	if raw[0] != '"' {
+		return time.Time{}, fmt.Errorf(`is %s, not a time such as "2026-12-24T18:00:00Z"`, jsonwire.Describe(raw))
+	}
+	text, err := jsonwire.Text(raw)
+	if err != nil {
+		return time.Time{}, err
+	}
+	expiry, err := notation.Time(text)
+	switch {
+	case err != nil:
+		return expiry, fmt.Errorf("is %.40q, which %w", text, err)
+	case notation.EpochUnit(expiry.UnixMilli()) == time.Second:
+		return expiry, fmt.Errorf("is %.40q, which looks like seconds since 1970 that were mistaken for milliseconds", text)
+	}
+	return expiry, nil
+}

@@ -1,0 +1,224 @@
+package core
+
+import (
+	"iter"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/values"
+)
+
+// This file has the machinery of what package quorate keeps from release v0.1.0. Package legacy describes it.
+
+// rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.
+var rawTable = &Table{name: engine.RawPrefix[:len(engine.RawPrefix)-1], prefix: engine.RawPrefix, json: storedTable{}}
+
+// coversRaw reports whether rights are for all keys, and so for the raw ones. No pattern but *
+// covers this key: it is shorter than each row.
+func coversRaw(ranges acl.Ranges) bool { return ranges.Contain([]byte{1}) }
+
+// rawKey returns the key of the state for a raw key. It checks the rights, and the length of a key
+// that is to be written.
+func (h *Handle) rawKey(key []byte, to access) []byte {
+	switch u := h.at.User; {
+	case u != nil && to == toRead && !coversRaw(u.Readable):
+		h.fail(Errorf(CodeForbidden, "user %s has no permissions to read raw keys: that needs %%R~*", u.Name))
+	case u != nil && to == toWrite && !coversRaw(u.Writable):
+		h.fail(Errorf(CodeForbidden, "user %s has no permissions to write raw keys: that needs %%W~*", u.Name))
+	case to == toWrite && len(key) == 0:
+		h.fail(Errorf(CodeInvalid, "a key must not be empty"))
+	case to == toWrite && len(key) > KeyBytesMax:
+		h.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
+	}
+	return append(append(h.alloc(len(engine.RawPrefix)+len(key)), engine.RawPrefix...), key...)
+}
+
+// use calls fn as one use of the handle, unless its call has ended.
+func (h *Handle) use(fn func()) {
+	defer h.leave()
+	if h.enter() {
+		fn()
+	}
+}
+
+// GetRaw returns the value of a raw key, and whether it exists.
+func (h *Handle) GetRaw(key []byte) (value []byte, found bool) {
+	h.use(func() { value, found = h.get(h.rawKey(key, toRead)) })
+	return value, found
+}
+
+// RawExpiry returns when a raw key expires; zero if it never does, or does not exist.
+func (h *Handle) RawExpiry(key []byte) (expiry time.Time) {
+	h.use(func() { expiry = h.expiry(h.rawKey(key, toRead)) })
+	return expiry
+}
+
+// SetRaw stores a value under a raw key, with an expiry unless that is zero.
+func (h *Handle) SetRaw(key, value []byte, expiry time.Time) {
+	h.use(func() { h.setWithExpiry(h.rawKey(key, toWrite), value, expiry) })
+}
+
+// ReplaceRaw stores a value under a raw key, and keeps its expiry.
+func (h *Handle) ReplaceRaw(key, value []byte) {
+	h.use(func() { h.replace(h.rawKey(key, toWrite), value) })
+}
+
+// SetRawExpiry changes when a raw key expires, and reports whether it exists.
+func (h *Handle) SetRawExpiry(key []byte, expiry time.Time) (found bool) {
+	h.use(func() {
+		var value []byte
+		if value, found = h.get(h.rawKey(key, toRead)); found {
+			h.setWithExpiry(h.rawKey(key, toWrite), value, expiry)
+		}
+	})
+	return found
+}
+
+// DeleteRaw deletes a raw key if it exists.
+func (h *Handle) DeleteRaw(key []byte) {
+	h.use(func() { h.delete(h.rawKey(key, toWrite)) })
+}
+
+// ScanRaw is quorate.View.Scan.
+func (h *Handle) ScanRaw(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return h.guardScan(func() iter.Seq2[[]byte, []byte] {
+		within := prefixRange(rawTable.prefix)
+		within.raiseStart(h.rawKey(start, toRead))
+		if end != nil {
+			within.lowerEnd(h.rawKey(end, toRead))
+		}
+		return func(yield func([]byte, []byte) bool) {
+			if within.empty() {
+				return
+			}
+			for key, value := range h.unexpired(h.state.Scan(within.start, within.end)) {
+				if !yield(key[len(rawTable.prefix):], value) {
+					return
+				}
+			}
+		}
+	})
+}
+
+// replay is the position of a call in a log of release v0.1.0.
+type replay struct{ index, seed uint64 }
+
+// Replayed returns a copy of an operation that runs as it did in a log of release v0.1.0, so other calls pay nothing for replays.
+func (o *Operation) Replayed(index, seed uint64) *Operation {
+	own, at := *o, &replay{index, seed}
+	own.apply = func(tx *Handle, list [][]byte) (values.Value, error) {
+		tx.legacyReplay = at
+		return o.apply(tx, list)
+	}
+	own.read = func(view *Handle, list [][]byte) (values.Value, error) {
+		view.legacyReplay = at
+		return o.read(view, list)
+	}
+	return &own
+}
+
+// Index is quorate.View.Index.
+func (h *Handle) Index() uint64 {
+	if h.legacyReplay != nil {
+		return h.legacyReplay.index
+	}
+	return h.at.Revision
+}
+
+// Rand is quorate.Tx.Rand.
+func (h *Handle) Rand() *rand.Rand {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.rand != nil:
+	case h.legacyReplay != nil:
+		h.rand = rand.New(rand.NewPCG(h.legacyReplay.seed, h.legacyReplay.index))
+	default:
+		h.rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	}
+	return h.rand
+}
+
+// callDepthMax bounds how deep Tx.Call and Txn.Apply nest.
+const callDepthMax = 4
+
+// CallNested is quorate.Tx.Call for a call with a name.
+func (h *Handle) CallNested(name string, call Call) (values.Value, error) {
+	if err := h.descend(name); err != nil {
+		return values.Value{}, err
+	}
+	defer h.ascend()
+	return h.Call(h.service.Nested(name, call))
+}
+
+// RunNestedTxn is quorate.Txn.Apply.
+func (h *Handle) RunNestedTxn(txn args.Txn) (args.TxnResult, error) {
+	if err := h.descend(args.TxnName); err != nil {
+		return args.TxnResult{}, err
+	}
+	defer h.ascend()
+	return h.runTxn(txn)
+}
+
+// descend begins a nested call, which ascend ends.
+func (h *Handle) descend(name string) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.service == nil:
+		return Errorf(CodeInvalid, "a command cannot run %.64q in a transaction without a service", name)
+	case h.depth == callDepthMax:
+		return Errorf(CodeInvalid, "a command cannot run %.64q: calls nest at most %d deep", name, callDepthMax)
+	}
+	h.depth++
+	return nil
+}
+
+func (h *Handle) ascend() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.depth--
+}
+
+// Unresolved returns the operation of a call from quorate.NewCall, which has no service. Its arguments decode to a given value.
+func Unresolved(kind reflect.Type, decoded any) *Operation {
+	return &Operation{name: strings.ToUpper(kind.Name()), kind: kind, decode: func([][]byte) (any, error) { return decoded, nil }}
+}
+
+// IsUnresolved reports whether the operation of a call has no service, like one of Unresolved.
+func (c *Call) IsUnresolved() bool { return c.Op != nil && c.Op.service == nil }
+
+// ResolveLegacy gives a call from quorate.NewCall the name and the operation that its type has in a service, which may be nil.
+func (s *Service) ResolveLegacy(name *string, call *Call) {
+	if s == nil || !call.IsUnresolved() || call.Op.name != *name {
+		return
+	}
+	op := s.byType[call.Op.kind]
+	if isPublic(call.Op.kind, "Txn") {
+		op = s.byName[args.TxnName]
+	}
+	if op != nil {
+		*name, call.Op = op.name, op
+	}
+}
+
+// Nested is InTxn for a call that a user has made. The service may be nil.
+func (s *Service) Nested(name string, call Call) args.Call {
+	s.ResolveLegacy(&name, &call)
+	if call.Raw.Guessed {
+		name += "?" // no operation has such a name, so it cannot run
+	}
+	return call.InTxn(name)
+}
+
+// noteReplayed tells the state of a replay that a table is used.
+func (h *Handle) noteReplayed(t *Table) {
+	if state, ok := h.state.(engine.ReplayState); ok {
+		state.Opened(t.name, t.counters)
+	}
+}

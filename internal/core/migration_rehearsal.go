@@ -1,0 +1,108 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/values"
+)
+
+// Rehearse returns the error with which MigrateRow would fail for a key of the state, and writes nothing.
+func Rehearse(view *Handle, key, value []byte, to engine.Rehearsal) error {
+	if view.expired(key) {
+		return nil
+	}
+	return view.attempt(func() {
+		if key[0] == 0 {
+			view.service.indexOfEntry(key).rehearse(view, key, value, to)
+		} else {
+			rehearseRow(view, key, value, to)
+		}
+	})
+}
+
+// rehearseRow does what MigrateRow does, except for the writes.
+func rehearseRow(view *Handle, rowKey, stored []byte, to engine.Rehearsal) {
+	to.Enter(rowKey)
+	name, _, _ := bytes.Cut(rowKey, []byte{0})
+	l, r := view.service.chains[string(name)], view.service.retired[string(name)]
+	var entries [][]byte
+	if r == nil {
+		stored, entries = l.table.verified(view, rowKey, stored)
+	} else {
+		rowKey, stored = r.verified(view, rowKey, stored)
+		entries = l.table.entriesOf(view, rowKey, stored)
+	}
+	if stored != nil && len(l.routes) > 0 {
+		to.Claim(rowKey, r.reversible())
+	}
+	for i, x := range l.table.indexes {
+		if r == nil && entries[i] != nil && x.HasFilled(view.state, rowKey) { // perhaps with another function
+			x.mustHave(view, entries[i], rowKey)
+		}
+		switch entry := entries[i]; {
+		case entry == nil && r == nil:
+			to.Include(x.prefix) // the row may have had an entry
+		case entry != nil && x.unique && l.converts:
+			to.Claim(entry[:len(entry)-len(rowKey)+len(l.table.prefix)], r == nil && x.ready(view))
+		}
+	}
+}
+
+// rehearse fails if the migration of a row would leave its entry behind.
+func (x *Index) rehearse(view *Handle, entry, value []byte, to engine.Rehearsal) {
+	rowKey := x.rowKey(view, entry, value)
+	to.Enter(rowKey)
+	stored, found := view.state.Get(rowKey)
+	if !found || !x.ready(view) && !x.HasFilled(view.state, rowKey) {
+		return
+	}
+	if stored = x.table.current(view, rowKey, stored); stored != nil {
+		if own, _ := x.storedEntry(view, rowKey, stored); own != nil {
+			return
+		}
+	}
+	view.fail(Errorf(CodeFailed, "the migration removes %s from the index %q: give the index a new name", x.table.rowName(rowKey), x.Name))
+}
+
+// indexOfEntry returns the index of the service to which an entry belongs.
+func (s *Service) indexOfEntry(entry []byte) *Index {
+	_, rest, _ := bytes.Cut(entry[len(index.Prefix):], []byte{0})
+	name, _, _ := bytes.Cut(rest, []byte{0})
+	return s.indexes[string(name)]
+}
+
+// DescribeKey names a row, or a key that it has claimed in a rehearsal.
+func DescribeKey(s *Service, key []byte) string {
+	if key[0] == 0 {
+		x := s.indexOfEntry(key)
+		return fmt.Sprintf("key %s of the unique index %q", showKey(x.key, x.keyType, key[len(x.prefix):]), x.Name)
+	}
+	name, _, _ := bytes.Cut(key, []byte{0})
+	table, _ := s.storedTable(string(name))
+	return table.rowName(key)
+}
+
+func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
+	value := reflect.New(keyType).Elem()
+	if _, ok := key.Read(value, stored); !ok {
+		return fmt.Sprintf("%.200q", stored)
+	}
+	if value.Kind() == reflect.String || value.Kind() == reflect.Slice {
+		return fmt.Sprintf("%.200q", value.Interface())
+	}
+	return fmt.Sprintf("%.200s", fmt.Sprintf("%+v", value.Interface()))
+}
+
+// RehearsalStep returns a query that runs a function in this process. No operation of a service can have its name.
+func RehearsalStep(s *Service, fn func(*Handle)) *Operation {
+	read := func(view *Handle, _ [][]byte) (values.Value, error) {
+		fn(view)
+		return values.Value{}, nil
+	}
+	return &Operation{name: "Rehearsal", service: s, read: read, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
+}

@@ -1,0 +1,215 @@
+package core
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strconv"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
+)
+
+// Package rows reads and writes single rows with these functions. They fail as the methods of a Table do, but also work on rows
+// that cannot be decoded, converted or indexed.
+
+// DecodeLine checks the types in a line of ExportRows, which may lack the row. version applies if the line has none; 0 is the
+// newest. The error wraps engine.ErrNoRow for a link or a dropped table. If only the row is invalid, the result has its key.
+func DecodeLine(s *Service, line []byte, version int) (row engine.Row, err error) {
+	fields, key, content, err := splitLine(line)
+	if err != nil {
+		return row, err
+	}
+	t, retired := s.storedTable(fields.Table)
+	switch {
+	case fields.Table == "", (key == nil) == (fields.StoredKey == nil), content != nil && fields.StoredRow != nil:
+		return row, errors.New("a line needs a table and one key, and has at most one row")
+	case fields.Table == linksTable, retired != nil && retired.chain.table == nil:
+		return row, Errorf(CodeNotFound, "table %q is dropped or internal: %w", fields.Table, engine.ErrNoRow)
+	case retired == nil && t != rawTable && !s.HasTable(fields.Table):
+		return row, Errorf(CodeNotFound, "service %s has no table %.64q; its tables are %q", s.name, fields.Table, RowTables(s))
+	case t == rawTable && len(fields.StoredKey) == 0:
+		return row, errors.New("a raw key needs stored_key")
+	}
+	if key != nil {
+		if fields.StoredKey, err = t.parseKey(key, fields.OwnJSON); err != nil {
+			return row, err
+		}
+	}
+	row = engine.Row{Table: t.name, Key: append([]byte(t.prefix), fields.StoredKey...), Indirect: t.indirect != nil, Record: t.hasTextRows()}
+	if len(row.Key) > KeyBytesMax && engine.CountedKeyBytes(row.Key) > KeyBytesMax {
+		return row, Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(row.Key), KeyBytesMax)
+	}
+	if content == nil && fields.StoredRow == nil {
+		return row, nil
+	}
+	if row.Expiry, err = parseExpiry(fields.Expires); err != nil {
+		return row, fmt.Errorf(`field "expires" %w`, err)
+	}
+	if row.Record && content != nil && content[0] != '{' && content[0] != '[' {
+		return row, errors.New(`a row is an object, such as {"value":"green"} or {"list":["a","b"]}`)
+	}
+	if content != nil {
+		fields.Version = cmp.Or(fields.Version, version, t.version)
+	}
+	_, row.Stored, err = t.decodeRow(s, &fields, nil, content)
+	return row, err
+}
+
+func (t *Table) hasTextRows() bool {
+	return t.rowType != nil && reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[engine.TextRow]())
+}
+
+// parseKey is keyFromJSON, but also accepts {"stored_key":"…"}, and a number for a string, whose quotes a shell has removed.
+func (t *Table) parseKey(raw json.RawMessage, own bool) ([]byte, error) {
+	if _, err := strconv.ParseFloat(string(raw), 64); err == nil && t.keyType != nil && t.keyType.Kind() == reflect.String {
+		if key, err := t.json.keyFromJSON(strconv.AppendQuote(nil, string(raw)), own); err == nil {
+			return key, nil
+		}
+	}
+	key, err := t.json.keyFromJSON(raw, own)
+	var object map[string][]byte
+	if err != nil && json.Unmarshal(raw, &object) == nil && len(object) == 1 && object["stored_key"] != nil {
+		return object["stored_key"], nil
+	}
+	return key, err
+}
+
+// NameRow names a row in a message.
+func NameRow(s *Service, row engine.Row) string {
+	t, _ := s.storedTable(row.Table)
+	return t.rowName(row.Key)
+}
+
+// repairedTable returns the table of a row, and checks the rights. A retired table has the rights of its successor.
+func (h *Handle) repairedTable(row engine.Row, to access) (*Table, *route) {
+	t, retired := h.service.storedTable(row.Table)
+	switch {
+	case t == rawTable:
+		h.rawKey(row.Key[len(t.prefix):], to)
+	case t.indirect != nil: // the row may be a part of any key
+		h.rawKey([]byte(t.name), to)
+	case retired != nil:
+		h.checkRow(retired.chain.table, []byte(retired.chain.table.prefix), to)
+	default:
+		h.checkRow(t, row.Key, to)
+	}
+	return t, retired
+}
+
+// FindRow returns the existing row with the key of another. It is converted only if its migration has begun and succeeds.
+func FindRow(view *Handle, at engine.Row) engine.Row {
+	t, retired := view.repairedTable(at, toRead)
+	c, found := view.chainOf(t), at
+	var via *route
+	if c != nil && retired == nil {
+		if r, oldKey := c.locate(view, at.Key, view.failedRehearsal()); r != nil {
+			via, found.Table, found.Key = r, r.from.name, oldKey
+		}
+	}
+	stored, exists := view.state.Get(found.Key)
+	if !exists || view.expired(found.Key) {
+		return engine.Row{}
+	}
+	found.Stored, found.Expiry = append([]byte{}, stored...), view.expiry(found.Key)
+	if c != nil && retired == nil && !c.waits(view) {
+		_ = view.attempt(func() { // a row that cannot be converted stays as it is stored
+			if via == nil {
+				found.Stored = t.current(view, at.Key, stored)
+			} else {
+				_, found.Stored = via.forward(view, found.Key, stored)
+			}
+			found.Table, found.Key = at.Table, at.Key
+		})
+	}
+	return found
+}
+
+// ShowRow returns the line of an existing row. partial means that the row can be decoded, but its JSON would lose something.
+func ShowRow(view *Handle, row engine.Row) (line []byte, partial bool, err error) {
+	t, _ := view.service.storedTable(row.Table)
+	stored, note := row.Stored, ""
+	if t.rowType != nil {
+		t, stored, note = t.readable(row.Stored)
+	}
+	if line, err = t.appendRow(nil, view, row.Key, stored, row.Expiry, forExport); err != nil {
+		return nil, false, err
+	}
+	if _, _, content, _ := splitLine(line); content == nil && note == "" && t.rowType != nil && !row.Record {
+		visible, _ := t.appendRow(nil, view, row.Key, stored, row.Expiry, forDisplay) // it has just succeeded
+		_, _, content, _ = splitLine(visible)
+		partial, note = true, "JSON cannot express all of this row"
+		if content != nil {
+			line = fmt.Appendf(line[:len(line)-1], `,"visible":%s}`, content)
+		}
+	}
+	if note != "" {
+		text, _ := json.Marshal(note) // a string always has JSON
+		line = fmt.Appendf(line[:len(line)-1], `,"note":%s}`, text)
+	}
+	return line, partial, nil
+}
+
+// readable returns the version of the table that has stored a row, and the row as this release would encode it, with the
+// fields that were appended since. If the row cannot be decoded, it is returned unchanged with the cause.
+func (t *Table) readable(stored []byte) (typed *Table, encoded []byte, problem string) {
+	version, content := codec.SplitVersion(stored)
+	if typed = t.atVersion(version); typed == nil {
+		return untypedTable(t.name), stored, fmt.Sprintf("this release does not know version %d of the table", version)
+	}
+	value := reflect.New(typed.rowType).Elem()
+	var unknown []byte
+	err := typed.row.Read(new(codec.Reader), content, value)
+	if err == nil && typed.row.Grows() {
+		unknown, err = typed.row.Unknown(new(codec.Reader), content)
+	}
+	if err == nil {
+		encoded, err = typed.row.Append(codec.AppendVersion(nil, version), value, unknown)
+	}
+	if err != nil {
+		return typed, stored, fmt.Sprintf("the row is not a %s: %v", typed.rowType, err)
+	}
+	return typed, encoded, ""
+}
+
+// ConvertRow returns where and how a decoded row must be stored now. Stored is nil if a migration drops it.
+func ConvertRow(view *Handle, row engine.Row) engine.Row {
+	t, retired := view.service.storedTable(row.Table)
+	switch c := view.chainOf(t); {
+	case c == nil, c.waits(view) && c.isOldForm(view, t, row.Stored):
+	case retired == nil:
+		row.Stored = t.current(view, row.Key, row.Stored)
+	default:
+		newKey, converted := retired.verified(view, row.Key, row.Stored)
+		if _, unmoved := view.get(row.Key); !unmoved { // otherwise the leader moves it, with its references
+			row.Table, row.Key, row.Stored = c.table.name, newKey, converted
+		}
+	}
+	return row
+}
+
+// StoreRow stores a result of ConvertRow, or deletes the row if Stored is nil.
+func StoreRow(tx *Handle, row engine.Row) error {
+	t, retired := tx.repairedTable(row, toWrite)
+	if t.database != 0 {
+		if err := t.databases.Check(tx.at.Level); err != nil {
+			return err
+		}
+	}
+	tx.repairs = true
+	switch c := tx.chainOf(t); {
+	case row.Stored == nil:
+		tx.deleteRow(t, row.Key)
+	case c != nil && c.waits(tx) && (retired != nil || t.isOlder(row.Stored)):
+		c.replaceFailed(tx, t, row)
+	case retired != nil:
+		tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
+	default:
+		old := tx.beforeWrite(t, row.Key)
+		tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
+		tx.afterWrite(old)
+	}
+	return nil
+}

@@ -1,0 +1,234 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/index"
+)
+
+// Service is a quorate.Service. It is immutable after Define.
+type Service struct {
+	name       string
+	operations []Operation // the commands and queries, of which TXN is the last; then the watches
+	callable   int         // number of commands and queries
+	byName     map[string]*Operation
+	byType     map[reflect.Type]*Operation
+	tables     map[string]*Table
+	indexes    map[string]*Index
+	triggers   map[string]*Trigger
+	extensions []*extension
+	info       engine.ServiceInfo
+	sizeLimit  int // 0 for the default
+	// inDatabases returns the operations of the databases other than 0.
+	inDatabases func() map[operationKey]*Operation
+	// retired has the tables that are moved or dropped, by name. chains has them too, with their targets and the
+	// tables from Migrate.
+	retired map[string]*route
+	chains  map[string]*chain
+	// migrates is true if there is a chain, and dropsRows if a table has Table.dropsRows.
+	migrates, dropsRows bool
+	// referrers has the tables whose keys or rows can contain a RowRef.
+	referrers []*Table
+	// published has the result of quorate.Service.Operations, whose type this package cannot name.
+	published any
+}
+
+// Part is what a quorate.Part adds to a service.
+type Part interface {
+	// addTo adds the part to a service that is being defined.
+	addTo(s *Service) error
+}
+
+// Define returns a service with some parts, and keeps what publish makes of its commands and queries. It panics if the parts do
+// not fit together.
+func Define(name string, parts []Part, publish func([]Operation) any) *Service {
+	s := newService(name)
+	if err := s.define(parts); err != nil {
+		panic(fmt.Sprintf("quorate: define service %q: %v", name, err))
+	}
+	s.published = publish(s.Operations())
+	return s
+}
+
+func newService(name string) *Service {
+	s := &Service{
+		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*Table),
+		indexes: make(map[string]*Index), retired: make(map[string]*route), chains: make(map[string]*chain),
+		triggers: make(map[string]*Trigger),
+	}
+	s.info.Shapes = sync.OnceValue(s.describeCalls)
+	s.inDatabases = sync.OnceValue(s.copyForDatabases)
+	return s
+}
+
+// Carrying returns a service that only carries a trigger or an extension into Define. A *quorate.Service is the one
+// quorate.Part that other packages can make.
+func Carrying(name string, part Part) *Service {
+	s := newService(name)
+	if err := part.addTo(s); err != nil {
+		panic(err)
+	}
+	return s
+}
+
+func (s *Service) define(parts []Part) error {
+	if s.name == "" {
+		return errors.New("a service needs a name")
+	}
+	for _, part := range parts {
+		if err := part.addTo(s); err != nil {
+			return err
+		}
+	}
+	if err := s.extendOperations(); err != nil {
+		return err
+	}
+	if err := txnOperation(s).addTo(s); err != nil {
+		return err
+	}
+	if err := s.joinChains(); err != nil {
+		return err
+	}
+	isWatch := func(op Operation) bool { return op.watch != nil }
+	watches := slices.DeleteFunc(slices.Clone(s.operations), func(op Operation) bool { return !isWatch(op) })
+	s.operations = slices.DeleteFunc(s.operations, isWatch)
+	s.callable, s.operations = len(s.operations), append(s.operations, watches...)
+	for _, table := range s.tables {
+		if err := table.checkIndexesListed(s); err != nil {
+			return err
+		}
+	}
+	for i := range s.operations {
+		op := &s.operations[i]
+		op.service = s
+		s.info.OwnResults = s.info.OwnResults || op.info.Signature.OwnResult != nil
+		s.byName[op.name], s.byType[op.kind] = op, op
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
+		s.info.Indexes = append(s.info.Indexes, index.ID{Table: s.indexes[name].Table, Name: name})
+	}
+	s.findDatabases()
+	s.findReferrers()
+	return nil
+}
+
+// noService describes a nil service.
+var noService engine.ServiceInfo
+
+// Info returns what other packages know of the service, which may be nil.
+func (s *Service) Info() *engine.ServiceInfo {
+	if s == nil {
+		return &noService
+	}
+	return &s.info
+}
+
+// Name returns the name of the service.
+func (s *Service) Name() string { return s.name }
+
+// Operations returns the commands and queries, of which TXN is the last.
+func (s *Service) Operations() []Operation { return s.operations[:s.callable] }
+
+// Published returns what Define has kept for package quorate.
+func (s *Service) Published() any { return s.published }
+
+// OperationOfType returns the operation whose arguments are a struct, or nil.
+func (s *Service) OperationOfType(t reflect.Type) *Operation { return s.byType[t] }
+
+// Watches returns the operations that publish tables.
+func (s *Service) Watches() []Operation { return s.operations[s.callable:] }
+
+// addTo adds all parts of a service except TXN, which each service has for itself. A part that both
+// services have, such as that of a third package that they use, is added once.
+func (s *Service) addTo(outer *Service) error {
+	outer.sizeLimit = max(outer.sizeLimit, s.sizeLimit)
+	for _, info := range s.indexes {
+		if err := info.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for _, info := range s.tables {
+		if err := info.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for _, m := range s.retired {
+		if err := m.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for _, t := range s.triggers {
+		if err := t.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for _, e := range s.extensions {
+		if err := e.addTo(outer); err != nil {
+			return err
+		}
+	}
+	for i := range s.operations {
+		if op := &s.operations[i]; op.name != args.TxnName {
+			if err := op.addTo(outer); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (o Operation) addTo(s *Service) error {
+	if err := o.validate(); err != nil {
+		return err
+	}
+	if o.watch != nil {
+		if err := o.watch.table.addTo(s); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(s.operations, o.yieldsTo) {
+		return nil
+	}
+	s.operations = slices.DeleteFunc(s.operations, func(other Operation) bool { return other.yieldsTo(o) })
+	for i := range s.operations {
+		other := &s.operations[i]
+		switch same := other.kind == o.kind && other.info.WatchedTable == o.info.WatchedTable; {
+		case same && other.name == o.name && (o.service != nil || other.service != nil):
+			return nil // one of them is from another service
+		case same && other.name == o.name:
+			return fmt.Errorf("operation %s is listed twice: remove one", o.name)
+		case other.name == o.name:
+			return fmt.Errorf("two operations are called %s: %s and %s; rename one", o.name, other.kind, o.kind)
+		case same && o.watch != nil:
+			return fmt.Errorf("table %s is published as %s and as %s: remove one", o.info.WatchedTable, other.name, o.name)
+		case same:
+			return fmt.Errorf("%s is operation %s and operation %s: define a separate type for one of them", o.kind, other.name, o.name)
+		}
+	}
+	if o.name == args.TxnName { // it is the last, and can run all others
+		o.info.UserCode = s.userCode()
+	}
+	s.operations = append(s.operations, o)
+	return nil
+}
+
+// yieldsTo reports whether another operation replaces this one. A command line does not tell dashes from underscores.
+func (o Operation) yieldsTo(other Operation) bool {
+	return o.info.Yields && !other.info.Yields && o.name == strings.ReplaceAll(other.name, "-", "_")
+}
+
+// userCode returns where any operation of the service runs code of the user.
+func (s *Service) userCode() (code engine.UserCode) {
+	for i := range s.operations {
+		code |= s.operations[i].info.UserCode
+	}
+	return code
+}

@@ -1,0 +1,114 @@
+package core
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/shape"
+)
+
+// shape returns the shapes of a table and of the versions that it can convert.
+func (t *Table) shape() shape.Table {
+	if t.rowType == nil {
+		return shape.Table{}
+	}
+	s := shape.Table{Version: t.version, Key: shape.OfKey(t.keyType), Row: shape.Of(t.rowType), Formerly: t.formerly}
+	if t.previous != nil {
+		older := t.previous.shape()
+		s.Older, s.Formerly = older.Rows(), slices.Concat(older.Formerly, t.formerly)
+	}
+	return s
+}
+
+// SchemaOf returns the shapes that a service declares.
+func SchemaOf(s *Service) *shape.Schema {
+	declared := &shape.Schema{
+		Tables: make(map[string]shape.Table), Indexes: make(map[string]shape.Index), Operations: make(map[string]shape.Operation),
+		Partial: !s.listsTables(),
+	}
+	for _, name := range s.tableNames() {
+		declared.Tables[name] = s.table(name).shape()
+	}
+	for name, m := range s.retired {
+		t := m.from.shape()
+		t.Retired, t.Renamed, t.Unclear, t.Doubt = true, m.renames, m.unclear, m.doubt()
+		if m.to != nil {
+			t.MovedTo = m.to.name
+		}
+		declared.Tables[name] = t
+	}
+	for name, x := range s.indexes {
+		declared.Indexes[name] = shape.Index{Table: x.Table, Key: shape.OfKey(x.keyType)}
+	}
+	for _, op := range s.Operations() {
+		if op.name != args.TxnName {
+			declared.Operations[op.name] = shape.Operation{Arguments: shape.Arguments(op.kind), Result: resultShape(op.result)}
+		}
+	}
+	return declared
+}
+
+func resultShape(t reflect.Type) *shape.Type {
+	if t == nil || isPublic(t, "TxnResult") {
+		return nil
+	}
+	return shape.Result(t)
+}
+
+// Arguments are encoded by position, so a call from another release is executed only if the shapes of both
+// releases agree on its operation.
+
+// describeCalls returns the shapes of the operations of a service, and of the tables that it publishes.
+func (s *Service) describeCalls() *shape.Calls {
+	declared := &shape.Schema{Operations: SchemaOf(s).Operations, Tables: make(map[string]shape.Table)}
+	for _, op := range s.Watches() {
+		declared.Tables[op.info.WatchedTable] = op.watch.table.shape()
+	}
+	return shape.NewCalls(declared)
+}
+
+// CheckShapes returns why a service, which may be nil, would misread a call that another one has encoded.
+func (s *Service) CheckShapes(name string, call *Call) error {
+	sent := call.Raw.Shapes
+	if from := call.Op; sent == nil && from != nil && from.service != s && s != nil {
+		// Another service of this process has encoded the call. Nearly always it is a part of this one.
+		if own := s.byName[name]; own != nil && (own.kind != from.kind || own.name == args.TxnName) {
+			sent = from.service.Info().CallShapes()
+		}
+	}
+	if sent == nil {
+		return nil
+	}
+	if err := engine.ShapeConflict(name, call.Raw.Args, sent, shape.Untold, s.Info().CallShapes()); err != nil {
+		return Errorf(CodeInvalid, "%v", err)
+	}
+	return nil
+}
+
+// HiddenFields returns a sentence for each exported field in the rows, arguments and results of a service that is lost
+// because of its tag json:"-", and has no tag quorate.
+func HiddenFields(s *Service) (warnings []string) {
+	add := func(t reflect.Type, format, name string) {
+		if t == nil || isPublic(t, "TxnResult") {
+			return
+		}
+		for _, path := range gotype.LostFields(t) {
+			warnings = append(warnings, fmt.Sprintf("The field %s of "+format+" is tagged `json:\"-\"`, so its value is lost: "+
+				"add the tag `quorate:\"store\"` and make it the last field to keep the value, or `quorate:\"-\"` if that is intended.", path, name))
+		}
+	}
+	for _, name := range s.tableNames() {
+		add(s.table(name).rowType, "the rows of table %q", name)
+	}
+	for _, op := range s.Operations() {
+		if op.name != args.TxnName {
+			add(op.kind, "the arguments of operation %s", op.name)
+			add(op.result, "the result of operation %s", op.name)
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,128 @@
+package core
+
+import (
+	"reflect"
+	"sync"
+
+	"github.com/quorate/quorate/internal/types/codec"
+)
+
+// Slot is reusable memory for one key and one row. Typed code sets and reads the two variables directly, and the plans of
+// package codec work on them in place. So a row is neither boxed nor allocated between its user and its bytes.
+//
+// A function that takes a slot from its caller releases it, unless it panics or returns the slot.
+type Slot struct {
+	// Key and Row point to the variables, which are zero in a new slot. Both are nil in a slot of the zero table.
+	Key, Row any
+
+	key, row reflect.Value // the same variables
+	buf      []byte
+	reader   codec.Reader
+	pool     *sync.Pool
+}
+
+// slotBytesMax bounds the buffer that a slot keeps. Most rows fit.
+const slotBytesMax = 16 << 10
+
+func newSlot(pool *sync.Pool, keyType, rowType reflect.Type) *Slot {
+	key, row := reflect.New(keyType), reflect.New(rowType)
+	return &Slot{Key: key.Interface(), Row: row.Interface(), key: key.Elem(), row: row.Elem(), pool: pool}
+}
+
+// Slot returns a slot for the types of the table, which may be nil.
+func (t *Table) Slot() *Slot {
+	if t == nil {
+		return new(Slot)
+	}
+	return t.slots.Get().(*Slot)
+}
+
+// Release clears the slot for its next user.
+func (s *Slot) Release() {
+	s.key.SetZero()
+	s.row.SetZero()
+	s.reader = codec.Reader{}
+	if cap(s.buf) <= slotBytesMax {
+		s.pool.Put(s)
+	}
+}
+
+// stateKey returns the key in a slot as a key of the state, and checks the rights for it.
+func (t *Table) stateKey(view *Handle, s *Slot, to access) []byte {
+	s.buf = t.key.Append(append(s.buf[:0], t.prefix...), s.key)
+	rowKey := append(view.alloc(len(s.buf)), s.buf...)
+	view.checkRow(t, rowKey, to)
+	return rowKey
+}
+
+// takeKey is stateKey, and releases the slot.
+func (t *Table) takeKey(view *Handle, s *Slot, to access) []byte {
+	rowKey := t.stateKey(view, s, to)
+	s.Release()
+	return rowKey
+}
+
+// takeRow returns the row in a slot as it is stored under rowKey, and releases the slot. It keeps the fields of the
+// existing row that only a newer release knows, unless rowKey is nil.
+func (t *Table) takeRow(view *Handle, rowKey []byte, s *Slot) []byte {
+	var err error
+	s.buf, err = t.row.Append(codec.AppendVersion(s.buf[:0], t.version), s.row, t.unknownFields(view, rowKey, &s.reader))
+	if err != nil {
+		view.fail(Errorf(CodeInvalid, "a row of table %s cannot be stored: %w", t.name, err))
+	}
+	stored := append(view.alloc(len(s.buf)), s.buf...)
+	s.Release()
+	return stored
+}
+
+// decodeKey returns a slot with the key of a row.
+func (t *Table) decodeKey(view *Handle, rowKey []byte) *Slot {
+	s := t.Slot()
+	if rest, ok := t.key.Read(s.key, rowKey[len(t.prefix):]); !ok || len(rest) > 0 {
+		view.fault("key %s of table %s is not a %s: it is damaged, or the table had a different key type", t.keyText(rowKey), t.name, t.keyType)
+	}
+	return s
+}
+
+// decode returns a slot with a key and its row.
+func (t *Table) decode(view *Handle, rowKey, stored []byte) *Slot {
+	s := t.decodeKey(view, rowKey)
+	t.readRow(view, rowKey, stored, s)
+	return s
+}
+
+// readRow decodes a row into a slot that has none.
+func (t *Table) readRow(view *Handle, rowKey, stored []byte, into *Slot) {
+	if t.version > 1 {
+		stored = t.currentRow(view, rowKey, stored)
+	}
+	t.mustRead(view, rowKey, t.row.Read(&into.reader, stored, into.row))
+}
+
+// unknownFields returns the encoded fields of the row under rowKey that the type of its rows does not have.
+func (t *Table) unknownFields(view *Handle, rowKey []byte, r *codec.Reader) []byte {
+	if !t.row.Grows() || rowKey == nil {
+		return nil
+	}
+	stored, found := view.get(rowKey)
+	if !found {
+		return nil
+	}
+	if t.version > 1 {
+		var version int
+		if version, stored = codec.SplitVersion(stored); version < t.version {
+			return nil
+		}
+	}
+	unknown, err := t.row.Unknown(r, stored)
+	t.mustRead(view, rowKey, err)
+	return unknown
+}
+
+// mustRead fails if the row under rowKey could not be read.
+func (t *Table) mustRead(view *Handle, rowKey []byte, err error) {
+	if err != nil {
+		view.fault("row %s of table %s is not a %s: %w; a newer release wrote it, or it is damaged",
+			t.keyText(rowKey), t.name, t.rowType, err)
+	}
+}

@@ -1,0 +1,135 @@
+package core
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/schema"
+)
+
+// Table is a quorate.Table without type parameters. Its keys and rows come and go in a slot.
+type Table struct {
+	name   string
+	prefix string // of all its keys in the state
+	json   jsonTable
+	// keyType and rowType are nil if only the name of the table is known.
+	keyType, rowType reflect.Type
+	key              codec.Key
+	row              codec.Row
+	slots            sync.Pool // of *slot
+	recordKey        []byte    // of its recorded shape
+	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
+	// returns what this version stores for a row of that one, or nil to drop the row.
+	version  int
+	previous *Table
+	upgrade  func(view *Handle, rowKey, stored []byte) []byte
+	// dropsRows is true if this version or an earlier one comes from TryMigrate.
+	dropsRows bool
+	formerly  []string
+	// counters is true for the table of NewCounters.
+	counters bool
+	// database is the number of the table in databases; 0 for database 0 and for ordinary tables. If it is not 0, a table of the
+	// program with the same name replaces this table.
+	database  int
+	databases engine.Databases
+	// indirect is set if the rows need no rights: see SetIndirect.
+	indirect func(*Handle, acl.Ranges) []string
+	// indexes is all that NewIndex has made of the table.
+	indexes []*Index
+}
+
+// All tables share one ordered space of keys. Each key begins with the name of its table and a zero
+// byte. No name contains a zero byte, so tables cannot overlap.
+//
+//	name  00  key       6e 65 78 74 00 76 69 73 61    row "visa" of "next"
+
+// tableNameMax bounds the name of a table, which is part of each of its keys.
+const tableNameMax = 64
+
+const _ = uint(KeyBytesMax/2 - tableNameMax - 1) // at least half of a key remains for the user
+
+// checkName returns why a table or an index cannot have a name, or nil.
+func checkName(name string) error {
+	switch {
+	case name == "" || len(name) > tableNameMax:
+		return fmt.Errorf("a name must have 1 to %d bytes", tableNameMax)
+	case strings.Contains(name, "\x00"):
+		return errors.New("a name cannot contain a zero byte")
+	}
+	return nil
+}
+
+// untypedTable returns a table whose rows keep their stored bytes, or nil if no table can have the name.
+func untypedTable(name string) *Table {
+	if checkName(name) != nil {
+		return nil
+	}
+	return &Table{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: storedTable{}}
+}
+
+// NewTable returns a table, with the plans by which its types are encoded. It panics if a type is not supported.
+func NewTable(name string, keyType, rowType reflect.Type) *Table {
+	check := func(what string, err error) {
+		if err != nil {
+			panic(fmt.Sprintf("quorate: table %q: %s%v", name, what, err))
+		}
+	}
+	check("", checkName(name))
+	key, err := codec.KeyOf(keyType)
+	check("key: ", err)
+	row, err := codec.RowOf(rowType)
+	check("row: ", err)
+
+	t := untypedTable(name)
+	t.keyType, t.rowType, t.key, t.row = keyType, rowType, key, row
+	t.json = &typedTable{keyType, rowType, key, row}
+	t.slots.New = func() any { return newSlot(&t.slots, keyType, rowType) }
+	addToCatalog(t)
+	return t
+}
+
+func (t *Table) addTo(s *Service) error {
+	if t == nil {
+		return errors.New(zeroTable)
+	}
+	switch other := s.tables[t.name]; {
+	case other == nil || other == t || other.database != 0:
+	case t.database != 0:
+		return nil
+	default:
+		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both", t.name)
+	}
+	s.tables[t.name] = t
+	markListed(t)
+	return nil
+}
+
+// zeroTable is the error for the zero Table.
+const zeroTable = "a table is the zero Table: create it with quorate.NewTable"
+
+// rowName names a row in a message.
+func (t *Table) rowName(rowKey []byte) string {
+	return fmt.Sprintf("row %s of table %q", t.keyText(rowKey), t.name)
+}
+
+// keyTextBytesMax is the size above which the JSON of a key is replaced by its base64, which is then shorter.
+const keyTextBytesMax = KeyBytesMax * 3 / 2
+
+// keyText returns the key of a row as JSON, from which parseKey returns exactly that key.
+func (t *Table) keyText(rowKey []byte) string {
+	key := rowKey[len(t.prefix):]
+	if text, exact := bytes.CutPrefix(t.json.appendKey(nil, key, forExport), []byte(`,"key":`)); exact && len(text) <= keyTextBytesMax {
+		return string(text)
+	}
+	return "{" + string(storedTable{}.appendKey(nil, key, forExport)[1:]) + "}"
+}
+
+// MarkCounters notes that the table belongs to a quorate.Counters.
+func (t *Table) MarkCounters() { t.counters = true }

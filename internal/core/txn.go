@@ -1,0 +1,276 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/values"
+)
+
+const txnDoc = "Run several calls as one transaction. If all conditions in if hold, the calls in then run, otherwise those in else. " +
+	"An error undoes all of them. With each, it undoes only its own call and is one of the results."
+
+// txnOperation returns the operation TXN of a service, which HTTP and MULTI use.
+func txnOperation(s *Service) Operation {
+	codec := args.TxnCodec{
+		Lookup: s.codecInTxn, Operations: s.operationsInTxn,
+		OwnResult: func(name string) reflect.Type { return s.Qualified(name).info.Signature.OwnResult },
+	}
+	return Operation{
+		name: args.TxnName, writes: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
+		info: engine.OperationInfo{Container: true, Signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()}},
+		check: func(list [][]byte) error {
+			t, err := args.DecodeTxn(list)
+			if err != nil {
+				return err
+			}
+			return s.checkTxn(t)
+		},
+		decode: func(list [][]byte) (any, error) {
+			t, err := args.DecodeTxn(list)
+			return s.callsOf(t), err
+		},
+		apply: func(tx *Handle, list [][]byte) (values.Value, error) {
+			t, err := args.DecodeTxn(list)
+			if err != nil {
+				return values.Value{}, ArgsError(err)
+			}
+			result, err := tx.runTxn(t)
+			if err != nil {
+				return values.Value{}, err
+			}
+			return result.Value(), nil
+		},
+	}
+}
+
+func (s *Service) codecInTxn(name string) (args.Codec, error) {
+	op := s.Qualified(strings.ToUpper(name))
+	switch {
+	case op == nil:
+		return nil, s.Unknown(name)
+	case op.name == args.TxnName:
+		return nil, errNested()
+	}
+	return op.info.Signature.Codec, nil
+}
+
+func (s *Service) operationsInTxn() (list []args.TxnOperation) {
+	for _, op := range s.operations {
+		if op.name != args.TxnName {
+			list = append(list, args.TxnOperation{Name: op.name, Writes: op.writes, Codec: op.info.Signature.Codec})
+		}
+	}
+	return list
+}
+
+// TxnCall is one of the calls of a TXN. Its Op is nil if the service lacks the operation.
+type TxnCall struct {
+	Name string
+	Call Call
+}
+
+// callsOf returns all calls of a transaction.
+func (s *Service) callsOf(t args.Txn) (all []TxnCall) {
+	for _, c := range t.If {
+		all = append(all, callInTxn(c.Call))
+	}
+	for _, c := range slices.Concat(t.Then, t.Else) {
+		all = append(all, callInTxn(c))
+	}
+	for i := range all {
+		all[i].Call.Op = s.byName[all[i].Name]
+	}
+	return all
+}
+
+// InTxn returns the call with a name as a part of another call.
+func (c *Call) InTxn(name string) args.Call {
+	return args.Call{Name: engine.QualifiedName(name, c.Raw.Database), Args: c.Raw.Args}
+}
+
+// callInTxn is the inverse of InTxn.
+func callInTxn(c args.Call) (inner TxnCall) {
+	inner.Name, inner.Call.Raw.Database = engine.SplitName(c.Name)
+	inner.Call.Raw.Args = c.Args
+	return inner
+}
+
+// errNested refuses a nested transaction before it is parsed: a request can hold thousands
+// of levels, and each would be copied with all levels inside it.
+var errNested = sharedError(CodeInvalid, "transactions cannot be nested")
+
+// checkTxn returns why a transaction cannot be executed, or nil.
+func (s *Service) checkTxn(t args.Txn) error {
+	for i, condition := range t.If {
+		op, err := s.checkInTxn(condition.Call)
+		if err == nil && op.writes {
+			err = Errorf(CodeInvalid, "a condition must be a query, but %s is a command", op.name)
+		}
+		if err != nil {
+			return txnError(err, "if", i, condition.Call.Name)
+		}
+	}
+	for i, call := range slices.Concat(t.Then, t.Else) {
+		_, err := s.checkInTxn(call)
+		if err != nil && i < len(t.Then) {
+			return txnError(err, "then", i, call.Name)
+		}
+		if err != nil {
+			return txnError(err, "else", i-len(t.Then), call.Name)
+		}
+	}
+	return nil
+}
+
+// checkInTxn is Check for a call in a transaction.
+func (s *Service) checkInTxn(call args.Call) (*Operation, error) {
+	inner := callInTxn(call)
+	if inner.Name == args.TxnName {
+		return nil, errNested()
+	}
+	return s.Check(inner.Name, "", "", &inner.Call)
+}
+
+// runTxn runs the calls of a TXN.
+func (h *Handle) runTxn(txn args.Txn) (args.TxnResult, error) {
+	result := args.TxnResult{Held: true}
+	for i, c := range txn.If {
+		met, err := h.met(c)
+		if err != nil {
+			return result, txnError(err, "if", i, c.Call.Name)
+		}
+		result.Held = result.Held && met
+	}
+	calls, branch := txn.Then, "then"
+	if !result.Held {
+		calls, branch = txn.Else, "else"
+	}
+	result.Results = make([]args.TxnReply, len(calls))
+	for i, call := range calls {
+		value, err := h.Call(call)
+		if err != nil && (!txn.Each || index.Awaited(err)) {
+			return result, txnError(err, branch, i, call.Name)
+		}
+		result.Results[i] = args.TxnReply{Value: value}
+		if err != nil {
+			h.reportHandled(call.Name, err)
+			result.Results[i] = FailedReply(err)
+		}
+	}
+	return result, nil
+}
+
+func (h *Handle) met(c args.Condition) (bool, error) {
+	value, err := h.Call(c.Call)
+	h.reportHandled(c.Call.Name, err)
+	switch {
+	case CodeOf(err) == CodeForbidden && c.Fails != CodeForbidden, index.Awaited(err):
+		return false, err // the condition may hold
+	case c.Fails != "":
+		return CodeOf(err) == c.Fails, nil
+	case err != nil:
+		return false, nil
+	}
+	return c.Met(value)
+}
+
+// txnError says which call of a transaction an error is from.
+func txnError(err error, branch string, position int, name string) error {
+	e := replyError(err)
+	e.Message = fmt.Sprintf("%s[%d] %.64s: %s", branch, position, name, e.Message)
+	e.Field = fmt.Sprintf("%s[%d].%.64s", branch, position, strings.ToLower(name))
+	if inner, coded := Hooks.ErrorOf(err); coded != nil {
+		e.Field = args.JoinPath(e.Field, inner.Field)
+	}
+	return e.Err()
+}
+
+// replyError is ReplicableError for a call of a TXN, whose error always has a message.
+func replyError(err error) ErrorFields {
+	e := Hooks.Flatten(err, CodeFailed)
+	return ErrorFields{Code: e.Code, Message: cmp.Or(e.Message, e.Code), Value: e.Value, Cause: e.Cause, Wraps: e.Wraps}
+}
+
+// FailedReply returns the result of a call that has failed in a TXN.
+func FailedReply(err error) args.TxnReply {
+	e := replyError(err)
+	return args.TxnReply{Code: e.Code, Message: e.Message, Value: e.Value}
+}
+
+// Call runs a call inside a transaction. If it fails, only its own writes are undone.
+func (h *Handle) Call(call args.Call) (_ values.Value, err error) {
+	err = errEnded() // also if the call is abandoned
+	defer h.leave()
+	if !h.enter() {
+		return values.Value{}, err
+	}
+	return h.runNested(call)
+}
+
+func (h *Handle) runNested(call args.Call) (values.Value, error) {
+	nested := callInTxn(call)
+	op, err := h.service.Check(nested.Name, "", "", &nested.Call)
+	if err != nil {
+		return values.Value{}, err
+	}
+	h.squash()
+	run, restore := (*Operation).RunQuery, func() {}
+	if op.writes {
+		run, restore = (*Operation).RunCommand, h.writable.Savepoint()
+	}
+	inner := h.openNested(op.name)
+	value, err := run(op, inner, call.Args)
+	inner.mu.Lock()
+	defer inner.mu.Unlock()
+	h.at.Database, h.at.ReadCaller, h.at.Scanned = inner.at.Database, inner.at.ReadCaller, inner.at.Scanned
+	h.lastTable, h.rand = inner.lastTable, inner.rand
+	if err == nil {
+		inner.resultBytes += value.Size()
+		err = inner.checkResults()
+	}
+	if err != nil {
+		// Its writes, and an error that ended it, do not count for the transaction.
+		restore()
+		if e, coded := Hooks.ErrorOf(err); coded != nil {
+			h.resultBytes += e.Value.Size() // such as the value that a conflict has found
+			err = cmp.Or(h.checkResults(), err)
+		}
+		return values.Value{}, err
+	}
+	h.at.NextExpiry, h.writtenBytes, h.resultBytes = inner.at.NextExpiry, inner.writtenBytes, inner.resultBytes
+	return value, nil
+}
+
+// openNested returns the handle of a call inside the transaction.
+func (h *Handle) openNested(operation string) *Handle {
+	outer, inner := Hooks.NewTx()
+	inner.OpenTx(outer, h, h.service, h.writable, &h.at)
+	inner.at.Operation = operation
+	inner.err, inner.legacyReplay, inner.depth, inner.rand = h.err, h.legacyReplay, h.depth, h.rand
+	inner.resultBytes, inner.writtenBytes, inner.squasher.at = h.resultBytes, h.writtenBytes, h.writtenBytes
+	return inner
+}
+
+// reportHandled tells the guard of the error of a nested call that does not fail the transaction. err may be nil.
+func (h *Handle) reportHandled(operation string, err error) {
+	if err != nil && h.at.Guard != nil {
+		info := h.at.CallInfo()
+		info.Operation = operation
+		h.at.Guard.Failed(info, err)
+	}
+}
+
+// checkResults refuses results of a TXN that are too large together.
+func (h *Handle) checkResults() error {
+	if h.resultBytes > engine.ResultsBytesMax {
+		return Errorf(CodeTooLarge, "the results of a transaction have more than %d bytes in total", engine.ResultsBytesMax)
+	}
+	return nil
+}
