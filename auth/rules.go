@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Names of Redis that are no operations. A rule may allow the first kind, which changes nothing.
@@ -26,7 +27,7 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 	if rule == "" {
 		return nil, nil
 	}
-	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(bridge.Rows.Tables(u.node.Service()), acl.LockTable) {
+	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(core.RowTables((*core.Service)(u.node.Service())), acl.LockTable) {
 		return nil, invalid("the service has no locks: it does not include package lease")
 	}
 	switch sign, name := rule[:1], rule[1:]; sign {
@@ -43,9 +44,9 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 		if rules := u.tableRules(access, pattern); len(rules) > 0 {
 			return rules, nil
 		}
-		if table, ok := acl.TableOf(pattern); ok && !bridge.HasTable(u.node.Service(), table) {
+		if table, ok := acl.TableOf(pattern); ok && !(*core.Service)(u.node.Service()).HasTable(table) {
 			return nil, invalid("the service has no such table")
-		} else if !ok && pattern != "*" && !bridge.HasTable(u.node.Service(), acl.KeyTable) {
+		} else if !ok && pattern != "*" && !(*core.Service)(u.node.Service()).HasTable(acl.KeyTable) {
 			return nil, invalid("the service has tables instead of keys: write ~table(NAME)")
 		}
 	}
@@ -59,7 +60,7 @@ func (u *Users) tableRules(access, pattern string) (rules []string) {
 	if !isTable || !isPrefix {
 		return nil
 	}
-	for _, table := range bridge.Rows.Tables(u.node.Service()) {
+	for _, table := range core.RowTables((*core.Service)(u.node.Service())) {
 		if strings.HasPrefix(table, prefix) {
 			rules = append(rules, access+"~table("+table+")")
 		}

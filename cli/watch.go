@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -57,7 +58,7 @@ Tables: ` + strings.Join(tables, ", "),
 			if !ok {
 				return usage("--db is only for the table %s", acl.KeyTable)
 			}
-			return p.printWatch(cmd, nodes, bridge.TableOf(op), watch)
+			return p.printWatch(cmd, nodes, (*core.Operation)(op).Watched(), watch)
 		},
 	}
 	flags := cmd.Flags()
@@ -74,7 +75,7 @@ Tables: ` + strings.Join(tables, ", "),
 
 // printWatch prints changes until the user interrupts it. It tries for the whole timeout to begin, and from then
 // on outlasts any outage.
-func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table bridge.Table, watch engine.JSONWatch) error {
+func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table *core.Table, watch engine.JSONWatch) error {
 	s, err := nodes.open(cmd.Context())
 	if err != nil {
 		return err
@@ -86,7 +87,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table bridg
 	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "timed out waiting for a node to serve the watch"))
 	for begun := false; ; {
 		var written error
-		err := table.WatchJSON(s.ctx, s.client, watch, func(changes engine.JSONChanges) bool {
+		err := table.WatchJSON(s.ctx, bridge.Executor(s.client), watch, func(changes engine.JSONChanges) bool {
 			late.Stop()
 			printChanges(out, nodes.output.value, &changes, begun || watch.After > 0)
 			begun, watch.After, written = true, changes.Revision, out.Flush()

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/resp"
 )
@@ -203,7 +204,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if err != nil {
 		failure := h.failure(fmt.Errorf("%s: %w", addr, err))
 		if h.node != nil && !errors.Is(err, errUnsent) {
-			failure = bridge.WithCause(failure, c.unanswered(ctx, h.node, h.cluster, a.started, err))
+			failure = core.WithCause(failure, c.unanswered(ctx, h.node, h.cluster, a.started, err))
 		}
 		return refuse(len(calls), failure)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/legacy"
 )
@@ -38,7 +39,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	for i := range calls {
 		refusal := bridge.Raw(&calls[i]).Refusal
 		if refusal == nil { // the node takes each call to have the shapes of this client
-			refusal = bridge.CheckShapes(c.service, &calls[i])
+			refusal = (*core.Service)(c.service).CheckShapes(calls[i].Name, core.CallOf(&calls[i]))
 		}
 		switch err := checkCall(&calls[i]); {
 		case refusal == nil && err == nil:
@@ -111,7 +112,7 @@ func checkCall(call *quorate.Call) error {
 	case len(bridge.Raw(call).Args) > callargs.CountMax:
 		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(bridge.Raw(call).Args), callargs.CountMax)
 	}
-	return bridge.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.SizeLimitMax, engine.SizeAdviceFor(quorate.SizeLimitMax))
+	return core.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.SizeLimitMax, engine.SizeAdviceFor(quorate.SizeLimitMax))
 }
 
 // refuse answers n calls with one error.

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -30,8 +31,8 @@ func (c *Client) SizeLimit(ctx context.Context) (int, error) {
 }
 
 func (cn *conn) checkSize(call *quorate.Call) error {
-	if err := bridge.CheckSize(bridge.Raw(call).ArgsBytes(), cn.cluster.sizeLimit, engine.SizeAdviceFor(cn.cluster.sizeLimit)); err != nil {
-		return bridge.WithCause(err, errOverNodeLimit)
+	if err := core.CheckSize(bridge.Raw(call).ArgsBytes(), cn.cluster.sizeLimit, engine.SizeAdviceFor(cn.cluster.sizeLimit)); err != nil {
+		return core.WithCause(err, errOverNodeLimit)
 	}
 	return nil
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -183,7 +184,7 @@ func TestOwnTypes_ExportAndImport(t *testing.T) {
 		state := inmem.New(leaseService).Data
 		tx := bridge.NewTx(leaseService, state, engine.ApplyContext{})
 		var got string
-		err := errors.Join(bridge.Rows.Import(tx, []byte(line)), bridge.Rows.Export(&tx.View, func(line []byte) error {
+		err := errors.Join(core.ImportRow((*core.Handle)(&tx.View), []byte(line)), core.ExportRows((*core.Handle)(&tx.View), func(line []byte) error {
 			got += string(line)
 			return nil
 		}))

@@ -8,8 +8,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -32,7 +32,7 @@ type rowPage struct {
 func (s *Server) tables(w http.ResponseWriter, _ *http.Request) {
 	sendJSON(w, struct {
 		Tables []string `json:"tables"`
-	}{bridge.Rows.Tables(s.config.Service)})
+	}{core.RowTables((*core.Service)(s.config.Service))})
 }
 
 // rows serves GET /v1/tables/{name}. It is for administrators: a service may show its callers less than its rows.
@@ -69,7 +69,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 			return err
 		}
 		size, fits := 0, true
-		err := bridge.Rows.List(view, r.PathValue("name"), from, func(key, line []byte) bool {
+		err := core.ListRows((*core.Handle)(view), r.PathValue("name"), from, func(key, line []byte) bool {
 			if len(page.Rows) == pageRowsMax || size > pageBytesMax {
 				page.Next = base64.RawURLEncoding.EncodeToString(key)
 				return false

@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/redis/multidb"
 )
@@ -35,7 +36,10 @@ import (
 // events, a temporary error is sent that way even before the first object, so that an EventSource reconnects.
 func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool) {
 	stream := watchStream{w: w, r: r, log: slog.Default()}
-	stream.serve(on, bridge.Filtered(table, show))
+	if show != nil {
+		stream.showKey = func(key any) bool { return show(*key.(*K)) }
+	}
+	stream.serve(on, bridge.TableOf(table))
 }
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
@@ -62,7 +66,7 @@ func (s *Server) addWatch(mux *http.ServeMux, op *quorate.Operation, suffix stri
 	handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		stream := watchStream{w: w, r: r, published: true, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
 		defer stream.memory.Close()
-		stream.serve(s.config.Executor, bridge.TableOf(op))
+		stream.serve(s.config.Executor, (*core.Operation)(op).Watched())
 	}))
 	for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
 		if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path + suffix}}); taken == otherRoutes {
@@ -78,6 +82,8 @@ type watchStream struct {
 	w   http.ResponseWriter
 	r   *http.Request
 	log *slog.Logger
+	// showKey is as in engine.JSONWatch.
+	showKey func(key any) bool
 	// memory is that of the client; nil has no limit.
 	memory    *share.Account
 	published bool // the route belongs to an operation, and not to a handler of the user
@@ -85,8 +91,8 @@ type watchStream struct {
 	begun     bool // the header has been sent
 }
 
-func (s *watchStream) serve(on quorate.Executor, table bridge.Table) {
-	var watch engine.JSONWatch
+func (s *watchStream) serve(on quorate.Executor, table *core.Table) {
+	watch := engine.JSONWatch{ShowKey: s.showKey}
 	r := s.r
 	if err := readWatch(r, &watch, s.published); err != nil {
 		s.fail(err)
@@ -96,7 +102,7 @@ func (s *watchStream) serve(on quorate.Executor, table bridge.Table) {
 	// The server would end the request at its deadline for reading. One of the user's own may have none.
 	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
 	var refused error
-	err := table.WatchJSON(r.Context(), withOrigin{on, acl.OriginOf(r.Context())}, watch, func(changes engine.JSONChanges) bool {
+	err := table.WatchJSON(r.Context(), bridge.Executor(withOrigin{on, acl.OriginOf(r.Context())}), watch, func(changes engine.JSONChanges) bool {
 		text := s.appendChanges(nil, &changes)
 		held := pageCopies * len(text)
 		if !s.memory.Grow(held) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // DeletePrefix deletes the keys with a prefix, in batches as Flush does: while More is true, the caller repeats it with
@@ -48,7 +49,7 @@ func (d DeletePrefix) Apply(tx *quorate.Tx) (PrefixBatch, error) {
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	if user := bridge.UserOf(&tx.View); user != nil && !slices.Contains(user.Operations, "+delete_prefix") {
-		bridge.CheckOperation(&tx.View, "FLUSH", true) // stored rules such as -@dangerous name only that operation
+		(*core.Handle)(&tx.View).CheckOperation("FLUSH", true) // stored rules such as -@dangerous name only that operation
 	}
 	done := deleteBatch(tx, keyRange{prefix: d.Prefix, after: d.After}, d.DryRun)
 	return PrefixBatch{Keys: done.Deleted, Next: done.Next, More: done.More}, nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/text/glob"
 )
 
@@ -70,7 +71,7 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 	bridge.BeginSpan(view)
 	defer bridge.EndSpan(view)
 	if s.Values {
-		bridge.CheckOperation(view, "GET", false)
+		(*core.Handle)(view).CheckOperation("GET", false)
 	}
 	if s.Limit == 0 {
 		s.Limit = scanLimitDefault

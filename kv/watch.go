@@ -5,13 +5,17 @@ import (
 	"iter"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
 
 // watch publishes the keys. A user needs GET too: in the rules of Redis, +watch allows no reading.
-var watch = bridge.WatchAs(tables[0], "WATCH", "Follow the keys and their changes.", watched, "GET")
+var watch = func() quorate.Operation {
+	op := quorate.Watch(tables[0], "WATCH", "Follow the keys and their changes.")
+	(*core.Operation)(&op).ShowAs(func(row any) quorate.Value { return watched(*row.(*record)) }, "GET")
+	return op
+}()
 
 // Watch yields the changes of the keys of database 0 after a revision, as quorate.Table.Watch does. The values
 // are as Get returns them, except that a hash, list, set or sorted set with more than 64 elements or 8 KiB is

@@ -55,9 +55,9 @@ var (
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
 var Service = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries, events, auditSource,
-	bridge.Upkeep(quorate.Trigger(extension.SessionTrigger, expire)),
-	bridge.Upkeep(quorate.Trigger("lease.on_end", expireWithFuncs)),
-	bridge.Upkeep(quorate.Trigger("lease.expire_overdue", expireOverdue)),
+	bridge.UpkeepTrigger(extension.SessionTrigger, expire),
+	bridge.UpkeepTrigger("lease.on_end", expireWithFuncs),
+	bridge.UpkeepTrigger("lease.expire_overdue", expireOverdue),
 	quorate.Write[Open]("LEASE.OPEN", "Open a session and return its id. It expires unless it is renewed within its TTL."),
 	bridge.Upkeep(quorate.Write[Renew]("LEASE.RENEW", "Renew a session and return its TTL.")),
 	bridge.Upkeep(quorate.Write[Close]("LEASE.CLOSE", "End a session, releasing its locks and deleting its entries.")),

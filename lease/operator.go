@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // State says what a claim does.
@@ -121,7 +122,7 @@ func (b Break) Validate() error { return checkSizes(b.Name, "") }
 func (b Break) Apply(tx *quorate.Tx) (broken []Claim, err error) {
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
-	bridge.CheckOperation(&tx.View, "LEASE.RELEASE", true)
+	(*core.Handle)(&tx.View).CheckOperation("LEASE.RELEASE", true)
 	if err := checkLock(&tx.View, b.Name); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Reconcile renews a session like Renew, and compares what the caller has with what the cluster has. It returns the
@@ -32,7 +33,7 @@ func reconcileOperation() quorate.Operation {
 func (r Reconcile) Apply(tx *quorate.Tx) (lost []uint64, err error) {
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
-	bridge.CheckOperation(&tx.View, "LEASE.RENEW", true)
+	(*core.Handle)(&tx.View).CheckOperation("LEASE.RENEW", true)
 	s, err := ownSession(&tx.View, r.Session)
 	if err != nil {
 		return nil, err
@@ -77,7 +78,7 @@ func (r Reconcile) releaseUnlisted(tx *quorate.Tx, holder owner) (tokens []uint6
 		}
 	}
 	for _, key := range unlisted {
-		bridge.CheckOperation(&tx.View, "LEASE.RELEASE", true)
+		(*core.Handle)(&tx.View).CheckOperation("LEASE.RELEASE", true)
 		c, _ := claims.Get(tx, key) // the release of an earlier claim may have granted it
 		releaseOnRequest(tx, holder, key, c)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/lease"
@@ -290,7 +291,7 @@ func TestSession_OutlastsTheRestartOfTheOnlyUpgradedMember(t *testing.T) {
 			refusal := quorate.Errorf(quorate.CodeUnknownOperation, "no such operation")
 			switch {
 			case down.Load():
-				return bridge.WithCause(refusal, engine.ErrMemberUnreached)
+				return core.WithCause(refusal, engine.ErrMemberUnreached)
 			case rolledBack.Load():
 				return refusal
 			}

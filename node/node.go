@@ -27,10 +27,10 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/cluster/peers"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
@@ -140,7 +140,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 		}
 	}
 	config.Log = config.Log.With("node", string(dir.Identity().Node))
-	for _, warning := range bridge.HiddenFields(service) {
+	for _, warning := range core.HiddenFields((*core.Service)(service)) {
 		config.Log.Warn("a field is not stored", "error", warning)
 	}
 	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 var errClosing = quorate.Errorf(quorate.CodeUnavailable, "the node is closing")
@@ -27,5 +27,5 @@ func (n *Node) withStopCause(err error) error {
 	} else {
 		explained.Message += "; " + n.stopped().Error()
 	}
-	return bridge.WithCause(&explained, errors.Join(err, cause))
+	return core.WithCause(&explained, errors.Join(err, cause))
 }

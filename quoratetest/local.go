@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/state/feed"
@@ -215,7 +216,7 @@ func (c *Local) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *q
 
 // contextErr returns the error of a call whose context had ended before.
 func contextErr(ctx context.Context) error {
-	return bridge.WithCause(quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err()), retry.ContextError(ctx))
+	return core.WithCause(quorate.Errorf(quorate.CodeUnavailable, "not tried: %v", ctx.Err()), retry.ContextError(ctx))
 }
 
 // View implements quorate.DB.

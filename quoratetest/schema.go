@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/lease"
 )
@@ -50,7 +51,7 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 		return
 	}
 	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *bridge.Schema(service).WithSource()}
-	problems := slices.Clone(bridge.HiddenFields(service))
+	problems := slices.Clone(core.HiddenFields((*core.Service)(service)))
 	if len(own.Tables) == 0 {
 		problems = append(problems, "it lists no tables, so their types are unknown: list them in quorate.Define")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
@@ -50,7 +51,7 @@ func eachLine(from io.Reader, visit func(table string, line []byte) error) error
 
 // decodeLine decodes an exported line, in which no version means the first.
 func decodeLine(service *quorate.Service, line []byte) (engine.Row, error) {
-	row, err := bridge.Repair.Decode(service, line, 1)
+	row, err := core.DecodeLine((*core.Service)(service), line, 1)
 	if err == nil && row.Stored == nil {
 		err = errors.New("the row is missing")
 	}
@@ -113,7 +114,7 @@ func openRecord(service *quorate.Service, row engine.Row, parts map[string][]byt
 	}
 	record, err := restorers[0].Open(row, parts)
 	if err != nil {
-		return nil, invalid(bridge.Repair.Name(service, row), err)
+		return nil, invalid(core.NameRow((*core.Service)(service), row), err)
 	}
 	return record, nil
 }

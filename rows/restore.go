@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -107,7 +107,7 @@ func readItems(service *quorate.Service, lines io.Reader) (items []item, skipped
 		}
 		switch group, _ := partOf(service, row); {
 		case seen[string(row.Key)]:
-			return fmt.Errorf("%s is given twice", bridge.Repair.Name(service, row))
+			return fmt.Errorf("%s is given twice", core.NameRow((*core.Service)(service), row))
 		case group != 0:
 			parts[string(row.Key)] = row.Stored
 		case isManaged(service, row):
@@ -179,7 +179,7 @@ func (e *Editor) restoreBatch(ctx context.Context, id quorate.CallID, batch []it
 func (e *Editor) storeBatch(tx *quorate.Tx, batch []item, options RestoreOptions) (result batchResult, err error) {
 	var names []string
 	for _, it := range batch {
-		row, verdict := bridge.Repair.Convert(&tx.View, it.Row), it.verdict
+		row, verdict := core.ConvertRow((*core.Handle)(&tx.View), it.Row), it.verdict
 		if verdict == nil {
 			verdict = e.judge(&tx.View, row, it.record, options)
 		}
@@ -187,7 +187,7 @@ func (e *Editor) storeBatch(tx *quorate.Tx, batch []item, options RestoreOptions
 			result.Report.add(*verdict)
 			continue
 		}
-		if err := bridge.Isolate(tx, func() error { return store(tx, row, it.record) }); err != nil {
+		if err := (*core.Handle)(&tx.View).Isolate(func() error { return store(tx, row, it.record) }); err != nil {
 			return result, quorate.Errorf(quorate.CodeOf(err), "%s: %w", e.name(row), err)
 		}
 		result.Report.Restored++
@@ -214,7 +214,7 @@ func (e *Editor) judge(view *quorate.View, row engine.Row, record extension.Reco
 	case options.Overwrite:
 		return nil
 	}
-	switch live := bridge.Repair.Find(view, row); {
+	switch live := core.FindRow((*core.Handle)(view), row); {
 	case live.Stored == nil:
 		return nil
 	case !live.Expiry.IsZero() && (row.Expiry.IsZero() || live.Expiry.Before(row.Expiry)): // a mistaken expiry would still delete it
@@ -231,5 +231,5 @@ func store(tx *quorate.Tx, row engine.Row, record extension.Record) (err error) 
 			return err
 		}
 	}
-	return bridge.Repair.Store(tx, row)
+	return core.StoreRow((*core.Handle)(&tx.View), row)
 }

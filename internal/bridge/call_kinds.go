@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Waits reports whether some calls are one that waits while its operation is blocked. Such a call is always alone.
@@ -55,14 +56,7 @@ const UpkeepBytesMax = 30 << 10
 // A TXN never is upkeep; a call that waits may be. The service finds the operation of a call that has only a name, in
 // upper case, and may be nil otherwise.
 func IsUpkeep(s *quorate.Service, call *quorate.Call) bool {
-	if !hooks.Calls.IsUpkeep(s, call.Name, call) {
-		return false
-	}
-	size := 0
-	for _, arg := range Raw(call).Args {
-		size += len(arg)
-	}
-	return size <= UpkeepBytesMax
+	return (*core.Service)(s).IsUpkeep(call.Name, core.CallOf(call).Op) && Raw(call).ArgsBytes() <= UpkeepBytesMax
 }
 
 // AllUpkeep reports whether there are calls, and each of them is upkeep.
@@ -76,4 +70,6 @@ func AllUpkeep(s *quorate.Service, calls []quorate.Call) bool {
 }
 
 // IsUpkeepName is IsUpkeep for a server that has not read the arguments yet.
-func IsUpkeepName(s *quorate.Service, name string) bool { return hooks.Calls.IsUpkeep(s, name, nil) }
+func IsUpkeepName(s *quorate.Service, name string) bool {
+	return (*core.Service)(s).IsUpkeep(name, nil)
+}

@@ -6,30 +6,62 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// Functions that engine.CallHooks describes.
-var (
-	Raw                = hooks.Calls.Raw
-	NewCall            = hooks.Calls.NewCall
-	FunctionWithResult = hooks.Calls.FunctionWithResult
-	Lookup             = hooks.Calls.Lookup
-	Bind               = hooks.Calls.Bind
-	Check              = hooks.Calls.Check
-	CheckShapes        = hooks.Calls.CheckShapes
-	CheckSize          = hooks.Calls.CheckSize
-	LeaveSizeToNode    = hooks.Calls.LeaveSizeToNode
-	Apply              = hooks.Calls.Apply
-	Read               = hooks.Calls.Read
-	CallInTx           = hooks.Calls.Call
-	ReadStep           = hooks.Calls.ReadStep
-)
+// Raw returns the inner part of a call, to read or change it.
+func Raw(call *quorate.Call) *engine.Raw { return &core.CallOf(call).Raw }
+
+// NewCall returns the call of an operation by its name, with encoded arguments.
+func NewCall(name string, args [][]byte) quorate.Call { return Wire{Name: name, Args: args}.Call() }
+
+// LocalCall returns the call of an operation that can only be executed in this process.
+func LocalCall(op *core.Operation) quorate.Call {
+	call := quorate.Call{Name: op.Name()}
+	core.CallOf(&call).Op = op
+	return call
+}
+
+// FunctionWithResult returns the call of a function that runs in a transaction in this process.
+func FunctionWithResult(s *quorate.Service, fn func(*quorate.Tx) (quorate.Value, error)) quorate.Call {
+	return LocalCall(core.Function((*core.Service)(s), "Update", func(h *core.Handle) (quorate.Value, error) { return fn(h.Tx().(*quorate.Tx)) }))
+}
 
 // Function is FunctionWithResult for a function without a result.
 func Function(s *quorate.Service, fn func(*quorate.Tx) error) quorate.Call {
 	return FunctionWithResult(s, func(tx *quorate.Tx) (quorate.Value, error) { return quorate.Value{}, fn(tx) })
+}
+
+// Lookup finds the operation of a call.
+func Lookup(s *quorate.Service, call *quorate.Call) (*quorate.Operation, bool) {
+	op := (*core.Service)(s).Lookup(&call.Name, core.CallOf(call))
+	return (*quorate.Operation)(op), op != nil
+}
+
+// Bind sets the operation of a call that was received as bytes, so that Call.Args works.
+func Bind(op *quorate.Operation, call *quorate.Call) { core.CallOf(call).Op = (*core.Operation)(op) }
+
+// Check returns the operation of a call, or why the call cannot be executed.
+func Check(s *quorate.Service, call quorate.Call) (*quorate.Operation, error) {
+	op, err := (*core.Service)(s).Check(call.Name, string(call.ID), call.Caller, core.CallOf(&call))
+	return (*quorate.Operation)(op), err
+}
+
+// Apply runs a command, as core.Operation.RunCommand does.
+func Apply(op *quorate.Operation, tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
+	return (*core.Operation)(op).RunCommand((*core.Handle)(&tx.View), args)
+}
+
+// Read is Apply for a query.
+func Read(op *quorate.Operation, view *quorate.View, args [][]byte) (quorate.Value, error) {
+	return (*core.Operation)(op).RunQuery((*core.Handle)(view), args)
+}
+
+// CallInTx runs a call in a transaction. If it fails, only its own writes are undone.
+func CallInTx(tx *quorate.Tx, call quorate.Call) (quorate.Value, error) {
+	return (*core.Handle)(&tx.View).Call(core.CallOf(&call).InTxn(call.Name))
 }
 
 // ShapeConflict is engine.ShapeConflict for a call, with the code of its error.

@@ -3,23 +3,28 @@ package bridge
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 )
 
-// Functions that engine.HandleHooks describes.
-var (
-	OpenTx         = hooks.Handles.OpenTx
-	OpenView       = hooks.Handles.OpenView
-	EndView        = hooks.Handles.EndView
-	ViewOf         = hooks.Handles.ViewOf
-	RunView        = hooks.Handles.RunView
-	BeginSpan      = hooks.Handles.BeginSpan
-	EndSpan        = hooks.Handles.EndSpan
-	Isolate        = hooks.Handles.Isolate
-	CheckOperation = hooks.Handles.CheckOperation
-	ScanState      = hooks.Handles.ScanState
-	Alloc          = hooks.Handles.Alloc
-)
+// OpenTx makes a zero transaction that of a call, as core.Handle.OpenView describes.
+func OpenTx(tx *quorate.Tx, previous *quorate.View, s *quorate.Service, state engine.State, at *engine.ApplyContext) {
+	(*core.Handle)(&tx.View).OpenTx(tx, (*core.Handle)(previous), (*core.Service)(s), state, at)
+}
+
+// OpenView is OpenTx for a view.
+func OpenView(view, previous *quorate.View, s *quorate.Service, state engine.ReadState, at *engine.ApplyContext) {
+	(*core.Handle)(view).OpenView((*core.Handle)(previous), (*core.Service)(s), state, at)
+}
+
+// ViewOf returns the view of a reader.
+func ViewOf(from quorate.Reader) *quorate.View { return (*quorate.View)(core.Hooks.HandleOf(from)) }
+
+// BeginSpan begins a span: see core.Handle.BeginSpan.
+func BeginSpan(view *quorate.View) { (*core.Handle)(view).BeginSpan() }
+
+// EndSpan ends it, and must be deferred.
+func EndSpan(view *quorate.View) { (*core.Handle)(view).EndSpan(recover()) }
 
 // NewTx returns the transaction of a command.
 func NewTx(s *quorate.Service, state engine.State, at engine.ApplyContext) *quorate.Tx {
@@ -52,36 +57,29 @@ func ResetView(view *quorate.View, s *quorate.Service, state engine.ReadState, a
 
 // RunTx runs a function in a transaction, and returns why that cannot be committed, or nil.
 func RunTx(tx *quorate.Tx, fn func(*quorate.Tx) error) error {
-	return RunView(&tx.View, func() error {
-		CheckOperation(&tx.View, string(acl.Write), true)
+	h := (*core.Handle)(&tx.View)
+	return core.RunView(h, func() error {
+		h.CheckOperation(string(acl.Write), true)
 		return fn(tx)
 	})
 }
 
 // ServiceOf returns the service of a view, which may be nil.
 func ServiceOf(view *quorate.View) *quorate.Service {
-	s, _, _ := hooks.Handles.Inside(view)
-	return s
+	return (*quorate.Service)((*core.Handle)(view).Service())
 }
 
 // ReadStateOf returns the state below a view.
-func ReadStateOf(view *quorate.View) engine.ReadState {
-	_, state, _ := hooks.Handles.Inside(view)
-	return state
-}
+func ReadStateOf(view *quorate.View) engine.ReadState { return (*core.Handle)(view).State() }
 
 // StateOf returns the state below a transaction, and its context.
 func StateOf(tx *quorate.Tx) (engine.State, engine.ApplyContext) {
-	_, read, at := hooks.Handles.Inside(&tx.View)
-	state, _ := read.(engine.State) // nil in a zero Tx
-	return state, *at
+	state, _ := ReadStateOf(&tx.View).(engine.State) // nil in a zero Tx
+	return state, *Context(&tx.View)
 }
 
 // Context returns the context of a view, to read or change it.
-func Context(view *quorate.View) *engine.ApplyContext {
-	_, _, at := hooks.Handles.Inside(view)
-	return at
-}
+func Context(view *quorate.View) *engine.ApplyContext { return (*core.Handle)(view).At() }
 
 // UserOf returns the user whose rights a view has, nil if it has all.
 func UserOf(view *quorate.View) *acl.User { return Context(view).User }

@@ -2,31 +2,57 @@ package bridge
 
 import (
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// Functions that engine.ServiceHooks describes.
-var (
-	Describe     = hooks.Services.Describe
-	Info         = hooks.Services.Info
-	HiddenFields = hooks.Services.HiddenFields
-	Watches      = hooks.Services.Watches
-	Triggers     = hooks.Services.Triggers
-	RestoreCalls = hooks.Services.RestoreCalls
-	HasTable     = hooks.Services.HasTable
-	TableOf      = hooks.Services.TableOf
-	ListedTable  = hooks.Services.ListedTable
-	Extend       = hooks.Services.Extend
-	Upkeep       = hooks.Services.Upkeep
-)
+// Describe returns the description of a service. For a nil service, it is empty.
+func Describe(s *quorate.Service) *engine.ServiceInfo { return (*core.Service)(s).Info() }
+
+// Info returns the description of an operation. It may be changed until the operation is listed in a service.
+func Info(op *quorate.Operation) *engine.OperationInfo { return (*core.Operation)(op).Info() }
+
+// Watches returns the operations of a service that publish tables.
+func Watches(s *quorate.Service) (watches []quorate.Operation) {
+	for _, op := range (*core.Service)(s).Watches() {
+		watches = append(watches, quorate.Operation(op))
+	}
+	return watches
+}
+
+// Triggers returns a call for each trigger of a service.
+func Triggers(s *quorate.Service) (calls []quorate.Call) {
+	for _, op := range (*core.Service)(s).Triggers() {
+		calls = append(calls, LocalCall(op))
+	}
+	return calls
+}
+
+// Extend returns a part that adds a value to ServiceInfo.Extensions.
+func Extend(e engine.Extension) quorate.Part {
+	return (*quorate.Service)(core.Carrying(e.Name, core.Extend(e)))
+}
+
+// Upkeep returns an operation that is marked as upkeep: see core.Operation.MarkUpkeep.
+func Upkeep(op quorate.Operation) quorate.Operation {
+	(*core.Operation)(&op).MarkUpkeep()
+	return op
+}
+
+// UpkeepTrigger is quorate.Trigger for upkeep.
+func UpkeepTrigger(name string, fn func(*quorate.Tx) error) quorate.Part {
+	run := func(h *core.Handle) (quorate.Value, error) { return quorate.Value{}, fn(h.Tx().(*quorate.Tx)) }
+	return (*quorate.Service)(core.Carrying(name, &core.Trigger{Name: name, Run: run, Upkeep: true}))
+}
 
 // Schema returns the shapes that a service declares.
 func Schema(s *quorate.Service) *shape.Schema {
 	if s == nil {
 		return new(shape.Schema)
 	}
-	return hooks.Services.Schema(s)
+	return core.SchemaOf((*core.Service)(s))
 }
 
 // Shapes returns the shapes of the calls of a service, which may be nil.

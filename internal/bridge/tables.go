@@ -3,38 +3,20 @@ package bridge
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
-// Table is a quorate.Table without the types of its keys and rows.
-type Table = engine.Table[quorate.Tx, quorate.Reader, quorate.Executor]
-
-// fullTable has the other methods of a Table.
-type fullTable interface {
-	SetIndirect(owned func(*quorate.View, acl.Ranges) []string)
-	ShowAs(watch *quorate.Operation, show func(row any) quorate.Value, needs string)
-	Filtered(show func(key any) bool) Table
+// TableOf returns a table without the types of its keys and rows; nil for the zero Table.
+func TableOf[K, V any](table quorate.Table[K, V]) *core.Table {
+	watch := core.Operation(quorate.Watch(table, "", "")) // only an operation tells its table
+	return watch.Watched()
 }
 
-// Indirect marks a table whose rows need no rights, because its operations check a key or a channel before
-// they use them. owned returns prefixes of the state keys whose rows count as a part of the keys in some ranges.
+// Executor returns an Executor for the watches of a core.Table.
+func Executor(on quorate.Executor) core.Executor { return core.Hooks.ExecutorOf(on) }
+
+// Indirect returns a table whose rows need no rights: see core.Table.SetIndirect.
 func Indirect[K, V any](table quorate.Table[K, V], owned func(*quorate.View, acl.Ranges) []string) quorate.Table[K, V] {
-	TableOf(table).(fullTable).SetIndirect(owned)
+	TableOf(table).SetIndirect(func(h *core.Handle, keys acl.Ranges) []string { return owned((*quorate.View)(h), keys) })
 	return table
-}
-
-// WatchAs is quorate.Watch for a table whose rows are shown in JSON as the results of a function, and only to users who may also
-// call another operation.
-func WatchAs[K, V any](table quorate.Table[K, V], name, doc string, show func(V) quorate.Value, needs string) quorate.Operation {
-	watch := quorate.Watch(table, name, doc)
-	TableOf(table).(fullTable).ShowAs(&watch, func(row any) quorate.Value { return show(*row.(*V)) }, needs)
-	return watch
-}
-
-// Filtered returns a table whose WatchJSON yields only the keys that show accepts; all if show is nil.
-func Filtered[K, V any](table quorate.Table[K, V], show func(K) bool) Table {
-	if show == nil {
-		return TableOf(table)
-	}
-	return TableOf(table).(fullTable).Filtered(func(key any) bool { return show(*key.(*K)) })
 }

@@ -1,7 +1,5 @@
-// Package engine defines what package quorate shares with the packages that run services: the state
+// Package engine defines what package core shares with the packages that run services: the state
 // below a transaction, the context of a command, and the inner part of a call.
-//
-// Package quorate imports engine, so engine cannot import quorate: see Hooks.
 package engine
 
 import (

@@ -31,10 +31,3 @@ type ReplayState interface {
 	// Failed is called with each error of a table, even if the call handles it.
 	Failed(error)
 }
-
-// LegacyHooks are the functions of package legacy with the same names.
-type LegacyHooks[Service, Call any] struct {
-	Calls       func(*Service, []Call) []Call
-	WithOutcome func(error) error
-	Replayed    func(s *Service, call Call, index, seed uint64) (Call, error)
-}

@@ -1,9 +1,6 @@
 package engine
 
 import (
-	"context"
-	"iter"
-
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -43,21 +40,6 @@ type OperationInfo struct {
 	Yields bool
 	// WatchedTable is the name of the table that it publishes, or "".
 	WatchedTable string
-}
-
-// Table is a quorate.Table without the types of its keys and rows.
-type Table[Tx, Reader, Executor any] interface {
-	// GetEncoded and ReplaceEncoded are Get and Replace with the key and the row as package codec encodes them. The table
-	// must have no earlier version or name, and a row must never be modified.
-	GetEncoded(from Reader, key []byte) (row []byte, found bool)
-	ReplaceEncoded(tx *Tx, key, row []byte)
-	// WatchEncoded yields the changes after a revision, from the first key of the table up to a key of the state.
-	WatchEncoded(ctx context.Context, on Executor, after uint64, end []byte) iter.Seq2[Page, error]
-	// WatchJSON calls yield with the changes of the table until that returns false. The first call comes immediately.
-	// It returns the first error that quorate.Table.Watch would yield.
-	WatchJSON(ctx context.Context, on Executor, watch JSONWatch, yield func(JSONChanges) bool) error
-	// SetDatabase makes it the table of a database other than 0.
-	SetDatabase(of Databases, number int)
 }
 
 // Extension is a value that a package adds to a service.

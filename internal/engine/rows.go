@@ -11,17 +11,17 @@ type Row struct {
 	// Key begins with the table, and Stored with the version. Stored is nil for no row.
 	Key, Stored []byte
 	Expiry      time.Time
-	// Indirect is true in a table of bridge.Indirect, and Record for a key of package kv.
+	// Indirect is true in a table of core.Table.SetIndirect, and Record for a key of package kv.
 	Indirect, Record bool
 }
 
-// ErrExpired is the result of RowHooks.Import for a valid row whose expiry has passed. The row is not stored.
+// ErrExpired is the result of core.ImportRow for a valid row whose expiry has passed. The row is not stored.
 var ErrExpired = errors.New("the row has expired")
 
-// ErrNoRow is the result of RowHooks.Import for a valid line that adds no row: a link, or a row that the service drops.
+// ErrNoRow is the result of core.ImportRow for a valid line that adds no row: a link, or a row that the service drops.
 var ErrNoRow = errors.New("the line adds no row")
 
-// Rehearsal collects what RowHooks.Rehearse finds. It must not keep the slices.
+// Rehearsal collects what core.Rehearse finds. It must not keep the slices.
 type Rehearsal interface {
 	// Enter is called with the key of a row before any function gets that row.
 	Enter(rowKey []byte)

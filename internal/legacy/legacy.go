@@ -4,9 +4,14 @@
 // Within internal, only such files may import this package.
 package legacy
 
+//lint:file-ignore SA1019 this package serves the deprecated names
+
 import (
+	"slices"
+
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -30,7 +35,7 @@ const RawPrefix = engine.RawPrefix
 // the same bytes. A zero argument for a field with a default keeps its old meaning only with Replayed.
 func Args(op *quorate.Operation, list [][]byte) ([][]byte, error) {
 	converted, err := args.FromLegacy(bridge.Signature(op).Codec, list)
-	return converted, bridge.ArgsError(err)
+	return converted, core.ArgsError(err)
 }
 
 // Replayed returns a call, whose arguments are in today's form, that runs as it did in the log entry
@@ -43,23 +48,50 @@ func Args(op *quorate.Operation, list [][]byte) ([][]byte, error) {
 // The call counts as checked, as each call in a log was. It keeps all this only within the process:
 // pass it to Machine.Execute of the same service. The error is for an unknown operation.
 func Replayed(s *quorate.Service, call quorate.Call, index, seed uint64) (quorate.Call, error) {
-	return bridge.Legacy.Replayed(s, call, index, seed)
+	op, ok := bridge.Lookup(s, &call)
+	if !ok {
+		return quorate.Call{}, (*core.Service)(s).Unknown(call.Name)
+	}
+	inner := core.CallOf(&call)
+	inner.Op, inner.Raw.Checked = (*core.Operation)(op).Replayed(index, seed), true
+	return call, nil
 }
 
 // Calls returns calls in which those from quorate.NewCall have the names of their operations, and deprecated fields have moved
 // to their successors. It does not modify its argument. Each public Executor applies Calls and Replies.
 func Calls(s *quorate.Service, calls []quorate.Call) []quorate.Call {
-	return bridge.Legacy.Calls(s, calls)
+	cloned := false
+	for i := range calls {
+		if c := &calls[i]; c.Read == 0 && c.Settled == 0 && !core.CallOf(c).IsUnresolved() {
+			continue
+		}
+		if !cloned {
+			calls, cloned = slices.Clone(calls), true
+		}
+		c := &calls[i]
+		(*core.Service)(s).ResolveLegacy(&c.Name, core.CallOf(c))
+		c.StaleMax, c.Read = max(c.StaleMax, c.Read), 0
+		bridge.Raw(c).AckedBelow, c.Settled = max(bridge.Raw(c).AckedBelow, c.Settled), 0
+	}
+	return calls
 }
 
-// WithOutcome returns an error in which the deprecated field Outcome agrees with OutcomeUnknown.
-func WithOutcome(err error) error { return bridge.Legacy.WithOutcome(err) }
+// WithOutcome returns an error in which the deprecated field Outcome agrees with OutcomeUnknown. It returns a copy,
+// because errors are shared.
+func WithOutcome(err error) error {
+	e, ok := err.(*quorate.Error)
+	if !ok || e == nil || !e.OutcomeUnknown || e.Outcome == quorate.Unknown {
+		return err
+	}
+	filled, _ := core.Hooks.ErrorOf(e)
+	filled.Outcome, filled.Original = uint8(quorate.Unknown), e
+	return filled.Err()
+}
 
 // Replies sets the deprecated fields of replies and of their errors, and returns the replies.
 func Replies(replies []quorate.Reply) []quorate.Reply {
 	for i := range replies {
 		r := &replies[i]
-		//lint:ignore SA1019 this is the one place that sets it
 		r.Index = r.Revision
 		if r.Err != nil {
 			r.Err = WithOutcome(r.Err)

@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -65,5 +66,5 @@ func checkRight(view *quorate.View, command []byte, writes bool) {
 	if operations := operationsOf[name]; operations != nil {
 		name = operations[0]
 	}
-	bridge.CheckOperation(view, name, writes)
+	(*core.Handle)(view).CheckOperation(name, writes)
 }

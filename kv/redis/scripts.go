@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/lua"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
@@ -174,7 +175,7 @@ func eval(readOnly bool) func(args [][]byte) (quorate.Call, error) {
 			e.ReadOnly = &readOnly
 		}
 		call, err := Service.Call(e)
-		err = bridge.LeaveSizeToNode(Service, &call, err)
+		err = (*core.Service)(Service).LeaveSizeToNode(core.CallOf(&call), err)
 		return call, err
 	}
 }

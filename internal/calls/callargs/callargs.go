@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
@@ -38,14 +39,14 @@ const _ = uint(JSONBytesMax - (quorate.ArgsBytesMax+2)/3*4*len(`\u0041`) - 512<<
 // FromJSON returns the arguments in a JSON object whose fields are those of the operation.
 func FromJSON(op *quorate.Operation, body []byte) ([][]byte, error) {
 	list, err := bridge.Signature(op).FromJSON(op.Name(), body)
-	return list, bridge.ArgsError(err)
+	return list, core.ArgsError(err)
 }
 
 // FromText returns the arguments that a person typed, by position; nil is one that was left
 // out.
 func FromText(op *quorate.Operation, text [][]byte) ([][]byte, error) {
 	list, err := bridge.Signature(op).FromText(op.Name(), text)
-	return list, bridge.ArgsError(err)
+	return list, core.ArgsError(err)
 }
 
 // Read sets the fields of a command or query, to which operation points, from a JSON object.
@@ -58,7 +59,7 @@ func Read(operation any, body []byte) error {
 	if err != nil {
 		return quorate.Errorf(quorate.CodeInternal, "%v", err)
 	}
-	return bridge.ArgsError(codec.ReadJSON(v.Elem(), body))
+	return core.ArgsError(codec.ReadJSON(v.Elem(), body))
 }
 
 // InTxn returns a call as a part of a transaction.

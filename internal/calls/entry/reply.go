@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/values"
 )
 
@@ -158,8 +158,9 @@ func (r *reader) reply() quorate.Reply {
 		reply.Value = r.value(depthMax)
 	case replyError:
 		if e := r.error(); !r.dryRun {
-			reply.Err = &e
-			e.Message, *bridge.Wraps(&e) = splitWraps(e.Message)
+			fields, _ := core.Hooks.ErrorOf(&e)
+			fields.Message, fields.Wraps = splitWraps(e.Message)
+			reply.Err = fields.Err()
 		}
 	default:
 		r.fail(fmt.Errorf("reply of kind %d: %w", kind, ErrNewer))
@@ -174,7 +175,8 @@ func appendError(dst []byte, err error) []byte {
 		e = &quorate.Error{Code: quorate.CodeInternal, Message: err.Error(), OutcomeUnknown: true}
 	}
 	dst = appendText(dst, string(e.Code))
-	dst = appendText(dst, joinWraps(e.Message, *bridge.Wraps(e)))
+	fields, _ := core.Hooks.ErrorOf(e)
+	dst = appendText(dst, joinWraps(e.Message, fields.Wraps))
 	outcome := byte(notApplied)
 	if quorate.OutcomeUnknown(e) {
 		outcome = outcomeUnknown

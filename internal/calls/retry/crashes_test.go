@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 )
 
 type userCommand struct{}
@@ -24,7 +24,7 @@ func TestCrashes_EndTheRetries(t *testing.T) {
 			newest = loss
 			probe := func() (down, answers bool) { return loss == newest, restarted && loss != newest }
 			lost := &retry.Unanswered{Node: fmt.Sprint("n", loss%3), Sent: time.Now(), Broken: true, Probe: probe}
-			replies := []quorate.Reply{{Err: bridge.WithCause(retry.Unknown("no answer"), lost)}}
+			replies := []quorate.Reply{{Err: core.WithCause(retry.Unknown("no answer"), lost)}}
 			crashes.Note(service, []quorate.Call{{Name: "RUN"}}, replies)
 			err := replies[0].Err
 			if (quorate.CodeOf(err) == quorate.CodePanicked) != (loss == last) || !quorate.OutcomeUnknown(err) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // A client sends a call that it has refused itself as a lookup, which a node answers from its cached replies
@@ -65,5 +66,5 @@ func Uncertain(refusal error) error {
 func Unverified(refusal, why error) error {
 	e := quorate.Errorf(quorate.CodeUnavailable, unknown+"its id could not be looked up (%s), and the call is now refused: %w", Reason(why), refusal)
 	e.OutcomeUnknown = true
-	return bridge.WithCause(e, why)
+	return core.WithCause(e, why)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -27,7 +28,7 @@ func ContextError(ctx context.Context) error {
 func Interrupted(ctx context.Context, replies []quorate.Reply) []quorate.Reply {
 	for i := range replies {
 		if r := &replies[i]; isTransient(r) {
-			r.Err = bridge.WithCause(r.Err, ContextError(ctx))
+			r.Err = core.WithCause(r.Err, ContextError(ctx))
 		}
 	}
 	return replies

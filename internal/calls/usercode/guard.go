@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -81,7 +82,7 @@ func Panicked(operation string, p any) error {
 		p = "runtime.Goexit"
 		err = quorate.Errorf(quorate.CodePanicked, "operation %s exited its goroutine", operation)
 	}
-	return bridge.WithCause(err, fmt.Errorf("%v\n%s", p, debug.Stack()))
+	return core.WithCause(err, fmt.Errorf("%v\n%s", p, debug.Stack()))
 }
 
 // LateUse logs and counts that the current goroutine uses the handle of a call that has ended.

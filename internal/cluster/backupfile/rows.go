@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
@@ -33,7 +34,7 @@ func ExportRows(dir *datadir.Dir, data *localdata.Data, backup io.Reader, w io.W
 		if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
 			return err
 		}
-		return bridge.Rows.Export(view, func(line []byte) error {
+		return core.ExportRows((*core.Handle)(view), func(line []byte) error {
 			_, err := out.Write(line)
 			return err
 		})
@@ -127,7 +128,7 @@ func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err erro
 			if line == nil || err != nil {
 				return false, err
 			}
-			switch err := bridge.Rows.Import(tx, line); {
+			switch err := core.ImportRow((*core.Handle)(&tx.View), line); {
 			case err == nil:
 				loaded.count++
 			case errors.Is(err, engine.ErrExpired):

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/values"
 )
@@ -37,7 +37,7 @@ func (l *Large) Clean(tx *quorate.Tx) {
 
 // clean deletes rows of a collection, its owner first, and reports whether none is left.
 func clean(tx *quorate.Tx, number uint64, left *budget) (done bool) {
-	for key, row := range bridge.ScanState(&tx.View, stateKey(number, 0), stateKey(number+1, 0)) {
+	for key, row := range core.ScanState((*core.Handle)(&tx.View), stateKey(number, 0), stateKey(number+1, 0)) {
 		if left.spent() {
 			return false
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/types/codec"
@@ -133,7 +134,7 @@ func (r *restored) Equals(view *quorate.View, stored []byte) bool {
 		return false
 	}
 	for node, row := range r.nodes {
-		if live, _ := encodedRows.GetEncoded(view, stateKey(number, node)[len(tablePrefix):]); !bytes.Equal(live, row) {
+		if live, _ := encodedRows.GetEncoded((*core.Handle)(view), stateKey(number, node)[len(tablePrefix):]); !bytes.Equal(live, row) {
 			return false
 		}
 	}
@@ -151,7 +152,7 @@ func (r *restored) Steps() (steps []func(*quorate.Tx) error) {
 		rest = rest[count:]
 		steps = append(steps, func(tx *quorate.Tx) error {
 			for _, node := range nodes {
-				encodedRows.ReplaceEncoded(tx, stateKey(r.number, node)[len(tablePrefix):], r.nodes[node])
+				encodedRows.ReplaceEncoded((*core.Handle)(&tx.View), stateKey(r.number, node)[len(tablePrefix):], r.nodes[node])
 			}
 			return r.checkLevel(tx)
 		})

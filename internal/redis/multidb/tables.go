@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -34,8 +35,8 @@ func NewTable[K, V any](database int) quorate.Table[K, V] {
 }
 
 // WatchAll yields the changes of all databases after a revision, given the table of database 0.
-func WatchAll(ctx context.Context, first bridge.Table, on quorate.Executor, after uint64) iter.Seq2[engine.Page, error] {
-	return first.WatchEncoded(ctx, on, after, []byte(afterDatabases))
+func WatchAll(ctx context.Context, first *core.Table, on quorate.Executor, after uint64) iter.Seq2[engine.Page, error] {
+	return first.WatchEncoded(ctx, bridge.Executor(on), after, []byte(afterDatabases))
 }
 
 func (databases) Tables() []string { return tableNames }

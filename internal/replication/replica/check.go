@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 )
 
@@ -63,5 +64,5 @@ func (r *Replica) checkSizeAtLevel(call *quorate.Call) error {
 	if _, err := r.running(); err != nil {
 		return nil
 	}
-	return bridge.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.ArgsBytesMax, engine.LevelAdvice)
+	return core.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.ArgsBytesMax, engine.LevelAdvice)
 }

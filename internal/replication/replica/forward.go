@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -120,7 +121,7 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 	if err != nil {
 		failure := r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err)
 		if lost, ok := err.(lostRequest); ok {
-			failure = bridge.WithCause(failure, lost.leader)
+			failure = core.WithCause(failure, lost.leader)
 		}
 		return refuse(len(calls), failure)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -97,7 +98,7 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 			return nil
 		}
 		if err != nil && !r.pause(ctx, changed, retryPauses.After(attempts)) {
-			return bridge.WithCause(asUnavailable(err), retry.ContextError(ctx))
+			return core.WithCause(asUnavailable(err), retry.ContextError(ctx))
 		}
 	}
 	return quorate.Errorf(quorate.CodeUnavailable, "this node does not lead in term %d", term)

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -62,7 +63,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 			return withLegacyOutcome(retry.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
 		}
 		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
-			return bridge.WithCause(u.reply.Err, retry.ContextError(ctx))
+			return core.WithCause(u.reply.Err, retry.ContextError(ctx))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -90,7 +91,7 @@ func (u *update) recall() bool {
 func (u *update) commitAnswer(ctx context.Context, transaction []byte, failed error) quorate.Reply {
 	answer := quorate.Reply{Value: u.result}
 	if failed != nil {
-		answer = quorate.Reply{Err: bridge.ReplicableError(failed)}
+		answer = quorate.Reply{Err: core.ReplicableError(failed)}
 	}
 	if failed != nil && (!u.began || quorate.CodeOf(failed) == quorate.CodeTooSlow) {
 		return answer // this node has refused the function, which may succeed later

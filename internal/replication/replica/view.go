@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
@@ -35,7 +36,7 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 	waiting, cancel := r.withDeadline(ctx)
 	defer cancel()
 	if err := r.awaitFresh(waiting, call.StaleMax); err != nil {
-		return bridge.WithCause(err, retry.ContextError(waiting))
+		return core.WithCause(err, retry.ContextError(waiting))
 	}
 	actor.Caller, actor.Revision = call.Caller, bridge.Raw(&call).Revision
 	return r.data.Machine.RunView(r.data.Clock.Reading().Time, actor, viewMax, fn)

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/args"
@@ -146,7 +147,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 
 // copyToBatch copies data into memory that the batch may keep.
 func (r *runner) copyToBatch(data []byte) []byte {
-	return append(bridge.Alloc(&r.memory, len(data)), data...)
+	return append((*core.Handle)(&r.memory).Alloc(len(data)), data...)
 }
 
 // bufBytesMax is the size up to which scratch.buf is reused.

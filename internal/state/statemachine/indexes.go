@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
@@ -43,7 +44,7 @@ func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
 	return bridge.Function(service, func(tx *quorate.Tx) error {
 		state, _ := bridge.StateOf(tx)
 		s.Task, s.More = index.Step(state, id, func(rowKey, row []byte) {
-			if rows := bridge.Rows.FillIndex(tx, id.Name, rowKey, row); rows != "" {
+			if rows := core.FillIndex((*core.Handle)(&tx.View), id.Name, rowKey, row); rows != "" {
 				s.Duplicates = append(s.Duplicates, rows)
 			}
 		})

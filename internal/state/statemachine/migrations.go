@@ -3,6 +3,7 @@ package statemachine
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -63,7 +64,7 @@ func (s *MigrationStep) Call(service *quorate.Service, table string) quorate.Cal
 	return bridge.Function(service, func(tx *quorate.Tx) (err error) {
 		state, _ := bridge.StateOf(tx)
 		s.Done, s.Finished, err = schema.Step(state, table, func(rowKey, row []byte) int {
-			written, rows := bridge.Rows.Migrate(tx, table, rowKey, row)
+			written, rows := core.MigrateRow((*core.Handle)(&tx.View), table, rowKey, row)
 			if rows != "" {
 				s.Duplicates = append(s.Duplicates, rows)
 			}

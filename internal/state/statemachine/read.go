@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -200,8 +201,8 @@ func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*q
 	at.Log, at.TimeMax, at.Began = m.log, state.timeout, time.Now()
 	view := bridge.NewView(m.service, state, at)
 	err := m.runFunction(state, at.CallInfo(), view, fn, func() error {
-		return bridge.RunView(view, func() error {
-			bridge.CheckOperation(view, string(acl.Read), false)
+		return core.RunView((*core.Handle)(view), func() error {
+			(*core.Handle)(view).CheckOperation(string(acl.Read), false)
 			return fn(view)
 		})
 	})
@@ -218,7 +219,7 @@ func (m *Machine) runFunction(state *limitedView, call engine.CallInfo, handle *
 	state.run = &inline.Run
 	var returned, failed error
 	tooSlow := m.guard.RunInline(inline, func() {
-		defer func() { failed = bridge.EndView(handle) }()
+		defer func() { failed = (*core.Handle)(handle).End() }()
 		returned = work()
 	})
 	m.guard.Failed(call, failed)

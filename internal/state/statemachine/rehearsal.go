@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -128,7 +129,8 @@ func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after f
 // execute runs a step under the limits of a query.
 func (r *Rehearsal) execute(step *rehearsalStep) error {
 	r.last = step
-	err := r.machine.Read([]quorate.Call{bridge.Rows.RehearsalStep(r.machine.service, step.run)}, 0)[0].Err
+	call := bridge.LocalCall(core.RehearsalStep((*core.Service)(r.machine.service), step.run))
+	err := r.machine.Read([]quorate.Call{call}, 0)[0].Err
 	if err == nil {
 		return nil
 	}
@@ -185,7 +187,7 @@ func (r *Rehearsal) nameCollision(ctx context.Context, digest *storage.KeyDigest
 }
 
 func (r *Rehearsal) describe(key []byte) string {
-	return bridge.Rows.DescribeKey(r.machine.service, key)
+	return core.DescribeKey((*core.Service)(r.machine.service), key)
 }
 
 // fail adds a row to the failure. Its reason is the first line of an error, and always names the stored row: in a chain

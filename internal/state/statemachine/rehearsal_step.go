@@ -8,8 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -52,14 +51,14 @@ type rehearsalStep struct {
 // claim is a key in a table or unique index, and the row that would get it.
 type claim struct{ key, row []byte }
 
-func (s *rehearsalStep) run(view *quorate.View) {
+func (s *rehearsalStep) run(view *core.Handle) {
 	s.running.Store(true)
 	defer s.running.Store(false)
 	began := time.Now()
 	s.keys, s.next = 0, nil // a query is repeated if a snapshot replaces its state
-	for key, value := range s.source(bridge.ReadStateOf(view)) {
+	for key, value := range s.source(view.State()) {
 		if value != nil {
-			s.err = bridge.Rows.Rehearse(view, key, value, s)
+			s.err = core.Rehearse(view, key, value, s)
 		}
 		s.keys++
 		if s.err != nil || s.keys == rehearsalKeysMax || time.Since(began) >= rehearsalTimeMax {

@@ -7,6 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
@@ -26,8 +27,8 @@ func (m *Machine) Renumber(index, revision uint64) error {
 // RunRestoreFuncs runs the functions of quorate.OnRestore on a state that has no raft group yet. Their revisions and indexes
 // follow the first ones of the new history. It returns the last of these.
 func (m *Machine) RunRestoreFuncs(first uint64) (last uint64, err error) {
-	calls := bridge.RestoreCalls(m.service)
-	if len(calls) == 0 {
+	funcs := (*core.Service)(m.service).RestoreFuncs()
+	if len(funcs) == 0 {
 		return first, nil
 	}
 	if err := m.Renumber(first, first); err != nil {
@@ -36,7 +37,8 @@ func (m *Machine) RunRestoreFuncs(first uint64) (last uint64, err error) {
 	m.RecordShapes() // or a table would not know that it awaits a migration
 	meta := m.Meta()
 	stamp := logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}
-	for _, call := range calls {
+	for _, op := range funcs {
+		call := bridge.LocalCall(op)
 		if err := m.ApplyAlone(stamp, call); err != nil && index.Awaited(err) {
 			return 0, fmt.Errorf("%s: %w; only a running cluster can finish that: use the release that wrote the data, and upgrade afterwards", call.Name, err)
 		} else if err != nil {

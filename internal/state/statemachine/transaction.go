@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -243,7 +244,7 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 		return quorate.Errorf(CodeConflict, "data read by the transaction has changed")
 	}
 	// Keys that expire keep their full TTL.
-	return bridge.Rows.ReplayIndexed(tx, func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
+	return core.ReplayIndexed((*core.Handle)(&tx.View), func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
 }
 
 // replay makes the writes of a transaction to the keys that are admitted. Those to the expiry queue follow from

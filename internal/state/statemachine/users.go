@@ -4,6 +4,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -40,7 +41,8 @@ func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) 
 	if err := m.watchRefusal(bridge.Info(op).WatchedTable); err != nil {
 		return engine.Step{}, nil, err
 	}
-	step, keys, err := bridge.ReadStep(op, bridge.NewView(m.service, nil, at), bridge.Raw(call).Args)
+	view := bridge.NewView(m.service, nil, at)
+	step, keys, err := (*core.Operation)(op).ReadStep((*core.Handle)(view), bridge.Raw(call).Args)
 	if err == nil {
 		err = m.checkWatcher(call, bridge.Info(op).WatchedTable, &step)
 	}

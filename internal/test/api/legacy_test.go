@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -184,7 +185,7 @@ func TestRawKeys_LimitsAndRights(t *testing.T) {
 	} {
 		code := func(fn func(*quorate.Tx)) quorate.Code {
 			tx := bridge.NewTx(firstRelease, make(inmem.State), engine.ApplyContext{User: c.user})
-			return quorate.CodeOf(bridge.RunView(&tx.View, func() error { fn(tx); return nil }))
+			return quorate.CodeOf(core.RunView((*core.Handle)(&tx.View), func() error { fn(tx); return nil }))
 		}
 		key := make([]byte, c.keyBytes)
 		got := []quorate.Code{
@@ -301,7 +302,7 @@ func TestDefine_WithoutTables_UsesAny(t *testing.T) {
 		t.Errorf("%v, state %v", err, on.Data)
 	}
 	view := bridge.NewView(firstRelease, on.Data, engine.ApplyContext{})
-	if size := bridge.Rows.StoredBytes(view, acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
+	if size := (*core.Handle)(view).StoredBytes(acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
 		t.Error("its rows do not count toward the limit of a user")
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
@@ -272,7 +273,7 @@ func TestView_Alloc(t *testing.T) {
 			bridge.ResetView(&view, nil, inmem.State{}, engine.ApplyContext{})
 		}
 		size := sizes[i%len(sizes)]
-		slice := bridge.Alloc(&view, size)
+		slice := (*core.Handle)(&view).Alloc(size)
 		if len(slice) != 0 || cap(slice) != size {
 			t.Fatalf("a slice for %d bytes has length %d and capacity %d", size, len(slice), cap(slice))
 		}

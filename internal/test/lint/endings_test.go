@@ -16,7 +16,7 @@ func (f file) selected(expr *ast.SelectorExpr) (imported, name string) {
 	return f.imports[qualifier.Name], expr.Sel.Name
 }
 
-// onlySetsHooks reports whether each statement assigns to a variable of internal/engine or internal/sys/platform.
+// onlySetsHooks reports whether each statement assigns to a variable of internal/core or internal/sys/platform.
 func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 	for _, statement := range body.List {
 		assignment, ok := statement.(*ast.AssignStmt)
@@ -27,8 +27,11 @@ func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 		if !ok {
 			return false
 		}
+		if hooks, ok := target.X.(*ast.SelectorExpr); ok { // the target is a field of that variable
+			target = hooks
+		}
 		imported, _ := f.selected(target)
-		if imported != module+"/internal/engine" && imported != module+"/internal/sys/platform" {
+		if imported != module+"/internal/core" && imported != module+"/internal/sys/platform" {
 			return false
 		}
 	}
@@ -50,7 +53,7 @@ func checkEndings(files []file) (broken []string) {
 			switch n := node.(type) {
 			case *ast.FuncDecl:
 				if n.Recv == nil && n.Name.Name == "init" && !f.onlySetsHooks(n.Body) {
-					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/engine and internal/sys/platform")
+					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/core and internal/sys/platform")
 				}
 			case *ast.SelectorExpr:
 				imported, name := f.selected(n)

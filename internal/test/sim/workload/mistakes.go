@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/sim/plan"
@@ -64,7 +65,7 @@ func (q badQuery) Read(view *quorate.View) (bool, error) {
 		go maps.Collect(rows)
 		return false, errRefused
 	case mistakeBlockInScan:
-		next, stop := iter.Pull2(bridge.ScanState(view, nil, nil))
+		next, stop := iter.Pull2(core.ScanState((*core.Handle)(view), nil, nil))
 		defer stop()
 		next()
 	}
