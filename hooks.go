@@ -23,9 +23,9 @@ func init() {
 	}
 	core.Hooks.NewTx = func() (any, *core.Handle) {
 		tx := new(Tx)
-		return tx, tx.core()
+		return tx, tx.handle()
 	}
-	core.Hooks.HandleOf = func(reader any) *core.Handle { return reader.(Reader).core() }
+	core.Hooks.HandleOf = func(reader any) *core.Handle { return reader.(Reader).handle() }
 	core.Hooks.ExecutorOf = func(on any) core.Executor { return executorAdapter{on.(Executor)} }
 }
 

@@ -36,7 +36,7 @@ func (x Index[I, K, V]) corePart() core.Part { return x.impl }
 // It fails with CodeConflict if the index is unique and several rows already had that key
 // when the index was added.
 func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
-	found := x.impl.Get(from.core(), new(key))
+	found := x.impl.Get(from.handle(), new(key))
 	if found != nil {
 		rowKey = *found.Key.(*K)
 	}
@@ -47,17 +47,17 @@ func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
 // Range yields the rows within all bounds, ordered by index key and then by table key. The loop
 // may write to the table; it does not visit rows that it has added or moved.
 func (x Index[I, K, V]) Range(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return typedRows[K, V](x.impl.ScanRows(from.core(), untypedBounds(bounds), false))
+	return typedRows[K, V](x.impl.ScanRows(from.handle(), untypedBounds(bounds), false))
 }
 
 // Backward is like Range, but in descending order.
 func (x Index[I, K, V]) Backward(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
-	return typedRows[K, V](x.impl.ScanRows(from.core(), untypedBounds(bounds), true))
+	return typedRows[K, V](x.impl.ScanRows(from.handle(), untypedBounds(bounds), true))
 }
 
 // Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An
 // operation can use it to choose between the two indexes of a ReplaceIndex.
-func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.IsFilled(from.core()) }
+func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.IsFilled(from.handle()) }
 
 // ReplaceIndex returns a part of a service that keeps an index up to date beside its successor, so that a table of any
 // size is indexed again without an outage. Operations read the old index until the successor is Ready. The previous release

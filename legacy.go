@@ -92,7 +92,7 @@ func Leading[K any](key K, fields int) Bound[K] { return PrefixFields(key, field
 //
 // Deprecated: Use PutWithExpiry, for which the zero time means never.
 func (t Table[K, V]) PutUntil(tx *Tx, key K, row V, end time.Time) {
-	t.impl.Put(tx.core(), withRow(t.impl, key, row), nonzero(end))
+	t.impl.Put(tx.handle(), withRow(t.impl, key, row), nonzero(end))
 }
 
 // Value returns a counter, 0 if it does not exist.
@@ -111,20 +111,20 @@ func (v *View) Clock() time.Time { return v.Now() }
 // Index returns the revision.
 //
 // Deprecated: Use Revision.
-func (v *View) Index() uint64 { return v.core().Index() }
+func (v *View) Index() uint64 { return v.handle().Index() }
 
 // Get returns the value of a raw key, which must not be modified, and whether it exists.
 //
 // Raw keys are separate from all tables. A user needs rights for all keys (~*) to use them.
 //
 // Deprecated: Use a Table.
-func (v *View) Get(key []byte) (value []byte, found bool) { return v.core().GetRaw(key) }
+func (v *View) Get(key []byte) (value []byte, found bool) { return v.handle().GetRaw(key) }
 
 // End returns when a raw key expires, and false if it never does or does not exist.
 //
 // Deprecated: Use Table.Expiry.
 func (v *View) End(key []byte) (end time.Time, ends bool) {
-	end = v.core().RawExpiry(key)
+	end = v.handle().RawExpiry(key)
 	return end, !end.IsZero()
 }
 
@@ -133,45 +133,47 @@ func (v *View) End(key []byte) (end time.Time, ends bool) {
 // has added.
 //
 // Deprecated: Use Table.Range.
-func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] { return v.core().ScanRaw(start, end) }
+func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return v.handle().ScanRaw(start, end)
+}
 
 // Set stores a value under a raw key of 1 to KeyBytesMax bytes, without an expiry. It retains
 // the value slice.
 //
 // Deprecated: Use Table.Put.
-func (t *Tx) Set(key, value []byte) { t.core().SetRaw(key, value, time.Time{}) }
+func (t *Tx) Set(key, value []byte) { t.handle().SetRaw(key, value, time.Time{}) }
 
 // Replace is like Set, but keeps the expiry of the key.
 //
 // Deprecated: Use Table.Replace.
-func (t *Tx) Replace(key, value []byte) { t.core().ReplaceRaw(key, value) }
+func (t *Tx) Replace(key, value []byte) { t.handle().ReplaceRaw(key, value) }
 
 // SetUntil is like Set, with an expiry. It deletes the key if end is in the past or is the zero time.
 //
 // Deprecated: Use Table.PutWithExpiry.
-func (t *Tx) SetUntil(key, value []byte, end time.Time) { t.core().SetRaw(key, value, nonzero(end)) }
+func (t *Tx) SetUntil(key, value []byte, end time.Time) { t.handle().SetRaw(key, value, nonzero(end)) }
 
 // SetEnd changes when a raw key expires; the zero time means never. It reports whether the key
 // exists.
 //
 // Deprecated: Use Table.PutWithExpiry.
-func (t *Tx) SetEnd(key []byte, end time.Time) bool { return t.core().SetRawExpiry(key, end) }
+func (t *Tx) SetEnd(key []byte, end time.Time) bool { return t.handle().SetRawExpiry(key, end) }
 
 // Delete deletes a raw key if it exists.
 //
 // Deprecated: Use Table.Delete.
-func (t *Tx) Delete(key []byte) { t.core().DeleteRaw(key) }
+func (t *Tx) Delete(key []byte) { t.handle().DeleteRaw(key) }
 
 // Rand returns random numbers, which differ for each command.
 //
 // Deprecated: Use math/rand/v2 or crypto/rand: only the leader runs a command.
-func (t *Tx) Rand() *rand.Rand { return t.core().Rand() }
+func (t *Tx) Rand() *rand.Rand { return t.handle().Rand() }
 
 // Call runs an operation of the same service as a part of this command. If the operation fails,
 // its writes are undone, and the command can continue. Calls nest at most four deep.
 //
 // Deprecated: Call Apply or Read of the operation, inside Savepoint.
-func (t *Tx) Call(call Call) (Value, error) { return t.core().CallNested(call.Name, *call.core()) }
+func (t *Tx) Call(call Call) (Value, error) { return t.handle().CallNested(call.Name, *call.core()) }
 
 // NewCall returns the call of a command or query. An Executor finds the operation by its type. If
 // the call is part of a Txn, the operation's name must be the name of its type in upper case.
@@ -237,7 +239,7 @@ type TxnReply struct {
 
 // Apply implements Command.
 func (t Txn) Apply(tx *Tx) (TxnResult, error) {
-	result, err := tx.core().RunNestedTxn(t.resolve(tx.core().Service()))
+	result, err := tx.handle().RunNestedTxn(t.resolve(tx.handle().Service()))
 	if err != nil {
 		return TxnResult{}, err
 	}

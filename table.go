@@ -29,61 +29,61 @@ func (t Table[K, V]) corePart() core.Part { return t.impl }
 
 // Get returns the row under key, and whether it exists.
 func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
-	return takeRow[V](t.impl.Get(from.core(), withKey(t.impl, key)))
+	return takeRow[V](t.impl.Get(from.handle(), withKey(t.impl, key)))
 }
 
 // Put stores a row that never expires.
 func (t Table[K, V]) Put(tx *Tx, key K, row V) {
-	t.impl.Put(tx.core(), withRow(t.impl, key, row), time.Time{})
+	t.impl.Put(tx.handle(), withRow(t.impl, key, row), time.Time{})
 }
 
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
 // never expires.
 func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
-	t.impl.Put(tx.core(), withRow(t.impl, key, row), expiry)
+	t.impl.Put(tx.handle(), withRow(t.impl, key, row), expiry)
 }
 
 // Overwrite is like Put, for a row that is unrelated to the existing row, for example when a lock
 // or a seat gets a new owner. It discards the fields that only a newer release knows.
 func (t Table[K, V]) Overwrite(tx *Tx, key K, row V) {
-	t.impl.Overwrite(tx.core(), withRow(t.impl, key, row), time.Time{})
+	t.impl.Overwrite(tx.handle(), withRow(t.impl, key, row), time.Time{})
 }
 
 // OverwriteWithExpiry is like Overwrite, but sets an expiry as PutWithExpiry does.
 func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
-	t.impl.Overwrite(tx.core(), withRow(t.impl, key, row), expiry)
+	t.impl.Overwrite(tx.handle(), withRow(t.impl, key, row), expiry)
 }
 
 // Replace stores a row and keeps the expiry of the existing row.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
-	t.impl.Replace(tx.core(), withRow(t.impl, key, row))
+	t.impl.Replace(tx.handle(), withRow(t.impl, key, row))
 }
 
 // Expiry returns when a row expires. It is the zero time if the row never expires or does not
 // exist.
 func (t Table[K, V]) Expiry(from Reader, key K) time.Time {
-	return t.impl.Expiry(from.core(), withKey(t.impl, key))
+	return t.impl.Expiry(from.handle(), withKey(t.impl, key))
 }
 
 // Delete deletes a row if it exists.
 func (t Table[K, V]) Delete(tx *Tx, key K) {
-	t.impl.Delete(tx.core(), withKey(t.impl, key))
+	t.impl.Delete(tx.handle(), withKey(t.impl, key))
 }
 
 // Range yields the rows within all bounds, in ascending order of their keys. The loop may write to
 // the table; it does not visit rows that it has added.
 func (t Table[K, V]) Range(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
-	return typedRows[K, V](t.impl.ScanRows(from.core(), untypedBounds(bounds), false))
+	return typedRows[K, V](t.impl.ScanRows(from.handle(), untypedBounds(bounds), false))
 }
 
 // Backward is like Range, but in descending order.
 func (t Table[K, V]) Backward(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
-	return typedRows[K, V](t.impl.ScanRows(from.core(), untypedBounds(bounds), true))
+	return typedRows[K, V](t.impl.ScanRows(from.handle(), untypedBounds(bounds), true))
 }
 
 // Keys yields the keys of Range without decoding the rows.
 func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
-	return typedKeys[K](t.impl.ScanKeys(from.core(), untypedBounds(bounds)))
+	return typedKeys[K](t.impl.ScanKeys(from.handle(), untypedBounds(bounds)))
 }
 
 // Counters is a table of integers. A counter that does not exist is 0.
@@ -99,7 +99,7 @@ func NewCounters[K any](name string) Counters[K] {
 // Add adds n to a counter and returns the sum. It keeps the expiry of the counter. An overflow ends
 // the transaction with CodeOverflow.
 func (c Counters[K]) Add(tx *Tx, key K, n int64) int64 {
-	return c.impl.Add(tx.core(), withKey(c.impl, key), n)
+	return c.impl.Add(tx.handle(), withKey(c.impl, key), n)
 }
 
 // RowRef refers to a row of any table. It can be stored in keys and rows, so that code which does not know the
@@ -112,15 +112,15 @@ type RowRef []byte
 
 // Ref returns the reference to the row under key, which need not exist. The caller needs the right to write
 // the row.
-func (t Table[K, V]) Ref(tx *Tx, key K) RowRef { return t.impl.Ref(tx.core(), withKey(t.impl, key)) }
+func (t Table[K, V]) Ref(tx *Tx, key K) RowRef { return t.impl.Ref(tx.handle(), withKey(t.impl, key)) }
 
 // Delete deletes the row if it exists, as Table.Delete does.
-func (r RowRef) Delete(tx *Tx) { tx.core().DeleteRef(r) }
+func (r RowRef) Delete(tx *Tx) { tx.handle().DeleteRef(r) }
 
 // Aliases returns the references that mean the same row: first the current one, and then those from before each
 // Rename or Move.
 func (r RowRef) Aliases(from Reader) (aliases []RowRef) {
-	for _, alias := range from.core().Aliases(r) {
+	for _, alias := range from.handle().Aliases(r) {
 		aliases = append(aliases, alias)
 	}
 	return aliases

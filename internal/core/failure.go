@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -82,11 +83,11 @@ func isInCall() bool {
 		stack = make([]uintptr, 8*depth)
 		depth = runtime.Callers(0, stack)
 	}
+	prefix := modulePath + "/internal/core."
 	for frames := runtime.CallersFrames(stack[:depth]); ; {
 		frame, more := frames.Next()
-		const core = modulePath + "/internal/core."
-		switch frame.Function {
-		case core + "(*Operation).RunCommand", core + "(*Operation).RunQuery", core + "RunView":
+		switch strings.TrimPrefix(frame.Function, prefix) {
+		case "(*Operation).RunCommand", "(*Operation).RunQuery", "RunView":
 			return true
 		}
 		if !more {

@@ -1,6 +1,9 @@
 package core
 
-import "reflect"
+import (
+	"reflect"
+	"strings"
+)
 
 // Hooks reach the types that stay in package quorate, because users see their fields or implement them. That package imports
 // this one, and sets them when it is initialized.
@@ -22,7 +25,7 @@ var Hooks struct {
 }
 
 // modulePath is the import path of package quorate.
-const modulePath = "github.com/quorate/quorate"
+var modulePath = strings.TrimSuffix(reflect.TypeFor[Handle]().PkgPath(), "/internal/core")
 
 // isPublic reports whether a type, which may be nil, is the type of package quorate with a name.
 func isPublic(t reflect.Type, name string) bool {
