@@ -32,7 +32,7 @@ type Operation core.Operation
 // Write declares the command C as an operation. The name is in upper case, such as
 // "TAKE"; doc describes it in help texts.
 func Write[C Command[R], R any](name, doc string) Operation {
-	return Operation(core.NewCommand(name, doc, reflect.TypeFor[C](), reflect.TypeFor[R](), func(h *core.Handle, command any) (Value, error) {
+	return Operation(core.NewOperation(name, doc, true, reflect.TypeFor[C](), reflect.TypeFor[R](), func(h *core.Handle, command any) (Value, error) {
 		result, err := (*command.(*C)).Apply(h.Tx().(*Tx))
 		return resultOf(h, result, err)
 	}))
@@ -40,7 +40,7 @@ func Write[C Command[R], R any](name, doc string) Operation {
 
 // Read declares the query Q as an operation. See Write.
 func Read[Q Query[R], R any](name, doc string) Operation {
-	return Operation(core.NewQuery(name, doc, reflect.TypeFor[Q](), reflect.TypeFor[R](), func(h *core.Handle, query any) (Value, error) {
+	return Operation(core.NewOperation(name, doc, false, reflect.TypeFor[Q](), reflect.TypeFor[R](), func(h *core.Handle, query any) (Value, error) {
 		result, err := (*query.(*Q)).Read((*View)(h))
 		return resultOf(h, result, err)
 	}))

@@ -49,14 +49,14 @@ func Check(s *quorate.Service, call quorate.Call) (*quorate.Operation, error) {
 	return (*quorate.Operation)(op), err
 }
 
-// Apply runs a command, as core.Operation.RunCommand does.
+// Apply runs a command, as core.Operation.Run does.
 func Apply(op *quorate.Operation, tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
-	return (*core.Operation)(op).RunCommand((*core.Handle)(&tx.View), args)
+	return (*core.Operation)(op).Run((*core.Handle)(&tx.View), args)
 }
 
 // Read is Apply for a query.
 func Read(op *quorate.Operation, view *quorate.View, args [][]byte) (quorate.Value, error) {
-	return (*core.Operation)(op).RunQuery((*core.Handle)(view), args)
+	return (*core.Operation)(op).Run((*core.Handle)(view), args)
 }
 
 // CallInTx runs a call in a transaction. If it fails, only its own writes are undone.

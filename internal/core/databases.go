@@ -79,23 +79,15 @@ func (o *Operation) in(database int) *Operation {
 		return &op
 	}
 	op.info.Container = true // o checks the rights
-	op.apply = func(tx *Handle, list [][]byte) (values.Value, error) {
-		return tx.inDatabase(all, database, func() (values.Value, error) { return o.RunCommand(tx, list) })
-	}
-	op.read = func(view *Handle, list [][]byte) (values.Value, error) {
-		return view.inDatabase(all, database, func() (values.Value, error) { return o.RunQuery(view, list) })
+	op.run = func(h *Handle, list [][]byte) (values.Value, error) {
+		if err := all.Check(h.at.Level); err != nil {
+			return values.Value{}, err
+		}
+		defer func(outer int) { h.at.Database = outer }(h.at.Database)
+		h.at.Database = database
+		return o.Run(h, list)
 	}
 	return &op
-}
-
-// inDatabase runs fn in a database other than 0.
-func (h *Handle) inDatabase(all engine.Databases, database int, fn func() (values.Value, error)) (values.Value, error) {
-	if err := all.Check(h.at.Level); err != nil {
-		return values.Value{}, err
-	}
-	defer func(outer int) { h.at.Database = outer }(h.at.Database)
-	h.at.Database = database
-	return fn()
 }
 
 // otherDatabases returns the keys in other databases that a step of the watch of a table follows, and that the user may read.

@@ -87,7 +87,7 @@ func isInCall() bool {
 	for frames := runtime.CallersFrames(stack[:depth]); ; {
 		frame, more := frames.Next()
 		switch strings.TrimPrefix(frame.Function, prefix) {
-		case "(*Operation).RunCommand", "(*Operation).RunQuery", "RunView":
+		case "(*Operation).Run", "RunView":
 			return true
 		}
 		if !more {

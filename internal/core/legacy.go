@@ -110,14 +110,10 @@ type replay struct{ index, seed uint64 }
 
 // Replayed returns a copy of an operation that runs as it did in a log of release v0.1.0, so other calls pay nothing for replays.
 func (o *Operation) Replayed(index, seed uint64) *Operation {
-	own, at := *o, &replay{index, seed}
-	own.apply = func(tx *Handle, list [][]byte) (values.Value, error) {
-		tx.legacyReplay = at
-		return o.apply(tx, list)
-	}
-	own.read = func(view *Handle, list [][]byte) (values.Value, error) {
-		view.legacyReplay = at
-		return o.read(view, list)
+	own := *o
+	own.run = func(h *Handle, list [][]byte) (values.Value, error) {
+		h.legacyReplay = &replay{index, seed}
+		return o.run(h, list)
 	}
 	return &own
 }

@@ -100,9 +100,9 @@ func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
 
 // RehearsalStep returns a query that runs a function in this process. No operation of a service can have its name.
 func RehearsalStep(s *Service, fn func(*Handle)) *Operation {
-	read := func(view *Handle, _ [][]byte) (values.Value, error) {
+	run := func(view *Handle, _ [][]byte) (values.Value, error) {
 		fn(view)
 		return values.Value{}, nil
 	}
-	return &Operation{name: "Rehearsal", service: s, read: read, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
+	return &Operation{name: "Rehearsal", service: s, run: run, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
 }

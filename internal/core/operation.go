@@ -27,8 +27,7 @@ type Operation struct {
 	encode   func(operation reflect.Value) ([][]byte, error)
 	decode   func(args [][]byte) (any, error)
 	check    func(args [][]byte) error
-	apply    func(tx *Handle, args [][]byte) (values.Value, error)
-	read     func(view *Handle, args [][]byte) (values.Value, error)
+	run      func(h *Handle, args [][]byte) (values.Value, error)
 }
 
 // Name returns the name of the operation.
@@ -47,69 +46,44 @@ func (o *Operation) Info() *engine.OperationInfo { return &o.info }
 // expiry of a lock. Package admission refuses upkeep last.
 func (o *Operation) MarkUpkeep() { o.upkeep = true }
 
-// NewCommand returns the operation for a type of commands. apply gets a pointer to one.
-func NewCommand(name, doc string, kind, result reflect.Type, apply func(tx *Handle, command any) (values.Value, error)) Operation {
-	op, binder := newOperation(name, doc, kind, result)
-	op.writes = true
-	op.apply = func(tx *Handle, list [][]byte) (values.Value, error) {
-		c, err := binder.Bind(list)
-		if err != nil {
-			return values.Value{}, ArgsError(err)
-		}
-		if tx.legacyReplay != nil {
-			binder.KeepZeros(c, list)
-		}
-		value, err := apply(tx, c.Operation)
-		binder.Release(c)
-		return value, err
-	}
-	return op
-}
-
-// NewQuery is NewCommand for a type of queries.
-func NewQuery(name, doc string, kind, result reflect.Type, read func(view *Handle, query any) (values.Value, error)) Operation {
-	op, binder := newOperation(name, doc, kind, result)
-	op.read = func(view *Handle, list [][]byte) (values.Value, error) {
-		q, err := binder.Bind(list)
-		if err != nil {
-			return values.Value{}, ArgsError(err)
-		}
-		if view.legacyReplay != nil {
-			binder.KeepZeros(q, list)
-		}
-		value, err := read(view, q.Operation)
-		binder.Release(q)
-		return value, err
-	}
-	return op
-}
-
-// newOperation returns what commands and queries have in common.
-func newOperation(name, doc string, kind, resultType reflect.Type) (Operation, *args.Binder) {
-	op := Operation{name: name, doc: strings.TrimSpace(doc), kind: kind, result: resultType}
+// NewOperation returns the operation for a type of commands or queries. run gets a pointer to one.
+func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run func(h *Handle, operation any) (values.Value, error)) Operation {
+	op := Operation{name: name, doc: strings.TrimSpace(doc), writes: writes, kind: kind, result: result}
 	if kind.Kind() == reflect.Pointer {
 		op.kind = kind.Elem()
 	}
-	result, err := ResultSchema(op.result)
+	schema, err := ResultSchema(result)
 	if err != nil {
 		op.err = fmt.Errorf("its result: %w", err)
-		return op, nil
+		return op
 	}
 	if op.kind.Kind() != reflect.Struct {
 		op.err = fmt.Errorf("%s is not a struct: define a struct whose fields are the arguments", op.kind)
-		return op, nil
+		return op
 	}
 	codec, err := args.CodecOf(op.kind)
 	if err != nil {
 		op.err = err
-		return op, nil
+		return op
 	}
 	binder := args.NewBinder(kind, codec)
-	op.info.Signature = args.NewSignature(codec, op.result, result)
-	op.info.UserCode = userCodeOf(op.kind, op.result, binder.Validates())
+	op.info.Signature = args.NewSignature(codec, result, schema)
+	op.info.UserCode = userCodeOf(op.kind, result, binder.Validates())
 	op.encode, op.decode = codec.FromStruct, binder.New
-	op.check = func(args [][]byte) error { return binder.Check(name, args) }
-	return op, binder
+	op.check = func(list [][]byte) error { return binder.Check(name, list) }
+	op.run = func(h *Handle, list [][]byte) (values.Value, error) {
+		bound, err := binder.Bind(list)
+		if err != nil {
+			return values.Value{}, ArgsError(err)
+		}
+		if h.legacyReplay != nil {
+			binder.KeepZeros(bound, list)
+		}
+		value, err := run(h, bound.Operation)
+		binder.Release(bound)
+		return value, err
+	}
+	return op
 }
 
 // ResultSchema returns the schema of a type of results, or why results cannot have it.
@@ -140,19 +114,16 @@ func CommonValue(pointer any) (values.Value, bool) {
 	return values.Value{}, false
 }
 
-// operationNameMax bounds the name of an operation, which is part of every call.
-const operationNameMax = engine.NameBytesMax
-
 // operationLetters are the characters that the name of an operation may have.
 const operationLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 func (o *Operation) validate() error {
 	fits := func(name string) bool {
-		return name != "" && len(name) <= operationNameMax && strings.Trim(name, operationLetters) == ""
+		return name != "" && len(name) <= engine.NameBytesMax && strings.Trim(name, operationLetters) == ""
 	}
 	switch upper := strings.ToUpper(o.name); {
 	case !fits(upper):
-		return fmt.Errorf("operation %q: a name must consist of 1 to %d upper-case letters, digits, dots, dashes and underscores", o.name, operationNameMax)
+		return fmt.Errorf("operation %q: a name must consist of 1 to %d upper-case letters, digits, dots, dashes and underscores", o.name, engine.NameBytesMax)
 	case strings.Trim(o.name, ".") == "":
 		return fmt.Errorf("operation %q: a name of dots alone cannot be in the path of a URL: add a letter", o.name)
 	case !fits(o.name):
@@ -176,25 +147,17 @@ func (o *Operation) checkArgs(list [][]byte) (err error) {
 	return ArgsError(o.check(list))
 }
 
-// RunCommand runs a command in tx, and ends tx. The caller drops its writes if there is an error. A panic
-// becomes an error of code CodePanicked, whose cause is the panic with its stack, and engine.ErrAbandoned one of code CodeTooSlow.
-func (o *Operation) RunCommand(tx *Handle, args [][]byte) (v values.Value, err error) {
-	defer o.endCall(tx, &v, &err)
+// Run runs the operation, and ends its handle. The caller drops the writes if there is an error. A panic becomes an error
+// of code CodePanicked, whose cause is the panic with its stack, and engine.ErrAbandoned one of code CodeTooSlow.
+func (o *Operation) Run(h *Handle, args [][]byte) (v values.Value, err error) {
+	defer o.endCall(h, &v, &err)
 	if !o.info.Container {
-		tx.CheckOperation(o.name, true)
+		h.CheckOperation(o.name, o.writes)
 	}
-	v, err = o.apply(tx, args)
-	return v, ReplicableError(err)
-}
-
-// RunQuery runs a query on view. Errors are as for RunCommand.
-func (o *Operation) RunQuery(view *Handle, args [][]byte) (v values.Value, err error) {
-	defer o.endCall(view, &v, &err)
-	if !o.info.Container {
-		view.CheckOperation(o.name, false)
+	if v, err = o.run(h, args); err != nil {
+		return values.Value{}, ReplicableError(err)
 	}
-	v, err = o.read(view, args)
-	return v, ReplicableError(err)
+	return v, nil
 }
 
 // endCall ends the handle of a call, and turns a panic or the failure of a table into the error of the call. It must be deferred.
@@ -229,16 +192,12 @@ func userCodeOf(kind, result reflect.Type, validates bool) engine.UserCode {
 
 // Function returns a command that runs a function in this process. No operation of a service can have its name.
 func Function(s *Service, name string, fn func(*Handle) (values.Value, error)) *Operation {
-	apply := func(tx *Handle, _ [][]byte) (values.Value, error) {
-		var result values.Value
-		err := RunView(tx, func() (err error) {
+	run := func(tx *Handle, _ [][]byte) (result values.Value, err error) {
+		err = RunView(tx, func() (err error) {
 			result, err = fn(tx)
 			return err
 		})
-		if err != nil {
-			return values.Value{}, err
-		}
-		return result, nil
+		return result, err
 	}
-	return &Operation{name: name, writes: true, service: s, apply: apply, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
+	return &Operation{name: name, writes: true, service: s, run: run, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
 }

@@ -36,7 +36,7 @@ func txnOperation(s *Service) Operation {
 			t, err := args.DecodeTxn(list)
 			return s.callsOf(t), err
 		},
-		apply: func(tx *Handle, list [][]byte) (values.Value, error) {
+		run: func(tx *Handle, list [][]byte) (values.Value, error) {
 			t, err := args.DecodeTxn(list)
 			if err != nil {
 				return values.Value{}, ArgsError(err)
@@ -221,12 +221,12 @@ func (h *Handle) runNested(call args.Call) (values.Value, error) {
 		return values.Value{}, err
 	}
 	h.squash()
-	run, restore := (*Operation).RunQuery, func() {}
+	restore := func() {}
 	if op.writes {
-		run, restore = (*Operation).RunCommand, h.writable.Savepoint()
+		restore = h.writable.Savepoint()
 	}
 	inner := h.openNested(op.name)
-	value, err := run(op, inner, call.Args)
+	value, err := op.Run(inner, call.Args)
 	inner.mu.Lock()
 	defer inner.mu.Unlock()
 	h.at.Database, h.at.ReadCaller, h.at.Scanned = inner.at.Database, inner.at.ReadCaller, inner.at.Scanned

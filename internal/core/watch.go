@@ -48,7 +48,7 @@ type EagerKey struct{}
 
 // NewWatch returns the operation that publishes a table, which may be nil.
 func NewWatch(table *Table, name, doc string) Operation {
-	op := NewQuery(name, doc, reflect.TypeFor[watchStep](), reflect.TypeFor[engine.Page](), func(view *Handle, _ any) (values.Value, error) {
+	op := NewOperation(name, doc, false, reflect.TypeFor[watchStep](), reflect.TypeFor[engine.Page](), func(view *Handle, _ any) (values.Value, error) {
 		// Executors answer from their log, except where a step cannot wait.
 		return values.Value{}, view.Failure(Errorf(CodeInvalid, "a watch must be the only call of an Execute, and needs a node or a quoratetest.Local"))
 	})
