@@ -92,7 +92,7 @@ func Leading[K any](key K, fields int) Bound[K] { return PrefixFields(key, field
 //
 // Deprecated: Use PutWithExpiry, for which the zero time means never.
 func (t Table[K, V]) PutUntil(tx *Tx, key K, row V, end time.Time) {
-	t.impl.Put(tx.handle(), withRow(t.impl, key, row), nonzero(end))
+	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Put, nonzero(end))
 }
 
 // Value returns a counter, 0 if it does not exist.
@@ -134,7 +134,7 @@ func (v *View) End(key []byte) (end time.Time, ends bool) {
 //
 // Deprecated: Use Table.Range.
 func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
-	return v.handle().ScanRaw(start, end)
+	return typedRows[[]byte, []byte](v.handle().ScanRaw(start, end))
 }
 
 // Set stores a value under a raw key of 1 to KeyBytesMax bytes, without an expiry. It retains

@@ -34,29 +34,29 @@ func (t Table[K, V]) Get(from Reader, key K) (row V, ok bool) {
 
 // Put stores a row that never expires.
 func (t Table[K, V]) Put(tx *Tx, key K, row V) {
-	t.impl.Put(tx.handle(), withRow(t.impl, key, row), time.Time{})
+	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Put, time.Time{})
 }
 
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
 // never expires.
 func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
-	t.impl.Put(tx.handle(), withRow(t.impl, key, row), expiry)
+	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Put, expiry)
 }
 
 // Overwrite is like Put, for a row that is unrelated to the existing row, for example when a lock
 // or a seat gets a new owner. It discards the fields that only a newer release knows.
 func (t Table[K, V]) Overwrite(tx *Tx, key K, row V) {
-	t.impl.Overwrite(tx.handle(), withRow(t.impl, key, row), time.Time{})
+	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Overwrite, time.Time{})
 }
 
 // OverwriteWithExpiry is like Overwrite, but sets an expiry as PutWithExpiry does.
 func (t Table[K, V]) OverwriteWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
-	t.impl.Overwrite(tx.handle(), withRow(t.impl, key, row), expiry)
+	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Overwrite, expiry)
 }
 
 // Replace stores a row and keeps the expiry of the existing row.
 func (t Table[K, V]) Replace(tx *Tx, key K, row V) {
-	t.impl.Replace(tx.handle(), withRow(t.impl, key, row))
+	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Replace, time.Time{})
 }
 
 // Expiry returns when a row expires. It is the zero time if the row never expires or does not

@@ -120,6 +120,14 @@ func (h *Handle) reportLateUse() {
 	}
 }
 
+// use calls fn as one use of the handle, unless its call has ended.
+func (h *Handle) use(fn func()) {
+	defer h.leave()
+	if h.enter() {
+		fn()
+	}
+}
+
 // leave unlocks the handle. It must be deferred.
 func (h *Handle) leave() { h.unlock(recover()) }
 

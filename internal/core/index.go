@@ -28,7 +28,7 @@ type Index struct {
 	predecessor *Index
 	// keyOf sets the Key of a slot from keys to the key of a row in the index, and reports whether the row has one.
 	keyOf func(row, key *Slot) bool
-	keys  sync.Pool // of *slot
+	keys  *sync.Pool // of *slot
 }
 
 // NewIndex adds an index to a table, which may be nil. It panics if that is not possible.
@@ -47,7 +47,7 @@ func NewIndex(table *Table, name string, keyType reflect.Type, unique bool, keyO
 
 	id := index.ID{Table: table.name, Name: name}
 	x := &Index{ID: id, table: table, unique: unique, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey(), keyOf: keyOf}
-	x.keys.New = func() any { return newSlot(&x.keys, keyType, reflect.TypeFor[struct{}]()) }
+	x.keys = newSlotPool(keyType, reflect.TypeFor[struct{}]())
 	table.indexes = append(table.indexes, x)
 	return x
 }

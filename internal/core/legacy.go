@@ -1,7 +1,6 @@
 package core
 
 import (
-	"iter"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -36,14 +35,6 @@ func (h *Handle) rawKey(key []byte, to access) []byte {
 		h.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
 	}
 	return append(append(h.alloc(len(engine.RawPrefix)+len(key)), engine.RawPrefix...), key...)
-}
-
-// use calls fn as one use of the handle, unless its call has ended.
-func (h *Handle) use(fn func()) {
-	defer h.leave()
-	if h.enter() {
-		fn()
-	}
 }
 
 // GetRaw returns the value of a raw key, and whether it exists.
@@ -84,25 +75,21 @@ func (h *Handle) DeleteRaw(key []byte) {
 	h.use(func() { h.delete(h.rawKey(key, toWrite)) })
 }
 
-// ScanRaw is quorate.View.Scan.
-func (h *Handle) ScanRaw(start, end []byte) iter.Seq2[[]byte, []byte] {
-	return h.guardScan(func() iter.Seq2[[]byte, []byte] {
+// ScanRaw is ScanState for raw keys that have not expired. A nil end means no upper bound.
+func (h *Handle) ScanRaw(start, end []byte) (rows Scan) {
+	h.use(func() {
 		within := prefixRange(rawTable.prefix)
 		within.raiseStart(h.rawKey(start, toRead))
 		if end != nil {
 			within.lowerEnd(h.rawKey(end, toRead))
 		}
-		return func(yield func([]byte, []byte) bool) {
-			if within.empty() {
-				return
-			}
-			for key, value := range h.unexpired(h.state.Scan(within.start, within.end)) {
-				if !yield(key[len(rawTable.prefix):], value) {
-					return
-				}
-			}
+		if !within.empty() {
+			rows = h.scanBytes(func(yield func(key, value []byte) bool) {
+				h.unexpired(h.state.Scan(within.start, within.end))(yield)
+			}, len(rawTable.prefix))
 		}
 	})
+	return rows
 }
 
 // replay is the position of a call in a log of release v0.1.0.

@@ -1,6 +1,9 @@
 package core
 
-import "iter"
+import (
+	"iter"
+	"reflect"
+)
 
 // Scan is the rows of a range, as a part of a handle. The zero Scan has none.
 type Scan struct {
@@ -9,80 +12,49 @@ type Scan struct {
 	rows iter.Seq[*Slot]
 }
 
-// Each calls yield with each row, until that returns false. yield must not keep the slot.
+// Each calls yield with each row, until that returns false. yield runs without the lock, and must not keep the slot.
 func (s Scan) Each(yield func(*Slot) bool) {
 	if s.rows == nil {
 		return
 	}
-	l := loop{view: s.view}
-	defer l.end()
-	if !l.begin() {
+	locked := true
+	defer func() {
+		if locked {
+			s.view.unlock(recover())
+		}
+	}()
+	if !s.view.enter() {
 		return
 	}
 	s.rows(func(row *Slot) bool {
-		l.pause()
+		locked = false
+		s.view.mu.Unlock()
 		more := yield(row)
 		row.Release()
-		return l.resume(more)
+		locked = true
+		if !more {
+			s.view.mu.Lock()
+			return false
+		}
+		return s.view.enter()
 	})
 }
 
-// ScanState is ReadState.Scan for code that users may call with a handle that has ended.
-func ScanState(view *Handle, start, end []byte) iter.Seq2[[]byte, []byte] {
-	return view.guardScan(func() iter.Seq2[[]byte, []byte] { return view.state.Scan(start, end) })
+// ScanState returns a range of the state, with keys and rows of type []byte.
+func (h *Handle) ScanState(start, end []byte) (rows Scan) {
+	h.use(func() { rows = h.scanBytes(h.state.Scan(start, end), 0) })
+	return rows
 }
 
-// guardScan returns the scan of the state that begin makes, as a part of the handle.
-func (h *Handle) guardScan(begin func() iter.Seq2[[]byte, []byte]) (seq iter.Seq2[[]byte, []byte]) {
-	seq = func(func(key, value []byte) bool) {}
-	defer h.leave()
-	if !h.enter() {
-		return seq
-	}
-	stored := begin()
-	return func(yield func(key, value []byte) bool) {
-		l := loop{view: h}
-		defer l.end()
-		if !l.begin() {
-			return
-		}
+var bytesSlots = newSlotPool(reflect.TypeFor[[]byte](), reflect.TypeFor[[]byte]())
+
+// scanBytes returns a scan of the state as it is stored, without the first bytes of each key.
+func (h *Handle) scanBytes(stored iter.Seq2[[]byte, []byte], prefixBytes int) Scan {
+	return Scan{h, func(yield func(*Slot) bool) {
 		stored(func(key, value []byte) bool {
-			l.pause()
-			return l.resume(yield(key, value))
+			s := bytesSlots.Get().(*Slot)
+			*s.Key.(*[]byte), *s.Row.(*[]byte) = key[prefixBytes:], value
+			return yield(s)
 		})
-	}
-}
-
-// loop locks a handle while a scan advances, and unlocks it while the body of the user's loop runs.
-type loop struct {
-	view   *Handle
-	locked bool
-}
-
-// begin reports whether the call is still running.
-func (l *loop) begin() bool {
-	l.locked = true
-	return l.view.enter()
-}
-
-func (l *loop) pause() {
-	l.locked = false
-	l.view.mu.Unlock()
-}
-
-// resume reports whether the scan continues after a body that wants more rows or not.
-func (l *loop) resume(more bool) bool {
-	if more {
-		return l.begin()
-	}
-	l.locked = true
-	l.view.mu.Lock()
-	return false
-}
-
-// end must be deferred. It leaves a panic of the body alone.
-func (l *loop) end() {
-	if l.locked {
-		l.view.unlock(recover())
-	}
+	}}
 }

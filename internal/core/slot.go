@@ -24,9 +24,14 @@ type Slot struct {
 // slotBytesMax bounds the buffer that a slot keeps. Most rows fit.
 const slotBytesMax = 16 << 10
 
-func newSlot(pool *sync.Pool, keyType, rowType reflect.Type) *Slot {
-	key, row := reflect.New(keyType), reflect.New(rowType)
-	return &Slot{Key: key.Interface(), Row: row.Interface(), key: key.Elem(), row: row.Elem(), pool: pool}
+// newSlotPool returns a pool of *Slot.
+func newSlotPool(keyType, rowType reflect.Type) *sync.Pool {
+	pool := new(sync.Pool)
+	pool.New = func() any {
+		key, row := reflect.New(keyType), reflect.New(rowType)
+		return &Slot{Key: key.Interface(), Row: row.Interface(), key: key.Elem(), row: row.Elem(), pool: pool}
+	}
+	return pool
 }
 
 // Slot returns a slot for the types of the table, which may be nil.

@@ -23,8 +23,8 @@ type Table struct {
 	keyType, rowType reflect.Type
 	key              codec.Key
 	row              codec.Row
-	slots            sync.Pool // of *slot
-	recordKey        []byte    // of its recorded shape
+	slots            *sync.Pool // of *slot
+	recordKey        []byte     // of its recorded shape
 	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
 	// returns what this version stores for a row of that one, or nil to drop the row.
 	version  int
@@ -90,7 +90,7 @@ func NewTable(name string, keyType, rowType reflect.Type) *Table {
 	t := untypedTable(name)
 	t.keyType, t.rowType, t.key, t.row = keyType, rowType, key, row
 	t.json = &typedTable{keyType, rowType, key, row}
-	t.slots.New = func() any { return newSlot(&t.slots, keyType, rowType) }
+	t.slots = newSlotPool(keyType, rowType)
 	addToCatalog(t)
 	return t
 }

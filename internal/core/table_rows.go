@@ -36,39 +36,32 @@ func (t *Table) Get(view *Handle, s *Slot) *Slot {
 	return s
 }
 
-// Put stores the row in a slot, with an expiry unless that is zero. It keeps the fields that only a newer release knows.
-func (t *Table) Put(tx *Handle, s *Slot, expiry time.Time) {
-	defer tx.leave()
-	if !tx.enter() {
-		return
-	}
-	rowKey := t.open(tx).stateKey(tx, s, toWrite)
-	old := tx.beforeWrite(t, rowKey)
-	tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
-	tx.afterWrite(old)
-}
+// WriteMode says what a write keeps of the existing row.
+type WriteMode uint8
 
-// Overwrite is Put, but discards the fields that only a newer release knows.
-func (t *Table) Overwrite(tx *Handle, s *Slot, expiry time.Time) {
-	defer tx.leave()
-	if !tx.enter() {
-		return
-	}
-	rowKey := t.open(tx).stateKey(tx, s, toWrite)
-	old := tx.beforeWrite(t, rowKey)
-	tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
-	tx.afterWrite(old)
-}
+// The modes of the methods of quorate.Table with the same names.
+const (
+	Put       WriteMode = iota // keeps the fields that only a newer release knows
+	Overwrite                  // keeps nothing
+	Replace                    // keeps those fields and the expiry
+)
 
-// Replace is Put, but keeps the expiry of the existing row.
-func (t *Table) Replace(tx *Handle, s *Slot) {
+// Write stores the row in a slot, with an expiry unless that is zero or the mode keeps it.
+func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 	defer tx.leave()
 	if !tx.enter() {
 		return
 	}
 	rowKey := t.open(tx).stateKey(tx, s, toWrite)
 	old := tx.beforeWrite(t, rowKey)
-	tx.replace(rowKey, t.takeRow(tx, rowKey, s))
+	switch mode {
+	case Put:
+		tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
+	case Overwrite:
+		tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
+	case Replace:
+		tx.replace(rowKey, t.takeRow(tx, rowKey, s))
+	}
 	tx.afterWrite(old)
 }
 

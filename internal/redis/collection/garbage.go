@@ -37,7 +37,8 @@ func (l *Large) Clean(tx *quorate.Tx) {
 
 // clean deletes rows of a collection, its owner first, and reports whether none is left.
 func clean(tx *quorate.Tx, number uint64, left *budget) (done bool) {
-	for key, row := range core.ScanState((*core.Handle)(&tx.View), stateKey(number, 0), stateKey(number+1, 0)) {
+	for slot := range (*core.Handle)(&tx.View).ScanState(stateKey(number, 0), stateKey(number+1, 0)).Each {
+		key, row := *slot.Key.(*[]byte), *slot.Row.(*[]byte)
 		if left.spent() {
 			return false
 		}
