@@ -122,8 +122,18 @@ type ApplyContext struct {
 	TraceParent string
 }
 
-// Raw is the inner part of a call: its encoded arguments and its session data.
+// Raw is the inner part of a call. Its fields are grouped by who may write them. Every layer may read them.
 type Raw struct {
+	FromCaller
+	FromServer
+	FromNode
+	// Refusal, if not nil, is the *quorate.Error of a call that must not be executed. Any layer may set it. An Executor answers
+	// the call with its cached reply, and with this error if there is none.
+	Refusal error
+}
+
+// FromCaller is what the caller asks for. It is written by whoever makes the call, decodes it, or retries it for the caller.
+type FromCaller struct {
 	// Args holds the arguments by position. nil is an omitted one.
 	Args [][]byte
 	// Database is the database of package kv in which the call runs. Inside another call, 0 is that call's database.
@@ -131,19 +141,8 @@ type Raw struct {
 	// Shapes is what Args were encoded by, if the call comes from another process, and what its reply will be
 	// decoded by. It is nil for the shapes of the service that executes the call.
 	Shapes *shape.Calls
-	// AckedBelow means that the client has the replies to all calls of its session with lower
-	// numbers.
+	// AckedBelow means that the client has the replies to all calls of its session with lower numbers.
 	AckedBelow uint64
-	// Address is that of the client that sent the call, without its port; "" within the process. What
-	// is limited on the leader is shared among addresses.
-	Address string
-	// Login is whose rights the call has. Servers set it, whatever a client has sent.
-	Login acl.Login
-	// Term is that of the leader to which another node forwarded the call; 0 if none did. No other
-	// leader may execute it. Tag is the number under which the log tells that node the reply.
-	Term, Tag uint64
-	// Fence is the only term in which the call may be executed, and only by this node; 0 for any.
-	Fence uint64
 	// StepWait is how long the step of a watch may wait on the node; 0 for other calls.
 	StepWait time.Duration
 	// Wait is nil unless the call waits while its operation is blocked.
@@ -153,28 +152,41 @@ type Raw struct {
 	// Once tells the executor to retry a call without an id safely: under an id that it assigns, or on the leader
 	// with a receipt.
 	Once bool
-	// Polls means that the client repeats this query while it is blocked.
-	Polls bool
-	// AsIs lets a stale read skip the wait for the writes that its node has acknowledged. Servers follow the state with it.
-	AsIs bool
-	// Follows means that the call before it in a batch is of the same caller. The batcher sets it.
-	Follows bool
-	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.
-	Port uint16
 	// Checked means that the arguments were created and validated in this process.
 	Checked bool
 	// Guessed means that this release cannot encode the call, which has a Refusal. Its name and Args are what another
 	// release has probably made of it, so a cached reply with another fingerprint may still belong to it.
 	Guessed bool
-	// Refusal, if not nil, is the *quorate.Error of a call that must not be executed. An Executor answers the call
-	// with its cached reply, and with this error if there is none.
-	Refusal error
+}
+
+// FromServer is written by the server that has received the call, whatever its client has sent. A forwarded call keeps its client.
+type FromServer struct {
+	// Login is whose rights the call has.
+	Login acl.Login
+	// Address is that of the client, without its port; "" within the process. What is limited on the leader is shared among addresses.
+	Address string
 	// Memory is what the connection or request of the call may hold, which includes the reply. A call
 	// whose reply does not fit is not applied. nil has no limit.
 	Memory *share.Account
 	// Budget is nil unless the reply must fit a message to another process.
 	Budget *ReplyBudget
-	// Turns is that of the server which got the call, for reading and for long replies. A zero one is
-	// replaced by that of the node.
+	// Turns is that of the server, for reading and for long replies. A zero one is replaced by that of the node.
 	Turns share.Turns
+	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.
+	Port uint16
+	// Polls means that the client repeats this query while it is blocked.
+	Polls bool
+	// AsIs lets a stale read skip the wait for the writes that its node has acknowledged. Servers follow the state with it.
+	AsIs bool
+}
+
+// FromNode is written by the node, on the way from its Executor to the state machine.
+type FromNode struct {
+	// Term is that of the leader to which another node forwarded the call; 0 if none did. No other
+	// leader may execute it. Tag is the number under which the log tells that node the reply.
+	Term, Tag uint64
+	// Fence is the only term in which the call may be executed, and only by this node; 0 for any.
+	Fence uint64
+	// Follows means that the call before it in a batch is of the same caller. The batcher sets it.
+	Follows bool
 }
