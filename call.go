@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -144,7 +143,7 @@ func (s *Service) newCall(op *core.Operation, args [][]byte, options []Option) (
 
 // A command with an id that is refused may be the retry of one that was applied: under an earlier
 // release, or when its Validate still accepted it. Only an Executor can find out. So the call carries
-// its error there, in engine.Raw.Refusal, and is answered with its cached reply or else with that error.
+// its error there, in core.Raw.Refusal, and is answered with its cached reply or else with that error.
 
 // refuse returns the results of Service.Call for a call that cannot be executed. The error is nil if the
 // call may be a retry.
@@ -162,7 +161,7 @@ func refuse(call Call, err error) (Call, error) {
 func refuseGuessed(op *core.Operation, name string, guess func() ([][]byte, bool), options []Option, err error) (Call, error) {
 	var call Call
 	call.core().Op = op
-	call.Name, call.core().Raw.Database = engine.SplitName(strings.ToUpper(name))
+	call.Name, call.core().Raw.Database = core.SplitName(strings.ToUpper(name))
 	for _, option := range options {
 		option(&call)
 	}

@@ -7,7 +7,6 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // Executor runs the operations of a service. It is a node, a client, or a wrapper that embeds an
@@ -136,18 +135,18 @@ func readResult(value Value, result any) error {
 
 // guardedCall is Service.Call under the guard of an Executor, if that is a node.
 func guardedCall(ctx context.Context, on Executor, operation any, options []Option) (Call, error) {
-	s, guard := on.Service(), engine.GuardOf(on)
+	s, guard := on.Service(), core.GuardOf(on)
 	value, err := structValue(operation)
 	if guard != nil && err == nil {
-		if op := s.core().OperationOfType(value.Type()); op != nil && op.Info().UserCode&engine.InCheck != 0 {
-			return s.watchedCall(guard, engine.CallInfo{Operation: op.Name(), Caller: CallerOf(ctx)}, operation, options)
+		if op := s.core().OperationOfType(value.Type()); op != nil && op.Info().UserCode&core.InCheck != 0 {
+			return s.watchedCall(guard, core.CallInfo{Operation: op.Name(), Caller: CallerOf(ctx)}, operation, options)
 		}
 	}
 	return s.Call(operation, options...)
 }
 
 // watchedCall is Service.Call with a time limit. Like the function of View, it runs on the goroutine of its caller.
-func (s *Service) watchedCall(guard engine.Guard, info engine.CallInfo, operation any, options []Option) (call Call, err error) {
+func (s *Service) watchedCall(guard core.Guard, info core.CallInfo, operation any, options []Option) (call Call, err error) {
 	if tooSlow := guard.Watch(info, func() { call, err = s.Call(operation, options...) }); tooSlow != nil {
 		return refuse(call, tooSlow)
 	}
@@ -169,9 +168,9 @@ func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *T
 	if len(id) > CallIDBytesMax {
 		return Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(id), CallIDBytesMax)
 	}
-	once := &engine.Once{ID: string(id)}
+	once := &core.Once{ID: string(id)}
 	if id != "" {
-		ctx = engine.WithOnce(ctx, once)
+		ctx = core.WithOnce(ctx, once)
 	}
 	err = on.Update(ctx, func(tx *Tx) error {
 		if id != "" && !once.Accepted {

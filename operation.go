@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/values"
 )
 
@@ -71,7 +70,7 @@ func BlockedUntil(until time.Time, err error) error {
 	if err == nil {
 		err = Errorf(CodeConflict, "the operation is blocked")
 	}
-	return &engine.Blocked{Err: err, Until: until}
+	return &core.Blocked{Err: err, Until: until}
 }
 
 // Value is the type of results in all APIs. See package values.

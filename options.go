@@ -3,7 +3,7 @@ package quorate
 import (
 	"time"
 
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Option changes how one call runs.
@@ -44,7 +44,7 @@ func Wait(d time.Duration) Option {
 	return func(c *Call) {
 		c.core().Raw.Wait = nil
 		if d > 0 {
-			c.core().Raw.Wait = &engine.Wait{Max: d}
+			c.core().Raw.Wait = &core.Wait{Max: d}
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Event is an entry of the audit trail.
@@ -38,7 +38,7 @@ func auditKey(number uint64) []byte {
 }
 
 // appendEvent adds an event and drops the oldest one.
-func appendEvent(state engine.State, event Event) error {
+func appendEvent(state core.State, event Event) error {
 	var number uint64
 	for key := range state.ScanBackward(auditKey(0), auditKey(math.MaxUint64)) {
 		number = binary.BigEndian.Uint64(key[len(auditPrefix):]) + 1
@@ -110,7 +110,7 @@ func (u *Users) Administer(ctx context.Context, action string) error {
 		u.LogAction(ctx, action)
 		return nil
 	}
-	return u.change(ctx, func(engine.State, *acl.List) (string, error) { return action, nil })
+	return u.change(ctx, func(core.State, *acl.List) (string, error) { return action, nil })
 }
 
 // Record is Administer for an action that is a transaction. It returns an error unless the user of ctx has +@admin in tx,
@@ -131,7 +131,7 @@ func (u *Users) LogAction(ctx context.Context, action string) {
 }
 
 // change checks the right, runs fn and records the action that it returns, all in one transaction.
-func (u *Users) change(ctx context.Context, fn func(engine.State, *acl.List) (action string, err error)) error {
+func (u *Users) change(ctx context.Context, fn func(core.State, *acl.List) (action string, err error)) error {
 	origin, action := acl.OriginOf(ctx), ""
 	err := u.node.Update(asProcess(ctx), func(tx *quorate.Tx) (err error) {
 		state, _ := bridge.StateOf(tx)

@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/values"
 )
 
@@ -145,7 +145,7 @@ func (u *Users) setUser(ctx context.Context, name string, typed []string) error 
 		}
 		rules = append(rules, resolved...)
 	}
-	return u.change(ctx, func(state engine.State, users *acl.List) (string, error) {
+	return u.change(ctx, func(state core.State, users *acl.List) (string, error) {
 		if users.Named(name) == nil && len(users.Names()) >= acl.UsersMax {
 			return "", quorate.Errorf(quorate.CodeTooLarge, "the limit of %d users is reached: delete a user first", acl.UsersMax)
 		}
@@ -170,7 +170,7 @@ func (u *Users) setUser(ctx context.Context, name string, typed []string) error 
 
 func (u *Users) deleteUsers(ctx context.Context, names []string) (int, error) {
 	var deleted []string
-	err := u.change(ctx, func(state engine.State, users *acl.List) (string, error) {
+	err := u.change(ctx, func(state core.State, users *acl.List) (string, error) {
 		deleted = nil
 		for _, name := range names {
 			if name == acl.Default || name == acl.Root {

@@ -13,7 +13,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -74,7 +73,7 @@ type attempt struct {
 	// spare is the time that the caller has beyond timeout. The frame may be queued for so long before the node gets less time.
 	spare time.Duration
 	// wait is nil unless the call waits while its operation is blocked.
-	wait *engine.Wait
+	wait *core.Wait
 	// polls is true if the call must not wait on the node, because it shares its connection.
 	polls bool
 	// userCode is true if a call may run until the time limit of the node.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // waitLeft returns what is left of the wait of a call with the option quorate.Wait. It returns nil for other calls,
 // and if the wait is over: the last run is an ordinary call.
-func (h *history) waitLeft(ctx context.Context, calls []quorate.Call) *engine.Wait {
+func (h *history) waitLeft(ctx context.Context, calls []quorate.Call) *core.Wait {
 	if h.waitingSince.IsZero() {
 		return nil
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/legacy"
 )
 
@@ -85,7 +84,7 @@ func (c *Client) execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 
 // bounded returns ctx with a deadline within callTimeMax. Calls that wait dial with it, so they do not share
 // it: Config.Dial may read its values.
-func (c *Client) bounded(ctx context.Context, first *engine.Raw) (context.Context, context.CancelFunc) {
+func (c *Client) bounded(ctx context.Context, first *core.Raw) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	switch {
 	case !ok && first.Wait != nil:
@@ -107,12 +106,12 @@ func checkCall(call *quorate.Call) error {
 		return quorate.Errorf(quorate.CodeUnknownOperation, "the operation name %.64q... of %d bytes is over the limit of %d", call.Name, len(call.Name), nameBytesMax)
 	case len(call.ID) > quorate.CallIDBytesMax:
 		return quorate.Errorf(quorate.CodeInvalid, "a call id of %d bytes is over the limit of %d", len(call.ID), quorate.CallIDBytesMax)
-	case len(call.Caller) > engine.CallerBytesMax:
-		return quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(call.Caller), engine.CallerBytesMax)
+	case len(call.Caller) > core.CallerBytesMax:
+		return quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(call.Caller), core.CallerBytesMax)
 	case len(bridge.Raw(call).Args) > callargs.CountMax:
 		return quorate.Errorf(quorate.CodeTooLarge, "%d arguments are over the limit of %d", len(bridge.Raw(call).Args), callargs.CountMax)
 	}
-	return core.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.SizeLimitMax, engine.SizeAdviceFor(quorate.SizeLimitMax))
+	return core.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.SizeLimitMax, core.SizeAdviceFor(quorate.SizeLimitMax))
 }
 
 // refuse answers n calls with one error.

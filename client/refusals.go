@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -121,11 +120,11 @@ func (c *Client) reroute(ctx context.Context, calls []quorate.Call, replies []qu
 func withUnreached(err error, addr string) error {
 	refused, ok := errors.AsType[*quorate.Error](err)
 	if !ok || refused.Code != quorate.CodeUnknownOperation {
-		return core.WithCause(err, engine.ErrMemberUnreached)
+		return core.WithCause(err, core.ErrMemberUnreached)
 	}
 	noted := *refused
 	noted.Message += "; the member at " + addr + " could not be asked"
-	return core.WithCause(&noted, engine.ErrMemberUnreached)
+	return core.WithCause(&noted, core.ErrMemberUnreached)
 }
 
 // awaitOtherMember reports whether a connected node may accept calls. If there is none, it returns the address of a

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/sample/pile"
 )
 
@@ -149,7 +149,7 @@ func TestRefusal_IsQuickIfNoMemberHasTheOperation(t *testing.T) {
 					frames.Store(0)
 					began := time.Now()
 					_, err := quorate.Do(t.Context(), c, pile.Push{Pile: "p"})
-					if quorate.CodeOf(err) != quorate.CodeUnknownOperation || quorate.OutcomeUnknown(err) || errors.Is(err, engine.ErrMemberUnreached) != (fault != nil) {
+					if quorate.CodeOf(err) != quorate.CodeUnknownOperation || quorate.OutcomeUnknown(err) || errors.Is(err, core.ErrMemberUnreached) != (fault != nil) {
 						t.Errorf("call %d: %v", i, err)
 					}
 					if took := time.Since(began); took > limit || i > 0 && frames.Load() != 1 {

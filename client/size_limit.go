@@ -9,7 +9,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -21,7 +20,7 @@ var errOverNodeLimit = errors.New("the call is over the size limit of the node")
 // SizeLimit returns the size limit of the node in use, which may differ from that of the client's service: see
 // quorate.SizeLimit. It connects if necessary, within the deadline of ctx or Config.Timeout.
 func (c *Client) SizeLimit(ctx context.Context) (int, error) {
-	ctx, cancel := c.bounded(ctx, new(engine.Raw))
+	ctx, cancel := c.bounded(ctx, new(core.Raw))
 	defer cancel()
 	cn, err := c.pick(ctx, nil, false)
 	if err != nil {
@@ -31,7 +30,7 @@ func (c *Client) SizeLimit(ctx context.Context) (int, error) {
 }
 
 func (cn *conn) checkSize(call *quorate.Call) error {
-	if err := core.CheckSize(bridge.Raw(call).ArgsBytes(), cn.cluster.sizeLimit, engine.SizeAdviceFor(cn.cluster.sizeLimit)); err != nil {
+	if err := core.CheckSize(bridge.Raw(call).ArgsBytes(), cn.cluster.sizeLimit, core.SizeAdviceFor(cn.cluster.sizeLimit)); err != nil {
 		return core.WithCause(err, errOverNodeLimit)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
@@ -59,7 +59,7 @@ func bodyError(err error) error {
 func bodyTooLarge(limit int64) error {
 	advice := ""
 	if limit >= bodyBytesMax { // the limit of upkeep is fixed
-		advice = engine.SizeAdviceFor(int(limit * quorate.ArgsBytesMax / bodyBytesMax))
+		advice = core.SizeAdviceFor(int(limit * quorate.ArgsBytesMax / bodyBytesMax))
 	}
 	return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes%s", limit, advice)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/text/notation"
@@ -53,7 +53,7 @@ func (s *Server) executeNamed(w http.ResponseWriter, r *http.Request) {
 
 // splitName returns the operation and the database in a segment of a path, such as get or get@3.
 func splitName(segment string) (name string, database int) {
-	return engine.SplitName(strings.ToUpper(strings.TrimSuffix(segment, "@0")))
+	return core.SplitName(strings.ToUpper(strings.TrimSuffix(segment, "@0")))
 }
 
 // lookup finds a command or query by its name in any case.
@@ -71,7 +71,7 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 	}
 	memory := pool.Account(share.Host(r.RemoteAddr))
 	defer memory.Close()
-	call, reply, err := s.run(w, r, engine.QualifiedName(op.Name(), database), op, memory)
+	call, reply, err := s.run(w, r, core.QualifiedName(op.Name(), database), op, memory)
 	if err == nil {
 		err = reply.Err
 	}
@@ -110,9 +110,9 @@ func (s *Server) recallUnknown(w http.ResponseWriter, r *http.Request) bool {
 
 // run runs the call of a request. op is nil if the service has no operation with the name.
 func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *quorate.Operation, memory *share.Account) (call quorate.Call, reply quorate.Reply, err error) {
-	call.Name, bridge.Raw(&call).Database = engine.SplitName(name)
+	call.Name, bridge.Raw(&call).Database = core.SplitName(name)
 	call.Caller = quorate.CallerOf(r.Context())
-	call.TraceParent = cmp.Or(quorate.TraceParentOf(r.Context()), engine.TraceParent(r.Header.Get("Traceparent")))
+	call.TraceParent = cmp.Or(quorate.TraceParentOf(r.Context()), core.TraceParent(r.Header.Get("Traceparent")))
 	bridge.SetOrigin(&call, acl.OriginOf(r.Context()))
 	bridge.Bind(op, &call)
 	timeout, err := s.readSettings(r, op, &call)
@@ -130,7 +130,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 		return call, reply, err
 	}
 	if wait > 0 {
-		bridge.Raw(&call).Wait = &engine.Wait{Max: wait, Patience: timeout}
+		bridge.Raw(&call).Wait = &core.Wait{Max: wait, Patience: timeout}
 		outlast(w, wait)
 		defer context.AfterFunc(s.closing, cancel)() // Shutdown does not wait for a change
 	}

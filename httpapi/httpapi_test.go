@@ -20,7 +20,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -227,7 +227,7 @@ func TestHandler_LargeBody(t *testing.T) {
 	on := inmem.New(kv.Service)
 	api := httpapi.New(httpapi.Config{Service: kv.Service, Executor: on}).Handler()
 	huge := `{"key":1,"value":"` + strings.Repeat("x", 9<<20) + `"}`
-	const want = `{"error":"the body is over the limit of 9437184 bytes` + engine.SizeAdvice + `","code":"too_large","outcome":"not_applied"}` + "\n"
+	const want = `{"error":"the body is over the limit of 9437184 bytes` + core.SizeAdvice + `","code":"too_large","outcome":"not_applied"}` + "\n"
 
 	unread := strings.NewReader(huge)
 	request := httptest.NewRequest(http.MethodPost, "/put", unread)

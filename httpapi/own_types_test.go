@@ -27,7 +27,6 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -182,7 +181,7 @@ func TestOwnTypes_ExportAndImport(t *testing.T) {
 	)
 	for line, want := range map[string]string{plain: own, own: own, whole: strings.Replace(own, "12.34", "12.00", 1), hidden: hidden} {
 		state := inmem.New(leaseService).Data
-		tx := bridge.NewTx(leaseService, state, engine.ApplyContext{})
+		tx := bridge.NewTx(leaseService, state, core.ApplyContext{})
 		var got string
 		err := errors.Join(core.ImportRow((*core.Handle)(&tx.View), []byte(line)), core.ExportRows((*core.Handle)(&tx.View), func(line []byte) error {
 			got += string(line)

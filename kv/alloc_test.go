@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -28,7 +28,7 @@ func TestOperations_Allocations(t *testing.T) {
 		}
 		op, _ := bridge.Lookup(kv.Service, &c.call)
 		state := newOneKey(t)
-		at := engine.ApplyContext{Revision: 1, Time: 1e9}
+		at := core.ApplyContext{Revision: 1, Time: 1e9}
 		var tx quorate.Tx
 		if got = testing.AllocsPerRun(1000, func() {
 			if err := run(op, &tx, state, at, bridge.Raw(&c.call).Args); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -61,7 +61,7 @@ func BenchmarkOperations(b *testing.B) {
 				b.Fatal("there is no such operation")
 			}
 			state := newOneKey(b)
-			at := engine.ApplyContext{Revision: 1, Time: 1e9}
+			at := core.ApplyContext{Revision: 1, Time: 1e9}
 			var tx quorate.Tx
 			b.ReportAllocs()
 			for b.Loop() {
@@ -75,7 +75,7 @@ func BenchmarkOperations(b *testing.B) {
 }
 
 // run runs an operation in the memory of a previous one.
-func run(op *quorate.Operation, tx *quorate.Tx, state engine.State, at engine.ApplyContext, args [][]byte) (err error) {
+func run(op *quorate.Operation, tx *quorate.Tx, state core.State, at core.ApplyContext, args [][]byte) (err error) {
 	if op.Writes() {
 		bridge.ResetTx(tx, kv.Service, state, at)
 		_, err = bridge.Apply(op, tx, args)
@@ -96,7 +96,7 @@ type oneKey struct {
 func newOneKey(t testing.TB) *oneKey {
 	t.Helper()
 	state := &oneKey{State: make(inmem.State)}
-	if _, err := (kv.Put{Key: "k", Value: values.Int(7)}).Apply(bridge.NewTx(kv.Service, state, engine.ApplyContext{Revision: 1})); err != nil {
+	if _, err := (kv.Put{Key: "k", Value: values.Int(7)}).Apply(bridge.NewTx(kv.Service, state, core.ApplyContext{Revision: 1})); err != nil {
 		t.Fatal(err)
 	}
 	return state

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 )
 
@@ -115,7 +115,7 @@ func deleteBatch(tx *quorate.Tx, from keyRange, dryRun bool) Flushed {
 	)
 	// A replay must delete the keys that release v0.1.0 did. That had no limit on time, and counted their prefix.
 	state, _ := bridge.StateOf(tx)
-	_, replays := state.(engine.ReplayState)
+	_, replays := state.(core.ReplayState)
 	for key := range records(tx).Keys(tx, from.bounds()...) {
 		if done.Deleted == flushKeysMax || bytes >= flushBytesMax || !replays && done.Deleted > 0 && time.Since(began) > flushTimeMax {
 			done.More = true

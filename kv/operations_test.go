@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/kv"
@@ -158,11 +158,11 @@ func TestOperations_Text(t *testing.T) {
 		{name: "SETRANGE", body: `{"key":"k","offset":99,"value":""}`, want: "integer 7"},
 		{name: "SETRANGE", body: `{"key":"nowhere","offset":99,"value":""}`, want: "integer 0"},
 		{name: "EXISTS", body: `{"keys":["nowhere"]}`, want: "integer 0"},
-		{name: "SETRANGE", body: `{"key":"k","offset":1048575,"value":"xy"}`, want: "too_large: the string would be longer than the limit of 1048576 bytes" + engine.SizeAdvice},
-		{name: "SETRANGE", body: `{"key":"k","offset":9223372036854775807,"value":"xy"}`, want: "too_large: the string would be longer than the limit of 1048576 bytes" + engine.SizeAdvice},
+		{name: "SETRANGE", body: `{"key":"k","offset":1048575,"value":"xy"}`, want: "too_large: the string would be longer than the limit of 1048576 bytes" + core.SizeAdvice},
+		{name: "SETRANGE", body: `{"key":"k","offset":9223372036854775807,"value":"xy"}`, want: "too_large: the string would be longer than the limit of 1048576 bytes" + core.SizeAdvice},
 		{name: "SETRANGE", body: `{"key":"full","offset":1048575,"value":"x"}`, want: "integer 1048576"},
 		{name: "APPEND", body: `{"key":"full","value":""}`, want: "integer 1048576"},
-		{name: "APPEND", body: `{"key":"full","value":1}`, want: "too_large: the string would be longer than the limit of 1048576 bytes" + engine.SizeAdvice},
+		{name: "APPEND", body: `{"key":"full","value":1}`, want: "too_large: the string would be longer than the limit of 1048576 bytes" + core.SizeAdvice},
 
 		{name: "PUT", body: `{"key":"r","value":"0123456789"}`, want: "string 0123456789"},
 		{name: "RANGE", body: `{"key":"r","start":-3,"end":-1}`, want: "string 789"},

@@ -3,7 +3,7 @@ package kv
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/values"
 )
 
@@ -79,7 +79,7 @@ func (s SetRange) Apply(tx *quorate.Tx) (int64, error) {
 // checkText returns an error if a string is too long.
 func checkText(length, limit int) error {
 	if length > limit {
-		return quorate.Errorf(quorate.CodeTooLarge, "the string would be longer than the limit of %d bytes%s", limit, engine.SizeAdviceFor(limit))
+		return quorate.Errorf(quorate.CodeTooLarge, "the string would be longer than the limit of %d bytes%s", limit, core.SizeAdviceFor(limit))
 	}
 	return nil
 }

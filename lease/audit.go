@@ -6,7 +6,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // eventKind separates the events, so that many expiries cannot push out a forced release, and neither kind can push out
@@ -35,7 +35,7 @@ type eventRow struct {
 // events is this package's part of the audit trail.
 var events = quorate.NewTable[eventKey, eventRow]("lease.events")
 
-var auditSource = bridge.Extend(engine.Extension{Name: "lease.events", Value: extension.AuditSource(readEvents)})
+var auditSource = bridge.Extend(core.Extension{Name: "lease.events", Value: extension.AuditSource(readEvents)})
 
 func readEvents(view *quorate.View) (all []extension.AuditEvent) {
 	for _, row := range events.Range(view) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Close ends a session, and reports whether it existed.
@@ -48,7 +48,7 @@ func OnEnd(name string, fn func(tx *quorate.Tx, ending Ending) error) quorate.Pa
 	if name == "" || fn == nil {
 		panic("lease.OnEnd needs a name and a function")
 	}
-	return bridge.Extend(engine.Extension{Name: fmt.Sprintf("lease.OnEnd(%q)", name), Value: endFunc{name, fn}, RunsIn: "LEASE.CLOSE"})
+	return bridge.Extend(core.Extension{Name: fmt.Sprintf("lease.OnEnd(%q)", name), Value: endFunc{name, fn}, RunsIn: "LEASE.CLOSE"})
 }
 
 // endFunc is the arguments of OnEnd.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 const (
@@ -211,5 +211,5 @@ func isTransient(err error) bool {
 	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooSlow, quorate.CodeInternal:
 		return true
 	}
-	return quorate.OutcomeUnknown(err) || errors.Is(err, engine.ErrMemberUnreached)
+	return quorate.OutcomeUnknown(err) || errors.Is(err, core.ErrMemberUnreached)
 }

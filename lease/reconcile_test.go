@@ -12,7 +12,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/quoratetest"
@@ -291,7 +290,7 @@ func TestSession_OutlastsTheRestartOfTheOnlyUpgradedMember(t *testing.T) {
 			refusal := quorate.Errorf(quorate.CodeUnknownOperation, "no such operation")
 			switch {
 			case down.Load():
-				return core.WithCause(refusal, engine.ErrMemberUnreached)
+				return core.WithCause(refusal, core.ErrMemberUnreached)
 			case rolledBack.Load():
 				return refusal
 			}

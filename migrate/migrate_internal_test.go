@@ -15,7 +15,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -97,7 +97,7 @@ func (r *replayer) expect(t *testing.T, length int64, at time.Duration, calls ..
 	if err := r.replay(at, calls...); err != nil {
 		t.Fatal(err)
 	}
-	got, err := kv.Length{Key: "k"}.Read(bridge.NewView(kv.Service, r.view, engine.ApplyContext{Time: r.meta.Clock.Time}))
+	got, err := kv.Length{Key: "k"}.Read(bridge.NewView(kv.Service, r.view, core.ApplyContext{Time: r.meta.Clock.Time}))
 	if got != length || err != nil {
 		t.Errorf("entry %d: the length is %d, %v; want %d", r.index, got, err, length)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/args"
@@ -118,7 +118,7 @@ func (r *replayer) run(old *quorate.Call) (result, error) {
 	if res.refused, err = r.entryFull(res.writes); res.refused || err != nil {
 		return res, err
 	}
-	at := engine.ApplyContext{Revision: revisionOf(r.index, r.position), Time: r.meta.Clock.Time, NextExpiry: r.batch.ExpiryStats().NextExpiry, Replay: true}
+	at := core.ApplyContext{Revision: revisionOf(r.index, r.position), Time: r.meta.Clock.Time, NextExpiry: r.batch.ExpiryStats().NextExpiry, Replay: true}
 	r.state.revision = at.Revision
 	bridge.ResetTx(&r.tx, r.service, &r.state, at)
 	if res.writes {

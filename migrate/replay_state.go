@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -27,14 +27,14 @@ type replayState struct {
 	err error
 }
 
-var _ engine.ReplayState = (*replayState)(nil)
+var _ core.ReplayState = (*replayState)(nil)
 
-// Opened implements engine.ReplayState.
+// Opened implements core.ReplayState.
 func (s *replayState) Opened(table string, counters bool) {
 	s.err = cmp.Or(s.err, s.rows.use(table, counters))
 }
 
-// Failed implements engine.ReplayState.
+// Failed implements core.ReplayState.
 func (s *replayState) Failed(err error) {
 	switch quorate.CodeOf(err) {
 	case quorate.CodeInvalid, quorate.CodeTooLarge, quorate.CodeOverflow: // the old release had the same limits
@@ -43,7 +43,7 @@ func (s *replayState) Failed(err error) {
 	}
 }
 
-// Scan implements engine.State.
+// Scan implements core.State.
 func (s *replayState) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		for key, value := range s.DataState.Scan(start, end) {
@@ -55,25 +55,25 @@ func (s *replayState) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Set implements engine.State.
+// Set implements core.State.
 func (s *replayState) Set(key, value []byte) {
 	s.writes++
 	s.DataState.Set(key, value)
 }
 
-// Replace implements engine.State.
+// Replace implements core.State.
 func (s *replayState) Replace(key, value []byte) {
 	s.writes++
 	s.DataState.Replace(key, value)
 }
 
-// Delete implements engine.State.
+// Delete implements core.State.
 func (s *replayState) Delete(key []byte) {
 	s.writes++
 	s.DataState.Delete(key)
 }
 
-// SetExpiry implements engine.State. Keys of package kv expired at whole milliseconds, and today up to one later: a
+// SetExpiry implements core.State. Keys of package kv expired at whole milliseconds, and today up to one later: a
 // lock would still be held when the next call in the log has taken it.
 func (s *replayState) SetExpiry(key []byte, end logtime.Time) {
 	if bytes.HasPrefix(key, []byte(kvPrefix)) && s.isKV(key) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -116,7 +116,7 @@ func copyState(ctx context.Context, old *source, rows *rowConverter, store *stor
 	w.meta.CachedReplies, w.meta.Sessions = old.state.replies, old.state.sessions
 	var written digest
 	err := eachRecord(ctx, old, rows, func(r record) error {
-		if engine.CountedKeyBytes(r.key) > quorate.KeyBytesMax || len(r.value) > quorate.RowBytesMax {
+		if core.CountedKeyBytes(r.key) > quorate.KeyBytesMax || len(r.value) > quorate.RowBytesMax {
 			return fmt.Errorf("the key %.64q or its value is over the limit", r.key)
 		}
 		w.batch.Set(r.space, r.key, r.value)

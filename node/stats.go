@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -59,4 +59,4 @@ type Usage struct {
 }
 
 // guardFunc has an unexported name, so that a Node can embed it.
-type guardFunc = engine.GuardFunc
+type guardFunc = core.GuardFunc

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/lease"
@@ -103,7 +103,7 @@ func TestSpace_WhileReclaiming_TheClientRetries(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			frame := new(engine.ReplyBudget)
+			frame := new(core.ReplyBudget)
 			frame.Init(48*mib, 1, nil)
 			bridge.Raw(&call).Budget = frame
 			began := time.Now()

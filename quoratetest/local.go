@@ -17,7 +17,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -181,7 +180,7 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 	if c.machine.Guard().Reenters() {
 		return usercode.ErrReentry
 	}
-	if once := engine.AcceptOnce(ctx); once != nil {
+	if once := core.AcceptOnce(ctx); once != nil {
 		return c.updateOnce(ctx, once, fn)
 	}
 	failed := make(chan error, 1) // buffered: fn may return after its call timed out
@@ -202,7 +201,7 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 }
 
 // updateOnce is Update for quorate.UpdateOnce.
-func (c *Local) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *quorate.Tx) error) error {
+func (c *Local) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) error {
 	call := bridge.FunctionWithResult(c.service, func(tx *quorate.Tx) (quorate.Value, error) {
 		err := bridge.RunTx(tx, fn)
 		return once.Produced, err

@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
 )
 
@@ -16,11 +16,11 @@ import (
 const runsEach = 4
 
 // repeater runs calls several times on the same state, and compares their effects. It is the
-// engine.State of those calls.
+// core.State of those calls.
 type repeater struct {
-	engine.State
+	core.State
 	service *quorate.Service
-	at      engine.ApplyContext
+	at      core.ApplyContext
 	seed    uint64
 	// effects describes each write of the current run, and then its result.
 	effects []string
@@ -80,7 +80,7 @@ func (r *repeater) record(format string, args ...any) {
 	r.effects = append(r.effects, fmt.Sprintf(format, args...))
 }
 
-// Set implements engine.State, like the methods below.
+// Set implements core.State, like the methods below.
 func (r *repeater) Set(key, value []byte) {
 	r.record("set %q to %q", key, value)
 	r.State.Set(key, value)

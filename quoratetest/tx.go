@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
 )
@@ -36,7 +36,7 @@ func NewTx(t testing.TB, service *quorate.Service) *quorate.Tx {
 	})
 	state := storage.DataState{Batch: view.Begin()}
 	index.Reconcile(state, bridge.Describe(service).Indexes)
-	return bridge.NewTx(service, state, engine.ApplyContext{Revision: 1, Time: 1, Offset: offset})
+	return bridge.NewTx(service, state, core.ApplyContext{Revision: 1, Time: 1, Offset: offset})
 }
 
 func openStore(t testing.TB) *storage.Store {

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -92,7 +92,7 @@ func (firstLevel) Service() *quorate.Service { return redis.Service }
 func (f firstLevel) Execute(_ context.Context, calls []quorate.Call) []quorate.Reply {
 	replies := make([]quorate.Reply, len(calls))
 	for i, call := range calls {
-		tx := bridge.NewTx(redis.Service, f.state, engine.ApplyContext{Revision: 1, Level: level.First})
+		tx := bridge.NewTx(redis.Service, f.state, core.ApplyContext{Revision: 1, Level: level.First})
 		replies[i].Value, replies[i].Err = bridge.CallInTx(tx, call)
 	}
 	return replies

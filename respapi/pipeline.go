@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
 )
@@ -104,7 +104,7 @@ func (c *conn) addCall(cmd *command, args [][]byte, with callOptions) {
 	if c.server.prepare(one); one.refused == nil {
 		one.refused = one.with(with)
 		if with.wait > 0 {
-			bridge.Raw(&one.call).Wait = &engine.Wait{Max: with.wait, Patience: c.server.config.Timeout}
+			bridge.Raw(&one.call).Wait = &core.Wait{Max: with.wait, Patience: c.server.config.Timeout}
 		}
 	} else if with.id != "" && !asksForScript(one.refused) {
 		one.recall(with.id)

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // frame is one QUORATE EXECUTE.
@@ -30,7 +30,7 @@ type frame struct {
 	refused error
 	muted   bool
 	replies []quorate.Reply
-	budget  engine.ReplyBudget
+	budget  core.ReplyBudget
 	// legacy is nil unless the client is of the first release.
 	legacy *legacyFrame
 }
@@ -69,7 +69,7 @@ const (
 )
 
 // A frame fits if all replies are dropped but that of the largest transaction.
-const _ = uint(frameReplyBytesMax - (entry.CallsMax+1)*droppedBytesMax - engine.ResultsBytesMax)
+const _ = uint(frameReplyBytesMax - (entry.CallsMax+1)*droppedBytesMax - core.ResultsBytesMax)
 
 // errFrameFull is retried by the client, in another frame, and not by the node.
 var errFrameFull = quorate.Errorf(quorate.CodeOverloaded, "earlier replies have filled the message to the client; try again")

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -113,7 +113,7 @@ func TestQuorateExecute_LargestCall(t *testing.T) {
 		t.Fatal(got)
 	}
 	c.call("SET", "k", strings.Repeat("v", quorate.ArgsBytesMax+1))
-	if got := show(c.read()); got != "-ERR an argument has 1048577 bytes, and the limit is 1048576"+engine.SizeAdvice {
+	if got := show(c.read()); got != "-ERR an argument has 1048577 bytes, and the limit is 1048576"+core.SizeAdvice {
 		t.Fatal(got)
 	}
 }

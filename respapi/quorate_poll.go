@@ -6,7 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // QUORATE POLL is for a call of the Go client that would wait, but has no connection of its own. While its operation is
@@ -43,7 +43,7 @@ func (f *frame) hideBlocked() {
 	if !f.polls || f.writes {
 		return
 	}
-	if _, blocked := errors.AsType[*engine.Blocked](f.replies[0].Err); blocked {
+	if _, blocked := errors.AsType[*core.Blocked](f.replies[0].Err); blocked {
 		f.replies[0] = quorate.Reply{Err: errStillBlocked}
 	}
 }

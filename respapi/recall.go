@@ -14,7 +14,7 @@ import (
 )
 
 // A command with ONCE that this server refuses may be the retry of one that another release has applied. So it
-// goes to the Executor as a refused call (engine.Raw.Refusal), and gets its own error only if no reply is cached.
+// goes to the Executor as a refused call (core.Raw.Refusal), and gets its own error only if no reply is cached.
 
 // asRefusal returns an error of this package as the error of a call.
 func asRefusal(err error) error {

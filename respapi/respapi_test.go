@@ -19,7 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -470,10 +470,10 @@ func TestMulti_BoundsQueue(t *testing.T) {
 		t.Fatal(got)
 	}
 	c.call("SET", "b", half)
-	if got := show(c.read()); got != "-ERR the transaction exceeds the limit of 1048576 bytes, 131072 arguments or 16384 commands"+engine.SizeAdvice {
+	if got := show(c.read()); got != "-ERR the transaction exceeds the limit of 1048576 bytes, 131072 arguments or 16384 commands"+core.SizeAdvice {
 		t.Fatal(got)
 	}
-	c.mustAnswer("PING", "-ERR the transaction exceeds the limit of 1048576 bytes, 131072 arguments or 16384 commands"+engine.SizeAdvice)
+	c.mustAnswer("PING", "-ERR the transaction exceeds the limit of 1048576 bytes, 131072 arguments or 16384 commands"+core.SizeAdvice)
 	c.mustAnswer("EXEC", "-EXECABORT Transaction discarded because of previous errors.")
 	keys := make([]string, 1025)
 	for i := range keys {

@@ -17,7 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/stats"
@@ -126,7 +126,7 @@ func (s *Server) callLimits() resp.Limits {
 	limits.CallBytes += raised
 	limits.BulkBytes += raised
 	limits.BulkBytesLarge, limits.Large = frameBytesMax+raised, isFrame
-	limits.SizeAdvice = engine.SizeAdviceFor(s.config.Service.SizeLimit())
+	limits.SizeAdvice = core.SizeAdviceFor(s.config.Service.SizeLimit())
 	return limits
 }
 

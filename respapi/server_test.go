@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/respapi"
@@ -85,7 +85,7 @@ func TestServer_AnswersLargeCalls(t *testing.T) {
 		want  string
 		words []string
 	}{
-		{"-ERR an argument has 3145728 bytes, and the limit is 1048576" + engine.SizeAdvice, []string{"SET", "k", strings.Repeat("v", 3<<20)}},
+		{"-ERR an argument has 3145728 bytes, and the limit is 1048576" + core.SizeAdvice, []string{"SET", "k", strings.Repeat("v", 3<<20)}},
 		{"-ERR the command has 2000 arguments, and the limit is 1023", append([]string{"ECHO"}, many[:2000]...)},
 		{"-ERR lists are not supported", append([]string{"RPUSH"}, many...)},
 		{"-ERR unknown command 'NOSUCH', with args beginning with:", append([]string{"NOSUCH"}, many...)},

@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -152,7 +152,7 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 	if limit := bridge.Scaled(c.server.config.Service, queueBytesMax); q.bytes > limit || q.args > queueArgsMax || len(q.calls) == queueCallsMax {
 		advice := ""
 		if q.args <= queueArgsMax && len(q.calls) < queueCallsMax { // the counts do not grow with the size limit
-			advice = engine.SizeAdviceFor(c.server.config.Service.SizeLimit())
+			advice = core.SizeAdviceFor(c.server.config.Service.SizeLimit())
 		}
 		q.broken, q.calls = true, nil
 		c.reply(ErrorReply(errorf("the transaction exceeds the limit of %d bytes, %d arguments or %d commands%s", limit, queueArgsMax, queueCallsMax, advice)))

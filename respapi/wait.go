@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // readWait parses the milliseconds for which a call may wait.
@@ -64,7 +64,7 @@ func executeWaitingFrame(c *conn, args [][]byte) {
 }
 
 // readWaitingFrame parses the arguments of QUORATE EXECUTE-WAITING or POLL. A frame that it refuses has no calls.
-func (s *Server) readWaitingFrame(args [][]byte) (*frame, *engine.Wait) {
+func (s *Server) readWaitingFrame(args [][]byte) (*frame, *core.Wait) {
 	f := s.readFrame(args)
 	wait, waitErr := readWait(args[4])
 	waited, waitedErr := strconv.ParseUint(string(args[5]), 10, 40)
@@ -76,5 +76,5 @@ func (s *Server) readWaitingFrame(args [][]byte) (*frame, *engine.Wait) {
 	case waitedErr != nil || len(f.calls) != 1:
 		return &frame{refused: errorf("QUORATE %s needs exactly one call, and the time already waited in microseconds", bytes.ToUpper(args[1]))}, nil
 	}
-	return f, &engine.Wait{Max: wait, Waited: time.Duration(waited) * time.Microsecond, Patience: f.timeout}
+	return f, &core.Wait{Max: wait, Waited: time.Duration(waited) * time.Microsecond, Patience: f.timeout}
 }

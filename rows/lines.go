@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
@@ -50,7 +49,7 @@ func eachLine(from io.Reader, visit func(table string, line []byte) error) error
 }
 
 // decodeLine decodes an exported line, in which no version means the first.
-func decodeLine(service *quorate.Service, line []byte) (engine.Row, error) {
+func decodeLine(service *quorate.Service, line []byte) (core.Row, error) {
 	row, err := core.DecodeLine((*core.Service)(service), line, 1)
 	if err == nil && row.Stored == nil {
 		err = errors.New("the row is missing")
@@ -99,7 +98,7 @@ func Select(service *quorate.Service, key Key, from io.Reader, to io.Writer) err
 }
 
 // partOf is RecordRestorer.PartOf for any service.
-func partOf(service *quorate.Service, row engine.Row) (group uint64, owner []byte) {
+func partOf(service *quorate.Service, row core.Row) (group uint64, owner []byte) {
 	if restorers := bridge.Extensions[extension.RecordRestorer](service); len(restorers) > 0 {
 		return restorers[0].PartOf(row)
 	}
@@ -107,7 +106,7 @@ func partOf(service *quorate.Service, row engine.Row) (group uint64, owner []byt
 }
 
 // openRecord returns nil unless the row is a record of package kv.
-func openRecord(service *quorate.Service, row engine.Row, parts map[string][]byte) (extension.Record, error) {
+func openRecord(service *quorate.Service, row core.Row, parts map[string][]byte) (extension.Record, error) {
 	restorers := bridge.Extensions[extension.RecordRestorer](service)
 	if !row.Record || len(restorers) == 0 {
 		return nil, nil

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // RestoreBytesMax bounds the lines of one Restore, which holds their rows in memory.
@@ -56,7 +55,7 @@ func (r *Report) add(other Report) {
 
 // item is a row to restore. Its exported field identifies it in stepID.
 type item struct {
-	Row    engine.Row
+	Row    core.Row
 	record extension.Record // nil unless it is a key of package kv
 	// steps store its parts. If that is needless, verdict says why.
 	steps   []func(*quorate.Tx) error
@@ -98,7 +97,7 @@ func readItems(service *quorate.Service, lines io.Reader) (items []item, skipped
 			return fmt.Errorf("the lines are over the limit of %d bytes: select a table or a key", RestoreBytesMax)
 		}
 		row, err := decodeLine(service, line)
-		if errors.Is(err, engine.ErrNoRow) {
+		if errors.Is(err, core.ErrNoRow) {
 			skipped++
 			return nil
 		}
@@ -205,7 +204,7 @@ func (e *Editor) storeBatch(tx *quorate.Tx, batch []item, options RestoreOptions
 }
 
 // judge returns the report for a converted row that must not be stored, or nil.
-func (e *Editor) judge(view *quorate.View, row engine.Row, record extension.Record, options RestoreOptions) *Report {
+func (e *Editor) judge(view *quorate.View, row core.Row, record extension.Record, options RestoreOptions) *Report {
 	switch {
 	case row.Stored == nil:
 		return &Report{Skipped: 1}
@@ -225,7 +224,7 @@ func (e *Editor) judge(view *quorate.View, row engine.Row, record extension.Reco
 }
 
 // store stores a converted row. record may be nil.
-func store(tx *quorate.Tx, row engine.Row, record extension.Record) (err error) {
+func store(tx *quorate.Tx, row core.Row, record extension.Record) (err error) {
 	if record != nil {
 		if row.Stored, err = record.Commit(tx); err != nil {
 			return err

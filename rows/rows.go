@@ -25,7 +25,6 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -88,7 +87,7 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 }
 
 // show is the hook Show, and also counts a collection whose elements are in other rows as partial.
-func (e *Editor) show(view *quorate.View, found engine.Row) (line []byte, partial bool, err error) {
+func (e *Editor) show(view *quorate.View, found core.Row) (line []byte, partial bool, err error) {
 	line, partial, err = core.ShowRow((*core.Handle)(view), found)
 	if _, parts := openRecord(e.db.Service(), found, nil); err == nil && errors.Is(parts, extension.ErrNoParts) {
 		return append(line[:len(line)-1], `,"note":"this line lacks the elements of the collection, so it cannot be restored"}`...), true, nil
@@ -105,7 +104,7 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 	if strings.TrimSpace(string(change.Row)) == "null" && !change.Overwrite { // as jq prints for a missing field
 		return nil, quorate.Errorf(quorate.CodeInvalid, "the row is null: use the option overwrite to store a zero row")
 	}
-	return e.change(ctx, stepID(id, key, change), "put", key, func(tx *quorate.Tx, at engine.Row) ([]byte, error) {
+	return e.change(ctx, stepID(id, key, change), "put", key, func(tx *quorate.Tx, at core.Row) ([]byte, error) {
 		row, err := e.decodeChange(&tx.View, at, key, change)
 		if err != nil {
 			return nil, err
@@ -135,7 +134,7 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 }
 
 // decodeChange returns the row to store for a change.
-func (e *Editor) decodeChange(view *quorate.View, at engine.Row, key Key, change Change) (engine.Row, error) {
+func (e *Editor) decodeChange(view *quorate.View, at core.Row, key Key, change Change) (core.Row, error) {
 	shown := 0
 	if found := core.FindRow((*core.Handle)(view), at); found.Stored != nil && found.Table == at.Table {
 		shown, _ = codec.SplitVersion(found.Stored)
@@ -158,7 +157,7 @@ func (e *Editor) decodeChange(view *quorate.View, at engine.Row, key Key, change
 
 // Delete deletes a row and returns it as Put does, or returns an error with quorate.CodeNotFound.
 func (e *Editor) Delete(ctx context.Context, id quorate.CallID, key Key) (previous json.RawMessage, err error) {
-	return e.change(ctx, stepID(id, key), "delete", key, func(tx *quorate.Tx, at engine.Row) ([]byte, error) {
+	return e.change(ctx, stepID(id, key), "delete", key, func(tx *quorate.Tx, at core.Row) ([]byte, error) {
 		found := core.FindRow((*core.Handle)(&tx.View), at)
 		if found.Stored == nil {
 			return nil, e.notFound(at)
@@ -169,7 +168,7 @@ func (e *Editor) Delete(ctx context.Context, id quorate.CallID, key Key) (previo
 }
 
 // change runs a function that writes one row and returns its previous line.
-func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key Key, write func(*quorate.Tx, engine.Row) ([]byte, error)) (json.RawMessage, error) {
+func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key Key, write func(*quorate.Tx, core.Row) ([]byte, error)) (json.RawMessage, error) {
 	at, err := e.locate(ctx, key)
 	if err != nil {
 		return nil, err
@@ -206,15 +205,15 @@ func (e *Editor) admit(ctx context.Context) error {
 }
 
 // locate admits the user, and decodes a key.
-func (e *Editor) locate(ctx context.Context, key Key) (engine.Row, error) {
+func (e *Editor) locate(ctx context.Context, key Key) (core.Row, error) {
 	if err := e.admit(ctx); err != nil {
-		return engine.Row{}, err
+		return core.Row{}, err
 	}
 	return decode(e.db.Service(), key, Change{}, 0)
 }
 
 // decode is the hook Decode for a key and a change, which may be zero.
-func decode(service *quorate.Service, key Key, change Change, version int) (engine.Row, error) {
+func decode(service *quorate.Service, key Key, change Change, version int) (core.Row, error) {
 	change.Overwrite = false // the other fields are the same in a line
 	if change.Expires == "never" {
 		change.Expires = ""
@@ -225,7 +224,7 @@ func decode(service *quorate.Service, key Key, change Change, version int) (engi
 		OwnJSON bool `json:"own_json"`
 	}{key, change, true})
 	if err != nil {
-		return engine.Row{}, invalid("the key or row is not JSON", errors.Unwrap(err))
+		return core.Row{}, invalid("the key or row is not JSON", errors.Unwrap(err))
 	}
 	row, err := core.DecodeLine((*core.Service)(service), line, version)
 	if _, coded := err.(*quorate.Error); err != nil && !coded {
@@ -239,7 +238,7 @@ func invalid(where string, err error) error {
 }
 
 // name names a row in an error or in the audit trail.
-func (e *Editor) name(row engine.Row) string {
+func (e *Editor) name(row core.Row) string {
 	name := core.NameRow((*core.Service)(e.db.Service()), row)
 	if short := fmt.Sprintf("%.256s", name); short != name {
 		return fmt.Sprintf("%s… of table %q", short, row.Table)
@@ -247,16 +246,16 @@ func (e *Editor) name(row engine.Row) string {
 	return name
 }
 
-func (e *Editor) notFound(row engine.Row) error {
+func (e *Editor) notFound(row core.Row) error {
 	return quorate.Errorf(quorate.CodeNotFound, "there is no %s", e.name(row))
 }
 
 // isManaged reports whether a row is valid only together with others that the library maintains.
-func isManaged(service *quorate.Service, row engine.Row) bool {
+func isManaged(service *quorate.Service, row core.Row) bool {
 	return row.Indirect || strings.HasPrefix(row.Table, "lease.") && (*core.Service)(service).HasTable(acl.LockTable)
 }
 
-func hasExpired(view *quorate.View, row engine.Row) bool {
+func hasExpired(view *quorate.View, row core.Row) bool {
 	return !row.Expiry.IsZero() && !row.Expiry.After(view.Now())
 }
 

@@ -7,12 +7,11 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Raw returns the inner part of a call, to read or change it.
-func Raw(call *quorate.Call) *engine.Raw { return &core.CallOf(call).Raw }
+func Raw(call *quorate.Call) *core.Raw { return &core.CallOf(call).Raw }
 
 // NewCall returns the call of an operation by its name, with encoded arguments.
 func NewCall(name string, args [][]byte) quorate.Call { return Wire{Name: name, Args: args}.Call() }
@@ -64,9 +63,9 @@ func CallInTx(tx *quorate.Tx, call quorate.Call) (quorate.Value, error) {
 	return (*core.Handle)(&tx.View).Call(core.CallOf(&call).InTxn(call.Name))
 }
 
-// ShapeConflict is engine.ShapeConflict for a call, with the code of its error.
+// ShapeConflict is core.ShapeConflict for a call, with the code of its error.
 func ShapeConflict(call *quorate.Call, sent, assumed, executor *shape.Calls) error {
-	if err := engine.ShapeConflict(call.Name, Raw(call).Args, sent, assumed, executor); err != nil {
+	if err := core.ShapeConflict(call.Name, Raw(call).Args, sent, assumed, executor); err != nil {
 		return quorate.Errorf(quorate.CodeInvalid, "%v", err)
 	}
 	return nil
@@ -94,9 +93,9 @@ func (w Wire) Call() quorate.Call {
 	return call
 }
 
-// QualifiedName returns the name of a call with its database, as engine.QualifiedName does.
+// QualifiedName returns the name of a call with its database, as core.QualifiedName does.
 func QualifiedName(call *quorate.Call) string {
-	return engine.QualifiedName(call.Name, Raw(call).Database)
+	return core.QualifiedName(call.Name, Raw(call).Database)
 }
 
 // SetOrigin makes a call that of a client or user.

@@ -4,16 +4,15 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // OpenTx makes a zero transaction that of a call, as core.Handle.OpenView describes.
-func OpenTx(tx *quorate.Tx, previous *quorate.View, s *quorate.Service, state engine.State, at *engine.ApplyContext) {
+func OpenTx(tx *quorate.Tx, previous *quorate.View, s *quorate.Service, state core.State, at *core.ApplyContext) {
 	(*core.Handle)(&tx.View).OpenTx(tx, (*core.Handle)(previous), (*core.Service)(s), state, at)
 }
 
 // OpenView is OpenTx for a view.
-func OpenView(view, previous *quorate.View, s *quorate.Service, state engine.ReadState, at *engine.ApplyContext) {
+func OpenView(view, previous *quorate.View, s *quorate.Service, state core.ReadState, at *core.ApplyContext) {
 	(*core.Handle)(view).OpenView((*core.Handle)(previous), (*core.Service)(s), state, at)
 }
 
@@ -27,30 +26,30 @@ func BeginSpan(view *quorate.View) { (*core.Handle)(view).BeginSpan() }
 func EndSpan(view *quorate.View) { (*core.Handle)(view).EndSpan(recover()) }
 
 // NewTx returns the transaction of a command.
-func NewTx(s *quorate.Service, state engine.State, at engine.ApplyContext) *quorate.Tx {
+func NewTx(s *quorate.Service, state core.State, at core.ApplyContext) *quorate.Tx {
 	tx := new(quorate.Tx)
 	ResetTx(tx, s, state, at)
 	return tx
 }
 
 // NewView returns the view of a query.
-func NewView(s *quorate.Service, state engine.ReadState, at engine.ApplyContext) *quorate.View {
+func NewView(s *quorate.Service, state core.ReadState, at core.ApplyContext) *quorate.View {
 	view := new(quorate.View)
 	ResetView(view, s, state, at)
 	return view
 }
 
 // noContext opens a handle whose context is set afterwards. A pointer to an argument would be allocated.
-var noContext engine.ApplyContext
+var noContext core.ApplyContext
 
 // ResetTx reuses a transaction, which may be zero, for another call. A node never does that.
-func ResetTx(tx *quorate.Tx, s *quorate.Service, state engine.State, at engine.ApplyContext) {
+func ResetTx(tx *quorate.Tx, s *quorate.Service, state core.State, at core.ApplyContext) {
 	OpenTx(tx, &tx.View, s, state, &noContext)
 	*Context(&tx.View) = at
 }
 
 // ResetView is ResetTx for a view.
-func ResetView(view *quorate.View, s *quorate.Service, state engine.ReadState, at engine.ApplyContext) {
+func ResetView(view *quorate.View, s *quorate.Service, state core.ReadState, at core.ApplyContext) {
 	OpenView(view, view, s, state, &noContext)
 	*Context(view) = at
 }
@@ -70,16 +69,16 @@ func ServiceOf(view *quorate.View) *quorate.Service {
 }
 
 // ReadStateOf returns the state below a view.
-func ReadStateOf(view *quorate.View) engine.ReadState { return (*core.Handle)(view).State() }
+func ReadStateOf(view *quorate.View) core.ReadState { return (*core.Handle)(view).State() }
 
 // StateOf returns the state below a transaction, and its context.
-func StateOf(tx *quorate.Tx) (engine.State, engine.ApplyContext) {
-	state, _ := ReadStateOf(&tx.View).(engine.State) // nil in a zero Tx
+func StateOf(tx *quorate.Tx) (core.State, core.ApplyContext) {
+	state, _ := ReadStateOf(&tx.View).(core.State) // nil in a zero Tx
 	return state, *Context(&tx.View)
 }
 
 // Context returns the context of a view, to read or change it.
-func Context(view *quorate.View) *engine.ApplyContext { return (*core.Handle)(view).At() }
+func Context(view *quorate.View) *core.ApplyContext { return (*core.Handle)(view).At() }
 
 // UserOf returns the user whose rights a view has, nil if it has all.
 func UserOf(view *quorate.View) *acl.User { return Context(view).User }

@@ -3,16 +3,15 @@ package bridge
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Describe returns the description of a service. For a nil service, it is empty.
-func Describe(s *quorate.Service) *engine.ServiceInfo { return (*core.Service)(s).Info() }
+func Describe(s *quorate.Service) *core.ServiceInfo { return (*core.Service)(s).Info() }
 
 // Info returns the description of an operation. It may be changed until the operation is listed in a service.
-func Info(op *quorate.Operation) *engine.OperationInfo { return (*core.Operation)(op).Info() }
+func Info(op *quorate.Operation) *core.OperationInfo { return (*core.Operation)(op).Info() }
 
 // Watches returns the operations of a service that publish tables.
 func Watches(s *quorate.Service) (watches []quorate.Operation) {
@@ -31,7 +30,7 @@ func Triggers(s *quorate.Service) (calls []quorate.Call) {
 }
 
 // Extend returns a part that adds a value to ServiceInfo.Extensions.
-func Extend(e engine.Extension) quorate.Part {
+func Extend(e core.Extension) quorate.Part {
 	return (*quorate.Service)(core.Carrying(e.Name, core.Extend(e)))
 }
 

@@ -5,14 +5,13 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/base/session"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // Call is the part of a quorate.Call that users do not see.
 type Call struct {
 	// Op is the operation, if it has been looked up.
 	Op  *Operation
-	Raw engine.Raw
+	Raw Raw
 }
 
 // CallPart is embedded in a quorate.Call. It has no exported field or method, so only CallOf reaches what it holds.
@@ -74,11 +73,11 @@ func (s *Service) Check(name, id, caller string, call *Call) (*Operation, error)
 	op := s.Lookup(&name, call)
 	switch wait := call.Raw.Wait; {
 	case op == nil:
-		return nil, s.Unknown(engine.QualifiedName(name, call.Raw.Database))
+		return nil, s.Unknown(QualifiedName(name, call.Raw.Database))
 	case len(id) > CallIDBytesMax:
 		return nil, Errorf(CodeInvalid, "a call id of %d bytes is over the limit of %d", len(id), CallIDBytesMax)
-	case len(caller) > engine.CallerBytesMax:
-		return nil, Errorf(CodeInvalid, "a caller of %d bytes is over the limit of %d", len(caller), engine.CallerBytesMax)
+	case len(caller) > CallerBytesMax:
+		return nil, Errorf(CodeInvalid, "a caller of %d bytes is over the limit of %d", len(caller), CallerBytesMax)
 	case call.Raw.AckedBelow != 0 && !mayAcknowledge(id, call.Raw.AckedBelow):
 		return nil, Errorf(CodeInvalid, "call id %.64q cannot acknowledge the calls of its session below %d", id, call.Raw.AckedBelow)
 	case wait != nil && wait.Max > WaitMax:
@@ -89,7 +88,7 @@ func (s *Service) Check(name, id, caller string, call *Call) (*Operation, error)
 	if err := s.CheckShapes(name, call); err != nil {
 		return nil, err
 	}
-	if err := CheckSize(call.Raw.ArgsBytes(), s.SizeLimit(), engine.SizeAdviceFor(s.SizeLimit())); err != nil {
+	if err := CheckSize(call.Raw.ArgsBytes(), s.SizeLimit(), SizeAdviceFor(s.SizeLimit())); err != nil {
 		return op, err
 	}
 	return op, op.checkArgs(call.Raw.Args)

@@ -4,17 +4,21 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/values"
 )
 
 // The keys of the values that package quorate reads from a context.
 type (
-	// CallKey has an engine.CallInfo.
+	// CallKey has an CallInfo.
 	CallKey struct{}
 	// CallerKey has the name of a user.
 	CallerKey struct{}
-	// TraceKey has a result of engine.TraceParent.
+	// TraceKey has a result of TraceParent.
 	TraceKey struct{}
 )
 
@@ -24,10 +28,10 @@ type callContext struct {
 	cancel context.CancelFunc
 }
 
-func newCallContext(at *engine.ApplyContext) *callContext {
+func newCallContext(at *ApplyContext) *callContext {
 	ctx := context.WithValue(context.Background(), CallKey{}, at.CallInfo())
 	ctx = context.WithValue(ctx, CallerKey{}, at.Caller)
-	ctx = context.WithValue(ctx, TraceKey{}, engine.TraceParent(at.TraceParent))
+	ctx = context.WithValue(ctx, TraceKey{}, TraceParent(at.TraceParent))
 	c := new(callContext)
 	if at.Began.IsZero() {
 		c.Context, c.cancel = context.WithCancel(ctx)
@@ -75,4 +79,81 @@ func (h *Handle) Log() *slog.Logger {
 		return slog.New(slog.DiscardHandler)
 	}
 	return h.at.CallInfo().Log(h.at.Log)
+}
+
+// ApplyContext is the context in which a command or query runs.
+type ApplyContext struct {
+	// Revision is the number of transactions in the state that a query sees. For a command, it
+	// is one more.
+	Revision uint64
+	// Time is the log time of the state: for a command, that of its entry. Keys that expire at
+	// or before it do not exist.
+	Time logtime.Time
+	// Offset converts log time to the time of day.
+	Offset logtime.Offset
+	// NextExpiry is a lower bound of all expiries in the state, 0 if there are none.
+	NextExpiry logtime.Time
+	// Level is the cluster level of the state; 0 without a cluster.
+	Level int
+	// Term is the term of the newest log entry in the state; 0 without a cluster.
+	Term uint64
+	// Database is the database of package kv in which the operation runs.
+	Database int
+	// Caller is the user who made the call.
+	Caller string
+	// Origin is the login and address of the client; zero for the process itself.
+	Origin acl.Origin
+	// User has the rights of the call; nil if it has all.
+	User *acl.User
+	// Clock is the current log time as the node knows it, 0 for commands. Queries use it only
+	// to compute times to live.
+	Clock logtime.Time
+	// ReadCaller is set once the operation has asked for Caller.
+	ReadCaller bool
+	// Scans limits the table scans that replace indexes which are not ready, and Scanned is their time in this call.
+	Scans   *index.ScanBudget
+	Scanned time.Duration
+	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
+	Optimistic bool
+	// Replay means that the command is from a log of release v0.1.0, which has accepted it.
+	Replay bool
+	// TimeMax is the time limit of the call, and Began its start if it runs code of the user. Both are zero without a node.
+	TimeMax time.Duration
+	Began   time.Time
+	// Log is the log of the node. It is nil without a node.
+	Log *slog.Logger
+	// Guard is told of mistakes in the call, which has this Operation and ID. It is nil without a state machine.
+	Guard         Guard
+	Operation, ID string
+	// TraceParent is the field of quorate.Call.
+	TraceParent string
+}
+
+// Once is one call of quorate.UpdateOnce. It reaches the DB in the context of Update, so that it passes wrappers and
+// the interface DB needs no method for it.
+type Once struct {
+	ID string
+	// Accepted is set by a DB that knows this type, before it runs the function.
+	Accepted bool
+	// Produced is set by each run of the function that succeeds. Only the goroutine of that run may read it.
+	Produced values.Value
+	// Result is the first result under the id. The DB sets it before Update returns nil.
+	Result values.Value
+}
+
+// onceKey is the context key of a *Once.
+type onceKey struct{}
+
+// WithOnce returns a context in which Update runs its function under an id.
+func WithOnce(ctx context.Context, once *Once) context.Context {
+	return context.WithValue(ctx, onceKey{}, once)
+}
+
+// AcceptOnce returns the Once of a context, or nil. The caller must then run the function under its id.
+func AcceptOnce(ctx context.Context) *Once {
+	once, _ := ctx.Value(onceKey{}).(*Once)
+	if once != nil {
+		once.Accepted = true
+	}
+	return once
 }

@@ -2,15 +2,15 @@ package core
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/values"
 )
 
-// A call may select one of several tables by a number: see engine.Databases. A service that has them all has each operation once
-// for each number. Such a copy sets engine.ApplyContext.Database. Other tables are the same in all databases.
+// A call may select one of several tables by a number: see Databases. A service that has them all has each operation once
+// for each number. Such a copy sets ApplyContext.Database. Other tables are the same in all databases.
 
 // operationKey names an operation in a database other than 0.
 type operationKey struct {
@@ -21,7 +21,7 @@ type operationKey struct {
 // findDatabases sets ServiceInfo.Databases. A program from before databases may use the name of one for its own table.
 // It keeps that table, may move or drop it, and has only database 0 meanwhile.
 func (s *Service) findDatabases() {
-	var all engine.Databases
+	var all Databases
 	found := 0
 	for name, t := range s.tables {
 		switch {
@@ -49,8 +49,8 @@ func (s *Service) named(name string, database int) *Operation {
 	return s.inDatabases()[operationKey{name, database}]
 }
 
-// Qualified returns the operation with a name from engine.QualifiedName, or nil.
-func (s *Service) Qualified(name string) *Operation { return s.named(engine.SplitName(name)) }
+// Qualified returns the operation with a name from QualifiedName, or nil.
+func (s *Service) Qualified(name string) *Operation { return s.named(SplitName(name)) }
 
 // copyForDatabases returns the operations of all databases but 0.
 func (s *Service) copyForDatabases() map[operationKey]*Operation {
@@ -91,7 +91,7 @@ func (o *Operation) in(database int) *Operation {
 }
 
 // otherDatabases returns the keys in other databases that a step of the watch of a table follows, and that the user may read.
-func (h *Handle) otherDatabases(watched string, step engine.Step) (keys acl.Ranges) {
+func (h *Handle) otherDatabases(watched string, step Step) (keys acl.Ranges) {
 	all := h.service.Info().Databases
 	if all == nil {
 		return nil
@@ -105,4 +105,45 @@ func (h *Handle) otherDatabases(watched string, step engine.Step) (keys acl.Rang
 }
 
 // SetDatabase makes it the table of a database other than 0.
-func (t *Table) SetDatabase(of engine.Databases, number int) { t.databases, t.database = of, number }
+func (t *Table) SetDatabase(of Databases, number int) { t.databases, t.database = of, number }
+
+// A call in another database than 0 has the number after its name wherever it is encoded: between processes, in a
+// transaction, in a fingerprint and in the path of a URL.
+//
+//	PUT@3
+//
+// No operation can have such a name. So a release without databases refuses the call, and never runs it in database 0.
+
+// Databases is a set of tables, of which each call selects one by its number. Package multidb has the only such set.
+type Databases interface {
+	// Tables returns the name of each table.
+	Tables() []string
+	// Check returns an error if a cluster level allows only database 0.
+	Check(level int) error
+	// Followed returns the other tables that a user, who may be nil, follows with a step of the watch of a table.
+	Followed(table string, step Step, user *acl.User) []string
+}
+
+// NameSuffixMax bounds what QualifiedName adds to a name.
+const NameSuffixMax = len("@-9223372036854775808")
+
+// QualifiedName returns the name of an operation in a database.
+func QualifiedName(name string, database int) string {
+	if database == 0 {
+		return name
+	}
+	return name + "@" + strconv.Itoa(database)
+}
+
+// SplitName is the inverse of QualifiedName. It returns a name without a valid number unchanged.
+func SplitName(qualified string) (name string, database int) {
+	name, number, found := strings.Cut(qualified, "@")
+	if !found {
+		return qualified, 0
+	}
+	database, err := strconv.Atoi(number)
+	if err != nil || database < 1 || database >= acl.Databases || strconv.Itoa(database) != number {
+		return qualified, 0
+	}
+	return name, database
+}

@@ -108,3 +108,12 @@ func WithCause(err, cause error) error {
 	e.Cause = errors.Join(e.Cause, cause)
 	return e.Err()
 }
+
+// ErrAbandoned is the panic value of a state that is used after its command ran for too long, or
+// after it was closed. Other commands run meanwhile, and the abandoned one has no effect.
+var ErrAbandoned = errors.New("the call was abandoned because it took too long")
+
+// ErrMemberUnreached is a cause of the refusal that a client returns if every member that it has reached refuses a
+// call for its release, and another member could not be asked. A caller that knows that the cluster has served the
+// operation should retry.
+var ErrMemberUnreached = errors.New("a member that may accept the call could not be reached")

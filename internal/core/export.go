@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
 	"github.com/quorate/quorate/values"
@@ -126,7 +125,7 @@ func RowTables(s *Service) []string {
 	return names
 }
 
-// ImportRow stores the row in a line of ExportRows, or returns engine.ErrExpired or engine.ErrNoRow. After any other error, the
+// ImportRow stores the row in a line of ExportRows, or returns ErrExpired or ErrNoRow. After any other error, the
 // caller must fail the transaction.
 func ImportRow(tx *Handle, line []byte) error {
 	defer func() { tx.err = nil }() // the caller's error names the line
@@ -145,7 +144,7 @@ func importRow(tx *Handle, line []byte) error {
 	case fields.Table == linksTable && key == nil && row == nil:
 		return importLink(tx, fields.StoredKey, fields.StoredRow)
 	case retired != nil && retired.chain.table == nil && (key != nil || row != nil):
-		return engine.ErrNoRow
+		return ErrNoRow
 	case t == nil, tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
 		return fmt.Errorf("there is no table %.64q in the service %s: if it was renamed, moved or dropped, use a release with that declaration", fields.Table, tx.service.name)
 	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
@@ -159,7 +158,7 @@ func importRow(tx *Handle, line []byte) error {
 		t, stateKey, stored = retired.imported(tx, stateKey, stored)
 	}
 	if stored == nil && tx.chainOf(t) != nil {
-		return engine.ErrNoRow
+		return ErrNoRow
 	}
 	expiry, err := parseExpiry(fields.Expires)
 	if err != nil {
@@ -169,7 +168,7 @@ func importRow(tx *Handle, line []byte) error {
 		return fmt.Errorf("table %s has a row with this key already", t.name)
 	}
 	if !expiry.IsZero() && !expiry.After(tx.Now()) {
-		return engine.ErrExpired
+		return ErrExpired
 	}
 	var old *indexedRow
 	if retired == nil || t != retired.from {
@@ -221,3 +220,9 @@ func (t *Table) decodeRow(s *Service, fields *lineFields, key, row json.RawMessa
 	}
 	return stateKey, stored, nil
 }
+
+// ErrExpired is the result of core.ImportRow for a valid row whose expiry has passed. The row is not stored.
+var ErrExpired = errors.New("the row has expired")
+
+// ErrNoRow is the result of core.ImportRow for a valid line that adds no row: a link, or a row that the service drops.
+var ErrNoRow = errors.New("the line adds no row")

@@ -3,15 +3,13 @@ package core
 import (
 	"fmt"
 	"slices"
-
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // extension is a part that one package of the library lists in a service, and another looks up: see Extend.
-type extension struct{ engine.Extension }
+type extension struct{ Extension }
 
 // Extend returns a part that adds a value to ServiceInfo.Extensions.
-func Extend(e engine.Extension) Part { return &extension{e} }
+func Extend(e Extension) Part { return &extension{e} }
 
 func (e *extension) addTo(s *Service) error {
 	i := slices.IndexFunc(s.extensions, func(other *extension) bool { return other.Name == e.Name })
@@ -34,7 +32,16 @@ func (s *Service) extendOperations() error {
 		if i < 0 {
 			return fmt.Errorf("%s needs the operation %s: list the service that has it", e.Name, e.RunsIn)
 		}
-		s.operations[i].info.UserCode |= engine.InBody
+		s.operations[i].info.UserCode |= InBody
 	}
 	return nil
+}
+
+// Extension is a value that a package adds to a service.
+type Extension struct {
+	// Name is unique in a service, and appears in the errors of Define.
+	Name  string
+	Value any
+	// RunsIn is set if Value is code of the user. It names the operation of the library that runs this code.
+	RunsIn string
 }

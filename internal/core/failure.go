@@ -7,13 +7,12 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // fail ends the transaction or query with an error, which has a code.
 func (h *Handle) fail(err error) {
-	if state, ok := h.state.(engine.ReplayState); ok {
+	if state, ok := h.state.(ReplayState); ok {
 		state.Failed(err)
 	}
 	h.err = cmp.Or(h.err, err)
@@ -102,7 +101,7 @@ func panicError(operation string, p any) error {
 	if failed, ok := asFailure(p); ok {
 		return ReplicableError(failed.err)
 	}
-	if p == engine.ErrAbandoned {
+	if p == ErrAbandoned {
 		return Errorf(CodeTooSlow, "operation %s took too long; none of its writes were applied", operation)
 	}
 	return ErrorFields{Code: CodePanicked, Message: "operation " + operation + " panicked", Cause: fmt.Errorf("%v\n%s", p, debug.Stack())}.Err()

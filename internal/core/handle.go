@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"sync"
-
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // Handle is a quorate.View, or the View in a quorate.Tx. It belongs to one call, and is never reused once user code has seen it.
@@ -20,8 +18,8 @@ import (
 //
 // A parameter named tx is the handle of a transaction, and one named view may be any. Users may compare handles.
 type Handle struct {
-	state   engine.ReadState
-	at      engine.ApplyContext
+	state   ReadState
+	at      ApplyContext
 	service *Service
 	// lastTable is the last table that the service was found to list.
 	lastTable *Table
@@ -49,7 +47,7 @@ type Handle struct {
 
 	// The other fields are zero unless the handle is a transaction. outer is its *quorate.Tx, and writable its state.
 	outer        any
-	writable     engine.State
+	writable     State
 	resultBytes  int // of the calls of a TXN
 	writtenBytes int
 	squasher     squasher
@@ -61,7 +59,7 @@ type Handle struct {
 
 // OpenView makes a zero handle the handle of a query. It shares the memory of a previous handle, which is zero or has
 // ended. A handle that is its own previous handle is cleared first.
-func (h *Handle) OpenView(previous *Handle, s *Service, state engine.ReadState, at *engine.ApplyContext) {
+func (h *Handle) OpenView(previous *Handle, s *Service, state ReadState, at *ApplyContext) {
 	if previous == h {
 		*h = Handle{memory: h.memory}
 	}
@@ -76,7 +74,7 @@ func (h *Handle) OpenView(previous *Handle, s *Service, state engine.ReadState, 
 }
 
 // OpenTx is OpenView for the handle in a *quorate.Tx.
-func (h *Handle) OpenTx(outer any, previous *Handle, s *Service, state engine.State, at *engine.ApplyContext) {
+func (h *Handle) OpenTx(outer any, previous *Handle, s *Service, state State, at *ApplyContext) {
 	h.OpenView(previous, s, state, at)
 	h.outer, h.writable = outer, state
 }
@@ -88,10 +86,10 @@ func (h *Handle) Tx() any { return h.outer }
 func (h *Handle) Service() *Service { return h.service }
 
 // State returns the state below the handle.
-func (h *Handle) State() engine.ReadState { return h.state }
+func (h *Handle) State() ReadState { return h.state }
 
 // At returns the context of the call, to read or change it.
-func (h *Handle) At() *engine.ApplyContext { return &h.at }
+func (h *Handle) At() *ApplyContext { return &h.at }
 
 // errEnded returns the error of a handle that is used after its call.
 var errEnded = sharedError(CodeFailed, "the call has ended: its Tx, View and iterators can no longer be used")
@@ -142,7 +140,7 @@ func (h *Handle) unlock(p any) {
 	if h.at.Guard == nil || isInCall() {
 		panic(p)
 	}
-	if p == engine.ErrAbandoned {
+	if p == ErrAbandoned {
 		h.reportLateUse()
 	}
 	h.err = cmp.Or(h.err, panicError(h.at.Operation, p))
@@ -153,7 +151,7 @@ func (h *Handle) Failure(err error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.context.hasTimedOut(err) {
-		err = WithCause(panicError(h.at.Operation, engine.ErrAbandoned), err)
+		err = WithCause(panicError(h.at.Operation, ErrAbandoned), err)
 	}
 	return cmp.Or(h.err, err)
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
@@ -30,7 +29,7 @@ import (
 // A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
 // its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
 //
-// From cluster level 2 on, a row that is an engine.TextRow has a form of its own.
+// From cluster level 2 on, a row that is an TextRow has a form of its own.
 //
 // A line has "own_json":true if its types are written by their marshaling methods. Release v0.2.0 wrote their plain form,
 // which may look the same and mean something else. So in a line without it, the plain form comes first.
@@ -41,7 +40,7 @@ type purpose uint8
 const (
 	// forExport loses nothing.
 	forExport purpose = iota
-	// forFirstLevel is forExport without the form of an engine.TextRow, which release v0.2.0 cannot read.
+	// forFirstLevel is forExport without the form of an TextRow, which release v0.2.0 cannot read.
 	forFirstLevel
 	// forDisplay omits what marshalers and tags hide.
 	forDisplay
@@ -116,8 +115,8 @@ func isWrittenAsNull(value any) bool {
 func (t *typedTable) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
 	value := reflect.New(t.rowType).Elem()
 	var err error
-	if row, ok := value.Addr().Interface().(engine.TextRow); ok && raw[0] == '{' {
-		err = row.ParseRow(engine.RowText(raw))
+	if row, ok := value.Addr().Interface().(TextRow); ok && raw[0] == '{' {
+		err = row.ParseRow(RowText(raw))
 	} else {
 		value, err = fromJSON(t.rowType, "Row", raw, own)
 	}
@@ -135,7 +134,7 @@ func (t *typedTable) check(key, stored []byte, sizeLimit int) error {
 	if err := t.row.Read(new(codec.Reader), stored, v); err != nil {
 		return fmt.Errorf("the row is not a %s: %w", t.rowType, err)
 	}
-	if row, ok := v.Addr().Interface().(engine.TextRow); ok {
+	if row, ok := v.Addr().Interface().(TextRow); ok {
 		return row.CheckRow(key, sizeLimit)
 	}
 	return nil
@@ -163,7 +162,7 @@ func (t *typedTable) appendLine(dst, key, stored []byte, p purpose) []byte {
 	}
 	dst = t.appendKey(dst, key, p)
 	readable := t.row.Read(new(codec.Reader), stored, v) == nil
-	if row, ok := v.Addr().Interface().(engine.TextRow); ok && readable && p == forExport {
+	if row, ok := v.Addr().Interface().(TextRow); ok && readable && p == forExport {
 		if text := row.FormatRow(); text != nil {
 			if again, err := parseRow(json.RawMessage(text), true); err == nil && bytes.Equal(again, stored) {
 				return append(append(dst, `,"row":`...), text...)
@@ -259,4 +258,18 @@ func parseExpiry(raw json.RawMessage) (time.Time, error) {
 		return expiry, fmt.Errorf("is %.40q, which looks like seconds since 1970 that were mistaken for milliseconds", text)
 	}
 	return expiry, nil
+}
+
+// RowText is a JSON object.
+type RowText []byte
+
+// TextRow is a pointer to a row of a built-in table whose plain JSON loses something, such as the kind of a Value. It
+// has a form of its own in exported rows. Other packages cannot name RowText, so their rows are never one by accident.
+type TextRow interface {
+	// FormatRow returns the form, or nil if the row has none.
+	FormatRow() RowText
+	// ParseRow sets the row from its form.
+	ParseRow(RowText) error
+	// CheckRow returns an error if the operations of the table cannot use the row under a stored key.
+	CheckRow(key []byte, sizeLimit int) error
 }

@@ -1,13 +1,13 @@
 package core
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"reflect"
 	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
@@ -15,7 +15,7 @@ import (
 // This file has the machinery of what package quorate keeps from release v0.1.0. Package legacy describes it.
 
 // rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.
-var rawTable = &Table{name: engine.RawPrefix[:len(engine.RawPrefix)-1], prefix: engine.RawPrefix, json: storedTable{}}
+var rawTable = &Table{name: RawPrefix[:len(RawPrefix)-1], prefix: RawPrefix, json: storedTable{}}
 
 // coversRaw reports whether rights are for all keys, and so for the raw ones. No pattern but *
 // covers this key: it is shorter than each row.
@@ -34,7 +34,7 @@ func (h *Handle) rawKey(key []byte, to access) []byte {
 	case to == toWrite && len(key) > KeyBytesMax:
 		h.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
 	}
-	return append(append(h.alloc(len(engine.RawPrefix)+len(key)), engine.RawPrefix...), key...)
+	return append(append(h.alloc(len(RawPrefix)+len(key)), RawPrefix...), key...)
 }
 
 // GetRaw returns the value of a raw key, and whether it exists.
@@ -201,7 +201,33 @@ func (s *Service) Nested(name string, call Call) args.Call {
 
 // noteReplayed tells the state of a replay that a table is used.
 func (h *Handle) noteReplayed(t *Table) {
-	if state, ok := h.state.(engine.ReplayState); ok {
+	if state, ok := h.state.(ReplayState); ok {
 		state.Opened(t.name, t.counters)
 	}
+}
+
+// RawPrefix begins the state key of each raw key. Package legacy describes them.
+const RawPrefix = "\x00raw\x00"
+
+// RawPrefixBytes is the length of RawPrefix, as an untyped constant.
+const RawPrefixBytes = 5
+
+const _ = uint(RawPrefixBytes - len(RawPrefix))
+
+// CountedKeyBytes returns how many bytes of a state key count toward quorate.KeyBytesMax: all but
+// RawPrefix, or the number of a database, which is shorter. So all databases allow the same keys.
+func CountedKeyBytes(key []byte) int {
+	if _, rest, ok := acl.CutStateKey(key); ok {
+		return len(acl.KeyTable) + 1 + len(rest)
+	}
+	return len(bytes.TrimPrefix(key, []byte(RawPrefix)))
+}
+
+// ReplayState is the state below a call that is replayed from a log of release v0.1.0.
+type ReplayState interface {
+	State
+	// Opened is called when the call uses another table than before.
+	Opened(table string, counters bool)
+	// Failed is called with each error of a table, even if the call handles it.
+	Failed(error)
 }

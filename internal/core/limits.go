@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // Limits that package quorate publishes and documents.
@@ -14,7 +13,7 @@ const (
 	ArgsBytesMax   = level.SizeLimitUsual
 	CallIDBytesMax = 96
 	KeyBytesMax    = 4 << 10
-	RowBytesMax    = ArgsBytesMax + engine.RowFieldsBytes
+	RowBytesMax    = ArgsBytesMax + RowFieldsBytes
 	WaitMax        = 20 * time.Minute
 )
 
@@ -22,8 +21,8 @@ const (
 type SizeLimit int
 
 func (l SizeLimit) addTo(s *Service) error {
-	if l < ArgsBytesMax || l > engine.SizeLimitMax {
-		return fmt.Errorf("quorate.SizeLimit(%d): the limit must be from %d (1 MiB) to %d (8 MiB)", l, ArgsBytesMax, engine.SizeLimitMax)
+	if l < ArgsBytesMax || l > SizeLimitMax {
+		return fmt.Errorf("quorate.SizeLimit(%d): the limit must be from %d (1 MiB) to %d (8 MiB)", l, ArgsBytesMax, SizeLimitMax)
 	}
 	s.sizeLimit = max(s.sizeLimit, int(l))
 	return nil
@@ -60,4 +59,54 @@ func (s *Service) SizeLimit() int {
 		return ArgsBytesMax
 	}
 	return max(s.sizeLimit, ArgsBytesMax)
+}
+
+// NameBytesMax bounds the name of an operation, which is part of every call.
+const NameBytesMax = 64
+
+// CallerBytesMax bounds the name of a caller.
+const CallerBytesMax = 128
+
+// ResultsBytesMax bounds the total size of the results of the calls in a transaction, so that one
+// message between nodes can hold them.
+const ResultsBytesMax = 12 << 20
+
+// ReplyWaitMin is how long a caller without a deadline waits for a reply at least.
+const ReplyWaitMin = 5 * time.Second
+
+// ReplyWait returns that wait for a time limit of calls. It leaves 4 s for an election and for the commit.
+func ReplyWait(callTimeout time.Duration) time.Duration {
+	return max(ReplyWaitMin, callTimeout+ReplyWaitMin-time.Second)
+}
+
+const (
+	// SizeLimitMax is the highest size limit of a service. A row of that size, and the previous row as a result, fit the limits of
+	// one transaction.
+	SizeLimitMax = 8 << 20
+	// RowFieldsBytes is how much larger than the size limit a row may be.
+	RowFieldsBytes = 1 << 10
+	// StoredBytesMax bounds a value in any state. Every node can store and send it, whatever its own size limit.
+	StoredBytesMax = SizeLimitMax + RowFieldsBytes
+)
+
+// SizeAdvice ends the message of a refusal for the size limit.
+const SizeAdvice = "; quorate.SizeLimit, node.Config.ArgsBytesMax or --size-limit can raise the size limit to 8 MiB"
+
+// SizeAdviceFor returns SizeAdvice, unless a size limit cannot be raised.
+func SizeAdviceFor(sizeLimit int) string {
+	if sizeLimit >= SizeLimitMax {
+		return "; quorate.SizeLimit, node.Config.ArgsBytesMax and --size-limit allow no more"
+	}
+	return SizeAdvice
+}
+
+// LevelAdvice replaces SizeAdvice if the service has a higher limit than its cluster level allows.
+const LevelAdvice = "; the size limit of the service needs cluster level 3: set it on every member, then run upgrade finish"
+
+// RowLimit returns the size of the largest row that a service with a size limit may store in this context, and the advice for a larger row.
+func (at *ApplyContext) RowLimit(sizeLimit int) (bytes int, advice string) {
+	if at.Level != 0 && at.Level < level.LargeRows && sizeLimit > level.SizeLimitUsual {
+		return level.SizeLimitUsual + RowFieldsBytes, LevelAdvice
+	}
+	return sizeLimit + RowFieldsBytes, SizeAdviceFor(sizeLimit)
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
@@ -46,7 +45,7 @@ func importLink(tx *Handle, from, to []byte) error {
 		return errors.New("a link needs stored_key and stored_row")
 	}
 	schema.Link(tx.writable, from, to)
-	return engine.ErrNoRow
+	return ErrNoRow
 }
 
 // appendMoved appends a row of a retired table as it will be in the new table, after a line with its link if it needs one.

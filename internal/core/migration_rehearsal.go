@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/values"
 )
 
 // Rehearse returns the error with which MigrateRow would fail for a key of the state, and writes nothing.
-func Rehearse(view *Handle, key, value []byte, to engine.Rehearsal) error {
+func Rehearse(view *Handle, key, value []byte, to Rehearsal) error {
 	if view.expired(key) {
 		return nil
 	}
@@ -26,7 +25,7 @@ func Rehearse(view *Handle, key, value []byte, to engine.Rehearsal) error {
 }
 
 // rehearseRow does what MigrateRow does, except for the writes.
-func rehearseRow(view *Handle, rowKey, stored []byte, to engine.Rehearsal) {
+func rehearseRow(view *Handle, rowKey, stored []byte, to Rehearsal) {
 	to.Enter(rowKey)
 	name, _, _ := bytes.Cut(rowKey, []byte{0})
 	l, r := view.service.chains[string(name)], view.service.retired[string(name)]
@@ -54,7 +53,7 @@ func rehearseRow(view *Handle, rowKey, stored []byte, to engine.Rehearsal) {
 }
 
 // rehearse fails if the migration of a row would leave its entry behind.
-func (x *Index) rehearse(view *Handle, entry, value []byte, to engine.Rehearsal) {
+func (x *Index) rehearse(view *Handle, entry, value []byte, to Rehearsal) {
 	rowKey := x.rowKey(view, entry, value)
 	to.Enter(rowKey)
 	stored, found := view.state.Get(rowKey)
@@ -104,5 +103,16 @@ func RehearsalStep(s *Service, fn func(*Handle)) *Operation {
 		fn(view)
 		return values.Value{}, nil
 	}
-	return &Operation{name: "Rehearsal", service: s, run: run, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
+	return &Operation{name: "Rehearsal", service: s, run: run, info: OperationInfo{Container: true, UserCode: InBody}}
+}
+
+// Rehearsal collects what core.Rehearse finds. It must not keep the slices.
+type Rehearsal interface {
+	// Enter is called with the key of a row before any function gets that row.
+	Enter(rowKey []byte)
+	// Claim is called with each key in a table or unique index that no other row may get. enforced means that
+	// no write can give the key to a second row of the same table.
+	Claim(key []byte, enforced bool)
+	// Include asks for the keys with a prefix to be rehearsed too.
+	Include(prefix string)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -114,7 +113,7 @@ func (c *chain) isOldForm(view *Handle, table *Table, stored []byte) bool {
 }
 
 // replaceFailed replaces a failed row in its old form. The leader then rehearses again, and a rollback remains possible.
-func (c *chain) replaceFailed(tx *Handle, table *Table, row engine.Row) {
+func (c *chain) replaceFailed(tx *Handle, table *Table, row Row) {
 	failure := tx.failedRehearsal()
 	if failure == nil || !tx.unindex(table, row.Key, failure) {
 		c.await(tx, table.name)

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"runtime/debug"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -105,7 +104,7 @@ func (t *Table) checkConverted(view *Handle, oldKey, newKey, stored []byte) {
 	if len(stored) > RowBytesMax {
 		view.checkRowSize(fmt.Sprintf("%s has %d bytes after its migration,", t.rowName(oldKey), len(stored)), len(stored))
 	}
-	if len(newKey) > KeyBytesMax && engine.CountedKeyBytes(newKey) > KeyBytesMax {
+	if len(newKey) > KeyBytesMax && CountedKeyBytes(newKey) > KeyBytesMax {
 		view.fail(Errorf(CodeTooLarge, "%s has a key of %d bytes after its migration, over the limit of %d", t.rowName(oldKey), len(newKey), KeyBytesMax))
 	}
 }

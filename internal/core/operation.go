@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
@@ -16,7 +15,7 @@ type Operation struct {
 	name     string
 	doc      string
 	writes   bool
-	info     engine.OperationInfo
+	info     OperationInfo
 	upkeep   bool         // see MarkUpkeep
 	database int          // not 0 in a copy that Operation.in has made
 	kind     reflect.Type // the struct whose fields are the arguments
@@ -40,7 +39,7 @@ func (o *Operation) Doc() string { return o.doc }
 func (o *Operation) Writes() bool { return o.writes }
 
 // Info returns what other packages know of it. That may be changed until the operation is listed in a service.
-func (o *Operation) Info() *engine.OperationInfo { return &o.info }
+func (o *Operation) Info() *OperationInfo { return &o.info }
 
 // MarkUpkeep marks it as upkeep: work that keeps or gives back what a caller already has, such as the renewal, release and
 // expiry of a lock. Package admission refuses upkeep last.
@@ -119,11 +118,11 @@ const operationLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 func (o *Operation) validate() error {
 	fits := func(name string) bool {
-		return name != "" && len(name) <= engine.NameBytesMax && strings.Trim(name, operationLetters) == ""
+		return name != "" && len(name) <= NameBytesMax && strings.Trim(name, operationLetters) == ""
 	}
 	switch upper := strings.ToUpper(o.name); {
 	case !fits(upper):
-		return fmt.Errorf("operation %q: a name must consist of 1 to %d upper-case letters, digits, dots, dashes and underscores", o.name, engine.NameBytesMax)
+		return fmt.Errorf("operation %q: a name must consist of 1 to %d upper-case letters, digits, dots, dashes and underscores", o.name, NameBytesMax)
 	case strings.Trim(o.name, ".") == "":
 		return fmt.Errorf("operation %q: a name of dots alone cannot be in the path of a URL: add a letter", o.name)
 	case !fits(o.name):
@@ -148,7 +147,7 @@ func (o *Operation) checkArgs(list [][]byte) (err error) {
 }
 
 // Run runs the operation, and ends its handle. The caller drops the writes if there is an error. A panic becomes an error
-// of code CodePanicked, whose cause is the panic with its stack, and engine.ErrAbandoned one of code CodeTooSlow.
+// of code CodePanicked, whose cause is the panic with its stack, and ErrAbandoned one of code CodeTooSlow.
 func (o *Operation) Run(h *Handle, args [][]byte) (v values.Value, err error) {
 	defer o.endCall(h, &v, &err)
 	if !o.info.Container {
@@ -172,20 +171,20 @@ func (o *Operation) endCall(view *Handle, v *values.Value, err *error) {
 
 // userCodeOf returns where an operation with the given types runs code of the user. An operation for which it returns 0
 // must not pass its handle to such code.
-func userCodeOf(kind, result reflect.Type, validates bool) engine.UserCode {
+func userCodeOf(kind, result reflect.Type, validates bool) UserCode {
 	switch kind.PkgPath() {
 	case modulePath, modulePath + "/internal/core", modulePath + "/kv", modulePath + "/kv/redis", modulePath + "/lease":
 		return 0
 	}
-	code := engine.InBody
+	code := InBody
 	if validates {
-		code |= engine.InValidate
+		code |= InValidate
 	}
 	if gotype.CallsUser(kind) {
-		code |= engine.InArguments
+		code |= InArguments
 	}
 	if gotype.CallsUser(result) {
-		code |= engine.InResult
+		code |= InResult
 	}
 	return code
 }
@@ -199,5 +198,19 @@ func Function(s *Service, name string, fn func(*Handle) (values.Value, error)) *
 		})
 		return result, err
 	}
-	return &Operation{name: name, writes: true, service: s, run: run, info: engine.OperationInfo{Container: true, UserCode: engine.InBody}}
+	return &Operation{name: name, writes: true, service: s, run: run, info: OperationInfo{Container: true, UserCode: InBody}}
+}
+
+// OperationInfo is the inner part of an operation.
+type OperationInfo struct {
+	// Signature has its arguments and its result.
+	Signature args.Signature
+	// UserCode is where it runs code of the user.
+	UserCode UserCode
+	// Container means that it needs no right of its own, because it checks the rights of the operations in it.
+	Container bool
+	// Yields marks an operation that was added to a released service. A program's own operation or route with its name replaces it.
+	Yields bool
+	// WatchedTable is the name of the table that it publishes, or "".
+	WatchedTable string
 }

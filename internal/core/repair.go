@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
+	"time"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -16,8 +16,8 @@ import (
 // that cannot be decoded, converted or indexed.
 
 // DecodeLine checks the types in a line of ExportRows, which may lack the row. version applies if the line has none; 0 is the
-// newest. The error wraps engine.ErrNoRow for a link or a dropped table. If only the row is invalid, the result has its key.
-func DecodeLine(s *Service, line []byte, version int) (row engine.Row, err error) {
+// newest. The error wraps ErrNoRow for a link or a dropped table. If only the row is invalid, the result has its key.
+func DecodeLine(s *Service, line []byte, version int) (row Row, err error) {
 	fields, key, content, err := splitLine(line)
 	if err != nil {
 		return row, err
@@ -27,7 +27,7 @@ func DecodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 	case fields.Table == "", (key == nil) == (fields.StoredKey == nil), content != nil && fields.StoredRow != nil:
 		return row, errors.New("a line needs a table and one key, and has at most one row")
 	case fields.Table == linksTable, retired != nil && retired.chain.table == nil:
-		return row, Errorf(CodeNotFound, "table %q is dropped or internal: %w", fields.Table, engine.ErrNoRow)
+		return row, Errorf(CodeNotFound, "table %q is dropped or internal: %w", fields.Table, ErrNoRow)
 	case retired == nil && t != rawTable && !s.HasTable(fields.Table):
 		return row, Errorf(CodeNotFound, "service %s has no table %.64q; its tables are %q", s.name, fields.Table, RowTables(s))
 	case t == rawTable && len(fields.StoredKey) == 0:
@@ -38,8 +38,8 @@ func DecodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 			return row, err
 		}
 	}
-	row = engine.Row{Table: t.name, Key: append([]byte(t.prefix), fields.StoredKey...), Indirect: t.indirect != nil, Record: t.hasTextRows()}
-	if len(row.Key) > KeyBytesMax && engine.CountedKeyBytes(row.Key) > KeyBytesMax {
+	row = Row{Table: t.name, Key: append([]byte(t.prefix), fields.StoredKey...), Indirect: t.indirect != nil, Record: t.hasTextRows()}
+	if len(row.Key) > KeyBytesMax && CountedKeyBytes(row.Key) > KeyBytesMax {
 		return row, Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(row.Key), KeyBytesMax)
 	}
 	if content == nil && fields.StoredRow == nil {
@@ -59,7 +59,7 @@ func DecodeLine(s *Service, line []byte, version int) (row engine.Row, err error
 }
 
 func (t *Table) hasTextRows() bool {
-	return t.rowType != nil && reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[engine.TextRow]())
+	return t.rowType != nil && reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[TextRow]())
 }
 
 // parseKey is keyFromJSON, but also accepts {"stored_key":"…"}, and a number for a string, whose quotes a shell has removed.
@@ -78,13 +78,13 @@ func (t *Table) parseKey(raw json.RawMessage, own bool) ([]byte, error) {
 }
 
 // NameRow names a row in a message.
-func NameRow(s *Service, row engine.Row) string {
+func NameRow(s *Service, row Row) string {
 	t, _ := s.storedTable(row.Table)
 	return t.rowName(row.Key)
 }
 
 // repairedTable returns the table of a row, and checks the rights. A retired table has the rights of its successor.
-func (h *Handle) repairedTable(row engine.Row, to access) (*Table, *route) {
+func (h *Handle) repairedTable(row Row, to access) (*Table, *route) {
 	t, retired := h.service.storedTable(row.Table)
 	switch {
 	case t == rawTable:
@@ -100,7 +100,7 @@ func (h *Handle) repairedTable(row engine.Row, to access) (*Table, *route) {
 }
 
 // FindRow returns the existing row with the key of another. It is converted only if its migration has begun and succeeds.
-func FindRow(view *Handle, at engine.Row) engine.Row {
+func FindRow(view *Handle, at Row) Row {
 	t, retired := view.repairedTable(at, toRead)
 	c, found := view.chainOf(t), at
 	var via *route
@@ -111,7 +111,7 @@ func FindRow(view *Handle, at engine.Row) engine.Row {
 	}
 	stored, exists := view.state.Get(found.Key)
 	if !exists || view.expired(found.Key) {
-		return engine.Row{}
+		return Row{}
 	}
 	found.Stored, found.Expiry = append([]byte{}, stored...), view.expiry(found.Key)
 	if c != nil && retired == nil && !c.waits(view) {
@@ -128,7 +128,7 @@ func FindRow(view *Handle, at engine.Row) engine.Row {
 }
 
 // ShowRow returns the line of an existing row. partial means that the row can be decoded, but its JSON would lose something.
-func ShowRow(view *Handle, row engine.Row) (line []byte, partial bool, err error) {
+func ShowRow(view *Handle, row Row) (line []byte, partial bool, err error) {
 	t, _ := view.service.storedTable(row.Table)
 	stored, note := row.Stored, ""
 	if t.rowType != nil {
@@ -175,7 +175,7 @@ func (t *Table) readable(stored []byte) (typed *Table, encoded []byte, problem s
 }
 
 // ConvertRow returns where and how a decoded row must be stored now. Stored is nil if a migration drops it.
-func ConvertRow(view *Handle, row engine.Row) engine.Row {
+func ConvertRow(view *Handle, row Row) Row {
 	t, retired := view.service.storedTable(row.Table)
 	switch c := view.chainOf(t); {
 	case c == nil, c.waits(view) && c.isOldForm(view, t, row.Stored):
@@ -191,7 +191,7 @@ func ConvertRow(view *Handle, row engine.Row) engine.Row {
 }
 
 // StoreRow stores a result of ConvertRow, or deletes the row if Stored is nil.
-func StoreRow(tx *Handle, row engine.Row) error {
+func StoreRow(tx *Handle, row Row) error {
 	t, retired := tx.repairedTable(row, toWrite)
 	if t.database != 0 {
 		if err := t.databases.Check(tx.at.Level); err != nil {
@@ -212,4 +212,14 @@ func StoreRow(tx *Handle, row engine.Row) error {
 		tx.afterWrite(old)
 	}
 	return nil
+}
+
+// Row is a row of any table, as the state has it.
+type Row struct {
+	Table string
+	// Key begins with the table, and Stored with the version. Stored is nil for no row.
+	Key, Stored []byte
+	Expiry      time.Time
+	// Indirect is true in a table of core.Table.SetIndirect, and Record for a key of package kv.
+	Indirect, Record bool
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // The rights of a user are checked here, where an operation begins and where it touches a row. So they hold
@@ -55,9 +54,9 @@ func (h *Handle) forbid(verb string, t *Table, rowKey []byte) {
 // may read no part of the table, so that a command does not take it for empty.
 func (h *Handle) scan(t *Table, within keyRange, backward bool) iter.Seq2[[]byte, []byte] {
 	h.awaitWhole(t)
-	scan := engine.ReadState.Scan
+	scan := ReadState.Scan
 	if backward {
-		scan = engine.ReadState.ScanBackward
+		scan = ReadState.ScanBackward
 	}
 	if !h.restricts(t) {
 		return scan(h.state, within.start, within.end)

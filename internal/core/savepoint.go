@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/quorate/quorate/internal/base/logtime"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // Savepoint is quorate.Tx.Savepoint.
@@ -70,7 +69,7 @@ func (h *Handle) Isolate(fn func() error) error {
 	return h.Savepoint(func() (err error) {
 		before := h.err
 		defer func() {
-			if p := recover(); p == engine.ErrAbandoned {
+			if p := recover(); p == ErrAbandoned {
 				panic(p)
 			} else if p != nil {
 				err, h.err = panicError(h.at.Operation, p), before

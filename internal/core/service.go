@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Service is a quorate.Service. It is immutable after Define.
@@ -25,7 +25,7 @@ type Service struct {
 	indexes    map[string]*Index
 	triggers   map[string]*Trigger
 	extensions []*extension
-	info       engine.ServiceInfo
+	info       ServiceInfo
 	sizeLimit  int // 0 for the default
 	// inDatabases returns the operations of the databases other than 0.
 	inDatabases func() map[operationKey]*Operation
@@ -121,10 +121,10 @@ func (s *Service) define(parts []Part) error {
 }
 
 // noService describes a nil service.
-var noService engine.ServiceInfo
+var noService ServiceInfo
 
 // Info returns what other packages know of the service, which may be nil.
-func (s *Service) Info() *engine.ServiceInfo {
+func (s *Service) Info() *ServiceInfo {
 	if s == nil {
 		return &noService
 	}
@@ -226,9 +226,31 @@ func (o Operation) yieldsTo(other Operation) bool {
 }
 
 // userCode returns where any operation of the service runs code of the user.
-func (s *Service) userCode() (code engine.UserCode) {
+func (s *Service) userCode() (code UserCode) {
 	for i := range s.operations {
 		code |= s.operations[i].info.UserCode
 	}
 	return code
+}
+
+// ServiceInfo is the inner part of a service. It must not be modified after Define.
+type ServiceInfo struct {
+	// Shapes returns the shapes of its calls. It is nil in the zero service.
+	Shapes func() *shape.Calls
+	// Indexes is sorted by name.
+	Indexes []index.ID
+	// Extensions has the value of each Extension, in the order of Define.
+	Extensions []any
+	// Databases is nil unless the service has the tables of all databases.
+	Databases Databases
+	// OwnResults is true if an operation has an args.Signature.OwnResult.
+	OwnResults bool
+}
+
+// CallShapes returns the result of Shapes, or shape.Untold without a service.
+func (s *ServiceInfo) CallShapes() *shape.Calls {
+	if s.Shapes == nil {
+		return shape.Untold
+	}
+	return s.Shapes()
 }

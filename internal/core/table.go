@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -38,7 +37,7 @@ type Table struct {
 	// database is the number of the table in databases; 0 for database 0 and for ordinary tables. If it is not 0, a table of the
 	// program with the same name replaces this table.
 	database  int
-	databases engine.Databases
+	databases Databases
 	// indirect is set if the rows need no rights: see SetIndirect.
 	indirect func(*Handle, acl.Ranges) []string
 	// indexes is all that NewIndex has made of the table.

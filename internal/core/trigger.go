@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/values"
 )
 
@@ -51,7 +50,7 @@ func OnRestore(name string, run func(*Handle) (values.Value, error)) Part {
 		panic("quorate.OnRestore needs a name and a function")
 	}
 	name = "on restore " + name
-	return Extend(engine.Extension{Name: name, Value: restoreFunc{name, run}})
+	return Extend(Extension{Name: name, Value: restoreFunc{name, run}})
 }
 
 // RestoreFuncs returns a command for each function of OnRestore.

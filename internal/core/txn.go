@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/values"
@@ -24,7 +23,7 @@ func txnOperation(s *Service) Operation {
 	}
 	return Operation{
 		name: args.TxnName, writes: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
-		info: engine.OperationInfo{Container: true, Signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()}},
+		info: OperationInfo{Container: true, Signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()}},
 		check: func(list [][]byte) error {
 			t, err := args.DecodeTxn(list)
 			if err != nil {
@@ -92,12 +91,12 @@ func (s *Service) callsOf(t args.Txn) (all []TxnCall) {
 
 // InTxn returns the call with a name as a part of another call.
 func (c *Call) InTxn(name string) args.Call {
-	return args.Call{Name: engine.QualifiedName(name, c.Raw.Database), Args: c.Raw.Args}
+	return args.Call{Name: QualifiedName(name, c.Raw.Database), Args: c.Raw.Args}
 }
 
 // callInTxn is the inverse of InTxn.
 func callInTxn(c args.Call) (inner TxnCall) {
-	inner.Name, inner.Call.Raw.Database = engine.SplitName(c.Name)
+	inner.Name, inner.Call.Raw.Database = SplitName(c.Name)
 	inner.Call.Raw.Args = c.Args
 	return inner
 }
@@ -269,8 +268,8 @@ func (h *Handle) reportHandled(operation string, err error) {
 
 // checkResults refuses results of a TXN that are too large together.
 func (h *Handle) checkResults() error {
-	if h.resultBytes > engine.ResultsBytesMax {
-		return Errorf(CodeTooLarge, "the results of a transaction have more than %d bytes in total", engine.ResultsBytesMax)
+	if h.resultBytes > ResultsBytesMax {
+		return Errorf(CodeTooLarge, "the results of a transaction have more than %d bytes in total", ResultsBytesMax)
 	}
 	return nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/values"
@@ -48,7 +47,7 @@ type EagerKey struct{}
 
 // NewWatch returns the operation that publishes a table, which may be nil.
 func NewWatch(table *Table, name, doc string) Operation {
-	op := NewOperation(name, doc, false, reflect.TypeFor[watchStep](), reflect.TypeFor[engine.Page](), func(view *Handle, _ any) (values.Value, error) {
+	op := NewOperation(name, doc, false, reflect.TypeFor[watchStep](), reflect.TypeFor[Page](), func(view *Handle, _ any) (values.Value, error) {
 		// Executors answer from their log, except where a step cannot wait.
 		return values.Value{}, view.Failure(Errorf(CodeInvalid, "a watch must be the only call of an Execute, and needs a node or a quoratetest.Local"))
 	})
@@ -84,15 +83,15 @@ func (o *Operation) ShowAs(show func(row any) values.Value, needs string) {
 }
 
 // watchStep is the arguments of a watch.
-type watchStep engine.Step
+type watchStep Step
 
 // ReadStep returns the step in the arguments of a watch, and the keys in it that the user of the view may read.
-func (o *Operation) ReadStep(view *Handle, args [][]byte) (step engine.Step, keys acl.Ranges, err error) {
+func (o *Operation) ReadStep(view *Handle, args [][]byte) (step Step, keys acl.Ranges, err error) {
 	decoded, err := o.decode(args)
 	if err != nil {
 		return step, nil, ArgsError(err)
 	}
-	step = engine.Step(decoded.(watchStep))
+	step = Step(decoded.(watchStep))
 	err = RunView(view, func() error {
 		view.CheckOperation(o.name, false)
 		if o.watch.needs != "" {
@@ -116,11 +115,11 @@ const unpublishedName = "Table.Watch"
 type watcher struct {
 	on   Executor
 	op   *Operation
-	step engine.Step
+	step Step
 	// shapes has the table as the watcher reads it.
 	shapes *shape.Calls
 	// affinity has no node unless the step asks for more rows.
-	affinity engine.Affinity
+	affinity Affinity
 	// follow is false if the watch ends when it has reached the present.
 	follow bool
 	// yielded is when the last page was yielded. While it is zero, the next one is, even if it is empty.
@@ -133,7 +132,7 @@ type watcher struct {
 
 func (t *Table) watcher(ctx context.Context, on Executor, after uint64, bounds []Bound) (*watcher, error) {
 	service := on.Service()
-	w := &watcher{on: on, step: engine.Step{After: after, Eager: ctx.Value(EagerKey{}) != nil}, follow: true, yielded: time.Now(), starting: true}
+	w := &watcher{on: on, step: Step{After: after, Eager: ctx.Value(EagerKey{}) != nil}, follow: true, yielded: time.Now(), starting: true}
 	view := &Handle{service: service}
 	err := RunView(view, func() error {
 		within := t.open(view).keyRange(view, bounds)
@@ -162,7 +161,7 @@ func (t *Table) watcher(ctx context.Context, on Executor, after uint64, bounds [
 const (
 	// stepTimeout bounds a step, unless its page is arriving. A client waits for a change, takes a while to give up a
 	// silent node or to outlast an election, and waits for a change again on another node.
-	stepTimeout = 3 * engine.StepWaitMax
+	stepTimeout = 3 * StepWaitMax
 	// watchPatience is how long steps may fail before the error is yielded. It covers the start of a node, and a
 	// user that is over its rate.
 	watchPatience = 10 * time.Second
@@ -180,13 +179,13 @@ const (
 )
 
 // pages yields the pages of the watch. The revision of a page of rows is 0 unless it is the last.
-func (w *watcher) pages(ctx context.Context) iter.Seq2[engine.Page, error] {
-	return func(yield func(engine.Page, error) bool) {
+func (w *watcher) pages(ctx context.Context) iter.Seq2[Page, error] {
+	return func(yield func(Page, error) bool) {
 		for {
 			listing := len(w.step.From) > 0
 			page, err := w.next(ctx)
 			if err != nil {
-				if !yield(engine.Page{}, err) || ctx.Err() != nil || !isRetryable(err) {
+				if !yield(Page{}, err) || ctx.Err() != nil || !isRetryable(err) {
 					return
 				}
 				continue
@@ -212,7 +211,7 @@ func isRetryable(err error) bool {
 }
 
 // next makes the next step, with retries.
-func (w *watcher) next(ctx context.Context) (engine.Page, error) {
+func (w *watcher) next(ctx context.Context) (Page, error) {
 	var failingSince, firstError time.Time // when the first step that failed began and ended
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -239,7 +238,7 @@ func (w *watcher) next(ctx context.Context) (engine.Page, error) {
 			}
 		}
 	}
-	return engine.Page{}, ctx.Err()
+	return Page{}, ctx.Err()
 }
 
 // hasOlderRows reports whether changes have a row from before a migration that the watcher's release no longer has.
@@ -249,7 +248,7 @@ func (w *watcher) hasOlderRows(changes []byte) bool {
 		oldest = oldest.previous
 	}
 	for oldest.version > 1 && len(changes) > 0 {
-		c, rest, ok := engine.ReadChange(changes)
+		c, rest, ok := ReadChange(changes)
 		if !ok {
 			break // readChanges reports it
 		}
@@ -262,28 +261,28 @@ func (w *watcher) hasOlderRows(changes []byte) bool {
 }
 
 // advance sets the step that follows a page.
-func (w *watcher) advance(page *engine.Page) {
+func (w *watcher) advance(page *Page) {
 	w.step.After, w.step.From, w.step.Unpaid = page.Revision, page.Next, page.Unpaid
 	w.starting = false
 	if len(page.Next) == 0 {
-		w.affinity = engine.Affinity{}
+		w.affinity = Affinity{}
 	}
 	if w.step.Eager {
 		w.step.Wait = eagerWait
 	} else if w.follow {
-		w.step.Wait = engine.StepWaitMax
+		w.step.Wait = StepWaitMax
 	}
 }
 
 // try makes the step once.
-func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
+func (w *watcher) try(ctx context.Context) (page Page, err error) {
 	call := Call{Op: w.op}
 	if call.Raw.Args, err = w.op.Encode(reflect.ValueOf(watchStep(w.step))); err != nil {
 		return page, err
 	}
 	call.Raw.Shapes, call.Raw.Database = w.shapes, w.op.database
 	call.Raw.StepWait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
-	ctx, cancel := context.WithTimeoutCause(engine.WithAffinity(ctx, &w.affinity), stepTimeout, &engine.StepTimeout{Watch: ctx})
+	ctx, cancel := context.WithTimeoutCause(WithAffinity(ctx, &w.affinity), stepTimeout, &StepTimeout{Watch: ctx})
 	defer cancel()
 	err = w.on.Run(ctx, call, &page)
 	if e, coded := Hooks.ErrorOf(err); coded != nil && coded == err && errors.Is(e.Cause, context.DeadlineExceeded) {
@@ -291,7 +290,7 @@ func (w *watcher) try(ctx context.Context) (page engine.Page, err error) {
 		e.Cause = nil
 		err = e.Err()
 	}
-	if errors.Is(err, engine.ErrMemberUnreached) && w.served {
+	if errors.Is(err, ErrMemberUnreached) && w.served {
 		err = Errorf(CodeUnavailable, "%v", err) // the members that publish the table are down
 	}
 	w.served = w.served || err == nil
@@ -306,7 +305,7 @@ func (t *Table) readChanges(data []byte, add func(row *Slot, deleted, expired bo
 	view := new(Handle)
 	return RunView(view, func() error {
 		for len(data) > 0 {
-			c, rest, ok := engine.ReadChange(data)
+			c, rest, ok := ReadChange(data)
 			if !ok || !bytes.HasPrefix(c.Key, []byte(t.prefix)) {
 				return Errorf(CodeInternal, "the changes of table %s are malformed", t.name)
 			}
@@ -327,10 +326,10 @@ func (t *Table) readChanges(data []byte, add func(row *Slot, deleted, expired bo
 }
 
 // WatchEncoded yields the changes after a revision, from the first key of the table up to a key of the state.
-func (t *Table) WatchEncoded(ctx context.Context, on Executor, after uint64, end []byte) iter.Seq2[engine.Page, error] {
+func (t *Table) WatchEncoded(ctx context.Context, on Executor, after uint64, end []byte) iter.Seq2[Page, error] {
 	w, err := t.watcher(ctx, on, after, nil)
 	if err != nil {
-		return func(yield func(engine.Page, error) bool) { yield(engine.Page{}, err) }
+		return func(yield func(Page, error) bool) { yield(Page{}, err) }
 	}
 	w.step.End = end
 	return w.pages(ctx)
@@ -338,7 +337,7 @@ func (t *Table) WatchEncoded(ctx context.Context, on Executor, after uint64, end
 
 // WatchJSON calls yield with the changes of the table until that returns false. The first call comes immediately. It
 // returns the first error that Watch would yield.
-func (t *Table) WatchJSON(ctx context.Context, on Executor, options engine.JSONWatch, yield func(engine.JSONChanges) bool) error {
+func (t *Table) WatchJSON(ctx context.Context, on Executor, options JSONWatch, yield func(JSONChanges) bool) error {
 	prefix, err := t.prefixBound(options.Prefix)
 	if err != nil {
 		return err
@@ -352,7 +351,7 @@ func (t *Table) WatchJSON(ctx context.Context, on Executor, options engine.JSONW
 		if err != nil {
 			return err
 		}
-		changes := engine.JSONChanges{Revision: page.Revision, Reset: page.Reset}
+		changes := JSONChanges{Revision: page.Revision, Reset: page.Reset}
 		changes.Rows, err = t.changesJSON(page.Changes, options.ShowKey, w.op.watch.show)
 		if err != nil || !yield(changes) {
 			return err
@@ -379,8 +378,8 @@ func (t *Table) prefixBound(prefix string) ([]Bound, error) {
 }
 
 // changesJSON converts the changes of a page to JSON. The functions get a pointer to a key or a row, and either may be nil.
-func (t *Table) changesJSON(data []byte, showKey func(key any) bool, showRow func(row any) values.Value) ([]engine.Change, error) {
-	var converted []engine.Change
+func (t *Table) changesJSON(data []byte, showKey func(key any) bool, showRow func(row any) values.Value) ([]Change, error) {
+	var converted []Change
 	var text []byte // shared by all
 	var failure error
 	add := func(v values.Value, err error) []byte {
@@ -398,7 +397,7 @@ func (t *Table) changesJSON(data []byte, showKey func(key any) bool, showRow fun
 		if showKey != nil && !showKey(row.Key) {
 			return
 		}
-		c := engine.Change{Key: add(shown(row.Key)), Deleted: deleted, Expired: expired}
+		c := Change{Key: add(shown(row.Key)), Deleted: deleted, Expired: expired}
 		if !deleted && showRow != nil {
 			c.Value = add(showRow(row.Row), nil)
 		} else if !deleted {

@@ -12,7 +12,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -25,7 +24,7 @@ import (
 //   - A user needs rights for all keys (~*) to use raw keys. They count toward the bytes of such a user.
 //   - In v0.1.0, raw access could also reach the rows of tables and of package kv, under
 //     undocumented keys. Now it cannot: a raw key such as "kv\x00a" is only a raw key.
-const RawPrefix = engine.RawPrefix
+const RawPrefix = core.RawPrefix
 
 // Args returns the arguments of a call in the wire form of v0.1.0 in today's form.
 // It does not modify list, and leaves the check of the arguments to bridge.Check.

@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Batch is a transaction on a view: it sees its own writes, and no later commits of others. Commit
@@ -239,17 +239,17 @@ func (b *Batch) WrittenKeys(yield func(key []byte) bool) {
 
 // Changes returns the changes to the keys of the Data space that a function selects; nil if there are none. It reads the
 // old values while it is iterated, and the batch must not be written meanwhile.
-func (b *Batch) Changes(selects func(key []byte) bool) iter.Seq[engine.KeyChange] {
+func (b *Batch) Changes(selects func(key []byte) bool) iter.Seq[core.KeyChange] {
 	selected := func(w write) bool { return Space(w.key[0]) == Data && selects(w.key[1:]) }
 	if !slices.ContainsFunc(b.all, selected) {
 		return nil
 	}
-	return func(yield func(engine.KeyChange) bool) {
+	return func(yield func(core.KeyChange) bool) {
 		for _, w := range b.all {
 			if !selected(w) {
 				continue
 			}
-			change := engine.KeyChange{Key: w.key[1:], New: w.value}
+			change := core.KeyChange{Key: w.key[1:], New: w.value}
 			if old, found := b.getBefore(w.key, w.hash); found {
 				change.Old = old
 			}
@@ -504,7 +504,7 @@ func (s *Scan) All() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// DataState is the Data space of a batch as an engine.State.
+// DataState is the Data space of a batch as an core.State.
 type DataState struct{ *Batch }
 
 // Get returns the value of a key.

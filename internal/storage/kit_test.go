@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate/internal/base/logtime"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -129,7 +129,7 @@ func reversed(pairs []string) []string {
 }
 
 // mustShow scans a range of a state in both directions and compares it with a model.
-func mustShow(t rapid.TB, who string, state engine.ReadState, m model, start, end []byte) {
+func mustShow(t rapid.TB, who string, state core.ReadState, m model, start, end []byte) {
 	t.Helper()
 	want := m.scan(storage.Data, start, end)
 	if got := scanned(state.Scan(start, end)); !slices.Equal(got, want) {

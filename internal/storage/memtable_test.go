@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quorate/quorate/internal/base/logtime"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -187,7 +187,7 @@ func (m committedState) nextExpiry() logtime.Time {
 	return logtime.Time(first)
 }
 
-func compare(t *rapid.T, who string, want model, state engine.ReadState, key, start, end []byte) {
+func compare(t *rapid.T, who string, want model, state core.ReadState, key, start, end []byte) {
 	t.Helper()
 	value, there := want[want.key(storage.Data, key)]
 	if got, ok := state.Get(key); ok != there || string(got) != value {

@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -228,7 +228,7 @@ func TestMerge_Refuses(t *testing.T) {
 	patch := entry.Diff([]byte("da"), old, append(old[:2000:2000], 'x'))
 	same := *patch
 	same.Source = nil
-	largest := value(rng, engine.StoredBytesMax)
+	largest := value(rng, core.StoredBytesMax)
 	cut := encoded(entry.Write{Key: []byte("dcut"), Value: []byte("value")})
 	for name, c := range map[string]struct {
 		data   []byte

@@ -13,7 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorate/quorate/internal/base/invariant"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // A snapshot of the state is sent to another node as a stream. Its numbers are little-endian:
@@ -51,7 +51,7 @@ const (
 	blockBytes = 512 << 10
 	// blockBytesMax is the maximum size of a block before compression: one byte less than full,
 	// plus the largest record.
-	blockBytesMax = blockBytes + keyBytesMax + engine.StoredBytesMax + 1<<10
+	blockBytesMax = blockBytes + keyBytesMax + core.StoredBytesMax + 1<<10
 
 	prefixBytes      = len(streamMagic) + 1 + 8
 	headerBytes      = prefixBytes + metaBytes + 4

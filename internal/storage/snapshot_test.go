@@ -18,7 +18,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -70,7 +70,7 @@ func TestSnapshot_HasTheWholeState(t *testing.T) {
 	mustBeCopied(t, mustOpenMem(t))
 	mustBeCopied(t, sample(t))
 	rng := seeds.Random(t)
-	for _, size := range []int{1, 512<<10 - 20, 512 << 10, 512<<10 + 1, engine.StoredBytesMax} {
+	for _, size := range []int{1, 512<<10 - 20, 512 << 10, 512<<10 + 1, core.StoredBytesMax} {
 		s := mustOpenMem(t)
 		must(t, commit(s, storage.Meta{Index: 1}, func(b *storage.Batch) {
 			for i := range 5 {
@@ -88,11 +88,11 @@ func TestSnapshot_LargestBlock(t *testing.T) {
 	s := mustOpenMem(t)
 	must(t, commit(s, storage.Meta{Index: 1}, func(b *storage.Batch) {
 		b.Set(storage.Data, []byte("a"), value(rng, 512<<10-1-6)) // 6: two lengths, the space and the key
-		b.Set(storage.Data, bytes.Repeat([]byte("b"), quorate.KeyBytesMax), value(rng, engine.StoredBytesMax))
+		b.Set(storage.Data, bytes.Repeat([]byte("b"), quorate.KeyBytesMax), value(rng, core.StoredBytesMax))
 		b.Set(storage.Data, []byte("c"), nil)
 	}))
 	data := mustBeCopied(t, s)
-	if raw := binary.LittleEndian.Uint32(data[prefixBytes:]); raw < 512<<10+engine.StoredBytesMax {
+	if raw := binary.LittleEndian.Uint32(data[prefixBytes:]); raw < 512<<10+core.StoredBytesMax {
 		t.Errorf("the first block has %d bytes, which is not the maximum", raw)
 	}
 }
@@ -292,7 +292,7 @@ func TestRestore_ForgedRecords(t *testing.T) {
 
 func TestRestore_ForgedBlocksAllocateLittle(t *testing.T) {
 	testkit.Long(t)
-	const limit = 512<<10 + quorate.KeyBytesMax + engine.StoredBytesMax + 1<<10
+	const limit = 512<<10 + quorate.KeyBytesMax + core.StoredBytesMax + 1<<10
 	zeros := make([]byte, 64<<20)
 	for name, forgeIt := range map[string]func(*forged){
 		"a claim of 4 GiB unpacked":      func(f *forged) { f.packed([]byte("x"), 1<<32-1) },

@@ -39,7 +39,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage/memtable"
 )
 
@@ -61,7 +61,7 @@ const (
 var spaces = [...]Space{Data, Expiry, ExpiryQueue, Replies, RepliesByAge, Sessions}
 
 // keyBytesMax is the maximum length of a key without its space.
-const keyBytesMax = engine.RawPrefixBytes + quorate.KeyBytesMax + expiryBytes
+const keyBytesMax = core.RawPrefixBytes + quorate.KeyBytesMax + expiryBytes
 
 // The longest key and its space must fit a record of the memtable.
 const _ = uint(memtable.KeyBytesMax - (keyBytesMax + 1))
@@ -73,8 +73,8 @@ func withinLimits(key []byte, valueBytes int) bool {
 	if Space(key[0]) == ExpiryQueue {
 		head += expiryBytes
 	}
-	fits := len(key) <= head+quorate.KeyBytesMax || engine.CountedKeyBytes(key[head:]) <= quorate.KeyBytesMax
-	return fits && valueBytes <= engine.StoredBytesMax && slices.Contains(spaces[:], Space(key[0]))
+	fits := len(key) <= head+quorate.KeyBytesMax || core.CountedKeyBytes(key[head:]) <= quorate.KeyBytesMax
+	return fits && valueBytes <= core.StoredBytesMax && slices.Contains(spaces[:], Space(key[0]))
 }
 
 // metaKey is the only key of its space.

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// View is the state at one commit. It never changes. It implements engine.ReadState for the Data
+// View is the state at one commit. It never changes. It implements core.ReadState for the Data
 // space. One goroutine uses it; any may release it.
 //
 // A view must be released, because Pebble keeps its old data until then. It does not keep the store

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -137,7 +137,7 @@ func (d *direct) do(args ...string) {
 	for i, arg := range args {
 		list[i] = []byte(arg)
 	}
-	bridge.ResetTx(&d.tx, redis.Service, d.state, engine.ApplyContext{Revision: 1})
+	bridge.ResetTx(&d.tx, redis.Service, d.state, core.ApplyContext{Revision: 1})
 	if _, err := (redis.Write{Args: list}).Apply(&d.tx); err != nil {
 		d.b.Fatal(err)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -19,7 +18,7 @@ import (
 
 func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 	t.Helper()
-	err := core.ExportRows((*core.Handle)(bridge.NewView(redis.Service, state, engine.ApplyContext{Level: clusterLevel})), func(line []byte) error {
+	err := core.ExportRows((*core.Handle)(bridge.NewView(redis.Service, state, core.ApplyContext{Level: clusterLevel})), func(line []byte) error {
 		rows += string(line)
 		return nil
 	})
@@ -32,7 +31,7 @@ func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 func stateOfRows(rows string) (inmem.State, error) {
 	state := make(inmem.State)
 	for line := range strings.Lines(rows) {
-		if err := core.ImportRow((*core.Handle)(&bridge.NewTx(redis.Service, state, engine.ApplyContext{}).View), []byte(line)); err != nil {
+		if err := core.ImportRow((*core.Handle)(&bridge.NewTx(redis.Service, state, core.ApplyContext{}).View), []byte(line)); err != nil {
 			return nil, err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -85,7 +85,7 @@ func TestStreams_Rows(t *testing.T) {
 // Each XADD rewrites rows, and the transaction must stay within its limit. The tests of Redis add this many entries.
 func TestStreams_ManyInOneTransaction(t *testing.T) {
 	testkit.Long(t)
-	tx := bridge.NewTx(redis.Service, make(inmem.State), engine.ApplyContext{Revision: 1})
+	tx := bridge.NewTx(redis.Service, make(inmem.State), core.ApplyContext{Revision: 1})
 	err := bridge.RunTx(tx, func(tx *quorate.Tx) (err error) {
 		for i := 0; err == nil && i < 10_000; i++ {
 			_, err = redis.Write{Args: bytes.Fields(fmt.Appendf(nil, "XADD mystream * item %d", i))}.Apply(tx)
@@ -114,7 +114,7 @@ func TestStreams_Get(t *testing.T) {
 func TestStreams_NeedLevel2(t *testing.T) {
 	for clusterLevel, refused := range map[int]bool{level.First: true, level.Max: false} {
 		state := make(inmem.State)
-		tx := bridge.NewTx(redis.Service, state, engine.ApplyContext{Revision: 1, Level: clusterLevel})
+		tx := bridge.NewTx(redis.Service, state, core.ApplyContext{Revision: 1, Level: clusterLevel})
 		_, err := redis.Write{Args: [][]byte{[]byte("XADD"), []byte("s"), []byte("*"), []byte("a"), []byte("1")}}.Apply(tx)
 		if strings.Contains(fmt.Sprint(err), "upgrade finish") != refused || (len(state) == 0) != refused {
 			t.Errorf("level %d: %v, and %d rows", clusterLevel, err, len(state))
@@ -143,7 +143,7 @@ func TestStreams_Format(t *testing.T) {
 	for _, key := range slices.Sorted(maps.Keys(on.on.Data)) {
 		rows = append(rows, fmt.Sprintf("%x = %x\n", key, on.on.Data[key]))
 	}
-	random := kv.Load(bridge.NewView(redis.Service, on.on.Data, engine.ApplyContext{}), "long").List()[0].List()[1].Uint()
+	random := kv.Load(bridge.NewView(redis.Service, on.on.Data, core.ApplyContext{}), "long").List()[0].List()[1].Uint()
 	uvarint := func(n uint64) string { return fmt.Sprintf("%x", binary.AppendUvarint(nil, n)) }
 	got := strings.NewReplacer(fmt.Sprintf("%016x", random), fmt.Sprintf("%016x", uint64(number)), uvarint(random), uvarint(number)).Replace(strings.Join(rows, ""))
 	if *rewrite {

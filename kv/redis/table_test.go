@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -48,10 +48,10 @@ func TestTable_IntendedDifferences(t *testing.T) {
 		{`APPEND "" v`, "-ERR the key is empty"},
 		{`SET ` + long + ` v`, "-ERR a key of 4094 bytes is over the limit of 4093"},
 		{`DEL a ` + long, "-ERR a key of 4094 bytes is over the limit of 4093"},
-		{`SETRANGE k 1048576 x`, "-ERR the string would be longer than the limit of 1048576 bytes" + engine.SizeAdvice},
-		{`SETRANGE k 536870911 x`, "-ERR the string would be longer than the limit of 1048576 bytes" + engine.SizeAdvice},
+		{`SETRANGE k 1048576 x`, "-ERR the string would be longer than the limit of 1048576 bytes" + core.SizeAdvice},
+		{`SETRANGE k 536870911 x`, "-ERR the string would be longer than the limit of 1048576 bytes" + core.SizeAdvice},
 		{`SETRANGE k 1048575 x`, ":1048576"},
-		{`APPEND k x`, "-ERR the string would be longer than the limit of 1048576 bytes" + engine.SizeAdvice},
+		{`APPEND k x`, "-ERR the string would be longer than the limit of 1048576 bytes" + core.SizeAdvice},
 		{`COPY k l DB 16`, "-ERR DB index is out of range"},
 		{`SCAN 5`, "-ERR invalid cursor"},
 		{`SCAN -1`, "-ERR invalid cursor"},

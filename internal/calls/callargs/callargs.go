@@ -161,7 +161,7 @@ func appendQuoted(dst []byte, text string) []byte {
 	return dst
 }
 
-// RefuseGuessed makes a call one that this release cannot encode: see engine.Raw.Guessed.
+// RefuseGuessed makes a call one that this release cannot encode: see core.Raw.Guessed.
 func RefuseGuessed(call *quorate.Call, guess [][]byte, refusal error) {
 	raw := bridge.Raw(call)
 	raw.Args, raw.Guessed, raw.Refusal = guess, true, refusal

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 )
 
-// Errors of calls whose arguments or reply do not fit engine.Raw.Memory.
+// Errors of calls whose arguments or reply do not fit core.Raw.Memory.
 var (
 	// ErrNoMemory refuses a call.
 	ErrNoMemory = quorate.Errorf(quorate.CodeOverloaded, noMemory)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -56,7 +56,7 @@ func typed(s *quorate.Service, op *quorate.Operation, list [][]byte, result quor
 		return result
 	}
 	for i, call := range calls {
-		name, database := engine.SplitName(call.Name)
+		name, database := core.SplitName(call.Name)
 		if inner, ok := bridge.OperationIn(s, name, database); ok && ran.Results[i].Code == "" {
 			ran.Results[i].Value = bridge.Signature(inner).Typed(ran.Results[i].Value)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Calls are forwarded to other nodes in this format, with numbers as uvarints:
@@ -44,7 +44,7 @@ const (
 )
 
 // Every valid id and caller can be encoded.
-const _ = uint(nameBytesMax - max(quorate.CallIDBytesMax, engine.CallerBytesMax))
+const _ = uint(nameBytesMax - max(quorate.CallIDBytesMax, core.CallerBytesMax))
 
 // Flags of a call.
 const (
@@ -66,13 +66,13 @@ func CallSize(c *quorate.Call) int {
 	raw := bridge.Raw(c)
 	n := 1 + 1 + len(c.Name) + 1 + len(c.ID) + 1 + len(c.Caller) + 1 + len(raw.Address) + 1 + len(raw.Login) + 3*binary.MaxVarintLen64
 	if raw.Database != 0 {
-		n += engine.NameSuffixMax
+		n += core.NameSuffixMax
 	}
 	if raw.Port > 0 {
 		n += binary.MaxVarintLen16
 	}
 	if c.TraceParent != "" {
-		n += engine.TraceParentBytes
+		n += core.TraceParentBytes
 	}
 	for _, arg := range raw.Args {
 		n += binary.MaxVarintLen32 + len(arg)
@@ -108,7 +108,7 @@ func HasTrace(calls []quorate.Call) bool {
 func AppendTraced(dst []byte, calls []quorate.Call, traced bool) []byte {
 	invariant.Must(len(calls) <= CallsMax, "a frame holds at most %d calls", CallsMax)
 	dst = binary.AppendUvarint(dst, uint64(len(calls)))
-	before := new(engine.Raw)
+	before := new(core.Raw)
 	for i := range calls {
 		dst = appendCall(dst, &calls[i], before, traced)
 		before = bridge.Raw(&calls[i])
@@ -117,10 +117,10 @@ func AppendTraced(dst []byte, calls []quorate.Call, traced bool) []byte {
 }
 
 // appendCall appends a call that comes after another one.
-func appendCall(dst []byte, c *quorate.Call, before *engine.Raw, traced bool) []byte {
+func appendCall(dst []byte, c *quorate.Call, before *core.Raw, traced bool) []byte {
 	// A length that does not fit its byte would make everything after it unreadable.
 	raw := bridge.Raw(c)
-	name := engine.QualifiedName(c.Name, raw.Database)
+	name := core.QualifiedName(c.Name, raw.Database)
 	invariant.Must(max(len(name), len(c.ID), len(c.Caller), len(raw.Address), len(raw.Login)) <= nameBytesMax, "the lengths of all names fit one byte")
 	var flags byte
 	if c.ID != "" {
@@ -146,7 +146,7 @@ func appendCall(dst []byte, c *quorate.Call, before *engine.Raw, traced bool) []
 	}
 	var trace string
 	if traced {
-		trace = engine.TraceParent(c.TraceParent)
+		trace = core.TraceParent(c.TraceParent)
 	}
 	if trace != "" {
 		flags |= flagTrace
@@ -277,7 +277,7 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	}
 	var trace string
 	if flags&flagTrace != 0 {
-		trace = r.id(engine.TraceParentBytes)
+		trace = r.id(core.TraceParentBytes)
 	}
 	args := r.arguments(r.count(1))
 	if r.dryRun {
@@ -289,7 +289,7 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	c.ID, c.Caller, c.StaleMax = quorate.CallID(id), caller, time.Duration(age)
 	c.TraceParent = trace
 	raw := bridge.Raw(c)
-	c.Name, raw.Database = engine.SplitName(before)
+	c.Name, raw.Database = core.SplitName(before)
 	raw.Address, raw.Port, raw.Login, raw.AckedBelow, raw.Args = r.address, uint16(port), acl.Login(r.login), settled, args
 	return before
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
@@ -46,7 +46,7 @@ func arbitraryCall() *rapid.Generator[quorate.Call] {
 		return bridge.Wire{
 			Name:       rapid.StringN(0, 64, 255).Draw(t, "name"),
 			ID:         quorate.CallID(rapid.OneOf(rapid.Just(""), rapid.StringN(1, quorate.CallIDBytesMax, quorate.CallIDBytesMax)).Draw(t, "id")),
-			Caller:     rapid.OneOf(rapid.Just(""), rapid.StringN(1, engine.CallerBytesMax, engine.CallerBytesMax)).Draw(t, "caller"),
+			Caller:     rapid.OneOf(rapid.Just(""), rapid.StringN(1, core.CallerBytesMax, core.CallerBytesMax)).Draw(t, "caller"),
 			Address:    rapid.OneOf(rapid.Just(""), rapid.Just("10.0.0.1"), rapid.StringN(1, 64, 255)).Draw(t, "address"),
 			StaleMax:   time.Duration(rapid.OneOf(rapid.Just(int64(0)), rapid.Int64Min(1)).Draw(t, "age")),
 			AckedBelow: rapid.OneOf(rapid.Just(uint64(0)), rapid.Uint64()).Draw(t, "settled"),

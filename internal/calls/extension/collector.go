@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Collector finds garbage: rows that belong to another row, which has ended. It notes them in the state, and a trigger
@@ -17,7 +17,7 @@ type Collector interface {
 	Concerns(key []byte) bool
 	// Note notes the garbage that the changes of an entry have left, and returns the keys that it has written.
 	// It may be called again with the same changes.
-	Note(state engine.State, changes iter.Seq[engine.KeyChange]) (written [][]byte)
+	Note(state core.State, changes iter.Seq[core.KeyChange]) (written [][]byte)
 	// Audit looks for garbage that no entry has noted, from a position on. The first position is 0, and so is next
 	// after the last one. note is nil if it has found none.
 	Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, next uint64)
@@ -27,7 +27,7 @@ type Collector interface {
 
 // Collecting returns a trigger with the Collector that makes its notes.
 func Collecting(trigger quorate.Part, c Collector) quorate.Part {
-	return quorate.Define(CollectorTrigger, trigger, bridge.Extend(engine.Extension{Name: CollectorTrigger, Value: c}))
+	return quorate.Define(CollectorTrigger, trigger, bridge.Extend(core.Extension{Name: CollectorTrigger, Value: c}))
 }
 
 // Collectors returns the collectors of a service.

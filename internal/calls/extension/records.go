@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // ErrNoParts is wrapped by the error of RecordRestorer.Open if parts of the record are missing.
@@ -15,9 +15,9 @@ var ErrNoParts = errors.New("the elements of this large collection are missing")
 type RecordRestorer interface {
 	// PartOf returns a number that the parts of one record share, or 0 if the row is no part. For the first part, it also
 	// returns the key of that record in the state.
-	PartOf(row engine.Row) (group uint64, owner []byte)
+	PartOf(row core.Row) (group uint64, owner []byte)
 	// Open checks a record against the exported parts, which are given by their keys in the state.
-	Open(row engine.Row, parts map[string][]byte) (Record, error)
+	Open(row core.Row, parts map[string][]byte) (Record, error)
 }
 
 // Record is an exported record with all its parts.

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Member is what the servers and package auth use of a node besides its calls. node.Node documents the methods.
@@ -88,7 +88,7 @@ func FindMember(on quorate.Executor) FoundMember {
 	callTimeout := find[hasCallTimeout](on, fallback).CallTimeout()
 	return FoundMember{
 		Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent,
-		ReplyWait: engine.ReplyWait(callTimeout), CallTimeout: callTimeout,
+		ReplyWait: core.ReplyWait(callTimeout), CallTimeout: callTimeout,
 		Memory: share.BudgetOf(find[hasMemoryBytes](on, fallback).MemoryBytes()),
 	}
 }
@@ -135,6 +135,6 @@ func (standalone) AwaitRevision(context.Context, uint64) (uint64, error) {
 }
 
 // FindGuard returns the guard of the node behind an Executor, or nil.
-func FindGuard(on quorate.Executor) engine.Guard {
-	return engine.GuardOf(find[engine.Guarded](on, nil))
+func FindGuard(on quorate.Executor) core.Guard {
+	return core.GuardOf(find[core.Guarded](on, nil))
 }

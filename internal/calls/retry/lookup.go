@@ -14,7 +14,7 @@ import (
 // v0.2.0 answers that it does not know the operation.
 const (
 	lookupPrefix  = "?"
-	guessedPrefix = "??" // for engine.Raw.Guessed
+	guessedPrefix = "??" // for core.Raw.Guessed
 )
 
 // errNotCached is the refusal of a lookup on the node. Its code is part of the protocol.

@@ -8,7 +8,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // ContextError returns why a context has ended, with its cause, or nil. A deadline counts as soon as it
@@ -60,7 +59,7 @@ func Outcome(unknown bool) string {
 
 // Recallable reports whether a call that is refused may be the retry of a command with a cached reply.
 func Recallable(s *quorate.Service, call *quorate.Call) bool {
-	if call.ID == "" || len(call.ID) > quorate.CallIDBytesMax || len(call.Name) > engine.NameBytesMax || len(call.Caller) > engine.CallerBytesMax {
+	if call.ID == "" || len(call.ID) > quorate.CallIDBytesMax || len(call.Name) > core.NameBytesMax || len(call.Caller) > core.CallerBytesMax {
 		return false
 	}
 	if s == nil {

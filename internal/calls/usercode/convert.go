@@ -7,13 +7,13 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // This file guards the user code that runs before and after an operation. In all its functions, the guard may be nil.
 
 // covers reports whether an operation, which may be nil, has user code in some places.
-func (g *Guard) covers(op *quorate.Operation, places engine.UserCode) bool {
+func (g *Guard) covers(op *quorate.Operation, places core.UserCode) bool {
 	return g != nil && op != nil && bridge.Info(op).UserCode&places != 0
 }
 
@@ -35,7 +35,7 @@ func (g *Guard) unchecked(s *quorate.Service, call *quorate.Call) *quorate.Opera
 	if raw := bridge.Raw(call); raw.Checked || raw.Refusal != nil {
 		return nil
 	}
-	if op, _ := bridge.Lookup(s, call); g.covers(op, engine.InCheck) {
+	if op, _ := bridge.Lookup(s, call); g.covers(op, core.InCheck) {
 		return op
 	}
 	return nil
@@ -78,7 +78,7 @@ func (g *Guard) check(run *Run, s *quorate.Service, call *quorate.Call) {
 
 // ArgsFromJSON is callargs.FromJSON for a call.
 func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []byte) ([][]byte, error) {
-	if !g.covers(op, engine.InArguments) {
+	if !g.covers(op, core.InArguments) {
 		return callargs.FromJSON(op, body)
 	}
 	return g.parse(op, *call, [][]byte{body}, func(op *quorate.Operation, input [][]byte) ([][]byte, error) {
@@ -88,7 +88,7 @@ func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []b
 
 // ArgsFromText is callargs.FromText for a call.
 func (g *Guard) ArgsFromText(op *quorate.Operation, call *quorate.Call, text [][]byte) ([][]byte, error) {
-	if !g.covers(op, engine.InArguments) {
+	if !g.covers(op, core.InArguments) {
 		return callargs.FromText(op, text)
 	}
 	return g.parse(op, *call, text, callargs.FromText)
@@ -108,7 +108,7 @@ func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, 
 
 // Shown is callreply.Shown for the result of a call. The operation may be nil.
 func (g *Guard) Shown(op *quorate.Operation, call *quorate.Call, result quorate.Value) (quorate.Value, error) {
-	if !g.covers(op, engine.InResult) {
+	if !g.covers(op, core.InResult) {
 		return callreply.Shown(result)
 	}
 	shown, err := convert(g, *call, result.Shown)

@@ -20,7 +20,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/gotype"
 )
@@ -58,12 +57,12 @@ func (g *Guard) Counts() stats.Mistakes {
 }
 
 // InfoOf returns what the log says about a call.
-func InfoOf(call *quorate.Call) engine.CallInfo {
-	return engine.CallInfo{Operation: call.Name, Caller: call.Caller, Address: bridge.Raw(call).Address, ID: string(call.ID), TraceParent: call.TraceParent}
+func InfoOf(call *quorate.Call) core.CallInfo {
+	return core.CallInfo{Operation: call.Name, Caller: call.Caller, Address: bridge.Raw(call).Address, ID: string(call.ID), TraceParent: call.TraceParent}
 }
 
 // Failed logs and counts the error of a call if it comes from a panic.
-func (g *Guard) Failed(call engine.CallInfo, err error) {
+func (g *Guard) Failed(call core.CallInfo, err error) {
 	cause := errors.Unwrap(err)
 	if p, ok := errors.AsType[*gotype.Panic](err); ok {
 		cause = fmt.Errorf("%v\n%s", p.Value, p.Stack)
@@ -86,7 +85,7 @@ func Panicked(operation string, p any) error {
 }
 
 // LateUse logs and counts that the current goroutine uses the handle of a call that has ended.
-func (g *Guard) LateUse(call engine.CallInfo) {
+func (g *Guard) LateUse(call core.CallInfo) {
 	g.lateUses.Add(1)
 	if g.lateLines.allow(call.Operation) {
 		call.Log(g.log).Error("a Tx, View or iterator was used after its call has ended; the use has no effect", "stack", string(debug.Stack()))
@@ -94,7 +93,7 @@ func (g *Guard) LateUse(call engine.CallInfo) {
 }
 
 // TimedOut logs and counts that a call has exceeded a time limit.
-func (g *Guard) TimedOut(call engine.CallInfo, limit time.Duration, stack string) {
+func (g *Guard) TimedOut(call core.CallInfo, limit time.Duration, stack string) {
 	g.timeouts.Add(1)
 	call.Log(g.log).Error("call abandoned after its timeout", "limit", limit, "stack", stack)
 }

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Inline describes a function that must run on the goroutine of its caller, such as the function of View.
 type Inline struct {
 	Run
-	Call  engine.CallInfo
+	Call  core.CallInfo
 	Limit time.Duration
 	// Function is the function whose stack is logged.
 	Function any
@@ -24,7 +24,7 @@ type Inline struct {
 var function quorate.Call
 
 // RunInline calls work, and returns an error if that has exceeded its time limit or has panicked with
-// engine.ErrAbandoned. Any other panic is logged and continues in the caller.
+// core.ErrAbandoned. Any other panic is logged and continues in the caller.
 func (g *Guard) RunInline(in *Inline, work func()) (err error) {
 	in.Enter(&function)
 	timer := time.AfterFunc(in.Limit, func() {
@@ -37,7 +37,7 @@ func (g *Guard) RunInline(in *Inline, work func()) (err error) {
 		timer.Stop()
 		in.exit()
 		p := recover()
-		if p != nil && p != engine.ErrAbandoned {
+		if p != nil && p != core.ErrAbandoned {
 			g.Failed(in.Call, Panicked(in.Call.Operation, p))
 			panic(p)
 		}
@@ -50,6 +50,6 @@ func (g *Guard) RunInline(in *Inline, work func()) (err error) {
 }
 
 // Watch is RunInline with the time limit of a call, for work that holds nothing.
-func (g *Guard) Watch(call engine.CallInfo, work func()) error {
+func (g *Guard) Watch(call core.CallInfo, work func()) error {
 	return g.RunInline(&Inline{Call: call, Limit: g.limit, Function: work}, work)
 }

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Run is a goroutine that runs calls one after the other, and whose current call can be abandoned. Between calls it runs no
@@ -52,12 +52,12 @@ func (r *Run) Leave() {
 // Abandoned reports whether a call was abandoned. r may be nil.
 func (r *Run) Abandoned() bool { return r != nil && r.abandoned.Load() }
 
-// Lock begins an access during which the call is not abandoned. It panics with engine.ErrAbandoned if it is too late.
+// Lock begins an access during which the call is not abandoned. It panics with core.ErrAbandoned if it is too late.
 func (r *Run) Lock() {
 	r.mu.Lock()
 	if r.abandoned.Load() {
 		r.mu.Unlock()
-		panic(engine.ErrAbandoned)
+		panic(core.ErrAbandoned)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -87,7 +87,7 @@ func (g *Guard) Admit(op *quorate.Operation, call *quorate.Call) error {
 }
 
 // abandon gives up and logs the call with a number, and reports whether it was still running. Its stack contains marker.
-func (g *Guard) abandon(r *Run, number int, call engine.CallInfo, limit time.Duration, marker string) bool {
+func (g *Guard) abandon(r *Run, number int, call core.CallInfo, limit time.Duration, marker string) bool {
 	stack := "omitted: see the previous lines"
 	if g.stacks.allow(call.Operation) {
 		stack = stackOf(marker) // first: an abandoned call ends at its next access to the state

@@ -13,7 +13,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -131,9 +130,9 @@ func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err erro
 			switch err := core.ImportRow((*core.Handle)(&tx.View), line); {
 			case err == nil:
 				loaded.count++
-			case errors.Is(err, engine.ErrExpired):
+			case errors.Is(err, core.ErrExpired):
 				loaded.expired++
-			case errors.Is(err, engine.ErrNoRow):
+			case errors.Is(err, core.ErrNoRow):
 			case isHeader(line):
 				return false, lines.errorf("the revision, the lineage and the users must come before all rows")
 			default:

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
 )
@@ -61,7 +61,7 @@ func (im *importer) callsOfString(p part) ([]queued, error) {
 func (c Cluster) sizeLimit() int { return c.Executor.Service().SizeLimit() }
 
 func (c Cluster) stringTooLong(length int64) *keyError {
-	return keyErrorf("a string of %d bytes is over the limit of %d%s", length, c.sizeLimit(), engine.SizeAdviceFor(c.sizeLimit()))
+	return keyErrorf("a string of %d bytes is over the limit of %d%s", length, c.sizeLimit(), core.SizeAdviceFor(c.sizeLimit()))
 }
 
 // put returns the call that stores a string.

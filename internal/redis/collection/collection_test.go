@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -35,7 +35,7 @@ type stored struct {
 
 func newStored(t testing.TB, typ string) *stored {
 	s := &stored{t: t, state: make(inmem.State)}
-	s.tx = bridge.NewTx(nil, s.state, engine.ApplyContext{Revision: 1})
+	s.tx = bridge.NewTx(nil, s.state, core.ApplyContext{Revision: 1})
 	s.value = write(collection.New(s.tx, typ), s.tx, "key")
 	return s
 }
@@ -235,7 +235,7 @@ func TestLarge_NodesStayFull(t *testing.T) {
 func TestClean_LeavesTheCopy(t *testing.T) {
 	setItemsMax(t, 4)
 	state := make(inmem.State)
-	tx := bridge.NewTx(nil, state, engine.ApplyContext{Revision: 1})
+	tx := bridge.NewTx(nil, state, core.ApplyContext{Revision: 1})
 	l := collection.New(tx, collection.List)
 	l.Fill(slices.Repeat([]quorate.Value{values.Int(7)}, 100))
 	original := write(l, tx, "original")

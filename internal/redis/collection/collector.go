@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/extension"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/values"
 )
@@ -58,7 +58,7 @@ func ownedBy(key []byte) uint64 {
 
 // Note implements extension.Collector. A collection is garbage if a key had it before the entry, or got it during the
 // entry, and no written key has it now.
-func (c *collector) Note(state engine.State, changes iter.Seq[engine.KeyChange]) (written [][]byte) {
+func (c *collector) Note(state core.State, changes iter.Seq[core.KeyChange]) (written [][]byte) {
 	if !hasRows(state, 0, notes) {
 		return nil // so a service without collections reads no old values
 	}
@@ -94,7 +94,7 @@ func (c *collector) Note(state engine.State, changes iter.Seq[engine.KeyChange])
 }
 
 // hasRows reports whether a collection has a number from one up to, but not including, another one.
-func hasRows(state engine.ReadState, from, to uint64) bool {
+func hasRows(state core.ReadState, from, to uint64) bool {
 	for range state.Scan(stateKey(from, 0), stateKey(to, 0)) {
 		return true
 	}

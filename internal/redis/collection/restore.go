@@ -14,7 +14,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/values"
@@ -24,7 +23,7 @@ import (
 //
 // A restored collection gets a new number, because its old one may be in use or half collected. Its nodes are stored in
 // steps, and its owner last. Until then they are garbage, which the audit of a leader may collect, lowest node first.
-var Restorer = bridge.Extend(engine.Extension{Name: "collections.restore", Value: restorer{}})
+var Restorer = bridge.Extend(core.Extension{Name: "collections.restore", Value: restorer{}})
 
 // restoreStepBytes is after how many bytes a step ends: an entry of ordinary size.
 const restoreStepBytes = 512 << 10
@@ -32,7 +31,7 @@ const restoreStepBytes = 512 << 10
 type restorer struct{}
 
 // PartOf implements extension.RecordRestorer.
-func (restorer) PartOf(row engine.Row) (group uint64, owner []byte) {
+func (restorer) PartOf(row core.Row) (group uint64, owner []byte) {
 	if row.Table != tableName {
 		return 0, nil
 	}
@@ -60,7 +59,7 @@ var (
 )
 
 // Open implements extension.RecordRestorer.
-func (restorer) Open(row engine.Row, parts map[string][]byte) (record extension.Record, err error) {
+func (restorer) Open(row core.Row, parts map[string][]byte) (record extension.Record, err error) {
 	defer func() {
 		if recover() != nil { // the decoders of this package assert what an edited line may violate
 			record, err = nil, errMalformed

@@ -10,7 +10,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // library is the members of a table such as string, or of the table of globals. Their tables are
@@ -236,7 +236,7 @@ func callResult(l *lua.LState) lua.LValue {
 		switch arg := l.Get(i + 1).(type) {
 		case lua.LString:
 			if size += len(arg); size > runOf(l).sizeLimit { // before the copy: all may be the same long string
-				return errorTable(l, fmt.Sprintf("ERR the arguments of a command are over the limit of %d bytes%s", runOf(l).sizeLimit, engine.SizeAdviceFor(runOf(l).sizeLimit)))
+				return errorTable(l, fmt.Sprintf("ERR the arguments of a command are over the limit of %d bytes%s", runOf(l).sizeLimit, core.SizeAdviceFor(runOf(l).sizeLimit)))
 			}
 			args[i] = []byte(arg)
 		case lua.LNumber:

@@ -9,10 +9,9 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 )
 
-// databases implements engine.Databases.
+// databases implements core.Databases.
 type databases struct{}
 
 var tableNames = func() (names []string) {
@@ -35,7 +34,7 @@ func NewTable[K, V any](database int) quorate.Table[K, V] {
 }
 
 // WatchAll yields the changes of all databases after a revision, given the table of database 0.
-func WatchAll(ctx context.Context, first *core.Table, on quorate.Executor, after uint64) iter.Seq2[engine.Page, error] {
+func WatchAll(ctx context.Context, first *core.Table, on quorate.Executor, after uint64) iter.Seq2[core.Page, error] {
 	return first.WatchEncoded(ctx, bridge.Executor(on), after, []byte(afterDatabases))
 }
 
@@ -48,7 +47,7 @@ func (databases) Check(at int) error {
 	return nil
 }
 
-func (databases) Followed(table string, step engine.Step, user *acl.User) (others []string) {
+func (databases) Followed(table string, step core.Step, user *acl.User) (others []string) {
 	if table != acl.KeyTable || string(step.End) != afterDatabases {
 		return nil
 	}

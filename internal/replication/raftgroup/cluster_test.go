@@ -22,7 +22,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -418,7 +418,7 @@ func total(t testing.TB, m *statemachine.Machine) int64 {
 	t.Helper()
 	view := m.View()
 	defer view.Release()
-	sum, _ := sums.Get(bridge.NewView(service, view, engine.ApplyContext{}), "sum")
+	sum, _ := sums.Get(bridge.NewView(service, view, core.ApplyContext{}), "sum")
 	return sum
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 )
 
 // check separates invalid calls from the valid ones, and returns these under the names of their
@@ -64,5 +63,5 @@ func (r *Replica) checkSizeAtLevel(call *quorate.Call) error {
 	if _, err := r.running(); err != nil {
 		return nil
 	}
-	return core.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.ArgsBytesMax, engine.LevelAdvice)
+	return core.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.ArgsBytesMax, core.LevelAdvice)
 }

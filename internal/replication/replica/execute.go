@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/state/admission"
@@ -21,7 +21,7 @@ import (
 
 const (
 	// defaultTimeout bounds a request to other members whose context has no deadline.
-	defaultTimeout = engine.ReplyWaitMin
+	defaultTimeout = core.ReplyWaitMin
 	// callTimeMax bounds how long a call is retried. Replies are cached for an hour, and nothing
 	// may be sent again after that.
 	callTimeMax = 30 * time.Minute
@@ -92,7 +92,7 @@ func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid [
 func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		return r.deadlines.Within(ctx, engine.ReplyWait(r.config.Data.CallTimeout))
+		return r.deadlines.Within(ctx, core.ReplyWait(r.config.Data.CallTimeout))
 	}
 	if time.Until(deadline) > callTimeMax {
 		return context.WithTimeout(ctx, callTimeMax)

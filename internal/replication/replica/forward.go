@@ -15,7 +15,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/stats"
@@ -111,7 +110,7 @@ func (s sentCalls) appendCalls(dst []byte, calls []quorate.Call, traced bool) []
 	dst = binary.LittleEndian.AppendUint64(binary.AppendUvarint(dst, s.term), s.tag)
 	dst = entry.AppendTraced(dst, calls, traced)
 	if !traced {
-		dst = append(dst, engine.TraceID(calls[0].TraceParent)...)
+		dst = append(dst, core.TraceID(calls[0].TraceParent)...)
 	}
 	return dst
 }
@@ -210,7 +209,7 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, err e
 	}
 	tag := binary.LittleEndian.Uint64(body[size:])
 	calls, rest, err := entry.ReadCalls(body[size+8:])
-	if err == nil && len(rest) > 0 && len(rest) != engine.TraceIDBytes {
+	if err == nil && len(rest) > 0 && len(rest) != core.TraceIDBytes {
 		err = fmt.Errorf("%d trailing bytes after the last call", len(rest))
 	}
 	for i := range calls {
@@ -246,7 +245,7 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 	if err != nil {
 		return refuse(len(calls), notLeader())
 	}
-	budget := new(engine.ReplyBudget)
+	budget := new(core.ReplyBudget)
 	budget.Init(forwardedBytesMax, len(calls), errMessageFull)
 	for i := range calls {
 		raw := bridge.Raw(&calls[i])

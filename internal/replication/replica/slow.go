@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/batch"
 )
 
@@ -67,7 +67,7 @@ func (s *slowLog) write(calls []quorate.Call, total time.Duration, p phases) {
 	s.mu.Unlock()
 	ms := func(d time.Duration) int64 { return max(d, 0).Milliseconds() }
 	log := s.log
-	if trace := engine.TraceID(calls[0].TraceParent); trace != "" {
+	if trace := core.TraceID(calls[0].TraceParent); trace != "" {
 		log = log.With("trace", trace)
 	}
 	log.Warn("a call was slow", "operation", calls[0].Name, "calls", len(calls), "ms", ms(total),

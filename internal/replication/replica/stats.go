@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -82,7 +82,7 @@ func outcomeOf(err error, command bool) stats.Outcome {
 func (r *Replica) Counters() *stats.Counters { return r.counters.Counters }
 
 // Guard returns the guard of the service's code, once the replica is open.
-func (r *Replica) Guard() engine.Guard { return r.data.Machine.Guard() }
+func (r *Replica) Guard() core.Guard { return r.data.Machine.Guard() }
 
 // Measure returns the counts of a replica and what it measures now. The sizes are 0 once it closes.
 func (r *Replica) Measure() stats.Snapshot {

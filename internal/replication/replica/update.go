@@ -12,7 +12,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -32,7 +31,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 	if r.data.Machine.Guard().Reenters() {
 		return usercode.ErrReentry
 	}
-	if once := engine.AcceptOnce(ctx); once != nil {
+	if once := core.AcceptOnce(ctx); once != nil {
 		return r.updateOnce(ctx, once, fn)
 	}
 	actor, err := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
@@ -77,7 +76,7 @@ type update struct {
 	router  *router
 	fn      func(*quorate.Tx) error
 	actor   statemachine.Actor
-	fence   uint64 // as in engine.Raw
+	fence   uint64 // as in core.Raw
 	id      quorate.CallID
 	// ackedBelow is the number below which all calls of the session have their replies.
 	ackedBelow uint64
@@ -178,7 +177,7 @@ func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (
 			err = usercode.Panicked("Update", p)
 		}
 		ended <- err
-		if p == engine.ErrAbandoned {
+		if p == core.ErrAbandoned {
 			err = nil // the reply says it
 		} else if p != nil {
 			panic(p)

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -27,7 +26,7 @@ import (
 // If all of it is missing, the leader answers as after a conflict.
 
 // updateOnce is Update under the id of the caller.
-func (r *Replica) updateOnce(ctx context.Context, once *engine.Once, fn func(tx *quorate.Tx) error) error {
+func (r *Replica) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) error {
 	actor, refusal := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
 	first := update{replica: r, actor: actor, fence: r.fenceOf(ctx), id: quorate.CallID(once.ID), once: true}
 	ctx, cancel := r.withDeadline(ctx)
@@ -64,7 +63,7 @@ func (u *update) lookupCall() quorate.Call {
 }
 
 // runOnce is run under the id of the caller. A lost reply needs no question: the next run gets the cached one.
-func (u *update) runOnce(ctx context.Context, once *engine.Once, fn func(tx *quorate.Tx) error) {
+func (u *update) runOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) {
 	u.fn = func(tx *quorate.Tx) error {
 		u.began = true
 		err := fn(tx)

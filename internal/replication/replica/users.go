@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
@@ -34,8 +34,8 @@ func withOrigin(ctx context.Context, calls []quorate.Call) []quorate.Call {
 func (r *Replica) admitFunction(ctx context.Context) (statemachine.Actor, error) {
 	login := acl.OriginOf(ctx).Login
 	actor := statemachine.Actor{Caller: cmp.Or(quorate.CallerOf(ctx), login.Caller()), Origin: acl.OriginOf(ctx), TraceParent: quorate.TraceParentOf(ctx)}
-	if len(actor.Caller) > engine.CallerBytesMax {
-		return actor, quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(actor.Caller), engine.CallerBytesMax)
+	if len(actor.Caller) > core.CallerBytesMax {
+		return actor, quorate.Errorf(quorate.CodeInvalid, "a caller of %d bytes is over the limit of %d", len(actor.Caller), core.CallerBytesMax)
 	}
 	return actor, r.rates.Admit(r.data.Machine.Users(), login)
 }

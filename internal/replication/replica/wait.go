@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/clocksync"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -54,7 +54,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 	began, wait := time.Now(), *bridge.Raw(&call).Wait
 	timeout := callTimeMax
 	if _, ok := ctx.Deadline(); !ok {
-		timeout = wait.Max + engine.ReplyWait(r.config.Data.CallTimeout)
+		timeout = wait.Max + core.ReplyWait(r.config.Data.CallTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -111,7 +111,7 @@ func (r *Replica) readBeforeWaiting(ctx context.Context, calls []quorate.Call) [
 }
 
 // attemptWaiting lets a call wait on the current leader, until there may be another one.
-func (r *router) attemptWaiting(ctx context.Context, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
+func (r *router) attemptWaiting(ctx context.Context, call quorate.Call, wait core.Wait, changed <-chan struct{}) quorate.Reply {
 	leader := r.group.Leader()
 	switch err := r.group.Stall.Err(); {
 	case err != nil:
@@ -128,7 +128,7 @@ func (r *router) attemptWaiting(ctx context.Context, call quorate.Call, wait eng
 
 // waitHere lets a call wait on this node while it leads. unreachable may be nil: otherwise it returns why
 // the caller must be taken to be gone.
-func (r *router) waitHere(ctx context.Context, call quorate.Call, wait engine.Wait, unreachable func() error) quorate.Reply {
+func (r *router) waitHere(ctx context.Context, call quorate.Call, wait core.Wait, unreachable func() error) quorate.Reply {
 	p := r.proposer
 	gone := func() error {
 		switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/stats"
@@ -33,7 +33,7 @@ const (
 )
 
 // forwardWaiting lets a call wait on another node, until changed is closed. When ctx ends it withdraws the call.
-func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, call quorate.Call, wait engine.Wait, changed <-chan struct{}) quorate.Reply {
+func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, call quorate.Call, wait core.Wait, changed <-chan struct{}) quorate.Reply {
 	if ctx.Err() != nil {
 		return quorate.Reply{Err: errWithdrawn}
 	}
@@ -136,7 +136,7 @@ func (s *server) serveWait(ctx context.Context, from transport.Member, body []by
 }
 
 // readWait reads a request of MethodWait after its shapes.
-func readWait(body []byte) (tag uint64, wait engine.Wait, calls []quorate.Call, err error) {
+func readWait(body []byte) (tag uint64, wait core.Wait, calls []quorate.Call, err error) {
 	if len(body) < waitHeaderBytes {
 		return 0, wait, nil, errors.New("it is truncated")
 	}
@@ -147,7 +147,7 @@ func readWait(body []byte) (tag uint64, wait engine.Wait, calls []quorate.Call, 
 	if err == nil && (len(calls) != 1 || len(rest) > 0) {
 		err = fmt.Errorf("%d calls and %d more bytes instead of one call", len(calls), len(rest))
 	}
-	return binary.LittleEndian.Uint64(body), engine.Wait{Max: duration(8), Waited: duration(16)}, calls, err
+	return binary.LittleEndian.Uint64(body), core.Wait{Max: duration(8), Waited: duration(16)}, calls, err
 }
 
 // silenceOf returns a function that fails once a member has answered no heartbeat for an election timeout. A connection

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 )
 
 func waitRequest(left, waited uint64, calls int) []byte {
@@ -24,7 +24,7 @@ func waitRequest(left, waited uint64, calls int) []byte {
 }
 
 func TestReadWait(t *testing.T) {
-	for want, body := range map[engine.Wait][]byte{
+	for want, body := range map[core.Wait][]byte{
 		{Max: time.Minute, Waited: time.Second}: waitRequest(60e9, 1e9, 1),
 		{Max: callTimeMax, Waited: callTimeMax}: waitRequest(math.MaxUint64, 1<<63, 1),
 	} {

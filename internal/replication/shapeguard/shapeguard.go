@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -99,7 +99,7 @@ func (g *Guard) Run(ctx context.Context, ready func() error, refresh func(contex
 
 // confirmConflict returns a statemachine.ErrShape if the state has caught up with the leader, and still conflicts.
 func (g *Guard) confirmConflict(ctx context.Context, refresh func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, engine.ReplyWaitMin)
+	ctx, cancel := context.WithTimeout(ctx, core.ReplyWaitMin)
 	defer cancel()
 	return Check(g.machine, refresh(ctx) != nil)
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
@@ -29,7 +29,7 @@ func (m *Machine) CheckCall(call *quorate.Call) error {
 }
 
 // checkWatcher returns why the sender of a step would misread the changes of a table, or nil.
-func (m *Machine) checkWatcher(call *quorate.Call, table string, step *engine.Step) error {
+func (m *Machine) checkWatcher(call *quorate.Call, table string, step *core.Step) error {
 	sent := bridge.Raw(call).Shapes
 	if sent == nil {
 		return nil

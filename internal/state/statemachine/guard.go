@@ -32,7 +32,7 @@ func JoinCommand(ctx context.Context, tx *quorate.Tx, work func()) {
 	state.(*guard).Join(ctx, work)
 }
 
-// Get implements engine.State.
+// Get implements core.State.
 func (g *guard) Get(key []byte) ([]byte, bool) {
 	g.Lock()
 	defer g.Unlock()
@@ -41,7 +41,7 @@ func (g *guard) Get(key []byte) ([]byte, bool) {
 	return value, found
 }
 
-// Expiry implements engine.State.
+// Expiry implements core.State.
 func (g *guard) Expiry(key []byte) logtime.Time {
 	g.Lock()
 	defer g.Unlock()
@@ -57,7 +57,7 @@ func (g *guard) noteWrite(key []byte) {
 	g.wroteUsers = g.wroteUsers || bytes.HasPrefix(key, []byte(acl.Prefix))
 }
 
-// Set implements engine.State.
+// Set implements core.State.
 func (g *guard) Set(key, value []byte) {
 	g.Lock()
 	defer g.Unlock()
@@ -65,7 +65,7 @@ func (g *guard) Set(key, value []byte) {
 	g.batch.Set(key, value)
 }
 
-// Replace implements engine.State.
+// Replace implements core.State.
 func (g *guard) Replace(key, value []byte) {
 	g.Lock()
 	defer g.Unlock()
@@ -73,14 +73,14 @@ func (g *guard) Replace(key, value []byte) {
 	g.batch.Replace(key, value)
 }
 
-// SetExpiry implements engine.State.
+// SetExpiry implements core.State.
 func (g *guard) SetExpiry(key []byte, end logtime.Time) {
 	g.Lock()
 	defer g.Unlock()
 	g.batch.SetExpiry(key, end)
 }
 
-// Delete implements engine.State.
+// Delete implements core.State.
 func (g *guard) Delete(key []byte) {
 	g.Lock()
 	defer g.Unlock()
@@ -88,7 +88,7 @@ func (g *guard) Delete(key []byte) {
 	g.batch.Delete(key)
 }
 
-// Savepoint implements engine.State.
+// Savepoint implements core.State.
 func (g *guard) Savepoint() (restore func()) {
 	g.Lock()
 	defer g.Unlock()
@@ -112,12 +112,12 @@ func (g *guard) Squasher() (squash func() int) {
 	}
 }
 
-// Scan implements engine.State.
+// Scan implements core.State.
 func (g *guard) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return g.scan((*storage.Batch).Scan, start, end)
 }
 
-// ScanBackward implements engine.State.
+// ScanBackward implements core.State.
 func (g *guard) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return g.scan((*storage.Batch).ScanBackward, start, end)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -200,7 +200,7 @@ func (r *replica) data(key string) string {
 
 // unfiltered returns a view that also shows expired keys that are not deleted yet.
 func unfiltered(view *storage.View) *quorate.View {
-	return bridge.NewView(nil, view, engine.ApplyContext{})
+	return bridge.NewView(nil, view, core.ApplyContext{})
 }
 
 func must(t testing.TB, err error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -197,16 +197,16 @@ func TestMachine_Merge_EntryOfANewerRelease(t *testing.T) {
 func TestMachine_Merge_StoresTheProposedBytes(t *testing.T) {
 	r := newPair(t, service, statemachine.DefaultLimits)
 	large := strings.Repeat("large ", 1000)
-	write := func(fn func(state engine.State)) quorate.Call {
+	write := func(fn func(state core.State)) quorate.Call {
 		return function(func(tx *quorate.Tx) error {
 			state, _ := bridge.StateOf(tx) // it keeps the slices, whereas a table copies them
 			fn(state)
 			return nil
 		})
 	}
-	r.apply(t, write(func(state engine.State) { state.Set([]byte("large"), []byte(large)) }))
+	r.apply(t, write(func(state core.State) { state.Set([]byte("large"), []byte(large)) }))
 	values := [][]byte{[]byte("small"), []byte("key 2"), []byte("+" + large)}
-	x := r.execute(t, write(func(state engine.State) {
+	x := r.execute(t, write(func(state core.State) {
 		state.Get([]byte("large")) // so that the log gets a patch
 		state.Set([]byte("key 1"), values[0])
 		state.Set([]byte("key 2"), nil)

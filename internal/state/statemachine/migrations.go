@@ -4,7 +4,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
@@ -21,12 +20,12 @@ func (m *Machine) OlderReleaseWanted() bool { return m.olderReleaseWanted.Swap(f
 // BeginMigrations returns the call that begins the waiting migrations, which were rehearsed in a term. A leader of
 // another term may have stored other rows.
 func (m *Machine) BeginMigrations(term uint64) quorate.Call {
-	return m.inTerm(term, func(state engine.State) error { return schema.Begin(state, m.release) })
+	return m.inTerm(term, func(state core.State) error { return schema.Begin(state, m.release) })
 }
 
 // StoreFailure returns the call that stores the failure of a rehearsal, or deletes it if failure is nil.
 func (m *Machine) StoreFailure(term uint64, failure *schema.Failure) quorate.Call {
-	return m.inTerm(term, func(state engine.State) error {
+	return m.inTerm(term, func(state core.State) error {
 		recorded, err := schema.Load(state)
 		if err == nil && len(schema.Begun(recorded, m.release).Tables) > 0 { // or a repair has begun the migrations meanwhile
 			schema.StoreFailure(state, failure)
@@ -35,7 +34,7 @@ func (m *Machine) StoreFailure(term uint64, failure *schema.Failure) quorate.Cal
 	})
 }
 
-func (m *Machine) inTerm(term uint64, fn func(engine.State) error) quorate.Call {
+func (m *Machine) inTerm(term uint64, fn func(core.State) error) quorate.Call {
 	call := bridge.Function(m.service, func(tx *quorate.Tx) error {
 		state, _ := bridge.StateOf(tx)
 		return fn(state)

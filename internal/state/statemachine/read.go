@@ -17,7 +17,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -80,7 +79,7 @@ type queries struct {
 	// replies answers the first calls, and has repliesBytes.
 	replies      []quorate.Reply
 	repliesBytes int
-	at           engine.ApplyContext
+	at           core.ApplyContext
 	users        *acl.List
 	state        limitedView
 	// handles and handle are as in runner. handle is nil at first.
@@ -196,7 +195,7 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 	return m.runView(&limitedView{View: state, timeout: most}, at, fn)
 }
 
-func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*quorate.View) error) error {
+func (m *Machine) runView(state *limitedView, at core.ApplyContext, fn func(*quorate.View) error) error {
 	at.Guard, at.Operation = m.guard, "View"
 	at.Log, at.TimeMax, at.Began = m.log, state.timeout, time.Now()
 	view := bridge.NewView(m.service, state, at)
@@ -214,7 +213,7 @@ func (m *Machine) runView(state *limitedView, at engine.ApplyContext, fn func(*q
 
 // runFunction calls work, which runs the function fn of a user with a handle, on this goroutine. It ends the handle. At the
 // time limit it releases the state.
-func (m *Machine) runFunction(state *limitedView, call engine.CallInfo, handle *quorate.View, fn any, work func() error) error {
+func (m *Machine) runFunction(state *limitedView, call core.CallInfo, handle *quorate.View, fn any, work func() error) error {
 	inline := &usercode.Inline{Call: call, Limit: state.timeout, Function: fn, Release: state.Release}
 	state.run = &inline.Run
 	var returned, failed error
@@ -227,9 +226,9 @@ func (m *Machine) runFunction(state *limitedView, call engine.CallInfo, handle *
 }
 
 // ContextOf returns the context of a query on a state. Clock is log time now.
-func ContextOf(state *storage.View, clock logtime.Time) engine.ApplyContext {
+func ContextOf(state *storage.View, clock logtime.Time) core.ApplyContext {
 	meta := state.Meta()
-	return engine.ApplyContext{
+	return core.ApplyContext{
 		Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Level: meta.Level(), Clock: clock,
 		Term: meta.Term,
 	}
@@ -289,7 +288,7 @@ func (l *limitedView) holdRow(row []byte) {
 		l.rows = l.memory.Sibling()
 	}
 	if l.noMemory = !l.rows.GrowText(unsafe.String(unsafe.SliceData(row), len(row))); l.noMemory {
-		panic(engine.ErrAbandoned)
+		panic(core.ErrAbandoned)
 	}
 }
 
@@ -336,7 +335,7 @@ func (l *limitedView) step(value []byte) {
 		l.started = now
 	case now.Sub(l.started) > l.timeout:
 		l.overdue = debug.Stack()
-		panic(engine.ErrAbandoned)
+		panic(core.ErrAbandoned)
 	}
 	l.waited(l.work.Yield(now))
 }
@@ -351,7 +350,7 @@ func (l *limitedView) waited(d time.Duration) {
 // mustBeOpen ends a read of a closed state, which would look empty.
 func mustBeOpen(state interface{ Err() error }) {
 	if state.Err() != nil {
-		panic(engine.ErrAbandoned)
+		panic(core.ErrAbandoned)
 	}
 }
 
@@ -359,11 +358,11 @@ func mustBeOpen(state interface{ Err() error }) {
 func (l *limitedView) mustRun() {
 	mustBeOpen(l.View)
 	if l.run.Abandoned() {
-		panic(engine.ErrAbandoned)
+		panic(core.ErrAbandoned)
 	}
 }
 
-// Get implements engine.ReadState.
+// Get implements core.ReadState.
 func (l *limitedView) Get(key []byte) ([]byte, bool) {
 	value, found := l.View.Get(key)
 	l.step(value)
@@ -373,14 +372,14 @@ func (l *limitedView) Get(key []byte) ([]byte, bool) {
 	return value, found
 }
 
-// Expiry implements engine.ReadState.
+// Expiry implements core.ReadState.
 func (l *limitedView) Expiry(key []byte) logtime.Time {
 	end := l.View.Expiry(key)
 	l.mustRun()
 	return end
 }
 
-// Scan implements engine.ReadState.
+// Scan implements core.ReadState.
 func (l *limitedView) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		l.View.Scan(start, end)(l.counting(yield))
@@ -388,7 +387,7 @@ func (l *limitedView) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// ScanBackward implements engine.ReadState.
+// ScanBackward implements core.ReadState.
 func (l *limitedView) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		l.View.ScanBackward(start, end)(l.counting(yield))

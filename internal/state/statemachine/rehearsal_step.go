@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -19,7 +18,7 @@ const (
 	rehearsalTimeMax = 5 * time.Millisecond
 )
 
-// rehearsalStep rehearses some keys. It implements engine.Rehearsal. If its query is abandoned, only
+// rehearsalStep rehearses some keys. It implements core.Rehearsal. If its query is abandoned, only
 // current and running may be used.
 type rehearsalStep struct {
 	// The step takes the selected rows, or else the keys with a prefix, starting at from.
@@ -69,7 +68,7 @@ func (s *rehearsalStep) run(view *core.Handle) {
 }
 
 // source yields the keys of the step. The value is nil for a selected row that has been deleted.
-func (s *rehearsalStep) source(state engine.ReadState) keyValues {
+func (s *rehearsalStep) source(state core.ReadState) keyValues {
 	if s.selected == nil {
 		end := []byte(s.prefix)
 		end[len(end)-1]++
@@ -84,7 +83,7 @@ func (s *rehearsalStep) source(state engine.ReadState) keyValues {
 	}
 }
 
-// Enter implements engine.Rehearsal.
+// Enter implements core.Rehearsal.
 func (s *rehearsalStep) Enter(rowKey []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -98,7 +97,7 @@ func (s *rehearsalStep) current() []byte {
 	return bytes.Clone(s.row)
 }
 
-// Claim implements engine.Rehearsal.
+// Claim implements core.Rehearsal.
 func (s *rehearsalStep) Claim(key []byte, enforced bool) {
 	s.dependsOnOthers = s.dependsOnOthers || !enforced
 	if enforced && s.alone && key[0] != 0 { // only an index can have duplicates from before
@@ -113,7 +112,7 @@ func (s *rehearsalStep) Claim(key []byte, enforced bool) {
 	}
 }
 
-// Include implements engine.Rehearsal.
+// Include implements core.Rehearsal.
 func (s *rehearsalStep) Include(prefix string) {
 	s.dependsOnOthers = true
 	if !slices.Contains(s.included, prefix) {

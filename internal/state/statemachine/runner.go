@@ -15,7 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/usercode"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
@@ -84,7 +84,7 @@ type runner struct {
 	handles handles[quorate.Tx]
 	handle  *quorate.View
 	// at is the context of the running call.
-	at engine.ApplyContext
+	at core.ApplyContext
 }
 
 // scratch is memory that consecutive runners reuse, so that a call allocates little. Its content
@@ -204,7 +204,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	at := &r.at
-	*at = engine.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
+	*at = core.ApplyContext{Revision: r.revision(), Time: r.meta.Clock.Time, Offset: r.meta.Clock.Offset, NextExpiry: r.batch.ExpiryStats().NextExpiry, Log: r.machine.log}
 	at.TimeMax, at.Level = r.machine.timeout, r.base.Level()
 	at.Scans = &r.machine.scans.commands
 	at.Guard, at.Operation = r.machine.guard, call.Name
@@ -256,7 +256,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 
 // runOperation runs an operation with a new handle. It does not return if the call is abandoned.
 func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value quorate.Value, err error) {
-	state, args := engine.State(r.guard), bridge.Raw(call).Args
+	state, args := core.State(r.guard), bridge.Raw(call).Args
 	if r.waiter != nil {
 		state = r.waiter.state
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/inmem"
 )
@@ -33,7 +33,7 @@ func TestReadState_ScanBackward(t *testing.T) {
 	view := s.View()
 	defer view.Release()
 	data, limit := storage.DataState{Batch: view.Begin()}, limitedView{View: view, timeout: time.Hour}
-	for name, state := range map[string]engine.ReadState{
+	for name, state := range map[string]core.ReadState{
 		"memory": inMemory, "limited": &limit, "guard": &guard{batch: data}, "recorder": &recorder{DataState: data, limit: limit},
 	} {
 		for _, c := range []struct {

@@ -14,7 +14,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -72,7 +71,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 }
 
 // beginRecording returns the state and the context for a function whose writes are not applied.
-func (m *Machine) beginRecording(view *storage.View, clock logtime.Time, operation string) (*recorder, engine.ApplyContext) {
+func (m *Machine) beginRecording(view *storage.View, clock logtime.Time, operation string) (*recorder, core.ApplyContext) {
 	at := ContextOf(view, 0)
 	at.Scans = &m.scans.queries
 	at.Revision++
@@ -119,7 +118,7 @@ func (r *recorder) recordWrite(key []byte) {
 	r.recordKey(key)
 }
 
-// Get implements engine.State.
+// Get implements core.State.
 func (r *recorder) Get(key []byte) ([]byte, bool) {
 	r.recordKey(key)
 	value, found := r.DataState.Get(key)
@@ -127,7 +126,7 @@ func (r *recorder) Get(key []byte) ([]byte, bool) {
 	return value, found
 }
 
-// Expiry implements engine.State.
+// Expiry implements core.State.
 func (r *recorder) Expiry(key []byte) logtime.Time {
 	r.recordKey(key)
 	end := r.DataState.Expiry(key)
@@ -135,19 +134,19 @@ func (r *recorder) Expiry(key []byte) logtime.Time {
 	return end
 }
 
-// Set implements engine.State.
+// Set implements core.State.
 func (r *recorder) Set(key, value []byte) {
 	r.recordWrite(key)
 	r.DataState.Set(key, value)
 }
 
-// Replace implements engine.State.
+// Replace implements core.State.
 func (r *recorder) Replace(key, value []byte) {
 	r.recordWrite(key)
 	r.DataState.Replace(key, value)
 }
 
-// SetExpiry implements engine.State.
+// SetExpiry implements core.State.
 func (r *recorder) SetExpiry(key []byte, end logtime.Time) {
 	r.recordWrite(key)
 	// Record it even if the key has this expiry already: on the leader it will be another one.
@@ -155,18 +154,18 @@ func (r *recorder) SetExpiry(key []byte, end logtime.Time) {
 	r.DataState.SetExpiry(key, end)
 }
 
-// Delete implements engine.State.
+// Delete implements core.State.
 func (r *recorder) Delete(key []byte) {
 	r.recordWrite(key)
 	r.DataState.Delete(key)
 }
 
-// Scan implements engine.State.
+// Scan implements core.State.
 func (r *recorder) Scan(start, end []byte) keyValues {
 	return r.limited(recordedScan(&r.ranges, start, end, false, r.DataState.Scan))
 }
 
-// ScanBackward implements engine.State.
+// ScanBackward implements core.State.
 func (r *recorder) ScanBackward(start, end []byte) keyValues {
 	return r.limited(recordedScan(&r.ranges, start, end, true, r.DataState.ScanBackward))
 }
@@ -249,7 +248,7 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 
 // replay makes the writes of a transaction to the keys that are admitted. Those to the expiry queue follow from
 // the others.
-func replay(state engine.State, writes []byte, later time.Duration, admit func(key []byte) bool) error {
+func replay(state core.State, writes []byte, later time.Duration, admit func(key []byte) bool) error {
 	decoder := entry.NewWriteDecoder(writes, nil)
 	for {
 		w, ok := decoder.Next()

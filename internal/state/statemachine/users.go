@@ -5,7 +5,6 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -32,14 +31,14 @@ func (m *Machine) usersOf(view *storage.View) *acl.List {
 }
 
 // ReadStep returns the step in a call of a watch, and the keys in it that its user may read now.
-func (m *Machine) ReadStep(call *quorate.Call) (engine.Step, acl.Ranges, error) {
-	var at engine.ApplyContext
+func (m *Machine) ReadStep(call *quorate.Call) (core.Step, acl.Ranges, error) {
+	var at core.ApplyContext
 	if _, err := actorOf(call).authorize(&at, m.Users()); err != nil {
-		return engine.Step{}, nil, err
+		return core.Step{}, nil, err
 	}
 	op, _ := bridge.Lookup(m.service, call)
 	if err := m.watchRefusal(bridge.Info(op).WatchedTable); err != nil {
-		return engine.Step{}, nil, err
+		return core.Step{}, nil, err
 	}
 	view := bridge.NewView(m.service, nil, at)
 	step, keys, err := (*core.Operation)(op).ReadStep((*core.Handle)(view), bridge.Raw(call).Args)
@@ -66,7 +65,7 @@ func actorOf(call *quorate.Call) Actor {
 }
 
 // authorize sets the caller and the rights of a context. It returns the user, nil for the process itself.
-func (a Actor) authorize(at *engine.ApplyContext, users *acl.List) (*acl.User, error) {
+func (a Actor) authorize(at *core.ApplyContext, users *acl.List) (*acl.User, error) {
 	at.Caller, at.Origin, at.User = a.Caller, a.Origin, nil
 	at.ID, at.TraceParent = string(a.ID), a.TraceParent
 	if a.Login == "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/usercode"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/waiting"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -46,7 +46,7 @@ type waiterRun struct {
 	// began is set only for a trigger.
 	began time.Time
 	// blocked is set if the operation has returned quorate.Blocked, and readCaller if it has asked for its caller.
-	blocked    *engine.Blocked
+	blocked    *core.Blocked
 	readCaller bool
 }
 
@@ -116,7 +116,7 @@ func (r *runner) noteBlocked(view *quorate.View, err error) bool {
 	if run == nil || run.last {
 		return false
 	}
-	run.blocked, _ = errors.AsType[*engine.Blocked](err)
+	run.blocked, _ = errors.AsType[*core.Blocked](err)
 	run.readCaller = bridge.Context(view).ReadCaller
 	return run.blocked != nil
 }
@@ -237,7 +237,7 @@ func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.
 	if m.guard.Supervise(run, func() { usercode.AsCommand(try) }, nil) != nil {
 		return true
 	}
-	if blocked, ok := errors.AsType[*engine.Blocked](err); ok {
+	if blocked, ok := errors.AsType[*core.Blocked](err); ok {
 		return !blocked.Until.IsZero()
 	}
 	return err != nil || len(state.tables) > 0 || view.Err() != nil
@@ -245,7 +245,7 @@ func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.
 
 // accessRecorder is a state that records the keys which one run of a waiter reads and writes.
 type accessRecorder struct {
-	engine.State
+	core.State
 	read    []*keyRange
 	written [][]byte
 }
@@ -272,47 +272,47 @@ func (a *accessRecorder) recordKey(key []byte) {
 	a.read = append(a.read, &keyRange{end[:len(key)], end})
 }
 
-// Get implements engine.State.
+// Get implements core.State.
 func (a *accessRecorder) Get(key []byte) ([]byte, bool) {
 	a.recordKey(key)
 	return a.State.Get(key)
 }
 
-// Expiry implements engine.State.
+// Expiry implements core.State.
 func (a *accessRecorder) Expiry(key []byte) logtime.Time {
 	a.recordKey(key)
 	return a.State.Expiry(key)
 }
 
-// Scan implements engine.State.
+// Scan implements core.State.
 func (a *accessRecorder) Scan(start, end []byte) keyValues {
 	return recordedScan(&a.read, start, end, false, a.State.Scan)
 }
 
-// ScanBackward implements engine.State.
+// ScanBackward implements core.State.
 func (a *accessRecorder) ScanBackward(start, end []byte) keyValues {
 	return recordedScan(&a.read, start, end, true, a.State.ScanBackward)
 }
 
-// Set implements engine.State.
+// Set implements core.State.
 func (a *accessRecorder) Set(key, value []byte) {
 	a.written = append(a.written, bytes.Clone(key))
 	a.State.Set(key, value)
 }
 
-// Replace implements engine.State.
+// Replace implements core.State.
 func (a *accessRecorder) Replace(key, value []byte) {
 	a.written = append(a.written, bytes.Clone(key))
 	a.State.Replace(key, value)
 }
 
-// SetExpiry implements engine.State.
+// SetExpiry implements core.State.
 func (a *accessRecorder) SetExpiry(key []byte, end logtime.Time) {
 	a.written = append(a.written, bytes.Clone(key))
 	a.State.SetExpiry(key, end)
 }
 
-// Delete implements engine.State.
+// Delete implements core.State.
 func (a *accessRecorder) Delete(key []byte) {
 	a.written = append(a.written, bytes.Clone(key))
 	a.State.Delete(key)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 )
@@ -29,12 +29,12 @@ func TestService_Call_Allocations(t *testing.T) {
 	for name, run := range map[string]func() error{
 		"check": func() error { _, err := bridge.Check(service, put); return err },
 		"apply": func() error {
-			bridge.ResetTx(&tx, service, nowhere{}, engine.ApplyContext{Revision: 1})
+			bridge.ResetTx(&tx, service, nowhere{}, core.ApplyContext{Revision: 1})
 			_, err := bridge.Apply(putting, &tx, args)
 			return err
 		},
 		"read": func() error {
-			bridge.ResetView(&tx.View, service, nowhere{}, engine.ApplyContext{Revision: 1})
+			bridge.ResetView(&tx.View, service, nowhere{}, core.ApplyContext{Revision: 1})
 			_, err := bridge.Read(looking, &tx.View, args[:1])
 			return err
 		},

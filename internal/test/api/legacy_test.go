@@ -15,7 +15,6 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/kv"
@@ -139,7 +138,7 @@ func rawKeys(view *quorate.View, start, end []byte) string {
 
 func TestRawKeys(t *testing.T) {
 	state := make(inmem.State)
-	tx := bridge.NewTx(firstRelease, state, engine.ApplyContext{Time: 1})
+	tx := bridge.NewTx(firstRelease, state, core.ApplyContext{Time: 1})
 	soon, later := tx.Now().Add(time.Second), tx.Now().Add(time.Hour)
 	hits.Add(tx, "k", 1)
 	for _, key := range []string{"a", "b", "c", "d", "e", "f", "hits\x00k"} {
@@ -161,7 +160,7 @@ func TestRawKeys(t *testing.T) {
 	if state[legacy.RawPrefix+"a"].Value != "2" {
 		t.Errorf("the state is %v", state)
 	}
-	view := bridge.NewView(firstRelease, state, engine.ApplyContext{Time: 1 + 1e9, NextExpiry: 1})
+	view := bridge.NewView(firstRelease, state, core.ApplyContext{Time: 1 + 1e9, NextExpiry: 1})
 	if _, found := view.Get([]byte("b")); found || rawKeys(view, nil, nil) != "a=2 c=1 d=1" || rawKeys(view, nil, []byte{}) != "" {
 		t.Errorf("a second later the keys are %q", rawKeys(view, nil, nil))
 	}
@@ -184,7 +183,7 @@ func TestRawKeys_LimitsAndRights(t *testing.T) {
 		{1, &acl.User{Readable: one, Writable: all}, quorate.CodeForbidden, ""},
 	} {
 		code := func(fn func(*quorate.Tx)) quorate.Code {
-			tx := bridge.NewTx(firstRelease, make(inmem.State), engine.ApplyContext{User: c.user})
+			tx := bridge.NewTx(firstRelease, make(inmem.State), core.ApplyContext{User: c.user})
 			return quorate.CodeOf(core.RunView((*core.Handle)(&tx.View), func() error { fn(tx); return nil }))
 		}
 		key := make([]byte, c.keyBytes)
@@ -258,7 +257,7 @@ func TestTx_Call(t *testing.T) {
 	}{{Nest{4, false}, "", "0= 1= 2= 3= 4="}, {Nest{2, true}, "", "1= 2="}, {Nest{5, false}, quorate.Invalid, ""}} {
 		on := inmem.New(firstRelease)
 		_, err := quorate.Do(t.Context(), on, c.nest)
-		if keys := rawKeys(bridge.NewView(firstRelease, on.Data, engine.ApplyContext{}), nil, nil); quorate.CodeOf(err) != c.code || keys != c.keys {
+		if keys := rawKeys(bridge.NewView(firstRelease, on.Data, core.ApplyContext{}), nil, nil); quorate.CodeOf(err) != c.code || keys != c.keys {
 			t.Errorf("%+v: %v, keys %q", c.nest, err, keys)
 		}
 	}
@@ -301,7 +300,7 @@ func TestDefine_WithoutTables_UsesAny(t *testing.T) {
 	if _, err := quorate.Do(t.Context(), on, Count{"k"}); err != nil || len(on.Data) != 1 {
 		t.Errorf("%v, state %v", err, on.Data)
 	}
-	view := bridge.NewView(firstRelease, on.Data, engine.ApplyContext{})
+	view := bridge.NewView(firstRelease, on.Data, core.ApplyContext{})
 	if size := (*core.Handle)(view).StoredBytes(acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
 		t.Error("its rows do not count toward the limit of a user")
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -216,7 +216,7 @@ func TestTable_Range_ReadsOnlyWhatIsUsed(t *testing.T) {
 	state := inmem.State{"t\x00c": {Value: "damaged"}}
 	table.Put(sample.OnState(state), "a", 1)
 	table.Put(sample.OnState(state), "b", 2)
-	view := bridge.NewView(nil, state, engine.ApplyContext{})
+	view := bridge.NewView(nil, state, core.ApplyContext{})
 	sum := 0
 	for _, n := range table.Range(view) {
 		if sum += n; sum == 3 {

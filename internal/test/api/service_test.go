@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 )
@@ -110,7 +110,7 @@ func TestService_Check(t *testing.T) {
 		{sample.Wire("SUM", "\x01\x02\x02"), quorate.CodeInvalid, `argument of cannot be read: it has fields that only a newer release knows`},
 		{with(sample.Wire("PLUS", "k"), strings.Repeat("i", quorate.CallIDBytesMax+1)), quorate.CodeInvalid, "a call id of 97 bytes is over the limit of 96"},
 		{sample.Wire("PLUS", strings.Repeat("k", quorate.ArgsBytesMax), "1"),
-			quorate.CodeTooLarge, "arguments of 1048577 bytes are over the limit of 1048576" + engine.SizeAdvice},
+			quorate.CodeTooLarge, "arguments of 1048577 bytes are over the limit of 1048576" + core.SizeAdvice},
 		{sample.Wire("SUM", "\x80\x80\x04"+strings.Repeat("\x00", callargs.CountMax)), "", ""},
 		{sample.Wire("SUM", "\x81\x80\x04"+strings.Repeat("\x00", callargs.CountMax+1)), quorate.CodeInvalid, "argument of has more than 65536 elements"},
 		{sample.Wire("PLUS", "forbidden"), quorate.CodeInvalid, "this key is forbidden"},
@@ -130,7 +130,7 @@ func TestService_Check(t *testing.T) {
 func TestOperation_OtherVersions(t *testing.T) {
 	plus := sample.MustOperation(t, small, "PLUS")
 	older, newer := [][]byte{[]byte("k")}, [][]byte{[]byte("k"), []byte("2"), []byte("3")}
-	value, err := bridge.Apply(plus, bridge.NewTx(nil, inmem.State{}, engine.ApplyContext{}), older)
+	value, err := bridge.Apply(plus, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), older)
 	if err != nil || value.Int() != 1 || bridge.Signature(plus).Newer(older) {
 		t.Errorf("a call with fewer arguments: %v %v, newer %v", value, err, bridge.Signature(plus).Newer(older))
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
 )
@@ -37,12 +37,12 @@ func TestTable_Allocations(t *testing.T) {
 	row := leanRow{Balance: 300, Owner: 1, Changed: goldenMoment, Any: values.Int(7)}
 	row.Part.Ratio = 1.5
 	_, value := sample.Stored(table, key, row)
-	count, account := engine.State(constant{value: []byte("\x01\x02")}), engine.State(constant{value: []byte(value)})
-	newer := engine.State(constant{value: []byte(value + "\x02")}) // a row with an additional field
+	count, account := core.State(constant{value: []byte("\x01\x02")}), core.State(constant{value: []byte(value)})
+	newer := core.State(constant{value: []byte(value + "\x02")}) // a row with an additional field
 	var tx quorate.Tx
 	for _, c := range []struct {
 		name  string
-		state engine.State
+		state core.State
 		run   func() bool
 	}{
 		{"counters add", count, func() bool { return counters.Add(&tx, "visa", 1) == 2 }},
@@ -56,7 +56,7 @@ func TestTable_Allocations(t *testing.T) {
 	} {
 		// View.Alloc returns slices of larger blocks, each of which is enough for many keys.
 		if got := testing.AllocsPerRun(1000, func() {
-			bridge.ResetTx(&tx, nil, c.state, engine.ApplyContext{Revision: 1})
+			bridge.ResetTx(&tx, nil, c.state, core.ApplyContext{Revision: 1})
 			if !c.run() {
 				t.Errorf("%s: unexpected result", c.name)
 			}

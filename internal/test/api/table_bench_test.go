@@ -6,7 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 )
@@ -52,10 +52,10 @@ func BenchmarkTables(b *testing.B) {
 		{"account_get", account, func() bool { got, _ := accounts.Get(&tx, key); return got.Balance == 300 }},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			state := engine.State(constant{value: []byte(c.value)})
+			state := core.State(constant{value: []byte(c.value)})
 			b.ReportAllocs()
 			for b.Loop() {
-				bridge.ResetTx(&tx, nil, state, engine.ApplyContext{Revision: 1})
+				bridge.ResetTx(&tx, nil, state, core.ApplyContext{Revision: 1})
 				if !c.run() {
 					b.Fatal("unexpected result")
 				}

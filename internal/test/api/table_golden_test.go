@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
@@ -145,7 +145,7 @@ func TestTable_GoldenFile(t *testing.T) {
 		}
 	}
 	for i, g := range goldenRows {
-		if err := g.check(bridge.NewView(nil, mustGoldenState(t, want[i]), engine.ApplyContext{})); err != nil {
+		if err := g.check(bridge.NewView(nil, mustGoldenState(t, want[i]), core.ApplyContext{})); err != nil {
 			t.Errorf("%s: %v", g.name, err)
 		}
 	}
@@ -162,7 +162,7 @@ func TestTable_GoldenFile_NewerRelease(t *testing.T) {
 		if !strings.HasPrefix(line, "account v1 ") {
 			continue
 		}
-		row, found := accounts.Get(bridge.NewView(nil, mustGoldenState(t, line), engine.ApplyContext{}), "k")
+		row, found := accounts.Get(bridge.NewView(nil, mustGoldenState(t, line), core.ApplyContext{}), "k")
 		if !found || !reflect.DeepEqual(row, sample.WithMaps(sample.AsNew)) {
 			t.Errorf("got %+v, %v, want %+v", row, found, sample.AsNew)
 		}

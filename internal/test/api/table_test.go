@@ -16,7 +16,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -67,7 +67,7 @@ func TestCounters_Add_KeepsTheExpiry(t *testing.T) {
 		t.Errorf("it is %d and expires at %v, want 7 and %v", n, counters.Expiry(tx, key), expiry)
 	}
 	end := logtime.Time(expiry.UnixNano())
-	later := bridge.NewTx(nil, state, engine.ApplyContext{Time: end, NextExpiry: end})
+	later := bridge.NewTx(nil, state, core.ApplyContext{Time: end, NextExpiry: end})
 	if n := counters.Add(later, key, 2); n != 2 || !counters.Expiry(later, key).IsZero() {
 		t.Errorf("after it expired it is %d and expires at %v", n, counters.Expiry(later, key))
 	}
@@ -152,7 +152,7 @@ func TestTable_Expiry(t *testing.T) {
 	table.Replace(tx, "copy", 6)
 	table.Replace(tx, "stays", 7)
 	at := func(now time.Time) *quorate.View {
-		return bridge.NewView(nil, state, engine.ApplyContext{Time: logtime.Time(now.UnixNano()), NextExpiry: logtime.Time(expiry.UnixNano())})
+		return bridge.NewView(nil, state, core.ApplyContext{Time: logtime.Time(now.UnixNano()), NextExpiry: logtime.Time(expiry.UnixNano())})
 	}
 	for key, want := range map[string]time.Time{"stays": {}, "stays too": {}, "soon": expiry, "copy": expiry, "none": {}} {
 		if got := table.Expiry(tx, key); !got.Equal(want) {
@@ -204,7 +204,7 @@ func TestTable_PutWithExpiry(t *testing.T) {
 		at   time.Time
 		want []string
 	}{{end.Add(-1), []string{"kept", "soon"}}, {end, []string{"kept"}}} {
-		view := bridge.NewView(nil, state, engine.ApplyContext{Time: logtime.Time(c.at.UnixNano()), NextExpiry: logtime.Time(end.UnixNano())})
+		view := bridge.NewView(nil, state, core.ApplyContext{Time: logtime.Time(c.at.UnixNano()), NextExpiry: logtime.Time(end.UnixNano())})
 		if got := sample.KeysOf(table, view); !slices.Equal(got, c.want) {
 			t.Errorf("at %v: %v, want %v", c.at, got, c.want)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -144,7 +143,7 @@ func TestTx_CommandErrors(t *testing.T) {
 		{"divides", quorate.CodePanicked, "operation SCRIPT panicked"},
 		{"deletes a key too large", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
 		{"key too large", quorate.CodeTooLarge, "a key of 4097 bytes is over the limit of 4096"},
-		{"value too large", quorate.CodeTooLarge, "a row of 1049601 bytes is over the limit of 1049600" + engine.SizeAdvice},
+		{"value too large", quorate.CodeTooLarge, "a row of 1049601 bytes is over the limit of 1049600" + core.SizeAdvice},
 		{"more than a command may", quorate.CodeTooLarge, "one command writes more than 16777216 bytes"},
 		{"too large and then failing", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
 		{"goes on after a limit", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
@@ -197,7 +196,7 @@ func TestTx_Panic(t *testing.T) {
 }
 
 func TestTx_RevisionAndTime(t *testing.T) {
-	at := engine.ApplyContext{Revision: 9, Time: 5e9}
+	at := core.ApplyContext{Revision: 9, Time: 5e9}
 	tx, view := bridge.NewTx(nil, inmem.State{}, at), bridge.NewView(nil, inmem.State{}, at)
 	if tx.Revision() != 9 || view.Revision() != 9 || !tx.Now().Equal(time.Unix(5, 0)) || !view.Now().Equal(time.Unix(5, 0)) {
 		t.Errorf("revision %d and %d, time %v and %v", tx.Revision(), view.Revision(), tx.Now(), view.Now())
@@ -270,7 +269,7 @@ func TestView_Alloc(t *testing.T) {
 	sizes := []int{0, 1, 3, 20, 255, 256, 257, 2048, 5000}
 	for i := range 2000 {
 		if i%100 == 0 {
-			bridge.ResetView(&view, nil, inmem.State{}, engine.ApplyContext{})
+			bridge.ResetView(&view, nil, inmem.State{}, core.ApplyContext{})
 		}
 		size := sizes[i%len(sizes)]
 		slice := (*core.Handle)(&view).Alloc(size)
@@ -295,9 +294,9 @@ func TestView_Alloc(t *testing.T) {
 
 // A reset transaction keeps nothing of the previous command.
 func TestTx_Reset(t *testing.T) {
-	at := engine.ApplyContext{Revision: 5}
+	at := core.ApplyContext{Revision: 5}
 	var tx quorate.Tx
-	bridge.ResetTx(&tx, scripted, inmem.State{}, engine.ApplyContext{Revision: 4})
+	bridge.ResetTx(&tx, scripted, inmem.State{}, core.ApplyContext{Revision: 4})
 	op := sample.MustOperation(t, scripted, "SCRIPT")
 	if _, err := bridge.Apply(op, &tx, [][]byte{[]byte("goes on after a limit")}); err == nil {
 		t.Fatal("a key that is too large was stored")

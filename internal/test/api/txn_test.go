@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/types/args"
@@ -68,7 +68,7 @@ func tooLarge() quorate.Call { return note(strings.Repeat("k", quorate.KeyBytesM
 // content returns the rows of the table notes on one line.
 func content(on *inmem.Executor) string {
 	var all []string
-	for key, value := range noted.Range(bridge.NewView(nil, on.Data, engine.ApplyContext{})) {
+	for key, value := range noted.Range(bridge.NewView(nil, on.Data, core.ApplyContext{})) {
 		all = append(all, fmt.Sprintf("%s=%s", key, value))
 	}
 	return strings.Join(all, " ")

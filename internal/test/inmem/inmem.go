@@ -17,7 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
@@ -78,7 +78,7 @@ func (e *Executor) run(call quorate.Call) quorate.Reply {
 	if err != nil {
 		return quorate.Reply{Err: err}
 	}
-	at := engine.ApplyContext{Revision: e.Index, Time: logtime.Time(e.Now.UnixNano()), NextExpiry: e.Data.nextExpiry(), Caller: call.Caller}
+	at := core.ApplyContext{Revision: e.Index, Time: logtime.Time(e.Now.UnixNano()), NextExpiry: e.Data.nextExpiry(), Caller: call.Caller}
 	if !op.Writes() {
 		value, err := bridge.Read(op, bridge.NewView(e.service, e.Data, at), bridge.Raw(&call).Args)
 		return held(&call, quorate.Reply{Value: value, Revision: e.Index, Err: err})
@@ -103,7 +103,7 @@ func held(call *quorate.Call, reply quorate.Reply) quorate.Reply {
 	return reply
 }
 
-// State is an engine.State over a map.
+// State is an core.State over a map.
 type State map[string]Item
 
 // Item is a value with its expiry.

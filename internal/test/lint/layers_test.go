@@ -17,7 +17,6 @@ var layers = [][]string{
 	{"internal/base", "internal/stats", "internal/text"},
 	{"internal/acl", "internal/resp"},
 	{"internal/types"},
-	{"internal/engine"},
 	{"internal/core"},
 	{"."},
 	{"internal/bridge", "internal/sys", "pki"},

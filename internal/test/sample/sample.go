@@ -7,13 +7,13 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 )
 
 // OnState returns a transaction on an in-memory state, without a service.
 func OnState(state inmem.State) *quorate.Tx {
-	return bridge.NewTx(nil, state, engine.ApplyContext{Revision: 1, Time: 1000e9})
+	return bridge.NewTx(nil, state, core.ApplyContext{Revision: 1, Time: 1000e9})
 }
 
 // Stored returns the bytes that a table writes for one row.

@@ -13,7 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -51,7 +51,7 @@ func mustFill(t testing.TB, args [][]byte) All {
 	if err != nil {
 		t.Fatalf("check %q: %v", args, err)
 	}
-	value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, engine.ApplyContext{}), args)
+	value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), args)
 	if err != nil {
 		t.Fatalf("apply %q: %v", args, err)
 	}

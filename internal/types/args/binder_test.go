@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/values"
@@ -175,10 +175,10 @@ func FuzzBinder(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := bridge.Apply(op, bridge.NewTx(nil, state, engine.ApplyContext{}), args); err != nil {
+		if _, err := bridge.Apply(op, bridge.NewTx(nil, state, core.ApplyContext{}), args); err != nil {
 			t.Fatalf("%q: %v", args, err)
 		}
-		if got, _ := seen.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "all"); got != printed(want) {
+		if got, _ := seen.Get(bridge.NewView(nil, state, core.ApplyContext{}), "all"); got != printed(want) {
 			t.Fatalf("%q makes\n%s, want\n%s", args, got, printed(want))
 		}
 	})
@@ -215,7 +215,7 @@ func TestBinder_ArgumentsAreNotReused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, engine.ApplyContext{}), args)
+		value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), args)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -271,7 +271,7 @@ func TestBinder_PointerReceivers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, engine.ApplyContext{}), bridge.Raw(&call).Args)
+			value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), bridge.Raw(&call).Args)
 			if err != nil || value.Text() != key {
 				t.Fatalf("%s of %s returned %v, %v", name, key, value, err)
 			}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 )
@@ -24,7 +24,7 @@ func TestTable_Get_Concurrent(t *testing.T) {
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
-			view := bridge.NewView(nil, state, engine.ApplyContext{})
+			view := bridge.NewView(nil, state, core.ApplyContext{})
 			for range 20 {
 				for key, row := range table.Range(view) {
 					again, _ := table.Get(view, key)

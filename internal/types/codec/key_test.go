@@ -17,7 +17,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -72,7 +72,7 @@ func TestKey_OrderOfBytes(t *testing.T) {
 		}
 		state := inmem.State{}
 		table.Put(sample.OnState(state), a, true)
-		keys := sample.KeysOf(table, bridge.NewView(nil, state, engine.ApplyContext{}))
+		keys := sample.KeysOf(table, bridge.NewView(nil, state, core.ApplyContext{}))
 		if len(keys) != 1 || compareWide(keys[0], a) != 0 {
 			t.Fatalf("%+v is encoded as %x, which decodes to %+v", a, placeA, keys)
 		}
@@ -147,7 +147,7 @@ func mustRefuseKeys[K any](t *testing.T, keys ...string) {
 	t.Helper()
 	table := quorate.NewTable[K, bool]("t")
 	for _, key := range keys {
-		view := bridge.NewView(nil, inmem.State{"t\x00" + key: {Value: "\x01"}}, engine.ApplyContext{})
+		view := bridge.NewView(nil, inmem.State{"t\x00" + key: {Value: "\x01"}}, core.ApplyContext{})
 		got, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
 		want := fmt.Sprintf(`quorate: key {"stored_key":%q} of table t is not a %s: it is damaged, or the table had a different key type`,
 			base64.StdEncoding.EncodeToString([]byte(key)), reflect.TypeFor[K]())
@@ -186,7 +186,7 @@ func FuzzKeys(f *testing.F) {
 func mustReadOrRefuse[K any](t *testing.T, table quorate.Table[K, bool], key []byte) {
 	t.Helper()
 	place := "w\x00" + string(key)
-	view := bridge.NewView(nil, inmem.State{place: {Value: "\x01"}}, engine.ApplyContext{})
+	view := bridge.NewView(nil, inmem.State{place: {Value: "\x01"}}, core.ApplyContext{})
 	keys, refusal := sample.Panicking(func() []K { return sample.KeysOf(table, view) })
 	if refusal != "" {
 		if !strings.HasPrefix(refusal, "quorate: key ") || !strings.HasSuffix(refusal, "it is damaged, or the table had a different key type") {

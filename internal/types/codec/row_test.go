@@ -15,7 +15,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -32,11 +32,11 @@ func TestRow_RoundTrip(t *testing.T) {
 		state := inmem.State{}
 		fullRows.Put(sample.OnState(state), "key", sample.WithUnstored(row))
 		fullRows.Put(sample.OnState(state), "zero", sample.FullRow{})
-		got, found := fullRows.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "key")
+		got, found := fullRows.Get(bridge.NewView(nil, state, core.ApplyContext{}), "key")
 		if !found || !sameRow(got, sample.WithMaps(row)) {
 			t.Fatalf("%+v\ndecodes to\n%+v, %v", row, got, found)
 		}
-		if zero, _ := fullRows.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "zero"); !sameRow(zero, sample.WithMaps(sample.FullRow{})) {
+		if zero, _ := fullRows.Get(bridge.NewView(nil, state, core.ApplyContext{}), "zero"); !sameRow(zero, sample.WithMaps(sample.FullRow{})) {
 			t.Fatalf("a row of zeros, decoded after another row, is\n%+v", zero)
 		}
 		_, first := sample.Stored(fullRows, "key", row)
@@ -115,7 +115,7 @@ func TestRow_NegativeZero(t *testing.T) {
 	state := inmem.State{}
 	minus := math.Copysign(0, -1)
 	table.Put(sample.OnState(state), "k", floats{float32(minus), minus})
-	row, _ := table.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "k")
+	row, _ := table.Get(bridge.NewView(nil, state, core.ApplyContext{}), "k")
 	if !math.Signbit(row.Ratio) || !math.Signbit(float64(row.Half)) {
 		t.Errorf("-0 decodes to %v", row)
 	}
@@ -129,7 +129,7 @@ var (
 func TestRow_OlderRelease(t *testing.T) {
 	state := inmem.State{}
 	accountsV1.Put(sample.OnState(state), "k", sample.OldAccount)
-	if row, _ := accountsV2.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, sample.WithMaps(sample.AsNew)) {
+	if row, _ := accountsV2.Get(bridge.NewView(nil, state, core.ApplyContext{}), "k"); !reflect.DeepEqual(row, sample.WithMaps(sample.AsNew)) {
 		t.Errorf("got %+v, want %+v", row, sample.AsNew)
 	}
 }
@@ -143,7 +143,7 @@ func TestRow_OlderRelease_SameBytes(t *testing.T) {
 	}
 	state := inmem.State{}
 	accountsV2.Put(sample.OnState(state), "k", sample.AsNew)
-	if row, _ := accountsV1.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "k"); !reflect.DeepEqual(row, sample.WithMaps(sample.OldAccount)) {
+	if row, _ := accountsV1.Get(bridge.NewView(nil, state, core.ApplyContext{}), "k"); !reflect.DeepEqual(row, sample.WithMaps(sample.OldAccount)) {
 		t.Errorf("the older release reads %+v, want %+v", row, sample.OldAccount)
 	}
 }
@@ -155,7 +155,7 @@ func TestRow_BecomesAStruct(t *testing.T) {
 	}
 	state := inmem.State{}
 	quorate.NewTable[string, int32]("amounts").Put(sample.OnState(state), "k", 300)
-	row, _ := quorate.NewTable[string, amount]("amounts").Get(bridge.NewView(nil, state, engine.ApplyContext{}), "k")
+	row, _ := quorate.NewTable[string, amount]("amounts").Get(bridge.NewView(nil, state, core.ApplyContext{}), "k")
 	if want := (amount{Cents: 300}); row != want {
 		t.Errorf("got %v, want %v", row, want)
 	}
@@ -211,7 +211,7 @@ func TestRow_Damaged(t *testing.T) {
 		"\x01\x01\x04\x00": "it is truncated", "\x01\x01\x06\x01": "it is truncated",
 	} {
 		table := quorate.NewTable[string, *quorate.Value]("values")
-		view := bridge.NewView(nil, inmem.State{"values\x00k": {Value: value}}, engine.ApplyContext{})
+		view := bridge.NewView(nil, inmem.State{"values\x00k": {Value: value}}, core.ApplyContext{})
 		_, refusal := sample.Panicking(func() bool { _, found := table.Get(view, "k"); return found })
 		if !strings.Contains(refusal, "values.Value: "+want+";") {
 			t.Errorf("%x: %s, want %s", value, refusal, want)
@@ -227,7 +227,7 @@ func TestRow_NumberOutOfRange(t *testing.T) {
 
 func mustNotFit[V any](t *testing.T, value, what string) {
 	t.Helper()
-	view := bridge.NewView(nil, inmem.State{"t\x00k": {Value: value}}, engine.ApplyContext{})
+	view := bridge.NewView(nil, inmem.State{"t\x00k": {Value: value}}, core.ApplyContext{})
 	_, refusal := sample.Panicking(func() bool { _, found := quorate.NewTable[string, V]("t").Get(view, "k"); return found })
 	if !strings.HasSuffix(refusal, ": a number is out of range; a newer release wrote it, or it is damaged") {
 		t.Errorf("%s: %q", what, refusal)
@@ -237,7 +237,7 @@ func mustNotFit[V any](t *testing.T, value, what string) {
 // mustRefuse decodes a row as an AccountV1, which must fail.
 func mustRefuse(t *testing.T, value, want string) {
 	t.Helper()
-	view := bridge.NewView(nil, inmem.State{"accounts\x00k": {Value: value}}, engine.ApplyContext{})
+	view := bridge.NewView(nil, inmem.State{"accounts\x00k": {Value: value}}, core.ApplyContext{})
 	_, refusal := sample.Panicking(func() bool { _, found := accountsV1.Get(view, "k"); return found })
 	if full := `quorate: row "k" of table accounts is not a sample.AccountV1: ` + want + `; a newer release wrote it, or it is damaged`; refusal != full {
 		t.Errorf("%x\ngot  %s\nwant %s", value, refusal, full)
@@ -259,7 +259,7 @@ func FuzzRows(f *testing.F) {
 	f.Add([]byte{1, 2})
 	f.Fuzz(func(t *testing.T, value []byte) {
 		state := inmem.State{"full\x00k": {Value: string(value)}}
-		view := bridge.NewView(nil, state, engine.ApplyContext{})
+		view := bridge.NewView(nil, state, core.ApplyContext{})
 		row, refusal := sample.Panicking(func() sample.FullRow { row, _ := fullRows.Get(view, "k"); return row })
 		if refusal != "" {
 			if !strings.HasPrefix(refusal, `quorate: row "k" of table full is not a sample.FullRow: `) ||
@@ -296,7 +296,7 @@ func TestRow_DamagedLength_Allocations(t *testing.T) {
 	} {
 		item, refused := inmem.Item{Value: row}, false
 		view := bridge.NewView(nil, inmem.State{
-			"lists\x00k": item, "maps\x00k": item, "values\x00k": item, "full\x00k": item}, engine.ApplyContext{})
+			"lists\x00k": item, "maps\x00k": item, "values\x00k": item, "full\x00k": item}, core.ApplyContext{})
 		for i, read := range []func() bool{
 			func() bool { _, found := lists.Get(view, "k"); return found },
 			func() bool { _, found := maps.Get(view, "k"); return found },
@@ -329,7 +329,7 @@ func TestRow_DeepValue(t *testing.T) {
 	}
 	state := inmem.State{}
 	table.Put(sample.OnState(state), "k", deep(32))
-	if got, _ := table.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "k"); !got.Equal(deep(32)) {
+	if got, _ := table.Get(bridge.NewView(nil, state, core.ApplyContext{}), "k"); !got.Equal(deep(32)) {
 		t.Errorf("got %v", got)
 	}
 	err := bridge.RunTx(sample.OnState(state), func(tx *quorate.Tx) error { table.Put(tx, "k", deep(33)); return nil })
@@ -338,7 +338,7 @@ func TestRow_DeepValue(t *testing.T) {
 	}
 	state["values\x00k"] = inmem.Item{Value: "\x01" + strings.Repeat("\x06\x01", 33) + "\x00"}
 	_, refusal := sample.Panicking(func() bool {
-		_, found := table.Get(bridge.NewView(nil, state, engine.ApplyContext{}), "k")
+		_, found := table.Get(bridge.NewView(nil, state, core.ApplyContext{}), "k")
 		return found
 	})
 	if !strings.Contains(refusal, "a Value in it is more than 32 deep") {

@@ -36,13 +36,13 @@ const (
 	taskPrefix  = Prefix + "t"
 )
 
-// Reader is the part of an engine.ReadState that this package needs.
+// Reader is the part of an core.ReadState that this package needs.
 type Reader interface {
 	Get(key []byte) (value []byte, found bool)
 	Scan(start, end []byte) iter.Seq2[[]byte, []byte]
 }
 
-// State is the part of an engine.State that this package needs.
+// State is the part of an core.State that this package needs.
 type State interface {
 	Reader
 	Set(key, value []byte)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/kv/redis"
 )
@@ -192,7 +192,7 @@ func (r *Release) define(features []quorate.Part) {
 		parts = append(parts, added.operation)
 	}
 	parts = append(parts, features...)
-	parts = append(parts, bridge.Extend(engine.Extension{Name: "release", Value: r}))
+	parts = append(parts, bridge.Extend(core.Extension{Name: "release", Value: r}))
 	r.Service = quorate.Define(Newer.Name(), parts...)
 }
 

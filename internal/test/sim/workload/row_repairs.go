@@ -13,7 +13,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/sim/world"
@@ -108,7 +107,7 @@ func (a rowAdmin) exportList(name string, length int) (lines []byte) {
 	source := inmem.New(redis.Service)
 	_, err := quorate.Do(a.Ctx, source, redis.Eval{Script: "redis.call('RPUSH', KEYS[1], unpack(ARGV))", Keys: []string{name}, Args: slices.Repeat([]string{"x"}, length)})
 	if err == nil {
-		err = core.ExportRows((*core.Handle)(bridge.NewView(redis.Service, source.Data, engine.ApplyContext{})), func(line []byte) error {
+		err = core.ExportRows((*core.Handle)(bridge.NewView(redis.Service, source.Data, core.ApplyContext{})), func(line []byte) error {
 			lines = append(lines, line...)
 			return nil
 		})

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/sim/plan"
 	"github.com/quorate/quorate/internal/test/sim/service"
 	"github.com/quorate/quorate/internal/test/sim/world"
@@ -209,7 +209,7 @@ func (c *lockClients) awaitDeletion(k *sessionLink, key string) bool {
 	select {
 	case deleted := <-answer:
 		return deleted
-	case <-time.After(wait + engine.ReplyWaitMin):
+	case <-time.After(wait + core.ReplyWaitMin):
 		k.turn.CompareAndSwap(turn, turn+1)
 		return false
 	}
