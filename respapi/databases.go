@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
@@ -61,7 +62,7 @@ func (c *conn) checkLevel() error {
 		err = probe(multidb.DatabaseProbe(0))
 	}
 	if multidb.LacksDatabases(err) {
-		return multidb.ErrDatabaseLevel
+		return core.ErrDatabaseLevel()
 	}
 	if err == nil || quorate.CodeOf(err) == quorate.CodeForbidden {
 		c.server.hasLevel.Store(true)

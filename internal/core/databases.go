@@ -6,11 +6,19 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/values"
 )
 
-// A call may select one of several tables by a number: see Databases. A service that has them all has each operation once
-// for each number. Such a copy sets ApplyContext.Database. Other tables are the same in all databases.
+// A call may select one of the tables of package kv by a number: see acl.Databases. A service that has them all has each
+// operation once for each number. Such a copy sets ApplyContext.Database. Other tables are the same in all databases.
+//
+// A call in another database than 0 has the number after its name wherever it is encoded: between processes, in a
+// transaction, in a fingerprint and in the path of a URL.
+//
+//	PUT@3
+//
+// No operation can have such a name. So a release without databases refuses the call, and never runs it in database 0.
 
 // operationKey names an operation in a database other than 0.
 type operationKey struct {
@@ -21,7 +29,6 @@ type operationKey struct {
 // findDatabases sets ServiceInfo.Databases. A program from before databases may use the name of one for its own table.
 // It keeps that table, may move or drop it, and has only database 0 meanwhile.
 func (s *Service) findDatabases() {
-	var all Databases
 	found := 0
 	for name, t := range s.tables {
 		switch {
@@ -29,13 +36,10 @@ func (s *Service) findDatabases() {
 		case s.retired[name] != nil:
 			delete(s.tables, name)
 		default:
-			all = t.databases
 			found++
 		}
 	}
-	if all != nil && found == len(all.Tables())-1 {
-		s.info.Databases = all
-	}
+	s.info.Databases = found == acl.Databases-1
 }
 
 // named returns the operation with a name in a database, or nil.
@@ -43,7 +47,7 @@ func (s *Service) named(name string, database int) *Operation {
 	if database == 0 {
 		return s.byName[name]
 	}
-	if s.info.Databases == nil {
+	if !s.info.Databases {
 		return nil
 	}
 	return s.inDatabases()[operationKey{name, database}]
@@ -56,7 +60,7 @@ func (s *Service) Qualified(name string) *Operation { return s.named(SplitName(n
 func (s *Service) copyForDatabases() map[operationKey]*Operation {
 	all := make(map[operationKey]*Operation)
 	for i := range s.operations {
-		for database := 1; database < len(s.info.Databases.Tables()); database++ {
+		for database := 1; database < acl.Databases; database++ {
 			if op := s.operations[i].in(database); op != nil {
 				all[operationKey{op.name, database}] = op
 			}
@@ -67,21 +71,21 @@ func (s *Service) copyForDatabases() map[operationKey]*Operation {
 
 // in returns the operation in a database. It is nil for the watch of a table that is in no database.
 func (o *Operation) in(database int) *Operation {
-	op, all := *o, o.service.info.Databases
+	op := *o
 	op.database = database
 	if o.watch != nil {
-		if o.info.WatchedTable != all.Tables()[0] {
+		if o.info.WatchedTable != acl.KeyTable {
 			return nil
 		}
-		table := o.service.tables[all.Tables()[database]]
+		table := o.service.tables[acl.KeyTableOf(database)]
 		op.info.WatchedTable = table.name
 		op.watch = &watchInfo{table: table, show: o.watch.show, needs: o.watch.needs}
 		return &op
 	}
 	op.info.Container = true // o checks the rights
 	op.run = func(h *Handle, list [][]byte) (values.Value, error) {
-		if err := all.Check(h.at.Level); err != nil {
-			return values.Value{}, err
+		if h.at.Level == level.First {
+			return values.Value{}, ErrDatabaseLevel()
 		}
 		defer func(outer int) { h.at.Database = outer }(h.at.Database)
 		h.at.Database = database
@@ -90,39 +94,28 @@ func (o *Operation) in(database int) *Operation {
 	return &op
 }
 
+// ErrDatabaseLevel returns the refusal of a database other than 0 in a cluster that may go back to a release without databases.
+var ErrDatabaseLevel = sharedError(CodeFailed, "databases other than 0 need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
+
+// AfterDatabases is a key of the state after the keys of all databases. A watch of database 0 that ends there follows all.
+const AfterDatabases = acl.KeyTable + "/"
+
 // otherDatabases returns the keys in other databases that a step of the watch of a table follows, and that the user may read.
 func (h *Handle) otherDatabases(watched string, step Step) (keys acl.Ranges) {
-	all := h.service.Info().Databases
-	if all == nil {
+	if !h.service.Info().Databases || watched != acl.KeyTable || string(step.End) != AfterDatabases {
 		return nil
 	}
-	for _, name := range all.Followed(watched, step, h.at.User) {
-		table := h.service.tables[name]
-		keys = append(keys, h.readable(table, prefixRange(table.prefix))...)
+	for database := 1; database < acl.Databases; database++ {
+		if table := h.service.tables[acl.KeyTableOf(database)]; h.at.User == nil || h.at.User.MayReadDatabase(database) {
+			keys = append(keys, h.readable(table, prefixRange(table.prefix))...)
+		}
 	}
 	slices.SortFunc(keys, func(a, b acl.Range) int { return strings.Compare(a.Start, b.Start) })
 	return keys
 }
 
-// SetDatabase makes it the table of a database other than 0.
-func (t *Table) SetDatabase(of Databases, number int) { t.databases, t.database = of, number }
-
-// A call in another database than 0 has the number after its name wherever it is encoded: between processes, in a
-// transaction, in a fingerprint and in the path of a URL.
-//
-//	PUT@3
-//
-// No operation can have such a name. So a release without databases refuses the call, and never runs it in database 0.
-
-// Databases is a set of tables, of which each call selects one by its number. Package multidb has the only such set.
-type Databases interface {
-	// Tables returns the name of each table.
-	Tables() []string
-	// Check returns an error if a cluster level allows only database 0.
-	Check(level int) error
-	// Followed returns the other tables that a user, who may be nil, follows with a step of the watch of a table.
-	Followed(table string, step Step, user *acl.User) []string
-}
+// SetDatabase makes it the table of a database.
+func (t *Table) SetDatabase(number int) { t.database = number }
 
 // NameSuffixMax bounds what QualifiedName adds to a name.
 const NameSuffixMax = len("@-9223372036854775808")

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -193,10 +194,8 @@ func ConvertRow(view *Handle, row Row) Row {
 // StoreRow stores a result of ConvertRow, or deletes the row if Stored is nil.
 func StoreRow(tx *Handle, row Row) error {
 	t, retired := tx.repairedTable(row, toWrite)
-	if t.database != 0 {
-		if err := t.databases.Check(tx.at.Level); err != nil {
-			return err
-		}
+	if t.database != 0 && tx.at.Level == level.First {
+		return ErrDatabaseLevel()
 	}
 	tx.repairs = true
 	switch c := tx.chainOf(t); {

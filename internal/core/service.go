@@ -241,8 +241,8 @@ type ServiceInfo struct {
 	Indexes []index.ID
 	// Extensions has the value of each Extension, in the order of Define.
 	Extensions []any
-	// Databases is nil unless the service has the tables of all databases.
-	Databases Databases
+	// Databases is true if the service has the tables of all databases.
+	Databases bool
 	// OwnResults is true if an operation has an args.Signature.OwnResult.
 	OwnResults bool
 }

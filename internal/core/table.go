@@ -34,10 +34,9 @@ type Table struct {
 	formerly  []string
 	// counters is true for the table of NewCounters.
 	counters bool
-	// database is the number of the table in databases; 0 for database 0 and for ordinary tables. If it is not 0, a table of the
+	// database is 0 for database 0 and for ordinary tables. If it is not 0, a table of the
 	// program with the same name replaces this table.
-	database  int
-	databases Databases
+	database int
 	// indirect is set if the rows need no rights: see SetIndirect.
 	indirect func(*Handle, acl.Ranges) []string
 	// indexes is all that NewIndex has made of the table.

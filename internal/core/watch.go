@@ -143,7 +143,7 @@ func (t *Table) watcher(ctx context.Context, on Executor, after uint64, bounds [
 		return nil, err
 	}
 	database := t.database
-	if service.info.Databases == nil {
+	if !service.info.Databases {
 		database = 0
 	}
 	for _, published := range service.Watches() {

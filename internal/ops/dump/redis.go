@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
@@ -135,7 +136,7 @@ func (r *redisImport) whyMissing(database int) string {
 		return fmt.Sprintf("the last database is %d; import %s with --db or --key-prefix", count-1, r.url.ofDatabase(database))
 	}
 	if multidb.LacksDatabases(r.execute(r.ctx, multidb.DatabaseProbe(0))[0].Err) {
-		return multidb.ErrDatabaseLevel.Error()
+		return core.ErrDatabaseLevel().Error()
 	}
 	return ""
 }

@@ -3,18 +3,33 @@ package multidb
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
+
+// NewTable returns the table of a database.
+func NewTable[K, V any](database int) quorate.Table[K, V] {
+	table := quorate.NewTable[K, V](acl.KeyTableOf(database))
+	bridge.TableOf(table).SetDatabase(database)
+	return table
+}
+
+// WatchAll yields the changes of all databases after a revision, given the table of database 0.
+func WatchAll(ctx context.Context, first *core.Table, on quorate.Executor, after uint64) iter.Seq2[core.Page, error] {
+	return first.WatchEncoded(ctx, bridge.Executor(on), after, []byte(core.AfterDatabases))
+}
 
 // DatabasesOf returns the number of databases of a service: 1 unless it includes package kv and has no table of its
 // own with the name of a database.
 func DatabasesOf(s *quorate.Service) int {
-	if bridge.Describe(s).Databases != nil {
+	if bridge.Describe(s).Databases {
 		return acl.Databases
 	}
 	return 1
@@ -33,17 +48,14 @@ func InDatabase(view *quorate.View, database int, fn func()) {
 	fn()
 }
 
-// ErrDatabaseLevel refuses a database other than 0 in a cluster that may go back to a release without databases.
-var ErrDatabaseLevel = quorate.Errorf(quorate.CodeFailed, "databases other than 0 need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
-
 // CheckDatabase returns an error if the service or the cluster level does not allow a database.
 func CheckDatabase(view *quorate.View, database int) error {
 	switch s := bridge.ServiceOf(view); {
 	case database == 0:
 	case s != nil && DatabasesOf(s) == 1:
 		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
-	default:
-		return databases{}.Check(bridge.Context(view).Level)
+	case bridge.Context(view).Level == level.First:
+		return core.ErrDatabaseLevel()
 	}
 	return nil
 }
