@@ -82,14 +82,13 @@ func (t Table[K, V]) AtVersion(version int) Table[K, V] {
 // A move begins under the same conditions as a migration: see Migrate. If its rehearsal fails for a row, from.Delete
 // deletes that row. The name of the old table cannot be used again.
 func Move[OldKey, Old, K, V any](from Table[OldKey, Old], to Table[K, V], convert func(OldKey, Old) (K, V), oldKey func(K) (OldKey, bool)) Part {
-	var untyped core.Conversion
-	if convert != nil {
-		untyped = func(from, into *core.Slot) (bool, error) {
-			*into.Key.(*K), *into.Row.(*V) = convert(*from.Key.(*OldKey), *from.Row.(*Old))
-			return true, nil
-		}
+	if convert == nil {
+		return TryMove(from, to, nil, oldKey)
 	}
-	return part{core.Move(from.impl, to.impl, untyped, oldKeyFunc(oldKey))}
+	return TryMove(from, to, func(key OldKey, old Old) (K, V, error) {
+		newKey, row := convert(key, old)
+		return newKey, row, nil
+	}, oldKey)
 }
 
 // TryMove is like Move, for a function that can fail. ErrDropRow deletes the row. Any other error fails the rehearsal,

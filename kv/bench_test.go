@@ -80,7 +80,7 @@ func run(op *quorate.Operation, tx *quorate.Tx, state core.State, at core.ApplyC
 		bridge.ResetTx(tx, kv.Service, state, at)
 		_, err = bridge.Apply(op, tx, args)
 	} else {
-		bridge.ResetView(&tx.View, kv.Service, state, at)
+		bridge.OpenView(&tx.View, &tx.View, kv.Service, state, &at)
 		_, err = bridge.Read(op, &tx.View, args)
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -47,7 +48,7 @@ func shown(from quorate.Reader, value quorate.Value) quorate.Value {
 	if typ == "" {
 		return value
 	}
-	view := bridge.ViewOf(from)
+	view := (*quorate.View)(core.Hooks.HandleOf(from))
 	bridge.BeginSpan(view)
 	defer bridge.EndSpan(view)
 	large := collection.Open(from, value)

@@ -7,7 +7,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // Raw returns the inner part of a call, to read or change it.
@@ -61,14 +60,6 @@ func Read(op *quorate.Operation, view *quorate.View, args [][]byte) (quorate.Val
 // CallInTx runs a call in a transaction. If it fails, only its own writes are undone.
 func CallInTx(tx *quorate.Tx, call quorate.Call) (quorate.Value, error) {
 	return (*core.Handle)(&tx.View).Call(core.CallOf(&call).InTxn(call.Name))
-}
-
-// ShapeConflict is core.ShapeConflict for a call, with the code of its error.
-func ShapeConflict(call *quorate.Call, sent, assumed, executor *shape.Calls) error {
-	if err := core.ShapeConflict(call.Name, Raw(call).Args, sent, assumed, executor); err != nil {
-		return quorate.Errorf(quorate.CodeInvalid, "%v", err)
-	}
-	return nil
 }
 
 // Wire is a call as it goes to another node.

@@ -16,9 +16,6 @@ func OpenView(view, previous *quorate.View, s *quorate.Service, state core.ReadS
 	(*core.Handle)(view).OpenView((*core.Handle)(previous), (*core.Service)(s), state, at)
 }
 
-// ViewOf returns the view of a reader.
-func ViewOf(from quorate.Reader) *quorate.View { return (*quorate.View)(core.Hooks.HandleOf(from)) }
-
 // BeginSpan begins a span: see core.Handle.BeginSpan.
 func BeginSpan(view *quorate.View) { (*core.Handle)(view).BeginSpan() }
 
@@ -35,23 +32,13 @@ func NewTx(s *quorate.Service, state core.State, at core.ApplyContext) *quorate.
 // NewView returns the view of a query.
 func NewView(s *quorate.Service, state core.ReadState, at core.ApplyContext) *quorate.View {
 	view := new(quorate.View)
-	ResetView(view, s, state, at)
+	OpenView(view, view, s, state, &at)
 	return view
 }
 
-// noContext opens a handle whose context is set afterwards. A pointer to an argument would be allocated.
-var noContext core.ApplyContext
-
 // ResetTx reuses a transaction, which may be zero, for another call. A node never does that.
 func ResetTx(tx *quorate.Tx, s *quorate.Service, state core.State, at core.ApplyContext) {
-	OpenTx(tx, &tx.View, s, state, &noContext)
-	*Context(&tx.View) = at
-}
-
-// ResetView is ResetTx for a view.
-func ResetView(view *quorate.View, s *quorate.Service, state core.ReadState, at core.ApplyContext) {
-	OpenView(view, view, s, state, &noContext)
-	*Context(view) = at
+	OpenTx(tx, &tx.View, s, state, &at)
 }
 
 // RunTx runs a function in a transaction, and returns why that cannot be committed, or nil.

@@ -31,7 +31,7 @@ func Triggers(s *quorate.Service) (calls []quorate.Call) {
 
 // Extend returns a part that adds a value to ServiceInfo.Extensions.
 func Extend(e core.Extension) quorate.Part {
-	return (*quorate.Service)(core.Carrying(e.Name, core.Extend(e)))
+	return (*quorate.Service)(core.Carrying(e.Name, &e))
 }
 
 // Upkeep returns an operation that is marked as upkeep: see core.Operation.MarkUpkeep.
@@ -55,7 +55,7 @@ func Schema(s *quorate.Service) *shape.Schema {
 }
 
 // Shapes returns the shapes of the calls of a service, which may be nil.
-func Shapes(s *quorate.Service) *shape.Calls { return Describe(s).CallShapes() }
+func Shapes(s *quorate.Service) *shape.Calls { return (*core.Service)(s).CallShapes() }
 
 // Signature returns the arguments and the result of an operation.
 func Signature(op *quorate.Operation) *args.Signature { return &Info(op).Signature }

@@ -221,8 +221,8 @@ func (t *Table) decodeRow(s *Service, fields *lineFields, key, row json.RawMessa
 	return stateKey, stored, nil
 }
 
-// ErrExpired is the result of core.ImportRow for a valid row whose expiry has passed. The row is not stored.
+// ErrExpired is the result of ImportRow for a valid row whose expiry has passed. The row is not stored.
 var ErrExpired = errors.New("the row has expired")
 
-// ErrNoRow is the result of core.ImportRow for a valid line that adds no row: a link, or a row that the service drops.
+// ErrNoRow is the result of ImportRow for a valid line that adds no row: a link, or a row that the service drops.
 var ErrNoRow = errors.New("the line adds no row")

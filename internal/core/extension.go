@@ -5,14 +5,17 @@ import (
 	"slices"
 )
 
-// extension is a part that one package of the library lists in a service, and another looks up: see Extend.
-type extension struct{ Extension }
+// Extension is a part that one package of the library lists in a service, and another finds in ServiceInfo.Extensions.
+type Extension struct {
+	// Name is unique in a service, and appears in the errors of Define.
+	Name  string
+	Value any
+	// RunsIn is set if Value is code of the user. It names the operation of the library that runs this code.
+	RunsIn string
+}
 
-// Extend returns a part that adds a value to ServiceInfo.Extensions.
-func Extend(e Extension) Part { return &extension{e} }
-
-func (e *extension) addTo(s *Service) error {
-	i := slices.IndexFunc(s.extensions, func(other *extension) bool { return other.Name == e.Name })
+func (e *Extension) addTo(s *Service) error {
+	i := slices.IndexFunc(s.extensions, func(other *Extension) bool { return other.Name == e.Name })
 	if i < 0 {
 		s.extensions = append(s.extensions, e)
 		s.info.Extensions = append(s.info.Extensions, e.Value)
@@ -35,13 +38,4 @@ func (s *Service) extendOperations() error {
 		s.operations[i].info.UserCode |= InBody
 	}
 	return nil
-}
-
-// Extension is a value that a package adds to a service.
-type Extension struct {
-	// Name is unique in a service, and appears in the errors of Define.
-	Name  string
-	Value any
-	// RunsIn is set if Value is code of the user. It names the operation of the library that runs this code.
-	RunsIn string
 }

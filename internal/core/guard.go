@@ -33,7 +33,7 @@ func (at *ApplyContext) CallInfo() CallInfo {
 	return CallInfo{Operation: at.Operation, Caller: at.Caller, Address: at.Origin.Address, ID: at.ID, TraceParent: at.TraceParent}
 }
 
-// Guard is what package core uses of a usercode.Guard, which documents the methods.
+// Guard is what this package uses of a usercode.Guard, which documents the methods.
 type Guard interface {
 	LateUse(CallInfo)
 	Failed(CallInfo, error)

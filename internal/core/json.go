@@ -29,7 +29,7 @@ import (
 // A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
 // its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
 //
-// From cluster level 2 on, a row that is an TextRow has a form of its own.
+// From cluster level 2 on, a row that is a TextRow has a form of its own.
 //
 // A line has "own_json":true if its types are written by their marshaling methods. Release v0.2.0 wrote their plain form,
 // which may look the same and mean something else. So in a line without it, the plain form comes first.
@@ -40,7 +40,7 @@ type purpose uint8
 const (
 	// forExport loses nothing.
 	forExport purpose = iota
-	// forFirstLevel is forExport without the form of an TextRow, which release v0.2.0 cannot read.
+	// forFirstLevel is forExport without the form of a TextRow, which release v0.2.0 cannot read.
 	forFirstLevel
 	// forDisplay omits what marshalers and tags hide.
 	forDisplay

@@ -14,6 +14,23 @@ import (
 
 // This file has the machinery of what package quorate keeps from release v0.1.0. Package legacy describes it.
 
+// RawPrefix begins the state key of each raw key. Package legacy describes them.
+const RawPrefix = "\x00raw\x00"
+
+// RawPrefixBytes is the length of RawPrefix, as an untyped constant.
+const RawPrefixBytes = 5
+
+const _ = uint(RawPrefixBytes - len(RawPrefix))
+
+// CountedKeyBytes returns how many bytes of a state key count toward quorate.KeyBytesMax: all but
+// RawPrefix, or the number of a database, which is shorter. So all databases allow the same keys.
+func CountedKeyBytes(key []byte) int {
+	if _, rest, ok := acl.CutStateKey(key); ok {
+		return len(acl.KeyTable) + 1 + len(rest)
+	}
+	return len(bytes.TrimPrefix(key, []byte(RawPrefix)))
+}
+
 // rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.
 var rawTable = &Table{name: RawPrefix[:len(RawPrefix)-1], prefix: RawPrefix, json: storedTable{}}
 
@@ -204,23 +221,6 @@ func (h *Handle) noteReplayed(t *Table) {
 	if state, ok := h.state.(ReplayState); ok {
 		state.Opened(t.name, t.counters)
 	}
-}
-
-// RawPrefix begins the state key of each raw key. Package legacy describes them.
-const RawPrefix = "\x00raw\x00"
-
-// RawPrefixBytes is the length of RawPrefix, as an untyped constant.
-const RawPrefixBytes = 5
-
-const _ = uint(RawPrefixBytes - len(RawPrefix))
-
-// CountedKeyBytes returns how many bytes of a state key count toward quorate.KeyBytesMax: all but
-// RawPrefix, or the number of a database, which is shorter. So all databases allow the same keys.
-func CountedKeyBytes(key []byte) int {
-	if _, rest, ok := acl.CutStateKey(key); ok {
-		return len(acl.KeyTable) + 1 + len(rest)
-	}
-	return len(bytes.TrimPrefix(key, []byte(RawPrefix)))
 }
 
 // ReplayState is the state below a call that is replayed from a log of release v0.1.0.

@@ -106,7 +106,7 @@ func RehearsalStep(s *Service, fn func(*Handle)) *Operation {
 	return &Operation{name: "Rehearsal", service: s, run: run, info: OperationInfo{Container: true, UserCode: InBody}}
 }
 
-// Rehearsal collects what core.Rehearse finds. It must not keep the slices.
+// Rehearsal collects what Rehearse finds. It must not keep the slices.
 type Rehearsal interface {
 	// Enter is called with the key of a row before any function gets that row.
 	Enter(rowKey []byte)

@@ -219,6 +219,6 @@ type Row struct {
 	// Key begins with the table, and Stored with the version. Stored is nil for no row.
 	Key, Stored []byte
 	Expiry      time.Time
-	// Indirect is true in a table of core.Table.SetIndirect, and Record for a key of package kv.
+	// Indirect is true in a table of Table.SetIndirect, and Record for a key of package kv.
 	Indirect, Record bool
 }

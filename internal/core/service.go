@@ -24,9 +24,11 @@ type Service struct {
 	tables     map[string]*Table
 	indexes    map[string]*Index
 	triggers   map[string]*Trigger
-	extensions []*extension
+	extensions []*Extension
 	info       ServiceInfo
 	sizeLimit  int // 0 for the default
+	// shapes returns the shapes of its calls. It is nil in the zero service.
+	shapes func() *shape.Calls
 	// inDatabases returns the operations of the databases other than 0.
 	inDatabases func() map[operationKey]*Operation
 	// retired has the tables that are moved or dropped, by name. chains has them too, with their targets and the
@@ -39,6 +41,18 @@ type Service struct {
 	referrers []*Table
 	// published has the result of quorate.Service.Operations, whose type this package cannot name.
 	published any
+}
+
+// ServiceInfo is the inner part of a service. It must not be modified after Define.
+type ServiceInfo struct {
+	// Indexes is sorted by name.
+	Indexes []index.ID
+	// Extensions has the value of each Extension, in the order of Define.
+	Extensions []any
+	// Databases is true if the service has the tables of all databases.
+	Databases bool
+	// OwnResults is true if an operation has an args.Signature.OwnResult.
+	OwnResults bool
 }
 
 // Part is what a quorate.Part adds to a service.
@@ -64,7 +78,7 @@ func newService(name string) *Service {
 		indexes: make(map[string]*Index), retired: make(map[string]*route), chains: make(map[string]*chain),
 		triggers: make(map[string]*Trigger),
 	}
-	s.info.Shapes = sync.OnceValue(s.describeCalls)
+	s.shapes = sync.OnceValue(s.describeCalls)
 	s.inDatabases = sync.OnceValue(s.copyForDatabases)
 	return s
 }
@@ -83,10 +97,8 @@ func (s *Service) define(parts []Part) error {
 	if s.name == "" {
 		return errors.New("a service needs a name")
 	}
-	for _, part := range parts {
-		if err := part.addTo(s); err != nil {
-			return err
-		}
+	if err := s.add(parts); err != nil {
+		return err
 	}
 	if err := s.extendOperations(); err != nil {
 		return err
@@ -150,36 +162,34 @@ func (s *Service) Watches() []Operation { return s.operations[s.callable:] }
 // services have, such as that of a third package that they use, is added once.
 func (s *Service) addTo(outer *Service) error {
 	outer.sizeLimit = max(outer.sizeLimit, s.sizeLimit)
-	for _, info := range s.indexes {
-		if err := info.addTo(outer); err != nil {
-			return err
-		}
+	var parts []Part
+	for _, x := range s.indexes {
+		parts = append(parts, x)
 	}
-	for _, info := range s.tables {
-		if err := info.addTo(outer); err != nil {
-			return err
-		}
+	for _, t := range s.tables {
+		parts = append(parts, t)
 	}
 	for _, m := range s.retired {
-		if err := m.addTo(outer); err != nil {
-			return err
-		}
+		parts = append(parts, m)
 	}
 	for _, t := range s.triggers {
-		if err := t.addTo(outer); err != nil {
-			return err
-		}
+		parts = append(parts, t)
 	}
 	for _, e := range s.extensions {
-		if err := e.addTo(outer); err != nil {
-			return err
+		parts = append(parts, e)
+	}
+	for _, op := range s.operations {
+		if op.name != args.TxnName {
+			parts = append(parts, op)
 		}
 	}
-	for i := range s.operations {
-		if op := &s.operations[i]; op.name != args.TxnName {
-			if err := op.addTo(outer); err != nil {
-				return err
-			}
+	return outer.add(parts)
+}
+
+func (s *Service) add(parts []Part) error {
+	for _, part := range parts {
+		if err := part.addTo(s); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -231,26 +241,4 @@ func (s *Service) userCode() (code UserCode) {
 		code |= s.operations[i].info.UserCode
 	}
 	return code
-}
-
-// ServiceInfo is the inner part of a service. It must not be modified after Define.
-type ServiceInfo struct {
-	// Shapes returns the shapes of its calls. It is nil in the zero service.
-	Shapes func() *shape.Calls
-	// Indexes is sorted by name.
-	Indexes []index.ID
-	// Extensions has the value of each Extension, in the order of Define.
-	Extensions []any
-	// Databases is true if the service has the tables of all databases.
-	Databases bool
-	// OwnResults is true if an operation has an args.Signature.OwnResult.
-	OwnResults bool
-}
-
-// CallShapes returns the result of Shapes, or shape.Untold without a service.
-func (s *ServiceInfo) CallShapes() *shape.Calls {
-	if s.Shapes == nil {
-		return shape.Untold
-	}
-	return s.Shapes()
 }

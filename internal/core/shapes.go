@@ -61,6 +61,14 @@ func resultShape(t reflect.Type) *shape.Type {
 // Arguments are encoded by position, so a call from another release is executed only if the shapes of both
 // releases agree on its operation.
 
+// CallShapes returns the result of describeCalls, or shape.Untold without a service.
+func (s *Service) CallShapes() *shape.Calls {
+	if s == nil || s.shapes == nil {
+		return shape.Untold
+	}
+	return s.shapes()
+}
+
 // describeCalls returns the shapes of the operations of a service, and of the tables that it publishes.
 func (s *Service) describeCalls() *shape.Calls {
 	declared := &shape.Schema{Operations: SchemaOf(s).Operations, Tables: make(map[string]shape.Table)}
@@ -76,16 +84,13 @@ func (s *Service) CheckShapes(name string, call *Call) error {
 	if from := call.Op; sent == nil && from != nil && from.service != s && s != nil {
 		// Another service of this process has encoded the call. Nearly always it is a part of this one.
 		if own := s.byName[name]; own != nil && (own.kind != from.kind || own.name == args.TxnName) {
-			sent = from.service.Info().CallShapes()
+			sent = from.service.CallShapes()
 		}
 	}
 	if sent == nil {
 		return nil
 	}
-	if err := ShapeConflict(name, call.Raw.Args, sent, shape.Untold, s.Info().CallShapes()); err != nil {
-		return Errorf(CodeInvalid, "%v", err)
-	}
-	return nil
+	return ShapeConflict(name, call.Raw.Args, sent, shape.Untold, s.CallShapes())
 }
 
 // HiddenFields returns a sentence for each exported field in the rows, arguments and results of a service that is lost
@@ -119,31 +124,20 @@ func ShapeConflict(operation string, list [][]byte, sent, assumed, executor *sha
 	if len(told)+len(untold) == 0 {
 		return nil
 	}
-	for _, name := range operationsIn(operation, list) {
+	calls := []args.Call{{Name: operation}}
+	if operation == args.TxnName {
+		t, _ := args.DecodeTxn(list) // a malformed one is refused later
+		calls = allCalls(t)
+	}
+	for _, call := range calls {
+		name, _ := SplitName(call.Name)
 		err := told[name]
 		if !sent.Has(name) {
 			err = untold[name]
 		}
 		if err != nil {
-			return err
+			return Errorf(CodeInvalid, "%v", err)
 		}
 	}
 	return nil
-}
-
-// operationsIn returns the operation of a call, or all that its transaction may run.
-func operationsIn(operation string, list [][]byte) (names []string) {
-	if operation != args.TxnName {
-		return []string{operation}
-	}
-	t, _ := args.DecodeTxn(list) // a malformed one is refused later
-	for _, c := range t.If {
-		name, _ := SplitName(c.Call.Name)
-		names = append(names, name)
-	}
-	for _, c := range slices.Concat(t.Then, t.Else) {
-		name, _ := SplitName(c.Name)
-		names = append(names, name)
-	}
-	return names
 }

@@ -38,7 +38,7 @@ func (s *Service) Triggers() (commands []*Operation) {
 	return commands
 }
 
-// restoreFunc is the value of the extension that OnRestore returns.
+// restoreFunc is the value of the Extension that OnRestore returns.
 type restoreFunc struct {
 	name string
 	run  func(*Handle) (values.Value, error)
@@ -50,7 +50,7 @@ func OnRestore(name string, run func(*Handle) (values.Value, error)) Part {
 		panic("quorate.OnRestore needs a name and a function")
 	}
 	name = "on restore " + name
-	return Extend(Extension{Name: name, Value: restoreFunc{name, run}})
+	return &Extension{Name: name, Value: restoreFunc{name, run}}
 }
 
 // RestoreFuncs returns a command for each function of OnRestore.

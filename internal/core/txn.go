@@ -77,16 +77,18 @@ type TxnCall struct {
 
 // callsOf returns all calls of a transaction.
 func (s *Service) callsOf(t args.Txn) (all []TxnCall) {
-	for _, c := range t.If {
-		all = append(all, callInTxn(c.Call))
-	}
-	for _, c := range slices.Concat(t.Then, t.Else) {
+	for i, c := range allCalls(t) {
 		all = append(all, callInTxn(c))
-	}
-	for i := range all {
 		all[i].Call.Op = s.byName[all[i].Name]
 	}
 	return all
+}
+
+func allCalls(t args.Txn) (conditions []args.Call) {
+	for _, c := range t.If {
+		conditions = append(conditions, c.Call)
+	}
+	return slices.Concat(conditions, t.Then, t.Else)
 }
 
 // InTxn returns the call with a name as a part of another call.

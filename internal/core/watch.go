@@ -148,7 +148,7 @@ func (t *Table) watcher(ctx context.Context, on Executor, after uint64, bounds [
 	}
 	for _, published := range service.Watches() {
 		if op := service.named(published.name, database); op != nil && op.watch.table == t {
-			w.op, w.shapes = op, service.Info().CallShapes()
+			w.op, w.shapes = op, service.CallShapes()
 			return w, nil
 		}
 	}

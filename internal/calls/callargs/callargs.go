@@ -63,9 +63,7 @@ func Read(operation any, body []byte) error {
 }
 
 // InTxn returns a call as a part of a transaction.
-func InTxn(call quorate.Call) args.Call {
-	return args.Call{Name: bridge.QualifiedName(&call), Args: bridge.Raw(&call).Args}
-}
+func InTxn(call quorate.Call) args.Call { return core.CallOf(&call).InTxn(call.Name) }
 
 // TxnCall returns the call that runs a transaction.
 func TxnCall(txn Txn) (quorate.Call, error) {

@@ -36,7 +36,7 @@ func DatabasesOf(s *quorate.Service) int {
 }
 
 // DatabaseOf returns the database of a view or a transaction.
-func DatabaseOf(from quorate.Reader) int { return bridge.Context(bridge.ViewOf(from)).Database }
+func DatabaseOf(from quorate.Reader) int { return core.Hooks.HandleOf(from).At().Database }
 
 // SelectDatabase changes the database of a view. The caller has checked it with CheckDatabase.
 func SelectDatabase(view *quorate.View, database int) { bridge.Context(view).Database = database }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/replication/readindex"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -49,7 +50,7 @@ func (r *router) sendLegacy(ctx context.Context, leader transport.Member, calls 
 func (r *router) readableByLegacy(calls []quorate.Call, sent *shape.Calls) ([]quorate.Call, error) {
 	recorded := r.proposer.machine.RecordedCalls()
 	for i := range calls {
-		err := bridge.ShapeConflict(&calls[i], sent, shape.Untold, recorded)
+		err := core.ShapeConflict(calls[i].Name, bridge.Raw(&calls[i]).Args, sent, shape.Untold, recorded)
 		if err != nil && i == 0 {
 			return calls[:1], err
 		}

@@ -25,7 +25,7 @@ func (m *Machine) CheckCall(call *quorate.Call) error {
 	if sent == own {
 		return nil
 	}
-	return bridge.ShapeConflict(call, sent, m.RecordedCalls(), own)
+	return core.ShapeConflict(call.Name, bridge.Raw(call).Args, sent, m.RecordedCalls(), own)
 }
 
 // checkWatcher returns why the sender of a step would misread the changes of a table, or nil.

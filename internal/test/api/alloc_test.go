@@ -34,7 +34,7 @@ func TestService_Call_Allocations(t *testing.T) {
 			return err
 		},
 		"read": func() error {
-			bridge.ResetView(&tx.View, service, nowhere{}, core.ApplyContext{Revision: 1})
+			bridge.OpenView(&tx.View, &tx.View, service, nowhere{}, &core.ApplyContext{Revision: 1})
 			_, err := bridge.Read(looking, &tx.View, args[:1])
 			return err
 		},

@@ -269,7 +269,7 @@ func TestView_Alloc(t *testing.T) {
 	sizes := []int{0, 1, 3, 20, 255, 256, 257, 2048, 5000}
 	for i := range 2000 {
 		if i%100 == 0 {
-			bridge.ResetView(&view, nil, inmem.State{}, core.ApplyContext{})
+			bridge.OpenView(&view, &view, nil, inmem.State{}, &core.ApplyContext{})
 		}
 		size := sizes[i%len(sizes)]
 		slice := (*core.Handle)(&view).Alloc(size)
