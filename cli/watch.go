@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 )
 
 // watchCommand returns the command for the tables that the service publishes, of which there is at least one.
@@ -24,7 +25,7 @@ func (p *program) watchCommand() *cobra.Command {
 	for i := range watches {
 		tables = append(tables, bridge.Info(&watches[i]).WatchedTable)
 	}
-	var watch core.JSONWatch
+	var watch watchstep.JSONWatch
 	cmd := &cobra.Command{
 		Use:     "watch [TABLE]",
 		GroupID: groupClient,
@@ -74,7 +75,7 @@ Tables: ` + strings.Join(tables, ", "),
 
 // printWatch prints changes until the user interrupts it. It tries for the whole timeout to begin, and from then
 // on outlasts any outage.
-func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table *core.Table, watch core.JSONWatch) error {
+func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table *core.Table, watch watchstep.JSONWatch) error {
 	s, err := nodes.open(cmd.Context())
 	if err != nil {
 		return err
@@ -86,7 +87,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table *core
 	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "timed out waiting for a node to serve the watch"))
 	for begun := false; ; {
 		var written error
-		err := table.WatchJSON(s.ctx, bridge.Executor(s.client), watch, func(changes core.JSONChanges) bool {
+		err := table.WatchJSON(s.ctx, bridge.Executor(s.client), watch, func(changes watchstep.JSONChanges) bool {
 			late.Stop()
 			printChanges(out, nodes.output.value, &changes, begun || watch.After > 0)
 			begun, watch.After, written = true, changes.Revision, out.Flush()
@@ -111,7 +112,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table *core
 }
 
 // printChanges prints one line of JSON, or one for each row. Its errors are those of the next Flush.
-func printChanges(out *bufio.Writer, output string, changes *core.JSONChanges, resumed bool) {
+func printChanges(out *bufio.Writer, output string, changes *watchstep.JSONChanges, resumed bool) {
 	if output == outputJSON {
 		_, _ = out.Write(append(changes.AppendJSON(nil), '\n'))
 		return

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -38,7 +38,7 @@ type waitingConn struct {
 // runStep sends the step of a watch to the node that has its snapshot, or else to that of the history. The
 // watch leaves a node that fails, but not one that refuses a step for its rate.
 func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate.Reply, error) {
-	affinity := core.AffinityOf(ctx)
+	affinity := watchstep.AffinityOf(ctx)
 	n, bound := affinity.Node.(*node)
 	if bound {
 		h.node = n
@@ -117,7 +117,7 @@ func (cn *waitingConn) awaitSilence(caller, staying context.Context, answered <-
 		case <-staying.Done():
 			return
 		case <-caller.Done():
-			timeout, ok := context.Cause(caller).(*core.StepTimeout)
+			timeout, ok := context.Cause(caller).(*watchstep.StepTimeout)
 			if !ok {
 				return
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
@@ -81,7 +82,7 @@ type watchStream struct {
 	w   http.ResponseWriter
 	r   *http.Request
 	log *slog.Logger
-	// showKey is as in core.JSONWatch.
+	// showKey is as in watchstep.JSONWatch.
 	showKey func(key any) bool
 	// memory is that of the client; nil has no limit.
 	memory    *share.Account
@@ -91,7 +92,7 @@ type watchStream struct {
 }
 
 func (s *watchStream) serve(on quorate.Executor, table *core.Table) {
-	watch := core.JSONWatch{ShowKey: s.showKey}
+	watch := watchstep.JSONWatch{ShowKey: s.showKey}
 	r := s.r
 	if err := readWatch(r, &watch, s.published); err != nil {
 		s.fail(err)
@@ -101,7 +102,7 @@ func (s *watchStream) serve(on quorate.Executor, table *core.Table) {
 	// The server would end the request at its deadline for reading. One of the user's own may have none.
 	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
 	var refused error
-	err := table.WatchJSON(r.Context(), bridge.Executor(withOrigin{on, acl.OriginOf(r.Context())}), watch, func(changes core.JSONChanges) bool {
+	err := table.WatchJSON(r.Context(), bridge.Executor(withOrigin{on, acl.OriginOf(r.Context())}), watch, func(changes watchstep.JSONChanges) bool {
 		text := s.appendChanges(nil, &changes)
 		held := pageCopies * len(text)
 		if !s.memory.Grow(held) {
@@ -137,7 +138,7 @@ func (o withOrigin) Execute(ctx context.Context, calls []quorate.Call) []quorate
 }
 
 // readWatch sets what a request asks for.
-func readWatch(r *http.Request, watch *core.JSONWatch, published bool) error {
+func readWatch(r *http.Request, watch *watchstep.JSONWatch, published bool) error {
 	given, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return quorate.Errorf(quorate.CodeInvalid, "the query parameters are malformed")
@@ -167,7 +168,7 @@ func readWatch(r *http.Request, watch *core.JSONWatch, published bool) error {
 	return nil
 }
 
-func (s *watchStream) appendChanges(dst []byte, changes *core.JSONChanges) []byte {
+func (s *watchStream) appendChanges(dst []byte, changes *watchstep.JSONChanges) []byte {
 	if !s.events {
 		return append(changes.AppendJSON(dst), '\n')
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/values"
 )
 
@@ -101,7 +102,7 @@ var ErrDatabaseLevel = sharedError(CodeFailed, "databases other than 0 need clus
 const AfterDatabases = acl.KeyTable + "/"
 
 // otherDatabases returns the keys in other databases that a step of the watch of a table follows, and that the user may read.
-func (h *Handle) otherDatabases(watched string, step Step) (keys acl.Ranges) {
+func (h *Handle) otherDatabases(watched string, step watchstep.Step) (keys acl.Ranges) {
 	if !h.service.Info().Databases || watched != acl.KeyTable || string(step.End) != AfterDatabases {
 		return nil
 	}

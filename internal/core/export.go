@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
 	"github.com/quorate/quorate/values"
@@ -30,9 +31,9 @@ func exportRange(view *Handle, within keyRange, write func(line []byte) error) e
 	var line []byte
 	t := rawTable
 	var retired *route // of t
-	form := forExport
+	form := rowjson.ForExport
 	if view.at.Level <= level.First {
-		form = forFirstLevel
+		form = rowjson.ForFirstLevel
 	}
 	for stateKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
 		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
@@ -64,7 +65,7 @@ func exportRange(view *Handle, within keyRange, write func(line []byte) error) e
 
 // appendExported appends a row as it will be after all migrations. A row that they fail on keeps its table and its version,
 // so that it can be corrected, and does not withhold the other rows of a backup.
-func (t *Table) appendExported(dst []byte, view *Handle, retired *route, stateKey, stored []byte, p purpose) (line []byte, err error) {
+func (t *Table) appendExported(dst []byte, view *Handle, retired *route, stateKey, stored []byte, p rowjson.Purpose) (line []byte, err error) {
 	expiry := view.expiry(stateKey)
 	failed := view.attempt(func() {
 		if retired == nil {
@@ -81,7 +82,7 @@ func (t *Table) appendExported(dst []byte, view *Handle, retired *route, stateKe
 }
 
 // appendRow appends a row of the table as a JSON object.
-func (t *Table) appendRow(dst []byte, view *Handle, stateKey, stored []byte, expires time.Time, p purpose) ([]byte, error) {
+func (t *Table) appendRow(dst []byte, view *Handle, stateKey, stored []byte, expires time.Time, p rowjson.Purpose) ([]byte, error) {
 	dst, err := values.Bytes(t.name).AppendJSON(append(dst, `{"table":`...))
 	if err != nil {
 		return nil, err
@@ -90,7 +91,7 @@ func (t *Table) appendRow(dst []byte, view *Handle, stateKey, stored []byte, exp
 		dst = fmt.Appendf(dst, `,"version":%d`, t.version)
 		stored = t.currentRow(view, stateKey, stored)
 	}
-	dst = t.json.appendLine(dst, stateKey[len(t.prefix):], stored, p)
+	dst = t.json.AppendLine(dst, stateKey[len(t.prefix):], stored, p)
 	if !expires.IsZero() {
 		dst = fmt.Appendf(dst, `,"expires":%q`, expires.Format(time.RFC3339Nano))
 	}
@@ -106,7 +107,7 @@ func ListRows(view *Handle, name string, from []byte, yield func(key, line []byt
 	within := prefixRange(t.prefix)
 	within.start = append([]byte(t.prefix), from...)
 	for stateKey, stored := range view.unexpired(view.scan(t, within, false)) {
-		line, err := t.appendRow(nil, view, stateKey, stored, view.expiry(stateKey), forDisplay)
+		line, err := t.appendRow(nil, view, stateKey, stored, view.expiry(stateKey), rowjson.ForDisplay)
 		if err != nil || !yield(stateKey[len(t.prefix):], line) {
 			return err
 		}
@@ -133,7 +134,7 @@ func ImportRow(tx *Handle, line []byte) error {
 }
 
 func importRow(tx *Handle, line []byte) error {
-	fields, key, row, err := splitLine(line)
+	fields, key, row, err := rowjson.Split(line)
 	if err != nil {
 		return err
 	}
@@ -160,7 +161,7 @@ func importRow(tx *Handle, line []byte) error {
 	if stored == nil && tx.chainOf(t) != nil {
 		return ErrNoRow
 	}
-	expiry, err := parseExpiry(fields.Expires)
+	expiry, err := rowjson.ParseExpiry(fields.Expires)
 	if err != nil {
 		return fmt.Errorf(`field "expires" %w`, err)
 	}
@@ -181,7 +182,7 @@ func importRow(tx *Handle, line []byte) error {
 
 // parseRow returns what the table stores for the key and the row of a line. Either is nil if the line has it as bytes.
 // stored is nil if a migration drops the row.
-func (t *Table) parseRow(view *Handle, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
+func (t *Table) parseRow(view *Handle, fields *rowjson.Fields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
 	stateKey, stored, err = t.decodeRow(view.service, fields, key, row)
 	if err == nil && t.version > 1 {
 		stored = t.current(view, stateKey, stored)
@@ -191,7 +192,7 @@ func (t *Table) parseRow(view *Handle, fields *lineFields, key, row json.RawMess
 }
 
 // decodeRow is parseRow, but the row keeps the version of its line.
-func (t *Table) decodeRow(s *Service, fields *lineFields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
+func (t *Table) decodeRow(s *Service, fields *rowjson.Fields, key, row json.RawMessage) (stateKey, stored []byte, err error) {
 	if fields.Version == 0 && t.rowType != nil { // a release without the table exports the version as a part of the row
 		fields.Version, fields.StoredRow = codec.SplitVersion(fields.StoredRow)
 	}
@@ -202,16 +203,16 @@ func (t *Table) decodeRow(s *Service, fields *lineFields, key, row json.RawMessa
 	}
 	storedKey, stored := fields.StoredKey, fields.StoredRow
 	if key != nil {
-		if storedKey, err = typed.json.keyFromJSON(key, fields.OwnJSON); err != nil {
+		if storedKey, err = typed.json.KeyFromJSON(key, fields.OwnJSON); err != nil {
 			return nil, nil, err
 		}
 	}
 	if row != nil {
-		if stored, err = typed.json.rowFromJSON(row, fields.OwnJSON); err != nil {
+		if stored, err = typed.json.RowFromJSON(row, fields.OwnJSON); err != nil {
 			return nil, nil, err
 		}
 	}
-	if err := typed.json.check(storedKey, stored, s.SizeLimit()); err != nil {
+	if err := typed.json.Check(storedKey, stored, s.SizeLimit()); err != nil {
 		return nil, nil, err
 	}
 	stateKey = append([]byte(t.prefix), storedKey...)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
@@ -32,7 +33,7 @@ func CountedKeyBytes(key []byte) int {
 }
 
 // rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.
-var rawTable = &Table{name: RawPrefix[:len(RawPrefix)-1], prefix: RawPrefix, json: storedTable{}}
+var rawTable = &Table{name: RawPrefix[:len(RawPrefix)-1], prefix: RawPrefix, json: rowjson.Untyped{}}
 
 // coversRaw reports whether rights are for all keys, and so for the raw ones. No pattern but *
 // covers this key: it is shorter than each row.

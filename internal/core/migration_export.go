@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
@@ -15,7 +16,7 @@ const linksTable = "quorate.links"
 
 func appendLink(dst, from, to []byte) []byte {
 	dst = fmt.Appendf(dst, `{"table":%q`, linksTable)
-	return append(storedTable{}.appendLine(dst, from, to, forExport), '}')
+	return append(rowjson.Untyped{}.AppendLine(dst, from, to, rowjson.ForExport), '}')
 }
 
 // exportLinks writes the stored links, and those of the renames that the export has applied. A state without references
@@ -50,7 +51,7 @@ func importLink(tx *Handle, from, to []byte) error {
 
 // appendMoved appends a row of a retired table as it will be in the new table, after a line with its link if it needs one.
 // It appends nothing if the row is dropped.
-func (r *route) appendMoved(dst []byte, view *Handle, oldKey, stored []byte, p purpose) ([]byte, error) {
+func (r *route) appendMoved(dst []byte, view *Handle, oldKey, stored []byte, p rowjson.Purpose) ([]byte, error) {
 	newKey, stored := r.forward(view, oldKey, stored)
 	if stored == nil {
 		return dst, nil

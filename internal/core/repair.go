@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -19,7 +20,7 @@ import (
 // DecodeLine checks the types in a line of ExportRows, which may lack the row. version applies if the line has none; 0 is the
 // newest. The error wraps ErrNoRow for a link or a dropped table. If only the row is invalid, the result has its key.
 func DecodeLine(s *Service, line []byte, version int) (row Row, err error) {
-	fields, key, content, err := splitLine(line)
+	fields, key, content, err := rowjson.Split(line)
 	if err != nil {
 		return row, err
 	}
@@ -46,7 +47,7 @@ func DecodeLine(s *Service, line []byte, version int) (row Row, err error) {
 	if content == nil && fields.StoredRow == nil {
 		return row, nil
 	}
-	if row.Expiry, err = parseExpiry(fields.Expires); err != nil {
+	if row.Expiry, err = rowjson.ParseExpiry(fields.Expires); err != nil {
 		return row, fmt.Errorf(`field "expires" %w`, err)
 	}
 	if row.Record && content != nil && content[0] != '{' && content[0] != '[' {
@@ -60,17 +61,17 @@ func DecodeLine(s *Service, line []byte, version int) (row Row, err error) {
 }
 
 func (t *Table) hasTextRows() bool {
-	return t.rowType != nil && reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[TextRow]())
+	return t.rowType != nil && reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[rowjson.TextRow]())
 }
 
-// parseKey is keyFromJSON, but also accepts {"stored_key":"…"}, and a number for a string, whose quotes a shell has removed.
+// parseKey is KeyFromJSON, but also accepts {"stored_key":"…"}, and a number for a string, whose quotes a shell has removed.
 func (t *Table) parseKey(raw json.RawMessage, own bool) ([]byte, error) {
 	if _, err := strconv.ParseFloat(string(raw), 64); err == nil && t.keyType != nil && t.keyType.Kind() == reflect.String {
-		if key, err := t.json.keyFromJSON(strconv.AppendQuote(nil, string(raw)), own); err == nil {
+		if key, err := t.json.KeyFromJSON(strconv.AppendQuote(nil, string(raw)), own); err == nil {
 			return key, nil
 		}
 	}
-	key, err := t.json.keyFromJSON(raw, own)
+	key, err := t.json.KeyFromJSON(raw, own)
 	var object map[string][]byte
 	if err != nil && json.Unmarshal(raw, &object) == nil && len(object) == 1 && object["stored_key"] != nil {
 		return object["stored_key"], nil
@@ -135,12 +136,12 @@ func ShowRow(view *Handle, row Row) (line []byte, partial bool, err error) {
 	if t.rowType != nil {
 		t, stored, note = t.readable(row.Stored)
 	}
-	if line, err = t.appendRow(nil, view, row.Key, stored, row.Expiry, forExport); err != nil {
+	if line, err = t.appendRow(nil, view, row.Key, stored, row.Expiry, rowjson.ForExport); err != nil {
 		return nil, false, err
 	}
-	if _, _, content, _ := splitLine(line); content == nil && note == "" && t.rowType != nil && !row.Record {
-		visible, _ := t.appendRow(nil, view, row.Key, stored, row.Expiry, forDisplay) // it has just succeeded
-		_, _, content, _ = splitLine(visible)
+	if _, _, content, _ := rowjson.Split(line); content == nil && note == "" && t.rowType != nil && !row.Record {
+		visible, _ := t.appendRow(nil, view, row.Key, stored, row.Expiry, rowjson.ForDisplay) // it has just succeeded
+		_, _, content, _ = rowjson.Split(visible)
 		partial, note = true, "JSON cannot express all of this row"
 		if content != nil {
 			line = fmt.Appendf(line[:len(line)-1], `,"visible":%s}`, content)

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -17,7 +18,7 @@ import (
 type Table struct {
 	name   string
 	prefix string // of all its keys in the state
-	json   jsonTable
+	json   rowjson.Codec
 	// keyType and rowType are nil if only the name of the table is known.
 	keyType, rowType reflect.Type
 	key              codec.Key
@@ -69,7 +70,7 @@ func untypedTable(name string) *Table {
 	if checkName(name) != nil {
 		return nil
 	}
-	return &Table{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: storedTable{}}
+	return &Table{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: rowjson.Untyped{}}
 }
 
 // NewTable returns a table, with the plans by which its types are encoded. It panics if a type is not supported.
@@ -87,7 +88,7 @@ func NewTable(name string, keyType, rowType reflect.Type) *Table {
 
 	t := untypedTable(name)
 	t.keyType, t.rowType, t.key, t.row = keyType, rowType, key, row
-	t.json = &typedTable{keyType, rowType, key, row}
+	t.json = &rowjson.Typed{KeyType: keyType, RowType: rowType, Key: key, Row: row}
 	t.slots = newSlotPool(keyType, rowType)
 	addToCatalog(t)
 	return t
@@ -123,10 +124,10 @@ const keyTextBytesMax = KeyBytesMax * 3 / 2
 // keyText returns the key of a row as JSON, from which parseKey returns exactly that key.
 func (t *Table) keyText(rowKey []byte) string {
 	key := rowKey[len(t.prefix):]
-	if text, exact := bytes.CutPrefix(t.json.appendKey(nil, key, forExport), []byte(`,"key":`)); exact && len(text) <= keyTextBytesMax {
+	if text, exact := bytes.CutPrefix(t.json.AppendKey(nil, key, rowjson.ForExport), []byte(`,"key":`)); exact && len(text) <= keyTextBytesMax {
 		return string(text)
 	}
-	return "{" + string(storedTable{}.appendKey(nil, key, forExport)[1:]) + "}"
+	return "{" + string(rowjson.Untyped{}.AppendKey(nil, key, rowjson.ForExport)[1:]) + "}"
 }
 
 // MarkCounters notes that the table belongs to a quorate.Counters.

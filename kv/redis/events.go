@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/types/codec"
@@ -31,7 +31,7 @@ func changes(ctx context.Context, on quorate.Executor, after uint64) iter.Seq2[r
 // is a set, in the class of its type.
 func eventsOf(changes []byte) (events []respapi.Change) {
 	for {
-		row, rest, ok := core.ReadChange(changes)
+		row, rest, ok := watchstep.ReadChange(changes)
 		if !ok {
 			return events
 		}

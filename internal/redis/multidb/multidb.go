@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 )
 
 // NewTable returns the table of a database.
@@ -22,7 +23,7 @@ func NewTable[K, V any](database int) quorate.Table[K, V] {
 }
 
 // WatchAll yields the changes of all databases after a revision, given the table of database 0.
-func WatchAll(ctx context.Context, first *core.Table, on quorate.Executor, after uint64) iter.Seq2[core.Page, error] {
+func WatchAll(ctx context.Context, first *core.Table, on quorate.Executor, after uint64) iter.Seq2[watchstep.Page, error] {
 	return first.WatchEncoded(ctx, bridge.Executor(on), after, []byte(core.AfterDatabases))
 }
 

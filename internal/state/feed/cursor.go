@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 )
 
 const (
@@ -146,13 +146,13 @@ func (c *cursor) resolve(ctx context.Context, from *blocks) error {
 	}
 }
 
-// encode returns the rows for core.Page.
+// encode returns the rows for watchstep.Page.
 func (c *cursor) encode() []byte {
 	const lengthBytes = 4 // the kind and both lengths of most changes
 	data := make([]byte, 0, c.bytes+lengthBytes*len(c.rows))
 	for i := range c.rows {
 		if c.rows[i].Key != nil {
-			data = core.AppendChange(data, c.rows[i].Change)
+			data = watchstep.AppendChange(data, c.rows[i].Change)
 		}
 	}
 	return data

@@ -25,7 +25,7 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/values"
 )
@@ -110,7 +110,7 @@ func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
 	return reply
 }
 
-func (f *Feed) page(ctx context.Context, call *quorate.Call) (page core.Page, err error) {
+func (f *Feed) page(ctx context.Context, call *quorate.Call) (page watchstep.Page, err error) {
 	step, keys, err := f.machine.ReadStep(call)
 	if err != nil {
 		return page, err
@@ -141,12 +141,12 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page core.Page, er
 }
 
 // refresh waits until the state is no older than an age.
-func (f *Feed) refresh(ctx context.Context, step *core.Step, age time.Duration) error {
+func (f *Feed) refresh(ctx context.Context, step *watchstep.Step, age time.Duration) error {
 	limit := f.guard.grace
 	if step.Eager {
 		limit = freshMax
 	} else if f.guard.health() == nil {
-		limit = max(limit, core.StepWaitMax) // its links may be slow
+		limit = max(limit, watchstep.StepWaitMax) // its links may be slow
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -154,7 +154,7 @@ func (f *Feed) refresh(ctx context.Context, step *core.Step, age time.Duration) 
 }
 
 // changes returns the next changes of some keys.
-func (f *Feed) changes(ctx context.Context, step *core.Step, keys acl.Ranges) (core.Page, error) {
+func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Ranges) (watchstep.Page, error) {
 	var err error
 	if step.Wait <= 0 || step.After > f.machine.Meta().Revision {
 		err = f.refresh(ctx, step, 0)
@@ -162,13 +162,13 @@ func (f *Feed) changes(ctx context.Context, step *core.Step, keys acl.Ranges) (c
 		err = f.refresh(ctx, step, ageMax)
 	}
 	if err != nil {
-		return core.Page{}, err
+		return watchstep.Page{}, err
 	}
 	present := f.machine.Meta().Revision
 	if step.After > present {
-		return core.Page{}, ErrGone // it is a revision of another cluster
+		return watchstep.Page{}, ErrGone // it is a revision of another cluster
 	}
-	waiting, cancel := context.WithTimeout(ctx, min(max(step.Wait, readMax), core.StepWaitMax))
+	waiting, cancel := context.WithTimeout(ctx, min(max(step.Wait, readMax), watchstep.StepWaitMax))
 	defer cancel()
 	serving := context.Background()
 	if step.Wait > 0 && !step.Eager {
@@ -203,15 +203,15 @@ func (f *Feed) changes(ctx context.Context, step *core.Step, keys acl.Ranges) (c
 		err = waiters.follow(waiting, c, earliest)
 	}
 	if serving.Err() != nil {
-		return core.Page{}, context.Cause(serving)
+		return watchstep.Page{}, context.Cause(serving)
 	}
 	if err == nil || errors.Is(err, waiting.Err()) {
 		err = c.resolve(ctx, waiters.blocks)
 	}
 	if err != nil {
-		return core.Page{}, err
+		return watchstep.Page{}, err
 	}
-	page := core.Page{Revision: c.revision, Current: c.revision >= present, Changes: c.encode(), Unpaid: unpaid}
+	page := watchstep.Page{Revision: c.revision, Current: c.revision >= present, Changes: c.encode(), Unpaid: unpaid}
 	cost := len(c.rows)
 	if c.isFull() || !page.Current && waiting.Err() != nil {
 		cost += c.decoded // a watcher that catches up has decoded only what it would have shared by waiting

@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -53,7 +53,7 @@ func newListings(machine *statemachine.Machine) *listings {
 }
 
 // first returns the first page of the rows of the current state, or of a later one.
-func (l *listings) first(ctx context.Context, keys acl.Ranges, turns share.Turns) (core.Page, error) {
+func (l *listings) first(ctx context.Context, keys acl.Ranges, turns share.Turns) (watchstep.Page, error) {
 	view := l.machine.View()
 	page, err := l.list(view, nil, keys, turns)
 	view.Release()
@@ -68,7 +68,7 @@ func (l *listings) first(ctx context.Context, keys acl.Ranges, turns share.Turns
 }
 
 // next returns the rows of a revision from a key on. The error is ErrGone if this node does not have that state.
-func (l *listings) next(revision uint64, from []byte, keys acl.Ranges, turns share.Turns) (core.Page, error) {
+func (l *listings) next(revision uint64, from []byte, keys acl.Ranges, turns share.Turns) (watchstep.Page, error) {
 	l.mu.Lock()
 	s := l.snapshots[revision]
 	if s != nil {
@@ -76,7 +76,7 @@ func (l *listings) next(revision uint64, from []byte, keys acl.Ranges, turns sha
 	}
 	l.mu.Unlock()
 	if s == nil {
-		return core.Page{}, ErrGone
+		return watchstep.Page{}, ErrGone
 	}
 	defer l.finish(s)
 	page, err := l.list(s.view, from, keys, turns)
@@ -169,14 +169,14 @@ func (l *listings) close() {
 }
 
 // list returns a page of the rows of a view that have not expired, from a key on.
-func (l *listings) list(view *storage.View, from []byte, keys acl.Ranges, turns share.Turns) (core.Page, error) {
+func (l *listings) list(view *storage.View, from []byte, keys acl.Ranges, turns share.Turns) (watchstep.Page, error) {
 	if turns == (share.Turns{}) {
 		turns = l.turns
 	}
 	work := turns.Work()
 	defer work.Pause()
 	meta := view.Meta()
-	page := core.Page{Revision: meta.Revision}
+	page := watchstep.Page{Revision: meta.Revision}
 	anyExpired := meta.NextExpiry != 0 && meta.NextExpiry <= meta.Clock.Time
 	size := 0
 	for _, r := range keys {
@@ -195,7 +195,7 @@ func (l *listings) list(view *storage.View, from []byte, keys acl.Ranges, turns 
 					continue
 				}
 			}
-			page.Changes = core.AppendChange(page.Changes, core.Change{Key: key, Value: value})
+			page.Changes = watchstep.AppendChange(page.Changes, watchstep.Change{Key: key, Value: value})
 		}
 	}
 	page.Current = true

@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -28,7 +28,7 @@ const (
 
 // change is what an entry did to a key.
 type change struct {
-	core.Change
+	watchstep.Change
 	// revision is the one after the entry.
 	revision uint64
 	// patch is set instead of the value if the entry has that as a change of another one.
@@ -99,7 +99,7 @@ func (b *block) add(h *entry.Header, writes []byte) error {
 	decoder := entry.NewWriteDecoder(writes, make([]byte, 0, min(2*len(writes), keysBytesUsual)))
 	for w, ok := decoder.Next(); ok; w, ok = decoder.Next() {
 		if storage.Space(w.Key[0]) == storage.Data {
-			c := change{Change: core.Change{Key: w.Key[1:], Value: w.Value, Deleted: w.Deleted}, revision: h.Base + h.Count, patch: w.Patch}
+			c := change{Change: watchstep.Change{Key: w.Key[1:], Value: w.Value, Deleted: w.Deleted}, revision: h.Base + h.Count, patch: w.Patch}
 			if b.least == nil || bytes.Compare(c.Key, b.least) < 0 {
 				b.least = c.Key
 			}

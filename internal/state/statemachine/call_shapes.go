@@ -6,6 +6,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
@@ -29,7 +30,7 @@ func (m *Machine) CheckCall(call *quorate.Call) error {
 }
 
 // checkWatcher returns why the sender of a step would misread the changes of a table, or nil.
-func (m *Machine) checkWatcher(call *quorate.Call, table string, step *core.Step) error {
+func (m *Machine) checkWatcher(call *quorate.Call, table string, step *watchstep.Step) error {
 	sent := bridge.Raw(call).Shapes
 	if sent == nil {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -31,14 +32,14 @@ func (m *Machine) usersOf(view *storage.View) *acl.List {
 }
 
 // ReadStep returns the step in a call of a watch, and the keys in it that its user may read now.
-func (m *Machine) ReadStep(call *quorate.Call) (core.Step, acl.Ranges, error) {
+func (m *Machine) ReadStep(call *quorate.Call) (watchstep.Step, acl.Ranges, error) {
 	var at core.ApplyContext
 	if _, err := actorOf(call).authorize(&at, m.Users()); err != nil {
-		return core.Step{}, nil, err
+		return watchstep.Step{}, nil, err
 	}
 	op, _ := bridge.Lookup(m.service, call)
 	if err := m.watchRefusal(bridge.Info(op).WatchedTable); err != nil {
-		return core.Step{}, nil, err
+		return watchstep.Step{}, nil, err
 	}
 	view := bridge.NewView(m.service, nil, at)
 	step, keys, err := (*core.Operation)(op).ReadStep((*core.Handle)(view), bridge.Raw(call).Args)

@@ -1,4 +1,8 @@
-package core
+// Package watchstep is the protocol of watches.
+//
+// A watch is a series of queries. Each is a Step, and its result a Page, which says where the next step
+// begins. So the watcher has all state of its watch, and any node can answer its next step.
+package watchstep
 
 import (
 	"context"
@@ -6,9 +10,6 @@ import (
 	"strconv"
 	"time"
 )
-
-// A watch is a series of queries. Each is a Step, and its result a Page, which says where the next step
-// begins. So the watcher has all state of its watch, and any node can answer its next step.
 
 // Step asks for the next changes of a table, or for the next of its rows.
 type Step struct {

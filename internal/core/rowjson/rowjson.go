@@ -1,4 +1,19 @@
-package core
+// Package rowjson is the format of a row as a line of JSON, outside its cluster. Package core finds the rows and converts their versions.
+//
+//	{"table":"accounts","key":"ann","row":{"owner":"Ann","balance":300},"expires":"2026-12-24T18:00:00Z"}
+//
+// The key and the row are as in the arguments of operations. What these cannot express is stored_key and
+// stored_row, with the stored bytes in base64: a list in a Value, for instance, or fields that only a newer
+// release knows, or a table that the service does not have. So nothing is lost.
+//
+// A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
+// its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
+//
+// From cluster level 2 on, a row that is a TextRow has a form of its own.
+//
+// A line has "own_json":true if its types are written by their marshaling methods. Release v0.2.0 wrote their plain form,
+// which may look the same and mean something else. So in a line without it, the plain form comes first.
+package rowjson
 
 import (
 	"bytes"
@@ -18,63 +33,48 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// A row as a line of JSON, outside its cluster:
-//
-//	{"table":"accounts","key":"ann","row":{"owner":"Ann","balance":300},"expires":"2026-12-24T18:00:00Z"}
-//
-// The key and the row are as in the arguments of operations. What these cannot express is stored_key and
-// stored_row, with the stored bytes in base64: a list in a Value, for instance, or fields that only a newer
-// release knows, or a table that the service does not have. So nothing is lost.
-//
-// A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
-// its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
-//
-// From cluster level 2 on, a row that is a TextRow has a form of its own.
-//
-// A line has "own_json":true if its types are written by their marshaling methods. Release v0.2.0 wrote their plain form,
-// which may look the same and mean something else. So in a line without it, the plain form comes first.
+// Purpose says what a line is for.
+type Purpose uint8
 
-// purpose says what a line is for.
-type purpose uint8
-
+// The purposes of a line.
 const (
-	// forExport loses nothing.
-	forExport purpose = iota
-	// forFirstLevel is forExport without the form of a TextRow, which release v0.2.0 cannot read.
-	forFirstLevel
-	// forDisplay omits what marshalers and tags hide.
-	forDisplay
+	// ForExport loses nothing.
+	ForExport Purpose = iota
+	// ForFirstLevel is ForExport without the form of a TextRow, which release v0.2.0 cannot read.
+	ForFirstLevel
+	// ForDisplay omits what marshalers and tags hide.
+	ForDisplay
 )
 
-// lineFields are the fields of a line that do not depend on the types of the table.
-type lineFields struct {
+// Fields are the fields of a line that do not depend on the types of the table.
+type Fields struct {
 	Table     string `json:"table"`
 	Version   int    `json:"version"`
 	OwnJSON   bool   `json:"own_json"`
 	StoredKey []byte `json:"stored_key"`
 	StoredRow []byte `json:"stored_row"`
-	// Expires is parsed by parseExpiry.
+	// Expires is parsed by ParseExpiry.
 	Expires json.RawMessage `json:"expires"`
 }
 
-// jsonTable converts the rows of a table to JSON and back.
-type jsonTable interface {
-	// appendKey appends the field of a key, with a comma before it.
-	appendKey(dst, key []byte, p purpose) []byte
-	// appendLine appends the fields of a row, each with a comma before it.
-	appendLine(dst, key, stored []byte, p purpose) []byte
-	// keyFromJSON and rowFromJSON return what is stored for the JSON of a key or a row.
-	keyFromJSON(raw json.RawMessage, own bool) ([]byte, error)
-	rowFromJSON(raw json.RawMessage, own bool) ([]byte, error)
-	// check returns an error if the table cannot read what is stored.
-	check(key, stored []byte, sizeLimit int) error
+// Codec converts the rows of a table to JSON and back.
+type Codec interface {
+	// AppendKey appends the field of a key, with a comma before it.
+	AppendKey(dst, key []byte, p Purpose) []byte
+	// AppendLine appends the fields of a row, each with a comma before it.
+	AppendLine(dst, key, stored []byte, p Purpose) []byte
+	// KeyFromJSON and RowFromJSON return what is stored for the JSON of a key or a row.
+	KeyFromJSON(raw json.RawMessage, own bool) ([]byte, error)
+	RowFromJSON(raw json.RawMessage, own bool) ([]byte, error)
+	// Check returns an error if the table cannot read what is stored.
+	Check(key, stored []byte, sizeLimit int) error
 }
 
-// typedTable is the jsonTable of rows whose types are known.
-type typedTable struct {
-	keyType, rowType reflect.Type
-	key              codec.Key
-	row              codec.Row
+// Typed is the Codec of rows whose types are known.
+type Typed struct {
+	KeyType, RowType reflect.Type
+	Key              codec.Key
+	Row              codec.Row
 }
 
 // fromJSON returns a value of a type from JSON, as for a field in the arguments of an operation, but missing fields are zero.
@@ -88,8 +88,9 @@ func fromJSON(t reflect.Type, field string, raw json.RawMessage, own bool) (refl
 	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{strings.ToLower(field): raw}, !own)
 }
 
-func (t *typedTable) keyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
-	value, err := fromJSON(t.keyType, "Key", raw, own)
+// KeyFromJSON implements Codec.
+func (t *Typed) KeyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
+	value, err := fromJSON(t.KeyType, "Key", raw, own)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +98,7 @@ func (t *typedTable) keyFromJSON(raw json.RawMessage, own bool) (key []byte, err
 	if string(raw) == "null" && !isWrittenAsNull(value.Interface()) {
 		return nil, errors.New(`field "key" is null`)
 	}
-	return t.key.Append(nil, value), nil
+	return t.Key.Append(nil, value), nil
 }
 
 // isWrittenAsNull reports whether the JSON of a value is null, by its marshaling methods or in its plain form.
@@ -112,27 +113,29 @@ func isWrittenAsNull(value any) bool {
 	return false
 }
 
-func (t *typedTable) rowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
-	value := reflect.New(t.rowType).Elem()
+// RowFromJSON implements Codec.
+func (t *Typed) RowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
+	value := reflect.New(t.RowType).Elem()
 	var err error
 	if row, ok := value.Addr().Interface().(TextRow); ok && raw[0] == '{' {
 		err = row.ParseRow(RowText(raw))
 	} else {
-		value, err = fromJSON(t.rowType, "Row", raw, own)
+		value, err = fromJSON(t.RowType, "Row", raw, own)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return t.row.Append(nil, value, nil)
+	return t.Row.Append(nil, value, nil)
 }
 
-func (t *typedTable) check(key, stored []byte, sizeLimit int) error {
-	k, v := reflect.New(t.keyType).Elem(), reflect.New(t.rowType).Elem()
-	if rest, ok := t.key.Read(k, key); !ok || len(rest) > 0 {
-		return fmt.Errorf("the key is not a %s", t.keyType)
+// Check implements Codec.
+func (t *Typed) Check(key, stored []byte, sizeLimit int) error {
+	k, v := reflect.New(t.KeyType).Elem(), reflect.New(t.RowType).Elem()
+	if rest, ok := t.Key.Read(k, key); !ok || len(rest) > 0 {
+		return fmt.Errorf("the key is not a %s", t.KeyType)
 	}
-	if err := t.row.Read(new(codec.Reader), stored, v); err != nil {
-		return fmt.Errorf("the row is not a %s: %w", t.rowType, err)
+	if err := t.Row.Read(new(codec.Reader), stored, v); err != nil {
+		return fmt.Errorf("the row is not a %s: %w", t.RowType, err)
 	}
 	if row, ok := v.Addr().Interface().(TextRow); ok {
 		return row.CheckRow(key, sizeLimit)
@@ -140,29 +143,31 @@ func (t *typedTable) check(key, stored []byte, sizeLimit int) error {
 	return nil
 }
 
-func (t *typedTable) appendKey(dst, key []byte, p purpose) []byte {
-	k := reflect.New(t.keyType).Elem()
-	parseKey := t.keyFromJSON
-	if p == forDisplay && !gotype.ShownAsStored(t.keyType) {
+// AppendKey implements Codec.
+func (t *Typed) AppendKey(dst, key []byte, p Purpose) []byte {
+	k := reflect.New(t.KeyType).Elem()
+	parseKey := t.KeyFromJSON
+	if p == ForDisplay && !gotype.ShownAsStored(t.KeyType) {
 		parseKey = nil
 	}
-	_, readable := t.key.Read(k, key)
+	_, readable := t.Key.Read(k, key)
 	return appendExact(dst, "key", k.Interface(), readable, key, parseKey)
 }
 
-func (t *typedTable) appendLine(dst, key, stored []byte, p purpose) []byte {
-	v := reflect.New(t.rowType).Elem()
-	ownKey, ownRow := !gotype.ShownAsStored(t.keyType), !gotype.ShownAsStored(t.rowType)
-	parseRow := t.rowFromJSON
-	if p == forDisplay && ownRow {
+// AppendLine implements Codec.
+func (t *Typed) AppendLine(dst, key, stored []byte, p Purpose) []byte {
+	v := reflect.New(t.RowType).Elem()
+	ownKey, ownRow := !gotype.ShownAsStored(t.KeyType), !gotype.ShownAsStored(t.RowType)
+	parseRow := t.RowFromJSON
+	if p == ForDisplay && ownRow {
 		parseRow = nil
 	}
-	if p != forDisplay && (ownKey || ownRow) {
+	if p != ForDisplay && (ownKey || ownRow) {
 		dst = append(dst, `,"own_json":true`...)
 	}
-	dst = t.appendKey(dst, key, p)
-	readable := t.row.Read(new(codec.Reader), stored, v) == nil
-	if row, ok := v.Addr().Interface().(TextRow); ok && readable && p == forExport {
+	dst = t.AppendKey(dst, key, p)
+	readable := t.Row.Read(new(codec.Reader), stored, v) == nil
+	if row, ok := v.Addr().Interface().(TextRow); ok && readable && p == ForExport {
 		if text := row.FormatRow(); text != nil {
 			if again, err := parseRow(json.RawMessage(text), true); err == nil && bytes.Equal(again, stored) {
 				return append(append(dst, `,"row":`...), text...)
@@ -195,28 +200,33 @@ func appendExact(dst []byte, name string, value any, readable bool, stored []byt
 	return fmt.Appendf(dst, ",%q:%q", "stored_"+name, base64.StdEncoding.EncodeToString(stored))
 }
 
-// storedTable is the jsonTable of rows whose types are not known.
-type storedTable struct{}
+// Untyped is the Codec of rows whose types are not known.
+type Untyped struct{}
 
 var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
 
-func (storedTable) appendKey(dst, key []byte, _ purpose) []byte {
+// AppendKey implements Codec.
+func (Untyped) AppendKey(dst, key []byte, _ Purpose) []byte {
 	return fmt.Appendf(dst, `,"stored_key":%q`, base64.StdEncoding.EncodeToString(key))
 }
 
-func (storedTable) appendLine(dst, key, stored []byte, _ purpose) []byte {
+// AppendLine implements Codec.
+func (Untyped) AppendLine(dst, key, stored []byte, _ Purpose) []byte {
 	encode := base64.StdEncoding.EncodeToString
 	return fmt.Appendf(dst, `,"stored_key":%q,"stored_row":%q`, encode(key), encode(stored))
 }
 
-func (storedTable) keyFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
+// KeyFromJSON implements Codec.
+func (Untyped) KeyFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
 
-func (storedTable) rowFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
+// RowFromJSON implements Codec.
+func (Untyped) RowFromJSON(json.RawMessage, bool) ([]byte, error) { return nil, errNoTypes }
 
-func (storedTable) check(_, _ []byte, _ int) error { return nil }
+// Check implements Codec.
+func (Untyped) Check(_, _ []byte, _ int) error { return nil }
 
-// splitLine returns the fields of a line. key and row are nil if the line does not have them as JSON.
-func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err error) {
+// Split returns the fields of a line. key and row are nil if the line does not have them as JSON.
+func Split(line []byte) (fields Fields, key, row json.RawMessage, err error) {
 	given, err := jsonwire.Object(line)
 	if err != nil {
 		return fields, nil, nil, err
@@ -227,7 +237,7 @@ func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err er
 	key, row = given["key"], given["row"]
 	delete(given, "key")
 	delete(given, "row")
-	delete(given, "note") // ShowRow adds these two for the reader
+	delete(given, "note") // core.ShowRow adds these two for the reader
 	delete(given, "visible")
 	rest, err := json.Marshal(given)
 	if err == nil {
@@ -238,8 +248,8 @@ func splitLine(line []byte) (fields lineFields, key, row json.RawMessage, err er
 	return fields, key, row, err
 }
 
-// parseExpiry returns the time in the field "expires", or the zero time if there is none.
-func parseExpiry(raw json.RawMessage) (time.Time, error) {
+// ParseExpiry returns the time in the field "expires", or the zero time if there is none.
+func ParseExpiry(raw json.RawMessage) (time.Time, error) {
 	if raw == nil || string(raw) == "null" {
 		return time.Time{}, nil
 	}
