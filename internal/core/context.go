@@ -12,6 +12,54 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
+// ApplyContext is the context in which a command or query runs.
+type ApplyContext struct {
+	// Revision is the number of transactions in the state that a query sees. For a command, it
+	// is one more.
+	Revision uint64
+	// Time is the log time of the state: for a command, that of its entry. Keys that expire at
+	// or before it do not exist.
+	Time logtime.Time
+	// Offset converts log time to the time of day.
+	Offset logtime.Offset
+	// NextExpiry is a lower bound of all expiries in the state, 0 if there are none.
+	NextExpiry logtime.Time
+	// Level is the cluster level of the state; 0 without a cluster.
+	Level int
+	// Term is the term of the newest log entry in the state; 0 without a cluster.
+	Term uint64
+	// Database is the database of package kv in which the operation runs.
+	Database int
+	// Caller is the user who made the call.
+	Caller string
+	// Origin is the login and address of the client; zero for the process itself.
+	Origin acl.Origin
+	// User has the rights of the call; nil if it has all.
+	User *acl.User
+	// Clock is the current log time as the node knows it, 0 for commands. Queries use it only
+	// to compute times to live.
+	Clock logtime.Time
+	// ReadCaller is set once the operation has asked for Caller.
+	ReadCaller bool
+	// Scans limits the table scans that replace indexes which are not ready, and Scanned is their time in this call.
+	Scans   *index.ScanBudget
+	Scanned time.Duration
+	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
+	Optimistic bool
+	// Replay means that the command is from a log of release v0.1.0, which has accepted it.
+	Replay bool
+	// TimeMax is the time limit of the call, and Began its start if it runs code of the user. Both are zero without a node.
+	TimeMax time.Duration
+	Began   time.Time
+	// Log is the log of the node. It is nil without a node.
+	Log *slog.Logger
+	// Guard is told of mistakes in the call, which has this Operation and ID. It is nil without a state machine.
+	Guard         Guard
+	Operation, ID string
+	// TraceParent is the field of quorate.Call.
+	TraceParent string
+}
+
 // The keys of the values that package quorate reads from a context.
 type (
 	// CallKey has an CallInfo.
@@ -79,54 +127,6 @@ func (h *Handle) Log() *slog.Logger {
 		return slog.New(slog.DiscardHandler)
 	}
 	return h.at.CallInfo().Log(h.at.Log)
-}
-
-// ApplyContext is the context in which a command or query runs.
-type ApplyContext struct {
-	// Revision is the number of transactions in the state that a query sees. For a command, it
-	// is one more.
-	Revision uint64
-	// Time is the log time of the state: for a command, that of its entry. Keys that expire at
-	// or before it do not exist.
-	Time logtime.Time
-	// Offset converts log time to the time of day.
-	Offset logtime.Offset
-	// NextExpiry is a lower bound of all expiries in the state, 0 if there are none.
-	NextExpiry logtime.Time
-	// Level is the cluster level of the state; 0 without a cluster.
-	Level int
-	// Term is the term of the newest log entry in the state; 0 without a cluster.
-	Term uint64
-	// Database is the database of package kv in which the operation runs.
-	Database int
-	// Caller is the user who made the call.
-	Caller string
-	// Origin is the login and address of the client; zero for the process itself.
-	Origin acl.Origin
-	// User has the rights of the call; nil if it has all.
-	User *acl.User
-	// Clock is the current log time as the node knows it, 0 for commands. Queries use it only
-	// to compute times to live.
-	Clock logtime.Time
-	// ReadCaller is set once the operation has asked for Caller.
-	ReadCaller bool
-	// Scans limits the table scans that replace indexes which are not ready, and Scanned is their time in this call.
-	Scans   *index.ScanBudget
-	Scanned time.Duration
-	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
-	Optimistic bool
-	// Replay means that the command is from a log of release v0.1.0, which has accepted it.
-	Replay bool
-	// TimeMax is the time limit of the call, and Began its start if it runs code of the user. Both are zero without a node.
-	TimeMax time.Duration
-	Began   time.Time
-	// Log is the log of the node. It is nil without a node.
-	Log *slog.Logger
-	// Guard is told of mistakes in the call, which has this Operation and ID. It is nil without a state machine.
-	Guard         Guard
-	Operation, ID string
-	// TraceParent is the field of quorate.Call.
-	TraceParent string
 }
 
 // Once is one call of quorate.UpdateOnce. It reaches the DB in the context of Update, so that it passes wrappers and

@@ -1,7 +1,9 @@
 package core
 
 import (
+	"fmt"
 	"iter"
+	"time"
 
 	"github.com/quorate/quorate/internal/base/logtime"
 )
@@ -42,3 +44,158 @@ type State interface {
 
 // KeyChange is a key with its values before and after some writes; nil if it has none.
 type KeyChange struct{ Key, Old, New []byte }
+
+// Now is quorate.View.Now.
+func (h *Handle) Now() time.Time { return max(h.at.Clock, h.at.Time).Date(h.at.Offset) }
+
+// memory is shared by the handles of consecutive calls. Only the handle of the running call uses it.
+type memory struct {
+	// block is the unused part of the newest block for alloc, which had blockBytes.
+	block      []byte
+	blockBytes int
+	// readKey is for the key of GetEncoded.
+	readKey []byte
+}
+
+func (h *Handle) ownMemory() *memory {
+	if h.memory == nil {
+		h.memory = new(memory)
+	}
+	return h.memory
+}
+
+// blockBytesMax is the largest block of memory for alloc. All of it stays in memory as long as one
+// slice in it does.
+const blockBytesMax = 2 << 10
+
+// alloc returns an empty slice with room for a key or value of size bytes. It is cheaper than make,
+// because several share one block of memory.
+func (h *Handle) alloc(size int) []byte {
+	m := h.ownMemory()
+	if size > len(m.block) {
+		if size > blockBytesMax/8 {
+			return make([]byte, 0, size)
+		}
+		// Twice as large each time: many views need only one key.
+		m.blockBytes = min(max(2*m.blockBytes, size), blockBytesMax)
+		m.block = make([]byte, m.blockBytes)
+	}
+	room := m.block[:0:size]
+	m.block = m.block[size:]
+	return room
+}
+
+// get returns the value under a key of the state. It must not be modified.
+func (h *Handle) get(key []byte) (value []byte, found bool) {
+	value, found = h.state.Get(key)
+	if found && h.hidden(key, value) {
+		return nil, false
+	}
+	return value, found
+}
+
+// expiry returns when a key of the state expires. It is the zero time if it never does or does not
+// exist.
+func (h *Handle) expiry(key []byte) time.Time {
+	expires := h.state.Expiry(key)
+	if expires <= h.at.Time { // also if there is none
+		return time.Time{}
+	}
+	return expires.Date(h.at.Offset)
+}
+
+// expired reports whether a key has expired: log time has reached its expiry. The state machine
+// deletes expired keys, a part with each entry; until then they must not be visible. This depends
+// on no clock: a key that was expired for one reader must be expired for every later leader.
+func (h *Handle) expired(key []byte) bool {
+	if h.at.NextExpiry == 0 || h.at.Time < h.at.NextExpiry {
+		return false
+	}
+	end := h.state.Expiry(key)
+	return end != 0 && end <= h.at.Time
+}
+
+// hidden reports whether a stored key no longer exists for callers: it has expired, or a migration drops it.
+func (h *Handle) hidden(key, value []byte) bool {
+	return h.expired(key) || h.migrates && h.dropped(key, value)
+}
+
+// unexpired yields the rows of a scan that are not hidden.
+func (h *Handle) unexpired(scan iter.Seq2[[]byte, []byte]) iter.Seq2[[]byte, []byte] {
+	return func(yield func([]byte, []byte) bool) {
+		for key, value := range scan {
+			if !h.hidden(key, value) && !yield(key, value) {
+				return
+			}
+		}
+	}
+}
+
+// set stores a value under a key of the state. It keeps both slices.
+func (h *Handle) set(key, value []byte) {
+	h.checkWrite(key, value)
+	h.writable.Set(key, value)
+}
+
+// replace is set, but keeps the expiry of the key.
+func (h *Handle) replace(key, value []byte) {
+	h.checkWrite(key, value)
+	if h.expired(key) {
+		h.writable.Set(key, value)
+		return
+	}
+	h.writable.Replace(key, value)
+}
+
+// setWithExpiry is set with an expiry. It deletes the key if that has passed.
+func (h *Handle) setWithExpiry(key, value []byte, expiry time.Time) {
+	if expiry.IsZero() {
+		h.set(key, value)
+		return
+	}
+	left := expiry.Sub(h.Now())
+	if left <= 0 {
+		h.delete(key)
+		return
+	}
+	expires := h.at.Time.Add(left)
+	if h.state.Expiry(key) == expires {
+		h.replace(key, value) // setting it again would take more of the log
+		return
+	}
+	h.set(key, value)
+	h.writable.SetExpiry(key, expires)
+	if h.at.NextExpiry == 0 || expires < h.at.NextExpiry {
+		h.at.NextExpiry = expires
+	}
+}
+
+// delete deletes a key of the state, if it exists. It keeps the slice.
+func (h *Handle) delete(key []byte) {
+	h.checkWrite(key, nil)
+	h.writable.Delete(key)
+}
+
+// checkWrite ends the transaction if a write is over a limit.
+func (h *Handle) checkWrite(key, value []byte) {
+	h.writtenBytes += len(key) + len(value)
+	if len(value) > RowBytesMax {
+		h.checkRowSize(fmt.Sprintf("a row of %d bytes is", len(value)), len(value))
+	}
+	switch {
+	case len(key) > KeyBytesMax && CountedKeyBytes(key) > KeyBytesMax:
+		h.fail(Errorf(CodeTooLarge, "a key of %d bytes is over the limit of %d", len(key), KeyBytesMax))
+	case h.writtenBytes > TxBytesMax:
+		h.fail(Errorf(CodeTooLarge, "one command writes more than %d bytes", TxBytesMax))
+	}
+}
+
+// Alloc is alloc for code that users may call with a handle that has ended. Its memory then belongs to the next call.
+func (h *Handle) Alloc(size int) []byte {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.ended {
+		return make([]byte, 0, size)
+	}
+	return h.alloc(size)
+}
