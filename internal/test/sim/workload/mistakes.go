@@ -65,7 +65,7 @@ func (q badQuery) Read(view *quorate.View) (bool, error) {
 		go maps.Collect(rows)
 		return false, errRefused
 	case mistakeBlockInScan:
-		next, stop := iter.Pull2(core.ScanState((*core.Handle)(view), nil, nil))
+		next, stop := iter.Pull((*core.Handle)(view).ScanState(nil, nil).Each)
 		defer stop()
 		next()
 	}
