@@ -33,7 +33,7 @@ type Rehearsal struct {
 	machine *Machine
 	// prefixes begin the keys to rehearse.
 	prefixes []string
-	last     *rehearsalStep
+	last     *RehearsalStep
 	stored   *storedRows
 }
 
@@ -81,7 +81,7 @@ func (r *Rehearsal) include(prefix string) {
 }
 
 // Hangs reports whether a function of the service is still running after Run.
-func (r *Rehearsal) Hangs() bool { return r.last != nil && r.last.running.Load() }
+func (r *Rehearsal) Hangs() bool { return r.last != nil && r.last.Running.Load() }
 
 // errEnough ends a pass early.
 var errEnough = errors.New("the rehearsal has found enough")
@@ -95,7 +95,7 @@ func (r *Rehearsal) Run(ctx context.Context, scratch storage.Scratch, progress f
 		}
 		err = cmp.Or(err, claims.Close(), scratch.Clear())
 	}()
-	err = r.pass(ctx, nil, func(step *rehearsalStep) error {
+	err = r.pass(ctx, nil, func(step *RehearsalStep) error {
 		err := r.collect(step, claims)
 		return cmp.Or(progress(), err)
 	})
@@ -111,11 +111,11 @@ func (r *Rehearsal) Run(ctx context.Context, scratch storage.Scratch, progress f
 }
 
 // pass makes the steps for all keys, and calls after with each step.
-func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after func(*rehearsalStep) error) error {
+func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after func(*RehearsalStep) error) error {
 	for i := 0; i < len(r.prefixes); i++ { // steps add prefixes
-		for next := []byte(r.prefixes[i]); next != nil; next = r.last.next {
+		for next := []byte(r.prefixes[i]); next != nil; next = r.last.Next {
 			alone := r.stored.tables[strings.TrimSuffix(r.prefixes[i], "\x00")]
-			if err := r.execute(&rehearsalStep{prefix: r.prefixes[i], from: next, alone: alone, sought: sought}); err != nil {
+			if err := r.execute(&RehearsalStep{Prefix: r.prefixes[i], From: next, Alone: alone, Sought: (*[16]byte)(sought)}); err != nil {
 				return err
 			}
 			if err := cmp.Or(after(r.last), ctx.Err()); err != nil {
@@ -127,14 +127,14 @@ func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after f
 }
 
 // execute runs a step under the limits of a query.
-func (r *Rehearsal) execute(step *rehearsalStep) error {
+func (r *Rehearsal) execute(step *RehearsalStep) error {
 	r.last = step
-	call := bridge.LocalCall(core.RehearsalStep((*core.Service)(r.machine.service), step.run))
+	call := bridge.LocalCall(step.Query((*core.Service)(r.machine.service)))
 	err := r.machine.Read([]quorate.Call{call}, 0)[0].Err
 	if err == nil {
 		return nil
 	}
-	row := step.current()
+	row := step.Current()
 	if code := quorate.CodeOf(err); row == nil || code != quorate.CodeTooSlow && code != quorate.CodePanicked {
 		return err
 	}
@@ -144,23 +144,23 @@ func (r *Rehearsal) execute(step *rehearsalStep) error {
 }
 
 // collect takes the results of a step in the first pass.
-func (r *Rehearsal) collect(step *rehearsalStep, claims *storage.DigestSet) error {
-	if step.prefix[0] != 0 { // not an index
-		r.Done += step.keys
+func (r *Rehearsal) collect(step *RehearsalStep, claims *storage.DigestSet) error {
+	if step.Prefix[0] != 0 { // not an index
+		r.Done += step.Keys
 	}
-	for _, prefix := range step.included {
+	for _, prefix := range step.Included {
 		r.include(prefix)
 	}
-	if step.err != nil {
-		if step.current() == nil {
-			return step.err
+	if step.Err != nil {
+		if step.Current() == nil {
+			return step.Err
 		}
-		r.fail(step.current(), step.err.Error())
+		r.fail(step.Current(), step.Err.Error())
 	}
 	if len(r.Failure.Rows) == failedRowsMax {
 		return errEnough
 	}
-	for _, digest := range step.claims {
+	for _, digest := range step.Claims {
 		if err := claims.Add(digest); err != nil {
 			return fmt.Errorf("store the keys of the rehearsal: %w", err)
 		}
@@ -170,17 +170,17 @@ func (r *Rehearsal) collect(step *rehearsalStep, claims *storage.DigestSet) erro
 
 // nameCollision finds two rows that claim the key with a digest.
 func (r *Rehearsal) nameCollision(ctx context.Context, digest *storage.KeyDigest) error {
-	var matches []claim
-	err := r.pass(ctx, digest, func(step *rehearsalStep) error {
-		matches = append(matches, step.matches...)
+	var matches []Claim
+	err := r.pass(ctx, digest, func(step *RehearsalStep) error {
+		matches = append(matches, step.Matches...)
 		if len(matches) < 2 {
 			return nil
 		}
 		first, second := matches[0], matches[1]
 		reason := fmt.Sprintf("%s gets a key which another row gets too: both it and %s would become %s",
-			r.describe(second.row), r.describe(first.row), r.describe(first.key))
-		r.fail(first.row, reason)
-		r.fail(second.row, reason)
+			r.describe(second.Row), r.describe(first.Row), r.describe(first.Key))
+		r.fail(first.Row, reason)
+		r.fail(second.Row, reason)
 		return errEnough
 	})
 	return cmp.Or(err, error(quorate.Errorf(quorate.CodeUnavailable, "two rows had the same key, but one was deleted or the function gives varying keys")))

@@ -77,10 +77,10 @@ func (r *Rehearsal) Refresh(ctx context.Context) (holds bool) {
 	keys, complete := r.stored.take()
 	holds = complete && r.machine.storedRows.Load() == r.stored && !r.isRepaired()
 	for holds && len(keys) > 0 {
-		step := &rehearsalStep{selected: keys}
-		holds = ctx.Err() == nil && r.Failure.Err() == nil && r.execute(step) == nil && step.err == nil && !step.dependsOnOthers
+		step := &RehearsalStep{Selected: keys}
+		holds = ctx.Err() == nil && r.Failure.Err() == nil && r.execute(step) == nil && step.Err == nil && !step.DependsOnOthers
 		if holds {
-			keys = keys[step.keys:]
+			keys = keys[step.Keys:]
 		}
 	}
 	if !holds || r.stored.store != r.machine.state() {

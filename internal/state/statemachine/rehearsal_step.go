@@ -3,13 +3,13 @@ package statemachine
 import (
 	"bytes"
 	"crypto/sha256"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/storage"
 )
 
 // Limits of one step of a rehearsal. It is a query, so no other call waits for it.
@@ -18,64 +18,69 @@ const (
 	rehearsalTimeMax = 5 * time.Millisecond
 )
 
-// rehearsalStep rehearses some keys. It implements core.Rehearsal. If its query is abandoned, only
-// current and running may be used.
-type rehearsalStep struct {
-	// The step takes the selected rows, or else the keys with a prefix, starting at from.
-	selected []string
-	prefix   string
-	from     []byte
-	// alone is as in storedRows.tables.
-	alone bool
-	// sought, if not nil, selects the claims for matches.
-	sought *storage.KeyDigest
+// RehearsalStep rehearses some keys. It implements core.Rehearsal. If its query is abandoned, only
+// Current and Running may be used.
+type RehearsalStep struct {
+	// The step takes the selected rows, or else the keys with a prefix, starting at From.
+	Selected []string
+	Prefix   string
+	From     []byte
+	// Alone means that the table was the only one of its chain with rows, so that a row in it can be judged alone.
+	Alone bool
+	// Sought, if not nil, selects the claims for Matches. Otherwise Claims gets the start of the SHA-256 of each.
+	Sought *[16]byte
 
-	// keys counts the keys that the step has taken. next is from for the following step; nil at the end.
-	keys     uint64
-	next     []byte
-	claims   []storage.KeyDigest
-	matches  []claim
-	included []string
-	// dependsOnOthers is set if a row cannot be judged without the other rows.
-	dependsOnOthers bool
-	// err is the error of the current row, with which the step has ended.
-	err error
+	// Keys counts the keys that the step has taken. Next is From for the following step; nil at the end.
+	Keys     uint64
+	Next     []byte
+	Claims   [][16]byte
+	Matches  []Claim
+	Included []string
+	// DependsOnOthers is set if a row cannot be judged without the other rows.
+	DependsOnOthers bool
+	// Err is the error of the current row, with which the step has ended.
+	Err error
 
-	running atomic.Bool
+	Running atomic.Bool
 	// mu guards row, the key of the row that was entered last.
 	mu  sync.Mutex
 	row []byte
 }
 
-// claim is a key in a table or unique index, and the row that would get it.
-type claim struct{ key, row []byte }
+// Claim is a key in a table or unique index, and the row that would get it.
+type Claim struct{ Key, Row []byte }
 
-func (s *rehearsalStep) run(view *core.Handle) {
-	s.running.Store(true)
-	defer s.running.Store(false)
+// Query returns the operation that makes the step in this process. No operation of a service can have its name.
+func (s *RehearsalStep) Query(service *core.Service) *core.Operation {
+	return core.RehearsalStep(service, s.run)
+}
+
+func (s *RehearsalStep) run(view *core.Handle) {
+	s.Running.Store(true)
+	defer s.Running.Store(false)
 	began := time.Now()
-	s.keys, s.next = 0, nil // a query is repeated if a snapshot replaces its state
+	s.Keys, s.Next = 0, nil // a query is repeated if a snapshot replaces its state
 	for key, value := range s.source(view.State()) {
 		if value != nil {
-			s.err = core.Rehearse(view, key, value, s)
+			s.Err = core.Rehearse(view, key, value, s)
 		}
-		s.keys++
-		if s.err != nil || s.keys == rehearsalKeysMax || time.Since(began) >= rehearsalTimeMax {
-			s.next = keyAfter(key)
+		s.Keys++
+		if s.Err != nil || s.Keys == rehearsalKeysMax || time.Since(began) >= rehearsalTimeMax {
+			s.Next = append(bytes.Clone(key), 0)
 			return
 		}
 	}
 }
 
 // source yields the keys of the step. The value is nil for a selected row that has been deleted.
-func (s *rehearsalStep) source(state core.ReadState) keyValues {
-	if s.selected == nil {
-		end := []byte(s.prefix)
+func (s *RehearsalStep) source(state core.ReadState) iter.Seq2[[]byte, []byte] {
+	if s.Selected == nil {
+		end := []byte(s.Prefix)
 		end[len(end)-1]++
-		return state.Scan(s.from, end)
+		return state.Scan(s.From, end)
 	}
 	return func(yield func([]byte, []byte) bool) {
-		for _, key := range s.selected {
+		for _, key := range s.Selected {
 			if value, _ := state.Get([]byte(key)); !yield([]byte(key), value) {
 				return
 			}
@@ -84,38 +89,38 @@ func (s *rehearsalStep) source(state core.ReadState) keyValues {
 }
 
 // Enter implements core.Rehearsal.
-func (s *rehearsalStep) Enter(rowKey []byte) {
+func (s *RehearsalStep) Enter(rowKey []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.row = append(s.row[:0], rowKey...)
 }
 
-// current returns the key of the row that was entered last, or nil.
-func (s *rehearsalStep) current() []byte {
+// Current returns the key of the row that was entered last, or nil.
+func (s *RehearsalStep) Current() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return bytes.Clone(s.row)
 }
 
 // Claim implements core.Rehearsal.
-func (s *rehearsalStep) Claim(key []byte, enforced bool) {
-	s.dependsOnOthers = s.dependsOnOthers || !enforced
-	if enforced && s.alone && key[0] != 0 { // only an index can have duplicates from before
+func (s *RehearsalStep) Claim(key []byte, enforced bool) {
+	s.DependsOnOthers = s.DependsOnOthers || !enforced
+	if enforced && s.Alone && key[0] != 0 { // only an index can have duplicates from before
 		return
 	}
 	sum := sha256.Sum256(key)
-	switch digest := storage.KeyDigest(sum[:]); {
-	case s.sought == nil:
-		s.claims = append(s.claims, digest)
-	case digest == *s.sought && len(s.matches) < 2:
-		s.matches = append(s.matches, claim{bytes.Clone(key), s.current()})
+	switch digest := [16]byte(sum[:]); {
+	case s.Sought == nil:
+		s.Claims = append(s.Claims, digest)
+	case digest == *s.Sought && len(s.Matches) < 2:
+		s.Matches = append(s.Matches, Claim{bytes.Clone(key), s.Current()})
 	}
 }
 
 // Include implements core.Rehearsal.
-func (s *rehearsalStep) Include(prefix string) {
-	s.dependsOnOthers = true
-	if !slices.Contains(s.included, prefix) {
-		s.included = append(s.included, prefix)
+func (s *RehearsalStep) Include(prefix string) {
+	s.DependsOnOthers = true
+	if !slices.Contains(s.Included, prefix) {
+		s.Included = append(s.Included, prefix)
 	}
 }
