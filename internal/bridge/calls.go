@@ -24,7 +24,7 @@ func LocalCall(op *core.Operation) quorate.Call {
 
 // FunctionWithResult returns the call of a function that runs in a transaction in this process.
 func FunctionWithResult(s *quorate.Service, fn func(*quorate.Tx) (quorate.Value, error)) quorate.Call {
-	return LocalCall(core.Function((*core.Service)(s), "Update", func(h *core.Handle) (quorate.Value, error) { return fn(h.Tx().(*quorate.Tx)) }))
+	return LocalCall(core.Function((*core.Service)(s), core.FunctionName, func(h *core.Handle) (quorate.Value, error) { return fn(h.Tx().(*quorate.Tx)) }))
 }
 
 // Function is FunctionWithResult for a function without a result.

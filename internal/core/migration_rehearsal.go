@@ -7,11 +7,10 @@ import (
 
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
-	"github.com/quorate/quorate/values"
 )
 
-// Rehearse returns the error with which MigrateRow would fail for a key of the state, and writes nothing.
-func Rehearse(view *Handle, key, value []byte, to Rehearsal) error {
+// rehearse returns the error with which a MigrationStep would fail for a key of the state, and writes nothing.
+func rehearse(view *Handle, key, value []byte, to *RehearsalStep) error {
 	if view.expired(key) {
 		return nil
 	}
@@ -24,38 +23,38 @@ func Rehearse(view *Handle, key, value []byte, to Rehearsal) error {
 	})
 }
 
-// rehearseRow does what MigrateRow does, except for the writes.
-func rehearseRow(view *Handle, rowKey, stored []byte, to Rehearsal) {
-	to.Enter(rowKey)
+// rehearseRow does what a MigrationStep does, except for the writes.
+func rehearseRow(view *Handle, rowKey, stored []byte, to *RehearsalStep) {
+	to.enter(rowKey)
 	name, _, _ := bytes.Cut(rowKey, []byte{0})
-	l, r := view.service.chains[string(name)], view.service.retired[string(name)]
+	c, r := view.service.chains[string(name)], view.service.retired[string(name)]
 	var entries [][]byte
 	if r == nil {
-		stored, entries = l.table.verified(view, rowKey, stored)
+		stored, entries = c.table.verified(view, rowKey, stored)
 	} else {
 		rowKey, stored = r.verified(view, rowKey, stored)
-		entries = l.table.entriesOf(view, rowKey, stored)
+		entries = c.table.entriesOf(view, rowKey, stored)
 	}
-	if stored != nil && len(l.routes) > 0 {
-		to.Claim(rowKey, r.reversible())
+	if stored != nil && len(c.routes) > 0 {
+		to.claim(rowKey, r.reversible())
 	}
-	for i, x := range l.table.indexes {
+	for i, x := range c.table.indexes {
 		if r == nil && entries[i] != nil && x.HasFilled(view.state, rowKey) { // perhaps with another function
 			x.mustHave(view, entries[i], rowKey)
 		}
 		switch entry := entries[i]; {
 		case entry == nil && r == nil:
-			to.Include(x.prefix) // the row may have had an entry
-		case entry != nil && x.unique && l.converts:
-			to.Claim(entry[:len(entry)-len(rowKey)+len(l.table.prefix)], r == nil && x.ready(view))
+			to.include(x.prefix) // the row may have had an entry
+		case entry != nil && x.unique && c.converts:
+			to.claim(entry[:len(entry)-len(rowKey)+len(c.table.prefix)], r == nil && x.ready(view))
 		}
 	}
 }
 
 // rehearse fails if the migration of a row would leave its entry behind.
-func (x *Index) rehearse(view *Handle, entry, value []byte, to Rehearsal) {
+func (x *Index) rehearse(view *Handle, entry, value []byte, to *RehearsalStep) {
 	rowKey := x.rowKey(view, entry, value)
-	to.Enter(rowKey)
+	to.enter(rowKey)
 	stored, found := view.state.Get(rowKey)
 	if !found || !x.ready(view) && !x.HasFilled(view.state, rowKey) {
 		return
@@ -95,24 +94,4 @@ func showKey(key codec.Key, keyType reflect.Type, stored []byte) string {
 		return fmt.Sprintf("%.200q", value.Interface())
 	}
 	return fmt.Sprintf("%.200s", fmt.Sprintf("%+v", value.Interface()))
-}
-
-// RehearsalStep returns a query that runs a function in this process. No operation of a service can have its name.
-func RehearsalStep(s *Service, fn func(*Handle)) *Operation {
-	run := func(view *Handle, _ [][]byte) (values.Value, error) {
-		fn(view)
-		return values.Value{}, nil
-	}
-	return &Operation{name: "Rehearsal", service: s, run: run, info: OperationInfo{Container: true, UserCode: InBody}}
-}
-
-// Rehearsal collects what Rehearse finds. It must not keep the slices.
-type Rehearsal interface {
-	// Enter is called with the key of a row before any function gets that row.
-	Enter(rowKey []byte)
-	// Claim is called with each key in a table or unique index that no other row may get. enforced means that
-	// no write can give the key to a second row of the same table.
-	Claim(key []byte, enforced bool)
-	// Include asks for the keys with a prefix to be rehearsed too.
-	Include(prefix string)
 }

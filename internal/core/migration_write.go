@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
+	"github.com/quorate/quorate/values"
 )
 
 // admitWrite ends the transaction if a write to a row has to wait for a migration. If the row is still in an old table,
@@ -49,16 +50,28 @@ func (c *chain) fetch(tx *Handle, newKey []byte) (stuck *route, oldKey, converte
 	return nil, nil, nil
 }
 
-// MigrateRow converts or moves a row of a table whose migration has begun, and returns how many bytes that has written.
-// duplicates is as for FillIndex.
-func MigrateRow(tx *Handle, name string, rowKey, stored []byte) (written int, duplicates string) {
-	before := tx.writtenBytes
-	if r := tx.service.retired[name]; r != nil {
-		duplicates = r.moveRow(tx, rowKey, stored)
-	} else {
-		tx.service.tables[name].convertRow(tx, rowKey, stored)
-	}
-	return tx.writtenBytes - before, duplicates
+// MigrationStep is one step of the migration of a table. Its results are valid if its call has succeeded.
+type MigrationStep struct {
+	Done     uint64
+	Finished bool
+	// Duplicates names pairs of rows with the same key in a unique index.
+	Duplicates []string
+}
+
+// Command returns the operation that makes the step for a table whose migration has begun. It has the limits of any command.
+func (s *MigrationStep) Command(service *Service, table string) *Operation {
+	return Function(service, FunctionName, func(tx *Handle) (_ values.Value, err error) {
+		s.Done, s.Finished, err = schema.Step(tx.writable, table, func(rowKey, stored []byte) (written int) {
+			before := tx.writtenBytes
+			if r := service.retired[table]; r == nil {
+				service.tables[table].convertRow(tx, rowKey, stored)
+			} else if rows := r.moveRow(tx, rowKey, stored); rows != "" {
+				s.Duplicates = append(s.Duplicates, rows)
+			}
+			return tx.writtenBytes - before
+		})
+		return values.Value{}, err
+	})
 }
 
 // convertRow stores a row in the version of its table, in a step of the leader.

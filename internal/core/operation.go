@@ -189,6 +189,9 @@ func userCodeOf(kind, result reflect.Type, validates bool) UserCode {
 	return code
 }
 
+// FunctionName is the name of a function of DB.Update, or of the node, in errors and in the log.
+const FunctionName = "Update"
+
 // Function returns a command that runs a function in this process. No operation of a service can have its name.
 func Function(s *Service, name string, fn func(*Handle) (values.Value, error)) *Operation {
 	run := func(tx *Handle, _ [][]byte) (result values.Value, err error) {

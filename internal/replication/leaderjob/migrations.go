@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -74,8 +76,8 @@ func (m migrator) advance(ctx context.Context, table string) (Result, error) {
 }
 
 func (m migrator) step(ctx context.Context, table string, log *slog.Logger) error {
-	step := new(statemachine.MigrationStep)
-	if err := m.commit(ctx, step.Call(m.Service, table)); err != nil {
+	step := new(core.MigrationStep)
+	if err := m.commit(ctx, bridge.LocalCall(step.Command((*core.Service)(m.Service), table))); err != nil {
 		return err
 	}
 	logDuplicates(log, step.Duplicates)

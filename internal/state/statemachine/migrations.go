@@ -49,26 +49,3 @@ func (m *Machine) FailedRehearsal() *schema.Failure {
 	defer view.Release()
 	return schema.LoadFailure(view, view.Meta().Term)
 }
-
-// MigrationStep is one step of the migration of a table. Its results are valid if its call has succeeded.
-type MigrationStep struct {
-	Done     uint64
-	Finished bool
-	// Duplicates names pairs of rows with the same key in a unique index.
-	Duplicates []string
-}
-
-// Call returns the call that makes the step. It is executed like a command, with the same limits on time and space.
-func (s *MigrationStep) Call(service *quorate.Service, table string) quorate.Call {
-	return bridge.Function(service, func(tx *quorate.Tx) (err error) {
-		state, _ := bridge.StateOf(tx)
-		s.Done, s.Finished, err = schema.Step(state, table, func(rowKey, row []byte) int {
-			written, rows := core.MigrateRow((*core.Handle)(&tx.View), table, rowKey, row)
-			if rows != "" {
-				s.Duplicates = append(s.Duplicates, rows)
-			}
-			return written
-		})
-		return err
-	})
-}

@@ -33,7 +33,7 @@ type Rehearsal struct {
 	machine *Machine
 	// prefixes begin the keys to rehearse.
 	prefixes []string
-	last     *RehearsalStep
+	last     *core.RehearsalStep
 	stored   *storedRows
 }
 
@@ -95,7 +95,7 @@ func (r *Rehearsal) Run(ctx context.Context, scratch storage.Scratch, progress f
 		}
 		err = cmp.Or(err, claims.Close(), scratch.Clear())
 	}()
-	err = r.pass(ctx, nil, func(step *RehearsalStep) error {
+	err = r.pass(ctx, nil, func(step *core.RehearsalStep) error {
 		err := r.collect(step, claims)
 		return cmp.Or(progress(), err)
 	})
@@ -111,11 +111,11 @@ func (r *Rehearsal) Run(ctx context.Context, scratch storage.Scratch, progress f
 }
 
 // pass makes the steps for all keys, and calls after with each step.
-func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after func(*RehearsalStep) error) error {
+func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after func(*core.RehearsalStep) error) error {
 	for i := 0; i < len(r.prefixes); i++ { // steps add prefixes
 		for next := []byte(r.prefixes[i]); next != nil; next = r.last.Next {
 			alone := r.stored.tables[strings.TrimSuffix(r.prefixes[i], "\x00")]
-			if err := r.execute(&RehearsalStep{Prefix: r.prefixes[i], From: next, Alone: alone, Sought: (*[16]byte)(sought)}); err != nil {
+			if err := r.execute(&core.RehearsalStep{Prefix: r.prefixes[i], From: next, Alone: alone, Sought: (*[16]byte)(sought)}); err != nil {
 				return err
 			}
 			if err := cmp.Or(after(r.last), ctx.Err()); err != nil {
@@ -127,7 +127,7 @@ func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after f
 }
 
 // execute runs a step under the limits of a query.
-func (r *Rehearsal) execute(step *RehearsalStep) error {
+func (r *Rehearsal) execute(step *core.RehearsalStep) error {
 	r.last = step
 	call := bridge.LocalCall(step.Query((*core.Service)(r.machine.service)))
 	err := r.machine.Read([]quorate.Call{call}, 0)[0].Err
@@ -144,7 +144,7 @@ func (r *Rehearsal) execute(step *RehearsalStep) error {
 }
 
 // collect takes the results of a step in the first pass.
-func (r *Rehearsal) collect(step *RehearsalStep, claims *storage.DigestSet) error {
+func (r *Rehearsal) collect(step *core.RehearsalStep, claims *storage.DigestSet) error {
 	if step.Prefix[0] != 0 { // not an index
 		r.Done += step.Keys
 	}
@@ -170,8 +170,8 @@ func (r *Rehearsal) collect(step *RehearsalStep, claims *storage.DigestSet) erro
 
 // nameCollision finds two rows that claim the key with a digest.
 func (r *Rehearsal) nameCollision(ctx context.Context, digest *storage.KeyDigest) error {
-	var matches []Claim
-	err := r.pass(ctx, digest, func(step *RehearsalStep) error {
+	var matches []core.Claim
+	err := r.pass(ctx, digest, func(step *core.RehearsalStep) error {
 		matches = append(matches, step.Matches...)
 		if len(matches) < 2 {
 			return nil

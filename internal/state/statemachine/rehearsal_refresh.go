@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
 )
@@ -77,7 +78,7 @@ func (r *Rehearsal) Refresh(ctx context.Context) (holds bool) {
 	keys, complete := r.stored.take()
 	holds = complete && r.machine.storedRows.Load() == r.stored && !r.isRepaired()
 	for holds && len(keys) > 0 {
-		step := &RehearsalStep{Selected: keys}
+		step := &core.RehearsalStep{Selected: keys}
 		holds = ctx.Err() == nil && r.Failure.Err() == nil && r.execute(step) == nil && step.Err == nil && !step.DependsOnOthers
 		if holds {
 			keys = keys[step.Keys:]

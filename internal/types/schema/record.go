@@ -4,7 +4,7 @@
 // of its release with its first write ([Reconcile]), and a table gets a new version, or is retired, only by
 // [Begin]. A release that conflicts with the record must not use the state.
 //
-// Package shape compares shapes, and package quorate converts rows.
+// Package shape compares shapes, and package core converts rows.
 package schema
 
 import (

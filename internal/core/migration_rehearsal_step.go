@@ -1,4 +1,4 @@
-package statemachine
+package core
 
 import (
 	"bytes"
@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/values"
 )
 
 // Limits of one step of a rehearsal. It is a query, so no other call waits for it.
@@ -18,7 +18,7 @@ const (
 	rehearsalTimeMax = 5 * time.Millisecond
 )
 
-// RehearsalStep rehearses some keys. It implements core.Rehearsal. If its query is abandoned, only
+// RehearsalStep rehearses some keys. If its query is abandoned, only
 // Current and Running may be used.
 type RehearsalStep struct {
 	// The step takes the selected rows, or else the keys with a prefix, starting at From.
@@ -51,29 +51,30 @@ type RehearsalStep struct {
 type Claim struct{ Key, Row []byte }
 
 // Query returns the operation that makes the step in this process. No operation of a service can have its name.
-func (s *RehearsalStep) Query(service *core.Service) *core.Operation {
-	return core.RehearsalStep(service, s.run)
+func (s *RehearsalStep) Query(service *Service) *Operation {
+	return &Operation{name: "Rehearsal", service: service, run: s.run, info: OperationInfo{Container: true, UserCode: InBody}}
 }
 
-func (s *RehearsalStep) run(view *core.Handle) {
+func (s *RehearsalStep) run(view *Handle, _ [][]byte) (values.Value, error) {
 	s.Running.Store(true)
 	defer s.Running.Store(false)
 	began := time.Now()
 	s.Keys, s.Next = 0, nil // a query is repeated if a snapshot replaces its state
-	for key, value := range s.source(view.State()) {
+	for key, value := range s.source(view.state) {
 		if value != nil {
-			s.Err = core.Rehearse(view, key, value, s)
+			s.Err = rehearse(view, key, value, s)
 		}
 		s.Keys++
 		if s.Err != nil || s.Keys == rehearsalKeysMax || time.Since(began) >= rehearsalTimeMax {
-			s.Next = append(bytes.Clone(key), 0)
-			return
+			s.Next = successor(key)
+			break
 		}
 	}
+	return values.Value{}, nil
 }
 
 // source yields the keys of the step. The value is nil for a selected row that has been deleted.
-func (s *RehearsalStep) source(state core.ReadState) iter.Seq2[[]byte, []byte] {
+func (s *RehearsalStep) source(state ReadState) iter.Seq2[[]byte, []byte] {
 	if s.Selected == nil {
 		end := []byte(s.Prefix)
 		end[len(end)-1]++
@@ -88,8 +89,8 @@ func (s *RehearsalStep) source(state core.ReadState) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Enter implements core.Rehearsal.
-func (s *RehearsalStep) Enter(rowKey []byte) {
+// enter is called with the key of a row before any function gets that row.
+func (s *RehearsalStep) enter(rowKey []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.row = append(s.row[:0], rowKey...)
@@ -102,8 +103,9 @@ func (s *RehearsalStep) Current() []byte {
 	return bytes.Clone(s.row)
 }
 
-// Claim implements core.Rehearsal.
-func (s *RehearsalStep) Claim(key []byte, enforced bool) {
+// claim is called with each key in a table or unique index that no other row may get. enforced means that no write
+// can give the key to a second row of the same table.
+func (s *RehearsalStep) claim(key []byte, enforced bool) {
 	s.DependsOnOthers = s.DependsOnOthers || !enforced
 	if enforced && s.Alone && key[0] != 0 { // only an index can have duplicates from before
 		return
@@ -117,8 +119,8 @@ func (s *RehearsalStep) Claim(key []byte, enforced bool) {
 	}
 }
 
-// Include implements core.Rehearsal.
-func (s *RehearsalStep) Include(prefix string) {
+// include asks for the keys with a prefix to be rehearsed too.
+func (s *RehearsalStep) include(prefix string) {
 	s.DependsOnOthers = true
 	if !slices.Contains(s.Included, prefix) {
 		s.Included = append(s.Included, prefix)
