@@ -70,7 +70,7 @@ type Wire struct {
 	Address  string
 	Login    acl.Login
 	StaleMax time.Duration
-	// AckedBelow is below which number the calls of the session of the id were answered.
+	// AckedBelow is below which number the calls of the client session of the id were answered.
 	AckedBelow uint64
 	// Args is the arguments by position; nil is one that was left out.
 	Args [][]byte

@@ -94,7 +94,7 @@ func (s *Service) Check(name, id, caller string, call *Call) (*Operation, error)
 	return op, op.checkArgs(call.Raw.Args)
 }
 
-// mayAcknowledge reports whether a call id belongs to a session, and comes after all calls of that session below a number.
+// mayAcknowledge reports whether a call id belongs to a client session, and comes after all its calls below a number.
 func mayAcknowledge(id string, below uint64) bool {
 	_, number, ok := session.ParseID(id)
 	return ok && below <= number

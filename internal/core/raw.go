@@ -29,7 +29,7 @@ type FromCaller struct {
 	// Shapes is what Args were encoded by, if the call comes from another process, and what its reply will be
 	// decoded by. It is nil for the shapes of the service that executes the call.
 	Shapes *shape.Calls
-	// AckedBelow means that the client has the replies to all calls of its session with lower numbers.
+	// AckedBelow means that the client has the replies to all calls of its client session with lower numbers.
 	AckedBelow uint64
 	// StepWait is how long the step of a watch may wait on the node; 0 for other calls.
 	StepWait time.Duration

@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/test/sim/world"
 )
 
-// A job reads one backup after the other over HTTP, and stores them slowly.
+// A program reads one backup after the other over HTTP, and stores them slowly.
 var _ = feature.Register(feature.Feature{
 	Name: "backup-download", Class: feature.ClassAction,
 	Inject: func(a *feature.Actor, f plan.Fault, target *world.Machine) {

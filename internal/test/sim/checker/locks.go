@@ -37,7 +37,7 @@ var _ = feature.Register(feature.Feature{
 		defer all.Wait()
 		p := plan.SettingOf[workload.HoldersPlan](a.Plan, "locks")
 		for number := range p.Locks {
-			all.Go(func() { followLock(a, workload.JobLock(number), p.TTL, false) })
+			all.Go(func() { followLock(a, workload.ContendedLock(number), p.TTL, false) })
 		}
 		const name, ttl = "abandoned", 4 * time.Second
 		a.AwaitMoment()

@@ -21,7 +21,7 @@ var cronCheck = feature.NewCheck(feature.Check[cronRuns]{
 	Sound: cronRuns{Apart: time.Minute, HoldMin: time.Minute}, Broken: cronRuns{Apart: time.Second, HoldMin: time.Minute},
 })
 
-// Three hosts try to run the same short job. Some die while they hold its lock.
+// Three hosts try to run the same short command. Some die while they hold its lock.
 var _ = feature.Register(feature.Feature{Name: "cron", Class: feature.ClassWorkload, Run: func(a *feature.Actor) {
 	const holdMin = 8 * time.Second
 	var mu sync.Mutex
@@ -58,5 +58,5 @@ var _ = feature.Register(feature.Feature{Name: "cron", Class: feature.ClassWorkl
 	})
 	a.AwaitRecovery()
 	a.Sleep(holdMin + LockMargin)
-	a.Insist("run a cron job", func() error { return try(a, a.Ctx) })
+	a.Insist("run a command from cron", func() error { return try(a, a.Ctx) })
 }})

@@ -12,7 +12,7 @@ import (
 )
 
 // triggerFaults has a row while the trigger "fragile" must fail.
-var triggerFaults = quorate.NewTable[string, bool]("jobs.faults")
+var triggerFaults = quorate.NewTable[string, bool]("tasks.faults")
 
 type breakTrigger struct{ Broken bool }
 

@@ -71,8 +71,8 @@ type Contenders struct {
 // lastingContenders continue when the faults have ended. A crowd would leave no connection for the final checks.
 const lastingContenders = 4
 
-// JobLock returns the name of a lock for which the programs contend.
-func JobLock(number int) string { return fmt.Sprint("job", number) }
+// ContendedLock returns the name of a lock for which the programs contend.
+func ContendedLock(number int) string { return fmt.Sprint("job", number) }
 
 var _ = feature.Register(feature.Feature{
 	Name: "locks", Class: feature.ClassWorkload, Lasting: true,
@@ -103,7 +103,7 @@ var _ = feature.Register(feature.Feature{
 // contend opens a session, and takes a lock again and again until the session or the program ends.
 func contend(a *feature.Actor, p HoldersPlan) {
 	state := world.StateOf[Contenders](a.World)
-	c := &Contender{Executor: a.Program().Client, Lock: JobLock(a.Random.IntN(p.Locks))}
+	c := &Contender{Executor: a.Program().Client, Lock: ContendedLock(a.Random.IntN(p.Locks))}
 	var err error
 	if c.Session, err = lease.Keep(a.Quit, c, p.TTL); err != nil {
 		return

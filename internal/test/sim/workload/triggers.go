@@ -12,28 +12,28 @@ import (
 )
 
 var (
-	// dueJobs holds the time at which each waiting job is due, and jobRuns how often the trigger has run each job.
-	dueJobs = quorate.NewTable[string, time.Time]("jobs.due")
-	jobRuns = quorate.NewCounters[string]("jobs.runs")
+	// dueTasks holds the time at which each waiting task is due, and taskRuns how often the trigger has run each task.
+	dueTasks = quorate.NewTable[string, time.Time]("tasks.due")
+	taskRuns = quorate.NewCounters[string]("tasks.runs")
 )
 
-type scheduleJob struct {
+type scheduleTask struct {
 	Name  string
 	After time.Duration
 }
 
-func (c scheduleJob) Apply(tx *quorate.Tx) (bool, error) {
-	dueJobs.Put(tx, c.Name, tx.Now().Add(c.After))
+func (c scheduleTask) Apply(tx *quorate.Tx) (bool, error) {
+	dueTasks.Put(tx, c.Name, tx.Now().Add(c.After))
 	return true, nil
 }
 
-// runDueJob runs one job that is due, or waits for the next.
-func runDueJob(tx *quorate.Tx) error {
+// runDueTask runs one task that is due, or waits for the next.
+func runDueTask(tx *quorate.Tx) error {
 	var times []time.Time
-	for name, due := range dueJobs.Range(tx) {
+	for name, due := range dueTasks.Range(tx) {
 		if !due.After(tx.Now()) {
-			dueJobs.Delete(tx, name)
-			jobRuns.Add(tx, name, 1)
+			dueTasks.Delete(tx, name)
+			taskRuns.Add(tx, name, 1)
 			return nil
 		}
 		times = append(times, due)
@@ -46,25 +46,25 @@ func runDueJob(tx *quorate.Tx) error {
 
 var _ = feature.Register(feature.Feature{
 	Name: "triggers", Class: feature.ClassWorkload,
-	Parts: []quorate.Part{dueJobs, jobRuns, quorate.Write[scheduleJob]("SIM.SCHEDULE", ""), quorate.Trigger("jobs", runDueJob)},
+	Parts: []quorate.Part{dueTasks, taskRuns, quorate.Write[scheduleTask]("SIM.SCHEDULE", ""), quorate.Trigger("tasks", runDueTask)},
 	Run: func(a *feature.Actor) {
 		scheduled := make(map[string]int64)
 		for a.Think(500 * time.Millisecond) {
-			job := scheduleJob{string(a.NewID()), draw.Pick(a.Random, 0, 300*time.Millisecond, 5*time.Second)}
+			task := scheduleTask{string(a.NewID()), draw.Pick(a.Random, 0, 300*time.Millisecond, 5*time.Second)}
 			if a.Plan.Has("clocks") {
-				job.After = -2 * plan.OffsetMax // the time of day follows the wall clocks, so a future time may move away
+				task.After = -2 * plan.OffsetMax // the time of day follows the wall clocks, so a future time may move away
 			}
-			scheduled[job.Name] = 0
-			if _, err := feature.Settle(a, job); err == nil {
+			scheduled[task.Name] = 0
+			if _, err := feature.Settle(a, task); err == nil {
 				a.Activate()
-				scheduled[job.Name] = 1
+				scheduled[task.Name] = 1
 			}
 		}
 		a.AwaitRecovery()
 		var runs map[string]int64
 		feature.AwaitBackground(a.World, func() (waiting []string) {
-			a.MustView("read the jobs", func(view *quorate.View) error {
-				waiting, runs = slices.Collect(dueJobs.Keys(view)), maps.Collect(jobRuns.Range(view))
+			a.MustView("read the tasks", func(view *quorate.View) error {
+				waiting, runs = slices.Collect(dueTasks.Keys(view)), maps.Collect(taskRuns.Range(view))
 				return nil
 			})
 			return waiting
