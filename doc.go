@@ -21,18 +21,26 @@
 // may read the clock, draw random numbers and change from release to release. However, it runs
 // again if its writes were not committed, so it must have no other side effects.
 //
-// # Where to start
+// # Which name to use
 //
-//   - Operations: [Command], [Query], [Write], [Read] and [Define]; [Errorf] for their errors.
-//   - Data: [NewTable], [NewCounters] and [NewIndex], used with a [Tx] or a [View].
-//   - Calls: [Do] and [Ask], with [Once], [Stale] and [Wait]; [DB] for functions as transactions.
-//   - Changes: [Table.Watch] follows a table, and [Watch] allows that to clients. A [Trigger] reacts on the leader.
-//   - Later releases: [Migrate], [Rename], [Move] and [Drop].
-//   - Running it: package cli makes a whole program, package server runs a node with its APIs in your own program, and package
-//     quoratetest tests a service.
+//   - To declare an operation: [Write] for a [Command] and [Read] for a [Query], listed in [Define]. It fails with [Errorf],
+//     and returns [Blocked] if its caller may [Wait].
+//   - To store data: a [Table] from [NewTable], [NewCounters] for sums, and [NewIndex] to find rows by another key. Their
+//     methods take the [Tx] of a command; those that only read take a [View] as well.
+//   - To call: [Do] for a command, and [Ask] for a query. Add [Once] if you will retry the command yourself, and [Stale] if an
+//     older answer will do. [Service.Call] and [Executor] are for batches and for servers of your own.
+//   - To run a function without declaring it: Update or View of a [DB], and [UpdateOnce] to retry safely. They need a node in
+//     this process. Prefer a command for rows that many callers change.
+//   - To react to changes: [Table.Watch] follows a table, and the function [Watch] allows that to clients. A [Trigger] runs on
+//     the leader, and can write.
+//   - To change a table in a later release: [Migrate] for the type of its rows, [Move] for its key, [Rename] for its name, and
+//     [Drop] to delete it. [TryMigrate] and [TryMove] are for a conversion that can fail.
+//   - To inspect an error: errors.Is or [CodeOf], and [OutcomeUnknown] before you repeat a command without Once.
+//   - To run the service: package cli makes a whole program, package server runs a node with its APIs in your own program,
+//     and package quoratetest tests it.
 //
-// Everything that is marked as deprecated serves older programs. That includes Tx.Get, Tx.Set and Tx.Delete: use
-// the methods of a Table.
+// A new program needs nothing that is marked as deprecated: neither [Txn] and [NewCall], nor the codes without the prefix
+// Code, nor Get, Set, Scan and Delete of a Tx.
 //
 // # Storing a row
 //

@@ -17,20 +17,20 @@ import (
 //
 // Deprecated: Use the names that begin with Code. TooOld is CodeTooStale.
 const (
-	Invalid          = CodeInvalid
-	TooLarge         = CodeTooLarge
-	UnknownOperation = CodeUnknownOperation
-	NotFound         = CodeNotFound
-	Conflict         = CodeConflict
-	WrongType        = CodeWrongType
-	Overflow         = CodeOverflow
-	IDReused         = CodeIDReused
-	Unavailable      = CodeUnavailable
-	Overloaded       = CodeOverloaded
-	TooOld           = CodeTooStale
-	Failed           = CodeFailed
-	Panicked         = CodePanicked
-	Internal         = CodeInternal
+	Invalid          Code = CodeInvalid
+	TooLarge         Code = CodeTooLarge
+	UnknownOperation Code = CodeUnknownOperation
+	NotFound         Code = CodeNotFound
+	Conflict         Code = CodeConflict
+	WrongType        Code = CodeWrongType
+	Overflow         Code = CodeOverflow
+	IDReused         Code = CodeIDReused
+	Unavailable      Code = CodeUnavailable
+	Overloaded       Code = CodeOverloaded
+	TooOld           Code = CodeTooStale
+	Failed           Code = CodeFailed
+	Panicked         Code = CodePanicked
+	Internal         Code = CodeInternal
 )
 
 // ValueBytesMax bounds the value of a raw key.
@@ -41,7 +41,7 @@ const ValueBytesMax = RowBytesMax
 // ArgsMax bounds the number of arguments of a call, and of the elements inside one argument.
 //
 // Deprecated: Stay below ArgsBytesMax, and handle CodeTooLarge.
-const ArgsMax = args.CountMax
+const ArgsMax = 64 << 10
 
 // Checker is the predecessor of Validator. Check is called in place of Validate, unless the
 // operation or a type that it embeds has a method Validate.
