@@ -32,6 +32,7 @@ var limitUnits = map[string]int64{
 var unlistedLimits = []string{
 	// Other names of limits that it has.
 	"internal/calls/callargs.CountMax", "internal/types/jsonwire.CountMax",
+	"internal/core.ArgsBytesMax", "internal/core.CallIDBytesMax", "internal/core.KeyBytesMax", "internal/core.SizeLimitMax", "internal/core.TxBytesMax", "internal/core.WaitMax",
 	// Only a damaged file or a faulty program exceeds these.
 	"client.nameBytesMax", "internal/calls/entry.BytesMax", "internal/calls/entry.CallsMax", "internal/base/level.Max",
 	"internal/replication/raftgroup/snapshots.RevisionMax", "internal/replication/raftgroup/snapshots.TermMax", "internal/cluster/peers.knownMax", "internal/cluster/datadir.LineageMax",
