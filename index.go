@@ -13,7 +13,7 @@ import (
 // unique index scan the table instead, with the same results. If the table is too large for that,
 // such calls are retried and eventually fail with CodeUnavailable. ReplaceIndex avoids both.
 type Index[I, K, V any] struct {
-	_    [0]*Change[I, Change[K, V]] // indexes of other types cannot be converted to this one
+	_    [0]*Change[K, V] // indexes of other tables cannot be converted to this one
 	impl *core.Index
 }
 
