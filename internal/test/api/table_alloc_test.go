@@ -5,6 +5,7 @@
 package api_test
 
 import (
+	"iter"
 	"testing"
 	"time"
 
@@ -63,5 +64,52 @@ func TestTable_Allocations(t *testing.T) {
 		}); got != 0 {
 			t.Errorf("%s allocates %v times, want none", c.name, got)
 		}
+	}
+}
+
+// repeated is a state whose scans find the same row so many times.
+type repeated struct {
+	constant
+	key  []byte
+	rows int
+}
+
+func (r repeated) Scan(_, _ []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func([]byte, []byte) bool) {
+		for i := 0; i < r.rows && yield(r.key, r.value); i++ {
+		}
+	}
+}
+
+// A row is not boxed on its way to a loop or to the function of an index.
+func TestTable_Allocations_DoNotCopyRows(t *testing.T) {
+	table := quorate.NewTable[int64, leanRow]("accounts")
+	place, value := sample.Stored(table, 7, leanRow{Balance: 300})
+	var tx quorate.Tx
+	scan := func(rows int) float64 {
+		state := core.State(repeated{constant{value: []byte(value)}, []byte(place), rows})
+		return testing.AllocsPerRun(100, func() {
+			bridge.ResetTx(&tx, nil, state, core.ApplyContext{Revision: 1})
+			var sum int64
+			for _, row := range table.Range(&tx, quorate.From[int64](1)) {
+				sum += row.Balance
+			}
+			if sum != int64(300*rows) {
+				t.Errorf("%d rows have the sum %d", rows, sum)
+			}
+		})
+	}
+	if one, many := scan(1), scan(100); many != one {
+		t.Errorf("a scan allocates %v times for one row, and %v times for 100", one, many)
+	}
+
+	quorate.NewIndex(table, "by_balance", func(_ int64, row leanRow) (int64, bool) { return row.Balance, true })
+	state := core.State(constant{value: []byte(value)})
+	put := testing.AllocsPerRun(1000, func() {
+		bridge.ResetTx(&tx, nil, state, core.ApplyContext{Revision: 1})
+		table.Put(&tx, 7, leanRow{Balance: 300})
+	})
+	if put > 6 { // the entry, the list of entries and the indexedRow, before and after the write
+		t.Errorf("a Put with an index allocates %v times", put)
 	}
 }
