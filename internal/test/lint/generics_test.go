@@ -72,13 +72,8 @@ func TestPebble_GenericsStayHidden(t *testing.T) {
 func compiledPackages(t *testing.T) map[string]string {
 	t.Helper()
 	list := exec.Command("go", "list", "-deps", "-export", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", module+"/...")
-	list.Stderr = t.Output()
-	out, err := list.Output()
-	if err != nil {
-		t.Fatalf("%s: %v", list, err)
-	}
 	objects := make(map[string]string)
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(outputOf(t, list)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		objects[path] = file
 	}

@@ -27,6 +27,7 @@ var rules = []struct {
 	{"the command line does not read the state", checkCommandLine},
 	{"services and APIs work without a node", checkExecutorOnly},
 	{"old releases stay at the edge", checkLegacy},
+	{"the machinery has no type parameters", checkCoreIsPlain},
 	{"each technology has its packages", checkAlone},
 	{"libraries do not end the process", checkEndings},
 	{"exported names have comments", checkComments},
@@ -267,6 +268,11 @@ import "github.com/cockroachdb/pebble/v2"
 			"internal/state/statemachine/a.go":      "// Package machine is one.\npackage machine\n",
 			"internal/state/statemachine/a_test.go": "package machine\nimport \"github.com/cockroachdb/pebble/v2/vfs\"\n",
 		},
+	},
+	{
+		name:  "a type parameter in the machinery",
+		files: map[string]string{"internal/core/a.go": "// Package core is one.\npackage core\nfunc get[K any]() {}\n"},
+		want:  "internal/core/a.go:3: internal/core has no type parameters",
 	},
 	{
 		name: "an init function",
