@@ -101,6 +101,7 @@ func (h *Handle) ScanRaw(start, end []byte) (rows Scan) {
 		if end != nil {
 			within.lowerEnd(h.rawKey(end, toRead))
 		}
+		rows.view = h
 		if !within.empty() {
 			rows = h.scanBytes(func(yield func(key, value []byte) bool) {
 				h.unexpired(h.state.Scan(within.start, within.end))(yield)

@@ -8,16 +8,16 @@ import (
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
-// Scan is the rows of a range, as a part of a handle. The zero Scan has none.
+// Scan is the rows of a range, as a part of a handle. The zero Scan, of a handle that had ended, has none.
 type Scan struct {
 	view *Handle
-	// rows yields slots, which its loop releases. It runs while the handle is locked.
+	// rows yields slots, which its loop releases. It runs while the handle is locked, and is nil for an empty range.
 	rows iter.Seq[*Slot]
 }
 
 // Each calls yield with each row, until that returns false. yield runs without the lock, and must not keep the slot.
 func (s Scan) Each(yield func(*Slot) bool) {
-	if s.rows == nil {
+	if s.view == nil {
 		return
 	}
 	locked := true
@@ -26,7 +26,7 @@ func (s Scan) Each(yield func(*Slot) bool) {
 			s.view.unlock(recover())
 		}
 	}()
-	if !s.view.enter() {
+	if !s.view.enter() || s.rows == nil {
 		return
 	}
 	s.rows(func(row *Slot) bool {

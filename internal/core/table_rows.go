@@ -126,7 +126,7 @@ func (t *Table) scan(view *Handle, bounds []Bound, backward bool, decode func(t 
 	}
 	within := t.open(view).keyRange(view, bounds)
 	if within.empty() {
-		return Scan{}
+		return Scan{view: view}
 	}
 	stored := view.scan(t, within, backward)
 	return Scan{view, func(yield func(*Slot) bool) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/quoratetest"
 	"github.com/quorate/quorate/values"
 )
 
@@ -309,4 +311,39 @@ func TestTx_Reset(t *testing.T) {
 	if len(state) != 16 {
 		t.Errorf("the state has %d keys", len(state))
 	}
+}
+
+// An iterator belongs to its call, whether or not its range has room for a row.
+func TestTx_KeptIteratorFailsAnotherCall(t *testing.T) {
+	db := quoratetest.NewLocal(t, storing)
+	for _, last := range []string{"a", "z"} {
+		first := "m"
+		for name, keep := range map[string]func(*quorate.Tx) func(){
+			"Range": func(tx *quorate.Tx) func() {
+				return drain(shelves.Range(tx, quorate.From(first), quorate.Before(last)))
+			},
+			"Backward": func(tx *quorate.Tx) func() {
+				return drain(shelves.Backward(tx, quorate.From(first), quorate.Before(last)))
+			},
+			"Index": func(tx *quorate.Tx) func() {
+				return drain(byCount.Range(tx, quorate.From(int64(first[0])), quorate.Before(int64(last[0]))))
+			},
+			//lint:ignore SA1019 programs of v0.1.0 use it
+			"Scan": func(tx *quorate.Tx) func() { return drain(tx.Scan([]byte(first), []byte(last))) },
+		} {
+			var loop func()
+			if err := db.Update(t.Context(), func(tx *quorate.Tx) error { loop = keep(tx); return nil }); err != nil {
+				t.Fatal(err)
+			}
+			err := db.Update(t.Context(), func(*quorate.Tx) error { loop(); return nil })
+			if err == nil || !strings.Contains(err.Error(), "the call has ended") {
+				t.Errorf("%s from %s to %s: %v", name, first, last, err)
+			}
+		}
+	}
+}
+
+// drain returns a function that loops over some rows.
+func drain[K, V any](rows iter.Seq2[K, V]) func() {
+	return func() { rows(func(K, V) bool { return true }) }
 }
