@@ -23,7 +23,7 @@ type Table struct {
 	keyType, rowType reflect.Type
 	key              codec.Key
 	row              codec.Row
-	slots            *sync.Pool // of *slot
+	slots            *sync.Pool // of *Slot
 	recordKey        []byte     // of its recorded shape
 	// version counts from 1. previous is the version before it, if the table comes from Migrate. upgrade then
 	// returns what this version stores for a row of that one, or nil to drop the row.
@@ -88,7 +88,7 @@ func NewTable(name string, keyType, rowType reflect.Type) *Table {
 
 	t := untypedTable(name)
 	t.keyType, t.rowType, t.key, t.row = keyType, rowType, key, row
-	t.json = &rowjson.Typed{KeyType: keyType, RowType: rowType, Key: key, Row: row}
+	t.json = rowjson.Typed(keyType, rowType, key, row)
 	t.slots = newSlotPool(keyType, rowType)
 	addToCatalog(t)
 	return t

@@ -158,9 +158,8 @@ func (r *reader) reply() quorate.Reply {
 		reply.Value = r.value(depthMax)
 	case replyError:
 		if e := r.error(); !r.dryRun {
-			fields, _ := core.Hooks.ErrorOf(&e)
-			fields.Message, fields.Wraps = splitWraps(e.Message)
-			reply.Err = fields.Err()
+			e.Message, e.Wraps = splitWraps(e.Message)
+			reply.Err = e.Err()
 		}
 	default:
 		r.fail(fmt.Errorf("reply of kind %d: %w", kind, ErrNewer))
@@ -184,8 +183,8 @@ func appendError(dst []byte, err error) []byte {
 	return appendValue(append(dst, outcome), e.Value)
 }
 
-func (r *reader) error() quorate.Error {
-	e := quorate.Error{Code: quorate.Code(r.text()), Message: r.text()}
+func (r *reader) error() core.ErrorFields {
+	e := core.ErrorFields{Code: r.text(), Message: r.text()}
 	e.OutcomeUnknown = r.byte() != notApplied // anything but this byte is unknown
 	e.Value = r.value(depthMax)
 	return e

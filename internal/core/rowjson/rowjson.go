@@ -22,7 +22,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/text/notation"
@@ -70,27 +69,34 @@ type Codec interface {
 	Check(key, stored []byte, sizeLimit int) error
 }
 
-// Typed is the Codec of rows whose types are known.
-type Typed struct {
-	KeyType, RowType reflect.Type
-	Key              codec.Key
-	Row              codec.Row
+// typed is the Codec of rows whose types are known.
+type typed struct {
+	keyType, rowType reflect.Type
+	key              codec.Key
+	row              codec.Row
+	// keyField and rowField are structs with a key or a row as their only field, as package args needs them.
+	keyField, rowField reflect.Type
 }
 
-// fromJSON returns a value of a type from JSON, as for a field in the arguments of an operation, but missing fields are zero.
-func fromJSON(t reflect.Type, field string, raw json.RawMessage, own bool) (reflect.Value, error) {
-	arguments := reflect.StructOf([]reflect.StructField{{Name: field, Type: t}})
+// Typed returns the Codec for the types of a table, which are stored by two plans.
+func Typed(keyType, rowType reflect.Type, key codec.Key, row codec.Row) Codec {
+	keyField := reflect.StructOf([]reflect.StructField{{Name: "Key", Type: keyType}})
+	rowField := reflect.StructOf([]reflect.StructField{{Name: "Row", Type: rowType}})
+	return &typed{keyType, rowType, key, row, keyField, rowField}
+}
+
+// fromJSON returns the only field of a struct from JSON, as for an argument of an operation, but missing fields are zero.
+func fromJSON(arguments reflect.Type, name string, raw json.RawMessage, own bool) (reflect.Value, error) {
 	c, err := args.CodecOf(arguments)
 	if err != nil {
 		return reflect.Value{}, err
 	}
 	value := reflect.New(arguments).Elem()
-	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{strings.ToLower(field): raw}, !own)
+	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{name: raw}, !own)
 }
 
-// KeyFromJSON implements Codec.
-func (t *Typed) KeyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
-	value, err := fromJSON(t.KeyType, "Key", raw, own)
+func (t *typed) KeyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
+	value, err := fromJSON(t.keyField, "key", raw, own)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +104,7 @@ func (t *Typed) KeyFromJSON(raw json.RawMessage, own bool) (key []byte, err erro
 	if string(raw) == "null" && !isWrittenAsNull(value.Interface()) {
 		return nil, errors.New(`field "key" is null`)
 	}
-	return t.Key.Append(nil, value), nil
+	return t.key.Append(nil, value), nil
 }
 
 // isWrittenAsNull reports whether the JSON of a value is null, by its marshaling methods or in its plain form.
@@ -113,29 +119,27 @@ func isWrittenAsNull(value any) bool {
 	return false
 }
 
-// RowFromJSON implements Codec.
-func (t *Typed) RowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
-	value := reflect.New(t.RowType).Elem()
+func (t *typed) RowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
+	value := reflect.New(t.rowType).Elem()
 	var err error
 	if row, ok := value.Addr().Interface().(TextRow); ok && raw[0] == '{' {
 		err = row.ParseRow(RowText(raw))
 	} else {
-		value, err = fromJSON(t.RowType, "Row", raw, own)
+		value, err = fromJSON(t.rowField, "row", raw, own)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return t.Row.Append(nil, value, nil)
+	return t.row.Append(nil, value, nil)
 }
 
-// Check implements Codec.
-func (t *Typed) Check(key, stored []byte, sizeLimit int) error {
-	k, v := reflect.New(t.KeyType).Elem(), reflect.New(t.RowType).Elem()
-	if rest, ok := t.Key.Read(k, key); !ok || len(rest) > 0 {
-		return fmt.Errorf("the key is not a %s", t.KeyType)
+func (t *typed) Check(key, stored []byte, sizeLimit int) error {
+	k, v := reflect.New(t.keyType).Elem(), reflect.New(t.rowType).Elem()
+	if rest, ok := t.key.Read(k, key); !ok || len(rest) > 0 {
+		return fmt.Errorf("the key is not a %s", t.keyType)
 	}
-	if err := t.Row.Read(new(codec.Reader), stored, v); err != nil {
-		return fmt.Errorf("the row is not a %s: %w", t.RowType, err)
+	if err := t.row.Read(new(codec.Reader), stored, v); err != nil {
+		return fmt.Errorf("the row is not a %s: %w", t.rowType, err)
 	}
 	if row, ok := v.Addr().Interface().(TextRow); ok {
 		return row.CheckRow(key, sizeLimit)
@@ -143,21 +147,19 @@ func (t *Typed) Check(key, stored []byte, sizeLimit int) error {
 	return nil
 }
 
-// AppendKey implements Codec.
-func (t *Typed) AppendKey(dst, key []byte, p Purpose) []byte {
-	k := reflect.New(t.KeyType).Elem()
+func (t *typed) AppendKey(dst, key []byte, p Purpose) []byte {
+	k := reflect.New(t.keyType).Elem()
 	parseKey := t.KeyFromJSON
-	if p == ForDisplay && !gotype.ShownAsStored(t.KeyType) {
+	if p == ForDisplay && !gotype.ShownAsStored(t.keyType) {
 		parseKey = nil
 	}
-	_, readable := t.Key.Read(k, key)
+	_, readable := t.key.Read(k, key)
 	return appendExact(dst, "key", k.Interface(), readable, key, parseKey)
 }
 
-// AppendLine implements Codec.
-func (t *Typed) AppendLine(dst, key, stored []byte, p Purpose) []byte {
-	v := reflect.New(t.RowType).Elem()
-	ownKey, ownRow := !gotype.ShownAsStored(t.KeyType), !gotype.ShownAsStored(t.RowType)
+func (t *typed) AppendLine(dst, key, stored []byte, p Purpose) []byte {
+	v := reflect.New(t.rowType).Elem()
+	ownKey, ownRow := !gotype.ShownAsStored(t.keyType), !gotype.ShownAsStored(t.rowType)
 	parseRow := t.RowFromJSON
 	if p == ForDisplay && ownRow {
 		parseRow = nil
@@ -166,7 +168,7 @@ func (t *Typed) AppendLine(dst, key, stored []byte, p Purpose) []byte {
 		dst = append(dst, `,"own_json":true`...)
 	}
 	dst = t.AppendKey(dst, key, p)
-	readable := t.Row.Read(new(codec.Reader), stored, v) == nil
+	readable := t.row.Read(new(codec.Reader), stored, v) == nil
 	if row, ok := v.Addr().Interface().(TextRow); ok && readable && p == ForExport {
 		if text := row.FormatRow(); text != nil {
 			if again, err := parseRow(json.RawMessage(text), true); err == nil && bytes.Equal(again, stored) {
