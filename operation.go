@@ -25,7 +25,7 @@ type Validator interface {
 	Validate() error
 }
 
-// Operation is a command or query of a service, with the name that all APIs use.
+// Operation is a command or query of a service, with the name that all APIs use. It is opaque.
 type Operation core.Operation
 
 // Write declares the command C as an operation. The name is in upper case, such as

@@ -2,7 +2,7 @@ package quorate
 
 import "github.com/quorate/quorate/internal/core"
 
-// Service is a set of tables and operations. It is immutable.
+// Service is a set of tables and operations. It is opaque and immutable.
 type Service core.Service
 
 func (s *Service) core() *core.Service { return (*core.Service)(s) }

@@ -11,7 +11,7 @@ import (
 // Reader is a *View or a *Tx.
 type Reader interface{ handle() *core.Handle }
 
-// View is a snapshot of the state. It belongs to the call that received it, and so do its iterators. After that call has
+// View is an opaque snapshot of the state. It belongs to the call that received it, and so do its iterators. After that call has
 // ended, reads find nothing and writes have no effect. The node logs such a late use, and another call that makes one fails.
 type View core.Handle
 

@@ -86,7 +86,7 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 	return line, err
 }
 
-// show is the hook Show, and also counts a collection whose elements are in other rows as partial.
+// show is core.ShowRow, and also counts a collection whose elements are in other rows as partial.
 func (e *Editor) show(view *quorate.View, found core.Row) (line []byte, partial bool, err error) {
 	line, partial, err = core.ShowRow((*core.Handle)(view), found)
 	if _, parts := openRecord(e.db.Service(), found, nil); err == nil && errors.Is(parts, extension.ErrNoParts) {
@@ -212,7 +212,7 @@ func (e *Editor) locate(ctx context.Context, key Key) (core.Row, error) {
 	return decode(e.db.Service(), key, Change{}, 0)
 }
 
-// decode is the hook Decode for a key and a change, which may be zero.
+// decode is core.DecodeLine for a key and a change, which may be zero.
 func decode(service *quorate.Service, key Key, change Change, version int) (core.Row, error) {
 	change.Overwrite = false // the other fields are the same in a line
 	if change.Expires == "never" {

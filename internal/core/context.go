@@ -62,7 +62,7 @@ type ApplyContext struct {
 
 // The keys of the values that package quorate reads from a context.
 type (
-	// CallKey has an CallInfo.
+	// CallKey has a CallInfo.
 	CallKey struct{}
 	// CallerKey has the name of a user.
 	CallerKey struct{}

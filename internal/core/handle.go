@@ -14,7 +14,7 @@ import (
 //		return
 //	}
 //
-// and calls no other such function. So a use from any goroutine is complete before the call ends, or has no effect.
+// or calls use, and calls no other such function. So a use from any goroutine is complete before the call ends, or has no effect.
 //
 // A parameter named tx is the handle of a transaction, and one named view may be any. Users may compare handles.
 type Handle struct {

@@ -28,7 +28,7 @@ type Index struct {
 	predecessor *Index
 	// keyOf sets the Key of a slot from keys to the key of a row in the index, and reports whether the row has one.
 	keyOf func(row, key *Slot) bool
-	keys  *sync.Pool // of *slot
+	keys  *sync.Pool // of *Slot
 }
 
 // NewIndex adds an index to a table, which may be nil. It panics if that is not possible.

@@ -10,7 +10,7 @@ import (
 // Slot is reusable memory for one key and one row. Typed code sets and reads the two variables directly, and the plans of
 // package codec work on them in place. So a row is neither boxed nor allocated between its user and its bytes.
 //
-// A function that takes a slot from its caller releases it, unless it panics or returns the slot.
+// An exported method that takes a slot releases it, unless it returns the slot. After a failure it is left to the garbage collector.
 type Slot struct {
 	// Key and Row point to the variables, which are zero in a new slot. Both are nil in a slot of the zero table.
 	Key, Row any
