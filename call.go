@@ -29,7 +29,7 @@ type Call struct {
 
 type callPart = core.CallPart
 
-func (c *Call) core() *core.Call { return core.CallOf(c) }
+func (c *Call) core() *core.Call { return core.CallOf(&c.callPart) }
 
 // Args returns the command or query, such as a Take, so that a wrapper can authorize it. For TXN,
 // which runs several calls as one, it returns them as a []Call. It returns nil if the arguments
