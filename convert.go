@@ -2,7 +2,6 @@ package quorate
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/quorate/quorate/internal/core"
@@ -134,52 +133,4 @@ func valueFrom[R any](result R) (Value, error) {
 		return txn.value(), nil
 	}
 	return values.Of(result)
-}
-
-// Package core cannot import the types of this package, so it gets the few functions that need them.
-func init() {
-	core.Hooks.NewError = newError
-	core.Hooks.ErrorOf = func(err error) (core.ErrorFields, error) {
-		if e, ok := errors.AsType[*Error](err); ok && e != nil {
-			return e.fields(), e
-		}
-		return core.ErrorFields{}, nil
-	}
-	core.Hooks.Coded = func(code string, formatted error) error { return withCode(Code(code), formatted) }
-	core.Hooks.Flatten = func(err error, code string) core.ErrorFields {
-		flat := flatten(err, Code(code))
-		return flat.fields()
-	}
-	core.Hooks.NewTx = func() (any, *core.Handle) {
-		tx := new(Tx)
-		return tx, tx.handle()
-	}
-	core.Hooks.HandleOf = func(reader any) *core.Handle { return reader.(Reader).handle() }
-	core.Hooks.ExecutorOf = func(on any) core.Executor { return executorAdapter{on.(Executor)} }
-}
-
-func newError(f core.ErrorFields) error {
-	return &Error{
-		Code: Code(f.Code), Message: f.Message, Field: f.Field, Value: f.Value, OutcomeUnknown: f.OutcomeUnknown,
-		Outcome: Outcome(f.Outcome), Leader: f.Leader, cause: f.Cause, wraps: f.Wraps, original: f.Original,
-	}
-}
-
-// fields is the inverse of newError.
-func (e *Error) fields() core.ErrorFields {
-	return core.ErrorFields{
-		Code: string(e.Code), Message: e.Message, Field: e.Field, Value: e.Value, OutcomeUnknown: e.OutcomeUnknown,
-		Outcome: uint8(e.Outcome), Leader: e.Leader, Cause: e.cause, Wraps: e.wraps, Original: e.original,
-	}
-}
-
-// executorAdapter implements core.Executor.
-type executorAdapter struct{ on Executor }
-
-func (e executorAdapter) Service() *core.Service { return e.on.Service().core() }
-
-func (e executorAdapter) Run(ctx context.Context, inner core.Call, result any) error {
-	call := Call{Name: inner.Op.Name(), Caller: CallerOf(ctx)}
-	*call.core() = inner
-	return execute(ctx, e.on, call, result)
 }
