@@ -1,0 +1,136 @@
+package sameness_test
+
+import (
+	"math"
+	"slices"
+	"strings"
+)
+
+// valueDifferences are those in how a value comes back.
+var valueDifferences = []*difference{
+	{
+		name:     "nan-is-refused-only-in-json",
+		sentence: "NaN as an argument is refused in JSON, but accepted from Go and in the Redis protocol.",
+		applies: func(r run) bool {
+			ratio, _ := r.call.value.(float64)
+			return math.IsNaN(ratio) && r.showsResult() && (r.place.name == byHTTP || r.way == inTxn || r.way == inTxnEach)
+		},
+		rule: func(with *rules) {
+			with.refusal = failure{code: "invalid", message: `field "value" is a string, not a number`}
+		},
+	},
+	{
+		name:     "empty-slice-argument-is-nil",
+		sentence: "An empty slice in the arguments arrives as nil, unless it is a whole argument of bytes.",
+		applies:  func(r run) bool { return !r.way.direct && r.hasKind("tags", "record") },
+		rewrite:  replacing(inArguments, `"tags":[]`, `"tags":null`, `"blob":""`, `"blob":null`),
+	},
+	{
+		name:     "nil-bytes-argument-is-empty",
+		sentence: "A whole argument of nil bytes arrives empty.",
+		applies:  func(r run) bool { return !r.way.direct && r.hasKind("blob") },
+		rewrite:  replacing(inArguments, `"blob":null`, `"blob":""`),
+	},
+	{
+		name:     "empty-slice-in-a-row-is-nil",
+		sentence: "An empty slice in a row comes back nil.",
+		applies:  func(r run) bool { return r.hasRows("tags", "record") },
+		rewrite:  replacing(inRows, `"tags":[]`, `"tags":null`, `"blob":""`, `"blob":null`),
+	},
+	{
+		name:     "nil-slice-result-is-empty",
+		sentence: "A nil slice in a result comes back empty.",
+		applies:  func(r run) bool { return !r.way.direct && r.hasKind("tags", "blob", "record") },
+		rewrite:  replacing(inResult, `"tags":null`, `"tags":[]`, `"blob":null`, `"blob":""`),
+	},
+	{
+		name:     "nil-raw-json-result-is-invalid",
+		sentence: "A nil json.RawMessage in a result reaches a Go caller empty, which is not JSON.",
+		applies:  func(r run) bool { return !r.way.direct && !r.showsResult() && r.hasKind("record") },
+		rewrite:  replacing(inResult, `"extra":null`, `"extra":`),
+	},
+	{
+		name:     "nil-map-is-empty",
+		sentence: "A map in a row, in a result or nested inside an argument is never nil.",
+		promised: "types.md",
+		applies:  func(r run) bool { return r.hasKind("labels", "record") || r.hasRows("labels", "record") },
+		rewrite: func(r run, o *outcome) {
+			replacing(inRows|inResult, `"labels":null`, `"labels":{}`)(r, o)
+			if r.hasKind("record") {
+				replacing(inArguments, `"labels":null`, `"labels":{}`)(r, o)
+			}
+		},
+	},
+	{
+		name:     "pointer-to-empty-struct-result-is-nil",
+		sentence: "A pointer to a struct without fields is nil in a result, although arguments and rows keep it.",
+		applies:  func(r run) bool { return !r.way.direct && r.hasKind("record") },
+		rewrite:  replacing(inResult, `"deny":{}`, `"deny":null`),
+	},
+	{
+		name:     "time-loses-its-zone",
+		sentence: "A time in an argument, a result or a row is read back in UTC.",
+		promised: "types.md",
+		applies:  usesRecords,
+		rewrite:  replacing(inArguments|inResult|inRows, `"at":"2027-01-01T00:30:00+08:00"`, `"at":"2026-12-31T16:30:00Z"`),
+	},
+	{
+		name:     "date-with-own-json-loses-a-day",
+		sentence: "A type that embeds a time is stored without the zone that its MarshalJSON needs.",
+		applies:  usesRecords,
+		rewrite:  replacing(inArguments|inResult|inRows, `"due":"2027-03-01"`, `"due":"2027-02-28"`),
+	},
+	{
+		name:     "float32-is-shown-widened",
+		sentence: "HTTP and the Redis protocol show a float32 with the digits of a float64.",
+		applies:  func(r run) bool { return r.showsResult() && r.hasKind("record") },
+		rewrite:  replacing(inResult, `"share":0.1,`, `"share":0.10000000149011612,`),
+	},
+	{
+		name:     "tag-options-are-ignored",
+		sentence: "The options string and omitempty of a json tag have no effect.",
+		applies:  func(r run) bool { return r.showsResult() && r.hasKind("record") },
+		rule:     func(with *rules) { with.ignoreTagOptions = true },
+	},
+	{
+		name:     "own-json-is-text-in-redis",
+		sentence: "The Redis protocol shows the JSON of a marshaler as a string.",
+		promised: "types.md",
+		applies:  func(r run) bool { return r.showsResult() && r.place.name == byRedis && r.hasKind("record") },
+		rewrite:  replacing(inResult, `"extra":{"a":1}`, `"extra":"{\"a\":1}"`),
+	},
+}
+
+// hasKind reports whether the argument and the result are of one of the kinds.
+func (r run) hasKind(names ...string) bool { return slices.Contains(names, r.call.operation.kind.name) }
+
+// hasRows reports whether a table has rows of one of the kinds.
+func (r run) hasRows(names ...string) bool {
+	return slices.ContainsFunc(r.place.store.tables, func(t *table) bool { return slices.Contains(names, t.rowName) })
+}
+
+func usesRecords(r run) bool { return r.hasKind("record") || r.hasRows("record") }
+
+// The parts of an outcome that hold values.
+const (
+	inArguments = 1 << iota
+	inResult
+	inRows
+)
+
+// replacing returns a rewrite with pairs of an old and a new text. It spares the arguments and the result of a direct call,
+// which are never encoded.
+func replacing(parts int, pairs ...string) func(run, *outcome) {
+	replacer := strings.NewReplacer(pairs...)
+	return func(r run, o *outcome) {
+		if parts&inArguments != 0 && !r.way.direct {
+			o.arguments = replacer.Replace(o.arguments)
+		}
+		if parts&inResult != 0 && !r.way.direct {
+			o.result = replacer.Replace(o.result)
+		}
+		if parts&inRows != 0 {
+			o.reads, o.rows = replacer.Replace(o.reads), replacer.Replace(o.rows)
+		}
+	}
+}
