@@ -115,16 +115,10 @@ func (s *Service) ParseCall(name string, args []byte, options ...Option) (Call, 
 	return s.newCall(op, list, options)
 }
 
-// callOf returns a call of an operation, without arguments.
-func callOf(op *core.Operation) Call {
-	call := Call{Name: op.Name()}
-	call.core().Op = op
-	return call
-}
-
 // newCall checks and returns a call of an operation.
 func (s *Service) newCall(op *core.Operation, args [][]byte, options []Option) (Call, error) {
-	call := callOf(op)
+	call := Call{Name: op.Name()}
+	call.core().Op = op
 	raw := &call.core().Raw
 	raw.Args, raw.Once, raw.Database = args, true, op.Database()
 	if len(options) > 0 {

@@ -195,8 +195,9 @@ func NewCall(operation any) (Call, error) {
 	if err != nil {
 		return Call{}, core.ArgsError(err)
 	}
-	call := callOf(core.Unresolved(value.Type(), decoded))
-	call.core().Raw.Args = list
+	op := core.Unresolved(value.Type(), decoded)
+	call := Call{Name: op.Name()}
+	call.core().Op, call.core().Raw.Args = op, list
 	return call, nil
 }
 
