@@ -146,9 +146,6 @@ func (h *Handle) Rand() *rand.Rand {
 	return h.rand
 }
 
-// callDepthMax bounds how deep Tx.Call and Txn.Apply nest.
-const callDepthMax = 4
-
 // CallNested is quorate.Tx.Call for a call with a name.
 func (h *Handle) CallNested(name string, call Call) (values.Value, error) {
 	if err := h.descend(name); err != nil {
@@ -165,26 +162,6 @@ func (h *Handle) RunNestedTxn(txn args.Txn) (args.TxnResult, error) {
 	}
 	defer h.ascend()
 	return h.runTxn(txn)
-}
-
-// descend begins a nested call, which ascend ends.
-func (h *Handle) descend(name string) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	switch {
-	case h.service == nil:
-		return Errorf(CodeInvalid, "a command cannot run %.64q in a transaction without a service", name)
-	case h.depth == callDepthMax:
-		return Errorf(CodeInvalid, "a command cannot run %.64q: calls nest at most %d deep", name, callDepthMax)
-	}
-	h.depth++
-	return nil
-}
-
-func (h *Handle) ascend() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.depth--
 }
 
 // Unresolved returns the operation of a call from quorate.NewCall, which has no service. Its arguments decode to a given value.
