@@ -68,6 +68,9 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 	binder := args.NewBinder(kind, codec)
 	op.info.Signature = args.NewSignature(codec, result, schema)
 	op.info.UserCode = userCodeOf(op.kind, result, binder.Validates())
+	if op.info.UserCode&InValidate != 0 {
+		binder.KeepChanges(kind)
+	}
 	op.encode, op.decode = codec.FromStruct, binder.New
 	op.check = func(list [][]byte) error { return binder.Check(name, list) }
 	op.run = func(h *Handle, list [][]byte) (values.Value, error) {
@@ -77,6 +80,8 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 		}
 		if h.legacyReplay != nil {
 			binder.KeepZeros(bound, list)
+		} else if err := binder.Revalidate(bound); err != nil {
+			return values.Value{}, ArgsError(err)
 		}
 		value, err := run(h, bound.Operation)
 		binder.Release(bound)

@@ -2,8 +2,10 @@ package args
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/quorate/quorate/values"
 )
@@ -13,12 +15,18 @@ import (
 // Each call is built twice on the leader: to be validated and to run. So that this costs little,
 // the struct is built in scratch memory that is used again. Validate, Apply and Read get a copy of
 // it, unless they are methods of a pointer: they could keep that, and so get a struct of their own.
+//
+// The arguments keep their bytes, by which a retry is recognized. So a Validate that changes its struct runs again on
+// the second one. Any other Validate does not, since all commands would wait for it.
 type Binder struct {
 	codec      *StructCodec
 	pointer    bool // the type is a pointer to a struct
 	validation validation
 	validate   func(operation any) error // calls the method
 	scratch    sync.Pool                 // of *Scratch
+	// mayChange means that Validate can change its struct, and changes that it has done so in Check.
+	mayChange bool
+	changes   atomic.Bool
 }
 
 // validator is quorate.Validator.
@@ -75,6 +83,24 @@ func NewBinder(t reflect.Type, codec *StructCodec) *Binder {
 	return b
 }
 
+// KeepChanges makes Revalidate and New apply what Validate changes. It must be called before any other use.
+func (b *Binder) KeepChanges(t reflect.Type) {
+	b.mayChange = b.validation == validatesByPointer || b.validation == validatesByValue && sharesMemory(t)
+}
+
+// sharesMemory reports whether a copy of a value can change the original.
+func sharesMemory(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		return true
+	case reflect.Array:
+		return sharesMemory(t.Elem())
+	case reflect.Struct:
+		return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return f.IsExported() && sharesMemory(f.Type) })
+	}
+	return false
+}
+
 // Validates reports whether Check calls a method of the type.
 func (b *Binder) Validates() bool { return b.validation != noValidation }
 
@@ -94,11 +120,17 @@ func (b *Binder) Release(s *Scratch) {
 	b.scratch.Put(s)
 }
 
-// New returns a command or query that the caller may keep.
+// New returns a command or query as it would run, which the caller may keep.
 func (b *Binder) New(args [][]byte) (any, error) {
 	s, err := b.Bind(args)
 	if err != nil {
 		return nil, err
+	}
+	if b.mayChange {
+		func() {
+			defer func() { _ = recover() }() // Check reports it, and any error
+			_ = b.validateBound(s)
+		}()
 	}
 	operation := s.value.Interface() // a copy
 	b.Release(s)
@@ -115,21 +147,49 @@ func (b *Binder) Check(operation string, args [][]byte) error {
 	if err != nil {
 		return err
 	}
-	switch {
-	case b.validation == noValidation:
-	case b.validation == validatesByPointer:
-		own := reflect.New(s.value.Type())
-		own.Elem().Set(s.value)
-		err = b.validate(own.Interface())
-	case b.pointer:
-		err = b.validate(s.value.Interface())
-	default:
-		// A pointer to a struct has the methods of the struct, and needs no copy of it in
-		// an interface.
-		err = b.validate(s.Operation)
+	err = b.validateBound(s)
+	if err == nil && b.mayChange && !b.changes.Load() {
+		b.noteChanges(s, args)
 	}
 	b.Release(s)
 	return err
+}
+
+// validateBound calls Validate, if there is one, and keeps what that changes.
+func (b *Binder) validateBound(s *Scratch) error {
+	switch {
+	case b.validation == noValidation:
+		return nil
+	case b.validation == validatesByPointer:
+		own := reflect.New(s.value.Type())
+		own.Elem().Set(s.value)
+		err := b.validate(own.Interface())
+		s.value.Set(own.Elem())
+		return err
+	case b.pointer:
+		return b.validate(s.value.Interface())
+	}
+	return b.validate(s.Operation) // a pointer to a struct has its methods, and needs no copy of it in an interface
+}
+
+// noteChanges compares a validated command or query with its arguments.
+func (b *Binder) noteChanges(validated *Scratch, args [][]byte) {
+	original, err := b.Bind(args)
+	if err != nil {
+		return
+	}
+	if !reflect.DeepEqual(original.Operation, validated.Operation) {
+		b.changes.Store(true)
+	}
+	b.Release(original)
+}
+
+// Revalidate makes the changes of Validate to a command or query whose arguments have passed Check in this process.
+func (b *Binder) Revalidate(s *Scratch) error {
+	if !b.changes.Load() {
+		return nil
+	}
+	return b.validateBound(s)
 }
 
 // fieldRef refers to a field of a struct that is set from an argument.
