@@ -16,7 +16,12 @@ type Delete struct{ Key Key }
 func (d Delete) Validate() error { return checkRecord(d.Key) }
 
 // Apply implements quorate.Command.
-func (d Delete) Apply(tx *quorate.Tx) (bool, error) { return remove(tx, d.Key), nil }
+func (d Delete) Apply(tx *quorate.Tx) (bool, error) {
+	if err := bridge.Refusal(tx, d.Validate()); err != nil {
+		return false, err
+	}
+	return remove(tx, d.Key), nil
+}
 
 // remove deletes a key and reports whether it existed.
 func remove(tx *quorate.Tx, key Key) bool {
@@ -36,6 +41,9 @@ func (m MDelete) Validate() error { return checkKeys(m.Keys) }
 
 // Apply implements quorate.Command.
 func (m MDelete) Apply(tx *quorate.Tx) (int64, error) {
+	if err := bridge.Refusal(tx, m.Validate()); err != nil {
+		return 0, err
+	}
 	var count int64
 	for _, key := range m.Keys {
 		if remove(tx, key) {
@@ -53,6 +61,9 @@ func (g GetDel) Validate() error { return checkRecord(g.Key) }
 
 // Apply implements quorate.Command.
 func (g GetDel) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	if err := bridge.Refusal(tx, g.Validate()); err != nil {
+		return quorate.Value{}, err
+	}
 	value, found, err := readString(tx, g.Key)
 	if err != nil {
 		return quorate.Value{}, err
@@ -99,6 +110,9 @@ func (f Flush) Validate() error {
 
 // Apply implements quorate.Command.
 func (f Flush) Apply(tx *quorate.Tx) (Flushed, error) {
+	if err := bridge.Refusal(tx, f.Validate()); err != nil {
+		return Flushed{}, err
+	}
 	var from keyRange
 	if f.After != nil {
 		from.after = *f.After

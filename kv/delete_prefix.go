@@ -43,7 +43,7 @@ func (d DeletePrefix) Validate() error {
 
 // Apply implements quorate.Command.
 func (d DeletePrefix) Apply(tx *quorate.Tx) (PrefixBatch, error) {
-	if err := d.Validate(); err != nil { // another operation may call Apply directly
+	if err := bridge.Refusal(tx, d.Validate()); err != nil {
 		return PrefixBatch{}, err
 	}
 	bridge.BeginSpan(&tx.View)

@@ -1,6 +1,9 @@
 package kv
 
-import "github.com/quorate/quorate"
+import (
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+)
 
 // Expire sets the expiry of a key and returns whether it did: false if the key does not exist or a
 // condition does not hold. If the expiry is not in the future, the key is deleted immediately.
@@ -30,6 +33,9 @@ func (e Expire) Validate() error {
 
 // Apply implements quorate.Command.
 func (e Expire) Apply(tx *quorate.Tx) (bool, error) {
+	if err := bridge.Refusal(tx, e.Validate()); err != nil {
+		return false, err
+	}
 	end, err := expiryOf(tx, e.TTL, e.Until)
 	if err != nil {
 		return false, err
@@ -95,6 +101,9 @@ func (p Persist) Validate() error { return checkRecord(p.Key) }
 
 // Apply implements quorate.Command.
 func (p Persist) Apply(tx *quorate.Tx) (bool, error) {
+	if err := bridge.Refusal(tx, p.Validate()); err != nil {
+		return false, err
+	}
 	value, found := read(tx, p.Key)
 	if !found || records(tx).Expiry(tx, p.Key).IsZero() {
 		return false, nil
@@ -122,6 +131,9 @@ func (g GetEx) Validate() error {
 
 // Apply implements quorate.Command.
 func (g GetEx) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	if err := bridge.Refusal(tx, g.Validate()); err != nil {
+		return quorate.Value{}, err
+	}
 	value, found, err := readString(tx, g.Key)
 	if err != nil {
 		return quorate.Value{}, err

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/values"
 )
 
@@ -21,6 +22,9 @@ func (i Inc) Validate() error { return checkRecord(i.Key) }
 
 // Apply implements quorate.Command.
 func (i Inc) Apply(tx *quorate.Tx) (int64, error) {
+	if err := bridge.Refusal(tx, i.Validate()); err != nil {
+		return 0, err
+	}
 	value, found, err := readString(tx, i.Key)
 	if err != nil {
 		return 0, err
@@ -75,6 +79,9 @@ func (i IncFloat) Validate() error {
 
 // Apply implements quorate.Command.
 func (i IncFloat) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	if err := bridge.Refusal(tx, i.Validate()); err != nil {
+		return quorate.Value{}, err
+	}
 	value, found, err := readString(tx, i.Key)
 	if err != nil {
 		return quorate.Value{}, err

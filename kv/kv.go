@@ -41,7 +41,7 @@
 // A value is a 64-bit integer or a string of bytes, and keeps its kind: "7" does not become 7. Its
 // text is its bytes, or its digits. The Redis commands of package kv/redis also store hashes, lists,
 // sets, sorted sets and streams, which GET returns as maps and lists unless they are large. A command that fails
-// changes nothing. A Txn runs several operations as one conditional transaction.
+// changes nothing. A Txn runs several operations as one conditional transaction, and quorate.DoIn runs one inside your own command.
 //
 // A key exists until it is deleted, or until log time reaches the expiry that PUT, EXPIRE or GETEX
 // set. PUT, GETPUT, MPUT and CAS remove an existing expiry unless an option keeps it or sets a new

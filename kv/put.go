@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Put stores a value under a key and returns the value. If the NX or XX condition fails, the error has
@@ -35,6 +36,9 @@ func (p Put) Validate() error {
 
 // Apply implements quorate.Command.
 func (p Put) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	if err := bridge.Refusal(tx, p.Validate()); err != nil {
+		return quorate.Value{}, err
+	}
 	end, err := p.expiry(tx)
 	if err != nil {
 		return quorate.Value{}, err
@@ -89,6 +93,9 @@ func (g GetPut) Validate() error { return Put(g).Validate() }
 
 // Apply implements quorate.Command.
 func (g GetPut) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	if err := bridge.Refusal(tx, g.Validate()); err != nil {
+		return quorate.Value{}, err
+	}
 	put := Put(g)
 	end, err := put.expiry(tx)
 	if err != nil {
@@ -132,6 +139,9 @@ func (m MPut) key(i int) Key { return Key(m.Pairs[i].String()) }
 
 // Apply implements quorate.Command.
 func (m MPut) Apply(tx *quorate.Tx) (int64, error) {
+	if err := bridge.Refusal(tx, m.Validate()); err != nil {
+		return 0, err
+	}
 	for i := 0; isSet(m.NX) && i < len(m.Pairs); i += 2 {
 		if value, found := read(tx, m.key(i)); found {
 			return 0, conflict(tx, value, "key %.64q already exists", string(m.key(i)))
@@ -163,6 +173,9 @@ func (c Cas) Validate() error {
 
 // Apply implements quorate.Command.
 func (c Cas) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	if err := bridge.Refusal(tx, c.Validate()); err != nil {
+		return quorate.Value{}, err
+	}
 	value, found := read(tx, c.Key)
 	if found != (c.Expect != nil) || found && !value.Equal(*c.Expect) {
 		return quorate.Value{}, conflict(tx, value, "key %.64q does not have the expected value", string(c.Key))

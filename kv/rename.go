@@ -26,6 +26,9 @@ func (r Rename) Validate() error {
 
 // Apply implements quorate.Command.
 func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
+	if err := bridge.Refusal(tx, r.Validate()); err != nil {
+		return false, err
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	target, err := targetOf(tx, r.ToDB)
@@ -78,6 +81,9 @@ var errCopyToItself = quorate.Errorf(quorate.CodeInvalid, "cannot copy a key to 
 
 // Apply implements quorate.Command.
 func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
+	if err := bridge.Refusal(tx, c.Validate()); err != nil {
+		return false, err
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	target, err := targetOf(tx, c.ToDB)

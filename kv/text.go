@@ -19,6 +19,9 @@ func (a Append) Validate() error { return checkRecord(a.Key, a.Value) }
 
 // Apply implements quorate.Command.
 func (a Append) Apply(tx *quorate.Tx) (int64, error) {
+	if err := bridge.Refusal(tx, a.Validate()); err != nil {
+		return 0, err
+	}
 	value, found, err := readString(tx, a.Key)
 	if err != nil {
 		return 0, err
@@ -54,6 +57,9 @@ func (s SetRange) Validate() error {
 
 // Apply implements quorate.Command.
 func (s SetRange) Apply(tx *quorate.Tx) (int64, error) {
+	if err := bridge.Refusal(tx, s.Validate()); err != nil {
+		return 0, err
+	}
 	value, _, err := readString(tx, s.Key)
 	if err != nil {
 		return 0, err

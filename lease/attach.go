@@ -37,9 +37,11 @@ func attach(tx *quorate.Tx, id ID, row quorate.RowRef) error {
 	if owner, attached := owners.Get(tx, row); attached && owner == id {
 		return nil
 	}
-	if err := addPart(tx, id); err != nil {
+	s, err := sessionWithRoom(tx, id)
+	if err != nil {
 		return err
 	}
+	addPart(tx, id, s)
 	detach(tx, row)
 	attachments.Put(tx, attachmentKey{id, row}, true)
 	owners.Put(tx, row, id)

@@ -24,10 +24,13 @@ func (c Close) Apply(tx *quorate.Tx) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if s.Owner.isForcedBy(&tx.View) {
-		audit(tx, eventForced, "close session %d of user %.64q", c.Session, s.Owner.user())
-	}
-	_, err = endSession(tx, Ending{Session: c.Session}, s, partsPerRun)
+	err = tx.Savepoint(func() error { // a function of OnEnd may fail
+		if s.Owner.isForcedBy(&tx.View) {
+			audit(tx, eventForced, "close session %d of user %.64q", c.Session, s.Owner.user())
+		}
+		_, err := endSession(tx, Ending{Session: c.Session}, s, partsPerRun)
+		return err
+	})
 	return err == nil, err
 }
 

@@ -29,11 +29,17 @@ func (p Put) Validate() error { return checkSizes(p.Key, p.Value) }
 
 // Apply implements quorate.Command.
 func (p Put) Apply(tx *quorate.Tx) (bool, error) {
+	if err := bridge.Refusal(tx, p.Validate()); err != nil {
+		return false, err
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	_, replaced := Entries.Get(tx, p.Key)
+	if err := Attach(tx, p.Session, Entries, p.Key); err != nil {
+		return false, err
+	}
 	Entries.Overwrite(tx, p.Key, Entry(p))
-	return replaced, Attach(tx, p.Session, Entries, p.Key)
+	return replaced, nil
 }
 
 // Delete deletes an entry, and reports whether it existed.
@@ -46,6 +52,9 @@ func (d Delete) Validate() error { return checkSizes(d.Key, "") }
 
 // Apply implements quorate.Command.
 func (d Delete) Apply(tx *quorate.Tx) (bool, error) {
+	if err := bridge.Refusal(tx, d.Validate()); err != nil {
+		return false, err
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	_, existed := Entries.Get(tx, d.Key)

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"iter"
 	"time"
 
@@ -93,6 +94,10 @@ func (a Acquire) Validate() error {
 
 // Apply implements quorate.Command.
 func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
+	a.Limit = cmp.Or(a.Limit, 1) // the default, for a direct call
+	if err := bridge.Refusal(tx, a.Validate()); err != nil {
+		return 0, err
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	if err := checkLock(&tx.View, a.Name); err != nil {
@@ -102,7 +107,8 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	if c, exists := claims.Get(tx, key); exists {
 		return c.Token, checkOwner(&tx.View, a.Session, c.Owner)
 	}
-	if err := addPart(tx, a.Session); err != nil {
+	s, err := sessionWithRoom(tx, a.Session)
+	if err != nil {
 		return 0, err
 	}
 	_, refused := withdrawn.Get(tx, key)
@@ -115,6 +121,7 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	case a.Try && l.Held == a.Limit:
 		return 0, ErrHeld
 	}
+	addPart(tx, a.Session, s)
 	c := claim{
 		Ticket: nextNumber(tx), Value: a.Value, Host: a.Host, Process: a.Process, Owner: callerAsOwner(&tx.View), Since: tx.Now(),
 		HoldMin: a.HoldMin, Reconciled: a.Reconciled,
@@ -186,6 +193,9 @@ func (r Release) Validate() error { return checkSizes(r.Name, "") }
 
 // Apply implements quorate.Command.
 func (r Release) Apply(tx *quorate.Tx) (bool, error) {
+	if err := bridge.Refusal(tx, r.Validate()); err != nil {
+		return false, err
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	key := claimKey{r.Session, r.Name, r.Claim}

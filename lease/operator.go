@@ -120,6 +120,9 @@ func (b Break) Validate() error { return checkSizes(b.Name, "") }
 
 // Apply implements quorate.Command.
 func (b Break) Apply(tx *quorate.Tx) (broken []Claim, err error) {
+	if err := bridge.Refusal(tx, b.Validate()); err != nil {
+		return nil, err
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	(*core.Handle)(&tx.View).CheckOperation("LEASE.RELEASE", true)
@@ -128,9 +131,13 @@ func (b Break) Apply(tx *quorate.Tx) (broken []Claim, err error) {
 	}
 	var keys []claimKey // first, because each removal grants the lock to another claim
 	for key, c := range holdersOf(tx, b.Name) {
-		if b.Token == 0 || b.Token == c.Token {
-			keys = append(keys, key)
+		if b.Token != 0 && b.Token != c.Token {
+			continue
 		}
+		if err := checkOwner(&tx.View, key.Session, c.Owner); err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
 	}
 	switch {
 	case len(keys) == 0 && b.Token != 0:
@@ -140,9 +147,6 @@ func (b Break) Apply(tx *quorate.Tx) (broken []Claim, err error) {
 	}
 	for _, key := range keys {
 		c, _ := claims.Get(tx, key)
-		if err := checkOwner(&tx.View, key.Session, c.Owner); err != nil {
-			return nil, err
-		}
 		broken = append(broken, describeClaim(&tx.View, key, c))
 		audit(tx, eventForced, "break %s", describeHold(key, c))
 		remove(tx, key, c)

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -64,6 +65,10 @@ func (o Open) Validate() error {
 
 // Apply implements quorate.Command.
 func (o Open) Apply(tx *quorate.Tx) (ID, error) {
+	o.TTL = cmp.Or(o.TTL, 10*time.Second) // the default, for a direct call
+	if o.TTL < TTLMin {
+		return 0, o.Validate()
+	}
 	bridge.BeginSpan(&tx.View)
 	defer bridge.EndSpan(&tx.View)
 	return addSession(tx, session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL), Owner: callerAsOwner(&tx.View)}), nil
@@ -121,19 +126,20 @@ func (r Remaining) Read(view *quorate.View) (Lifetime, error) {
 	return Lifetime{TTL: s.TTL, Remaining: timeUntil(view, s.Deadline)}, nil
 }
 
-// addPart counts one more part of a session.
-func addPart(tx *quorate.Tx, id ID) error {
+// sessionWithRoom returns a session to which the caller may add a part.
+func sessionWithRoom(tx *quorate.Tx, id ID) (session, error) {
 	s, err := ownSession(&tx.View, id)
-	if err != nil {
-		return err
+	if err == nil && s.Parts >= PartsMax {
+		err = quorate.Errorf(quorate.CodeTooLarge, "session %d has %d claims and attached rows, which is the limit: open another session", id, s.Parts)
 	}
-	if s.Parts >= PartsMax {
-		return quorate.Errorf(quorate.CodeTooLarge, "session %d has %d claims and attached rows, which is the limit: open another session", id, s.Parts)
-	}
+	return s, err
+}
+
+// addPart counts one more part of a session from sessionWithRoom.
+func addPart(tx *quorate.Tx, id ID, s session) {
 	s.Parts++
 	s.Settled = false
 	sessions.Put(tx, id, s)
-	return nil
 }
 
 // removePart undoes addPart.

@@ -22,6 +22,15 @@ func BeginSpan(view *quorate.View) { (*core.Handle)(view).BeginSpan() }
 // EndSpan ends it, and must be deferred.
 func EndSpan(view *quorate.View) { (*core.Handle)(view).EndSpan(recover()) }
 
+// Refusal returns the error of Validate with which the Apply of a built-in command begins, since another command may call that
+// directly. It is nil in a replay, which must store what release v0.1.0 has stored.
+func Refusal(tx *quorate.Tx, invalid error) error {
+	if invalid == nil || Context(&tx.View).Replay {
+		return nil
+	}
+	return invalid
+}
+
 // NewTx returns the transaction of a command.
 func NewTx(s *quorate.Service, state core.State, at core.ApplyContext) *quorate.Tx {
 	tx := new(quorate.Tx)

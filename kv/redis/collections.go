@@ -27,6 +27,9 @@ func (w Write) Validate() error { return checkCollectionCommand(w.Args, false) }
 
 // Apply implements quorate.Command.
 func (w Write) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	if err := bridge.Refusal(tx, w.Validate()); err != nil {
+		return quorate.Value{}, err
+	}
 	if cmd, _ := commandNamed(w.Args[0]); cmd.write != nil {
 		bridge.BeginSpan(&tx.View)
 		defer bridge.EndSpan(&tx.View)

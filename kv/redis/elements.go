@@ -218,8 +218,8 @@ func (e *elements) grow() {
 func (e *elements) save(tx *quorate.Tx) error {
 	switch {
 	case e.len() == 0:
-		_, err := kv.Delete{Key: kv.Key(e.key)}.Apply(tx)
-		return err
+		deleteKey(tx, e.key)
+		return nil
 	case isEmpty(e.key):
 		return checkKey(e.key)
 	case e.large == nil && !collection.Fits(e.list, e.len()):
@@ -243,15 +243,18 @@ func (e *elements) save(tx *quorate.Tx) error {
 	return nil
 }
 
+// deleteKey deletes a key. Delete fails only for an invalid key, which no command can have stored.
+func deleteKey(tx *quorate.Tx, key []byte) { _, _ = kv.Delete{Key: kv.Key(key)}.Apply(tx) }
+
 // replace stores elements under a key without an expiry, whatever was there. Those of a sorted set are in
 // their order.
 func replace(tx *quorate.Tx, key []byte, typ string, list []quorate.Value) error {
-	remove := kv.Delete{Key: kv.Key(key)}
-	if err := remove.Validate(); err != nil && !isEmpty(key) {
+	if err := (kv.Delete{Key: kv.Key(key)}).Validate(); err != nil && !isEmpty(key) {
 		return err
 	}
-	if _, err := remove.Apply(tx); err != nil || len(list) == 0 {
-		return err
+	deleteKey(tx, key)
+	if len(list) == 0 {
+		return nil
 	}
 	e := &elements{key: key, typ: typ, list: list, from: tx}
 	e.growIfLong()

@@ -80,6 +80,9 @@ func (s SetEvents) Validate() error {
 
 // Apply implements quorate.Command.
 func (s SetEvents) Apply(tx *quorate.Tx) (string, error) {
+	if err := bridge.Refusal(tx, s.Validate()); err != nil {
+		return "", err
+	}
 	if user := bridge.UserOf(&tx.View); user != nil && !user.IsAdmin() {
 		return "", quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to change settings: that needs +@admin", user.Name)
 	}

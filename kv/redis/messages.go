@@ -43,6 +43,9 @@ func (p Publish) Validate() error {
 
 // Apply implements quorate.Command.
 func (p Publish) Apply(tx *quorate.Tx) (int64, error) {
+	if err := bridge.Refusal(tx, p.Validate()); err != nil {
+		return 0, err
+	}
 	if user := bridge.UserOf(&tx.View); user != nil && !user.MayUseChannel(p.Channel) {
 		return 0, quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to access the channel %.64q", user.Name, p.Channel)
 	}

@@ -62,7 +62,7 @@ func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	defer bridge.EndSpan(&tx.View)
 	script, err := lua.Compile(e.Script)
 	if err != nil {
-		return quorate.Value{}, err
+		return quorate.Value{}, e.Validate()
 	}
 	readOnly := e.ReadOnly != nil && *e.ReadOnly
 	if readOnly && script.Flagged && script.Writes {
