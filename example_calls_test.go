@@ -99,6 +99,22 @@ func ExampleDB() {
 	// Output: 100 <nil>
 }
 
+// A command runs inside a transaction with its defaults and Validate. If it fails, the transaction can continue.
+func ExampleDoIn() {
+	on := open(Tickets) // in a program, a node
+
+	_ = on.Update(context.Background(), func(tx *quorate.Tx) error {
+		for _, queue := range []string{"bakery", "closed", "bakery"} {
+			fmt.Println(quorate.DoIn(tx, NextTicket{Queue: queue}))
+		}
+		return nil
+	})
+	// Output:
+	// 1 <nil>
+	// 0 queue closed hands out no tickets
+	// 2 <nil>
+}
+
 // A failed step is undone, and the other steps of the transaction still take effect.
 func ExampleTx_Savepoint() {
 	on := open(Tickets) // in a program, a node
@@ -107,7 +123,7 @@ func ExampleTx_Savepoint() {
 		for _, queue := range []string{"bakery", "closed", "butcher"} {
 			err := tx.Savepoint(func() error {
 				tickets.Add(tx, "all", 1)
-				_, err := NextTicket{Queue: queue}.Apply(tx)
+				_, err := quorate.DoIn(tx, NextTicket{Queue: queue})
 				return err
 			})
 			fmt.Println(queue, err)

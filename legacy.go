@@ -172,7 +172,7 @@ func (t *Tx) Rand() *rand.Rand { return t.handle().Rand() }
 // Call runs an operation of the same service as a part of this command. If the operation fails,
 // its writes are undone, and the command can continue. Calls nest at most four deep.
 //
-// Deprecated: Call Apply or Read of the operation, inside Savepoint.
+// Deprecated: Use DoIn or AskIn.
 func (t *Tx) Call(call Call) (Value, error) { return t.handle().CallNested(call.Name, *call.core()) }
 
 // NewCall returns the call of a command or query. An Executor finds the operation by its type. If

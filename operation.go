@@ -18,9 +18,11 @@ type Query[R any] interface {
 	Read(view *View) (R, error)
 }
 
-// Validator is implemented by commands and queries that check their arguments. An Executor calls
-// Validate before it runs a call. An error without a code becomes CodeInvalid. Code that calls
-// Apply or Read directly gets neither this check nor the defaults of arguments.
+// Validator is implemented by commands and queries that check their arguments. Validate is called before a call runs, possibly
+// several times and in several processes. An error without a code becomes CodeInvalid. Validate may change the arguments, for
+// example to normalize them, and Apply or Read then gets the changed ones.
+//
+// Your own call of Apply or Read gets neither this check nor the defaults of arguments: use DoIn or AskIn.
 type Validator interface {
 	Validate() error
 }

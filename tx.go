@@ -38,14 +38,49 @@ func (v *View) Log() *slog.Logger { return v.handle().Log() }
 // The context is not derived from that of the caller, who may be on another machine.
 func (v *View) Context() context.Context { return v.handle().Context() }
 
-// Tx is a View that can write. It sees its own writes, which are committed atomically. If a method
-// of a table fails, such as Put with a row over the limit, the transaction ends with that error.
+// Tx is a View that can write. It sees its own writes, which are committed atomically. If a method of a table fails, such as
+// Put with a row over the limit, that error ends the innermost Savepoint or operation, or else the transaction.
 type Tx struct{ View }
 
 // Revision returns the number of this transaction. It is greater than the revision of every transaction
 // whose writes this one can see, so it can serve as a fencing token.
 func (t *Tx) Revision() uint64 { return t.handle().At().Revision }
 
-// Savepoint runs fn and returns its error. If fn fails, only its writes are undone, and the
-// transaction can continue.
+// Savepoint runs fn and returns its error, or the error of a table that has ended fn, such as a conflict in a unique index. After
+// an error only the writes of fn are undone, and the transaction can continue. A panic undoes them too, and then continues.
 func (t *Tx) Savepoint(fn func() error) (err error) { return t.handle().Savepoint(fn) }
+
+// DoIn runs a command of the service inside a transaction, as Do runs it alone: with its defaults and Validate, and with copies
+// of its arguments and its result. If the command fails or panics, only its writes are undone, and the transaction can continue.
+//
+//	ticket, err := quorate.DoIn(tx, Take{Queue: "visa"})
+//
+// The caller of the transaction needs the rights for the rows that the command uses, but not for the command itself.
+func DoIn[R any](tx *Tx, cmd Command[R]) (R, error) {
+	var result R
+	err := runIn(tx.handle(), cmd, &result)
+	return result, err
+}
+
+// AskIn is DoIn for a query, in a Tx or a View.
+func AskIn[R any](from Reader, q Query[R]) (R, error) {
+	var result R
+	err := runIn(from.handle(), q, &result)
+	return result, err
+}
+
+// runIn runs a command or query inside a call, and sets what result points to.
+func runIn(h *core.Handle, operation, result any) error {
+	if h.Service() == nil {
+		return Errorf(CodeInvalid, "%T cannot run in a transaction without a service", operation)
+	}
+	call, err := (*Service)(h.Service()).Call(operation)
+	if call.Name == "" { // otherwise the call carries its error
+		return err
+	}
+	value, err := h.Step(call.Name, call.core())
+	if err != nil {
+		return err
+	}
+	return readResult(value, result)
+}

@@ -84,9 +84,9 @@ func (t Txn) args(s *quorate.Service, options []quorate.Option) ([]byte, error) 
 	for i, c := range t.If {
 		queries[i] = c.Query
 	}
-	conditions, errIf := named(s, "if", queries, with.ID)
-	then, errThen := named(s, "then", t.Then, with.ID)
-	otherwise, errElse := named(s, "else", t.Else, with.ID)
+	conditions, errIf := named(s, "if", queries, with.ID, false)
+	then, errThen := named(s, "then", t.Then, with.ID, t.Each)
+	otherwise, errElse := named(s, "else", t.Else, with.ID, t.Each)
 	if err := cmp.Or(errIf, errThen, errElse); err != nil {
 		return nil, err
 	}
@@ -109,13 +109,13 @@ func (t Txn) args(s *quorate.Service, options []quorate.Option) ([]byte, error) 
 var errGuessed = errors.New("the operation has no JSON form")
 
 // named returns operations as objects such as {"get":{"key":"a"}}. A nil option is null, which
-// means that it is absent. A transaction with an id may be a retry, so it keeps the operations that
-// the service refuses: the Executor decides.
-func named(s *quorate.Service, list string, operations []any, id quorate.CallID) ([]map[string]any, error) {
+// means that it is absent. The operations that the service refuses are kept if they can fail alone, or if
+// the transaction has an id and so may be a retry: the Executor decides.
+func named(s *quorate.Service, list string, operations []any, id quorate.CallID, each bool) ([]map[string]any, error) {
 	objects := make([]map[string]any, len(operations))
 	for i, operation := range operations {
 		call, err := s.Call(operation, quorate.Once(id))
-		if err != nil && (id == "" || call.Name == "") {
+		if err != nil && (id == "" && !each || call.Name == "") {
 			return nil, fmt.Errorf("%s[%d]: %w", list, i, err)
 		}
 		if bridge.Raw(&call).Guessed {

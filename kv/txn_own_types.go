@@ -40,7 +40,7 @@ func (t Txn) encodedCall(s *quorate.Service, options []quorate.Option) (quorate.
 	var failure error
 	call := func(list string, i int, operation any) quorate.Call {
 		made, err := s.Call(operation, options...)
-		if err != nil {
+		if failsAlone := t.Each && list != "if" && made.Name != ""; err != nil && !failsAlone {
 			failure = cmp.Or(failure, fmt.Errorf("%s[%d]: %w", list, i, err))
 		}
 		return made

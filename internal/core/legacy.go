@@ -148,7 +148,7 @@ func (h *Handle) Rand() *rand.Rand {
 
 // CallNested is quorate.Tx.Call for a call with a name.
 func (h *Handle) CallNested(name string, call Call) (values.Value, error) {
-	if err := h.descend(name); err != nil {
+	if err := h.descend(name, callDepthMax); err != nil {
 		return values.Value{}, err
 	}
 	defer h.ascend()
@@ -157,7 +157,7 @@ func (h *Handle) CallNested(name string, call Call) (values.Value, error) {
 
 // RunNestedTxn is quorate.Txn.Apply.
 func (h *Handle) RunNestedTxn(txn args.Txn) (args.TxnResult, error) {
-	if err := h.descend(args.TxnName); err != nil {
+	if err := h.descend(args.TxnName, callDepthMax); err != nil {
 		return args.TxnResult{}, err
 	}
 	defer h.ascend()

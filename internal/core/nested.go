@@ -7,89 +7,108 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// callDepthMax bounds how deep Tx.Call and Txn.Apply nest.
-const callDepthMax = 4
+// A nested call runs inside another call, with its defaults and Validate, and can fail alone. runNested is the one way to make
+// one: for TXN, scripts, Tx.Call, DoIn and AskIn.
 
-// Call runs a call inside a transaction. If it fails, only its own writes are undone.
-func (h *Handle) Call(call args.Call) (_ values.Value, err error) {
+// How deep nested calls may be. The limit of Tx.Call and Txn.Apply is that of release v0.1.0, whose logs are replayed. The
+// other only turns an endless recursion into an error, before the stack ends the process.
+const (
+	callDepthMax = 4
+	stepDepthMax = 64
+)
+
+// Call runs a nested call that the caller of the transaction has chosen.
+func (h *Handle) Call(call args.Call) (value values.Value, err error) {
+	nested := callInTxn(call)
 	err = errEnded() // also if the call is abandoned
-	defer h.leave()
-	if !h.enter() {
-		return values.Value{}, err
-	}
-	return h.runNested(call)
+	h.use(func() { value, err = h.runNested(nested.Name, &nested.Call, false) })
+	return value, err
 }
 
-func (h *Handle) runNested(call args.Call) (values.Value, error) {
-	nested := callInTxn(call)
-	op, err := h.service.Check(nested.Name, "", "", &nested.Call)
-	if err != nil {
-		return values.Value{}, err
+// Step runs a nested call that the service has chosen, as a step of its own operation. So the user needs no right for it, and its
+// result is no part of a reply.
+func (h *Handle) Step(name string, call *Call) (value values.Value, err error) {
+	if err := h.descend(name, stepDepthMax); err != nil {
+		return value, err
+	}
+	defer h.ascend()
+	err = errEnded()
+	h.use(func() { value, err = h.runNested(name, call, true) })
+	return value, err
+}
+
+// runNested needs the lock, so other goroutines wait until the nested call has ended.
+func (h *Handle) runNested(name string, call *Call, isStep bool) (values.Value, error) {
+	op, err := h.service.Check(name, "", "", call)
+	switch {
+	case err != nil:
+		return values.Value{}, h.report(name, err)
+	case op.writes && h.writable == nil:
+		return values.Value{}, Errorf(CodeInvalid, "%s is a command, which a query cannot run", name)
+	case isStep:
+		own := *op
+		own.info.Container = true
+		op = &own
 	}
 	h.squash()
-	restore := func() {}
-	if op.writes {
-		restore = h.writable.Savepoint()
-	}
+	saved := h.save(op.writes)
 	inner := h.openNested(op.name)
-	value, err := op.Run(inner, call.Args)
+	value, err := op.Run(inner, call.Raw.Args)
 	inner.mu.Lock()
 	defer inner.mu.Unlock()
 	h.at.Database, h.at.ReadCaller, h.at.Scanned = inner.at.Database, inner.at.ReadCaller, inner.at.Scanned
-	h.lastTable, h.rand = inner.lastTable, inner.rand
-	if err == nil {
-		inner.resultBytes += value.Size()
-		err = inner.checkResults()
+	h.at.NextExpiry, h.writtenBytes, h.lastTable, h.rand = inner.at.NextExpiry, inner.writtenBytes, inner.lastTable, inner.rand
+	if err = h.report(op.name, err); !isStep {
+		err = h.countReply(inner.resultBytes+value.Size(), err)
 	}
-	if err != nil {
-		// Its writes, and an error that ended it, do not count for the transaction.
-		restore()
-		if e, coded := Hooks.ErrorOf(err); coded != nil {
-			h.resultBytes += e.Value.Size() // such as the value that a conflict has found
-			err = cmp.Or(h.checkResults(), err)
-		}
+	if err := h.settle(saved, err); err != nil {
 		return values.Value{}, err
 	}
-	h.at.NextExpiry, h.writtenBytes, h.resultBytes = inner.at.NextExpiry, inner.writtenBytes, inner.resultBytes
 	return value, nil
 }
 
-// openNested returns the handle of a call inside the transaction.
+// openNested returns the handle of a nested call.
 func (h *Handle) openNested(operation string) *Handle {
 	outer, inner := Hooks.NewTx()
-	inner.OpenTx(outer, h, h.service, h.writable, &h.at)
-	inner.at.Operation = operation
+	inner.OpenView(h, h.service, h.state, &h.at)
+	inner.outer, inner.writable, inner.at.Operation = outer, h.writable, operation
 	inner.err, inner.legacyReplay, inner.depth, inner.rand = h.err, h.legacyReplay, h.depth, h.rand
 	inner.resultBytes, inner.writtenBytes, inner.squasher.at = h.resultBytes, h.writtenBytes, h.writtenBytes
 	return inner
 }
 
-// reportHandled tells the guard of the error of a nested call that does not fail the transaction. err may be nil.
-func (h *Handle) reportHandled(operation string, err error) {
-	if err != nil && h.at.Guard != nil {
-		info := h.at.CallInfo()
-		info.Operation = operation
-		h.at.Guard.Failed(info, err)
+// countReply returns the error of a nested call that has returned err, and refuses replies that are too large together.
+// total is their size if the call has succeeded.
+func (h *Handle) countReply(total int, err error) error {
+	if err == nil {
+		if err = checkResults(total); err == nil {
+			h.resultBytes = total
+			return nil
+		}
 	}
+	if e, coded := Hooks.ErrorOf(err); coded != nil {
+		h.resultBytes += e.Value.Size() // such as the value that a conflict has found
+		err = cmp.Or(checkResults(h.resultBytes), err)
+	}
+	return err
 }
 
-// checkResults refuses results of a TXN that are too large together.
-func (h *Handle) checkResults() error {
-	if h.resultBytes > ResultsBytesMax {
+func checkResults(bytes int) error {
+	if bytes > ResultsBytesMax {
 		return Errorf(CodeTooLarge, "the results of a transaction have more than %d bytes in total", ResultsBytesMax)
 	}
 	return nil
 }
 
-// descend begins a nested call, which ascend ends.
-func (h *Handle) descend(name string) error {
+// descend begins a nested call that code has made, which ascend ends.
+func (h *Handle) descend(name string, depthMax int) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case h.service == nil:
 		return Errorf(CodeInvalid, "a command cannot run %.64q in a transaction without a service", name)
-	case h.depth == callDepthMax:
-		return Errorf(CodeInvalid, "a command cannot run %.64q: calls nest at most %d deep", name, callDepthMax)
+	case h.depth >= depthMax:
+		return Errorf(CodeInvalid, "a command cannot run %.64q: calls nest at most %d deep", name, depthMax)
 	}
 	h.depth++
 	return nil

@@ -5,82 +5,125 @@ import (
 	"errors"
 
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
-// Savepoint is quorate.Tx.Savepoint.
-func (h *Handle) Savepoint(fn func() error) (err error) {
-	saved := h.beginSavepoint()
-	if saved.restore == nil {
-		return errEnded()
-	}
-	err = errPanicked // until fn returns
-	defer func() { err = cmp.Or(h.endSavepoint(saved, err != nil), err) }()
-	return fn()
-}
-
-// savepoint is a transaction at the beginning of Savepoint.
+// savepoint is a call at the beginning of a part that can fail alone: the function of Savepoint, or a nested call. Each such
+// part lies between save and settle, which both need the lock.
 type savepoint struct {
+	// restore undoes the writes of the part. It is nil if the part cannot write.
 	restore      func()
 	nextExpiry   logtime.Time
 	writtenBytes int
 	squasher     squasher
-	// outer is the number of savepoints around this one.
-	outer int32
+	err          error
 }
 
-// beginSavepoint returns the zero savepoint if the call has ended.
-func (h *Handle) beginSavepoint() (saved savepoint) {
-	defer h.leave()
-	if !h.enter() {
-		return saved
+func (h *Handle) save(writes bool) savepoint {
+	saved := savepoint{nil, h.at.NextExpiry, h.writtenBytes, h.squasher, h.err}
+	if writes {
+		saved.restore = h.writable.Savepoint()
 	}
-	saved = savepoint{h.writable.Savepoint(), h.at.NextExpiry, h.writtenBytes, h.squasher, h.savepoints}
 	h.squasher = squasher{at: h.writtenBytes}
-	h.savepoints++
 	return saved
 }
 
-var errOverlap = sharedError(CodeFailed, "Savepoint was called by two goroutines at once, so one could undo the writes of the other")
-
-// endSavepoint returns an error if the call has ended or must fail.
-func (h *Handle) endSavepoint(saved savepoint, undo bool) error {
-	defer h.leave()
-	if !h.enter() {
-		return errEnded()
-	}
-	h.savepoints--
-	if h.savepoints != saved.outer {
-		h.err = cmp.Or(h.err, errOverlap())
-		return errOverlap()
+// settle returns the error of a part that has returned err, and undoes the part if there is one. The first failure of a table
+// comes first. The call can then continue, unless it must wait for an index or a migration and run again.
+func (h *Handle) settle(saved savepoint, err error) error {
+	if h.err != saved.err {
+		err, h.err = h.report(h.at.Operation, ReplicableError(h.err)), saved.err
 	}
 	h.squasher = saved.squasher
-	if undo {
-		saved.restore()
-		h.at.NextExpiry, h.writtenBytes = saved.nextExpiry, saved.writtenBytes
+	if err == nil {
+		return nil
 	}
-	return nil
+	if saved.restore != nil {
+		saved.restore()
+	}
+	h.at.NextExpiry, h.writtenBytes = saved.nextExpiry, saved.writtenBytes
+	if index.Awaited(err) {
+		h.err = cmp.Or(h.err, err)
+	}
+	return err
 }
 
-var errPanicked = errors.New("the function panicked")
+// ErrReported is a cause of the error of a panic that the guard already knows.
+var ErrReported = errors.New("the panic was reported")
 
-// Isolate calls fn in a savepoint. If fn or a table fails, or fn panics, it returns that error, and the transaction can continue.
-// No other goroutine may have the handle.
-func (h *Handle) Isolate(fn func() error) error {
-	return h.Savepoint(func() (err error) {
-		before := h.err
-		defer func() {
-			if p := recover(); p == ErrAbandoned {
-				panic(p)
-			} else if p != nil {
-				err, h.err = panicError(h.at.Operation, p), before
-			}
-		}()
-		err = fn()
-		if h.err != before { // fn has recovered from the failure of a table
-			err, h.err = h.err, before
-		}
+// report tells the guard of the error of a part, since the rest of the call may handle it. err may be nil.
+func (h *Handle) report(operation string, err error) error {
+	if err == nil || h.at.Guard == nil {
 		return err
+	}
+	info := h.at.CallInfo()
+	info.Operation = operation
+	h.at.Guard.Failed(info, err)
+	if CodeOf(err) == CodePanicked {
+		return WithCause(err, ErrReported)
+	}
+	return err
+}
+
+// Savepoint is quorate.Tx.Savepoint.
+func (h *Handle) Savepoint(fn func() error) (err error) {
+	var (
+		saved savepoint
+		outer int32 // savepoints around this one
+	)
+	h.use(func() {
+		saved, outer = h.save(true), h.savepoints
+		h.savepoints++
 	})
+	if saved.restore == nil {
+		return errEnded()
+	}
+	err = errPanicked // until fn returns
+	defer func() { err = h.endSavepoint(saved, outer, err) }()
+	defer func() {
+		p := recover()
+		if failed, ok := asFailure(p); ok {
+			err = ReplicableError(failed.err)
+			h.use(func() { h.err = cmp.Or(h.err, err) }) // an adapter of a key only panics
+		} else if p != nil {
+			panic(p)
+		}
+	}()
+	return fn()
+}
+
+var (
+	errPanicked = errors.New("the function panicked")
+	errOverlap  = sharedError(CodeFailed, "Savepoint was called by two goroutines at once, so one could undo the writes of the other")
+)
+
+// endSavepoint returns the error of a Savepoint whose function has returned fnErr.
+func (h *Handle) endSavepoint(saved savepoint, outer int32, fnErr error) (err error) {
+	err = errEnded() // also if the call is abandoned
+	h.use(func() {
+		h.savepoints--
+		if h.savepoints != outer {
+			err, h.err = errOverlap(), cmp.Or(h.err, errOverlap())
+			return
+		}
+		err = h.settle(saved, fnErr)
+	})
+	return err
+}
+
+// Isolate is a Savepoint after which the transaction can always continue, also if fn panics or must wait for an index.
+// No other goroutine may have the handle.
+func (h *Handle) Isolate(fn func() error) (err error) {
+	before := h.err
+	defer func() {
+		if p := recover(); p == ErrAbandoned {
+			panic(p)
+		} else if p != nil {
+			err = panicError(h.at.Operation, p)
+		}
+		h.err = before
+	}()
+	return h.Savepoint(fn)
 }
 
 // squashBytes is after how many written bytes a squasher looks for rows that were written again.

@@ -119,7 +119,10 @@ func (s *Service) checkTxn(t args.Txn) error {
 		}
 	}
 	for i, call := range slices.Concat(t.Then, t.Else) {
-		_, err := s.checkInTxn(call)
+		op, err := s.checkInTxn(call)
+		if t.Each && op != nil && !op.info.Signature.Newer(call.Args) {
+			continue // it fails alone when it runs
+		}
 		if err != nil && i < len(t.Then) {
 			return txnError(err, "then", i, call.Name)
 		}
@@ -161,7 +164,6 @@ func (h *Handle) runTxn(txn args.Txn) (args.TxnResult, error) {
 		}
 		result.Results[i] = args.TxnReply{Value: value}
 		if err != nil {
-			h.reportHandled(call.Name, err)
 			result.Results[i] = FailedReply(err)
 		}
 	}
@@ -170,7 +172,6 @@ func (h *Handle) runTxn(txn args.Txn) (args.TxnResult, error) {
 
 func (h *Handle) met(c args.Condition) (bool, error) {
 	value, err := h.Call(c.Call)
-	h.reportHandled(c.Call.Name, err)
 	switch {
 	case CodeOf(err) == CodeForbidden && c.Fails != CodeForbidden, index.Awaited(err):
 		return false, err // the condition may hold

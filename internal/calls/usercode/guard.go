@@ -63,6 +63,9 @@ func InfoOf(call *quorate.Call) core.CallInfo {
 
 // Failed logs and counts the error of a call if it comes from a panic.
 func (g *Guard) Failed(call core.CallInfo, err error) {
+	if errors.Is(err, core.ErrReported) {
+		return
+	}
 	cause := errors.Unwrap(err)
 	if p, ok := errors.AsType[*gotype.Panic](err); ok {
 		cause = fmt.Errorf("%v\n%s", p.Value, p.Stack)

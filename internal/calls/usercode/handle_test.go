@@ -195,3 +195,17 @@ func TestTx_OverlappingSavepoints_FailTheCall(t *testing.T) {
 		}), quorate.CodeFailed)
 	})
 }
+
+// The log has each panic once, whether or not the command around it continues.
+func TestDoIn_Panic_IsLoggedOnce(t *testing.T) {
+	withCluster(t, 1, 0, func(t *testing.T, c *cluster) {
+		c.read = func(*quorate.View) error { panic("a mistake") }
+		c.apply = func(tx *quorate.Tx) error { return errorOf(quorate.AskIn(tx, query{})) }
+		wantCode(t, errorOf(quorate.Do(t.Context(), c.leader(), command{})), quorate.CodePanicked)
+		c.must(c.leader().Update(t.Context(), func(tx *quorate.Tx) error {
+			wantCode(t, tx.Savepoint(func() error { return c.apply(tx) }), quorate.CodePanicked)
+			return nil
+		}))
+		c.expect(stats.Mistakes{Panics: 2}, "operation=QUERY", "a mistake")
+	})
+}

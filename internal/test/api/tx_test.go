@@ -95,11 +95,20 @@ var scripts = map[string]func(*quorate.Tx) (quorate.Value, error){
 		scriptRows.Delete(tx, "there")
 		return quorate.Value{}, nil
 	},
-	"goes on after a failed savepoint": func(tx *quorate.Tx) (quorate.Value, error) {
-		_ = tx.Savepoint(func() error {
+	"returns the error of a savepoint": func(tx *quorate.Tx) (quorate.Value, error) {
+		return quorate.Value{}, tx.Savepoint(func() error {
 			goOn(func() { tooLargeKey(tx) })
 			return errForeign
 		})
+	},
+	"fails before a savepoint": func(tx *quorate.Tx) (quorate.Value, error) {
+		goOn(func() { tooLargeKey(tx) })
+		_ = tx.Savepoint(func() error { tooLargeKey(tx); return nil })
+		return quorate.Value{}, nil
+	},
+	"goes on after a failed savepoint": func(tx *quorate.Tx) (quorate.Value, error) {
+		_ = tx.Savepoint(func() error { tooLargeKey(tx); return nil })
+		scriptRows.Put(tx, "k", nil)
 		return quorate.Value{}, nil
 	},
 	"goes on with a table that is not listed": func(tx *quorate.Tx) (quorate.Value, error) {
@@ -149,7 +158,9 @@ func TestTx_CommandErrors(t *testing.T) {
 		{"more than a command may", quorate.CodeTooLarge, "one command writes more than 16777216 bytes"},
 		{"too large and then failing", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
 		{"goes on after a limit", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
-		{"goes on after a failed savepoint", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
+		{"returns the error of a savepoint", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
+		{"fails before a savepoint", quorate.CodeTooLarge, "a key of 4098 bytes is over the limit of 4096"},
+		{"goes on after a failed savepoint", "", ""},
 		{"goes on with a table that is not listed", quorate.CodeInternal,
 			`table "loans" is not part of service "scripted": list it in quorate.Define("scripted", …)`},
 		{"goes on after damage", quorate.CodePanicked, "a table cannot be used"},

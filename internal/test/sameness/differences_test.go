@@ -36,28 +36,11 @@ var callDifferences = []*difference{
 		rule:     func(with *rules) { with.skipValidate = true },
 	},
 	{
-		name:     "changes-by-validate-are-lost",
-		sentence: "Apply does not get what a Validate with a pointer receiver has changed.",
-		applies:  func(r run) bool { return r.call.note == noteLoud },
-		rule:     func(with *rules) { with.discardValidated = true },
-	},
-	{
-		name:     "savepoint-does-not-contain-a-table-failure",
-		sentence: "A conflict in a unique index, or any other failure of a table, passes through Savepoint, unlike Tx.Call and TXN with each.",
-		applies:  usesSavepoints,
-		rule:     func(with *rules) { with.tableFailureEscapes = true },
-	},
-	{
 		name:     "savepoint-does-not-contain-a-panic",
-		sentence: "A panic passes through Savepoint, unlike Tx.Call and TXN with each.",
+		sentence: "A panic passes through Savepoint, unlike DoIn and TXN with each.",
+		promised: "service-code.md",
 		applies:  usesSavepoints,
 		rule:     func(with *rules) { with.panicEscapes = true },
-	},
-	{
-		name:     "invalid-call-fails-txn-with-each",
-		sentence: "A call with invalid arguments fails a whole TXN with each, but only itself in MULTI.",
-		applies:  func(r run) bool { return r.way == inTxnEach },
-		rule:     func(with *rules) { with.refusalEscapes = true },
 	},
 	{
 		name:     "write-inside-update-commits-on-a-follower",

@@ -25,16 +25,12 @@ type row struct {
 // rules are what a named difference can change about a run. With the zero rules, a call means the same everywhere.
 type rules struct {
 	skipDefaults, skipValidate bool
-	// discardValidated runs a command with its arguments from before Validate.
-	discardValidated bool
 	// refusal fails the call before Validate.
 	refusal failure
-	// refusalEscapes fails the whole transaction if the call is refused.
-	refusalEscapes bool
-	// tableFailureEscapes and panicEscapes let these failures pass through each savepoint.
-	tableFailureEscapes, panicEscapes bool
-	commitInnerWrites                 bool
-	ignoreTagOptions                  bool
+	// panicEscapes lets a panic pass through each savepoint.
+	panicEscapes      bool
+	commitInnerWrites bool
+	ignoreTagOptions  bool
 }
 
 // model predicts one run.
@@ -48,7 +44,7 @@ type model struct {
 // stop is why an operation has ended early.
 type stop struct {
 	failure
-	escapesSavepoints, refused bool
+	escapesSavepoints bool
 }
 
 // predict returns the outcome of a run on some rows, and the rows afterwards.
@@ -67,7 +63,7 @@ func predict(r run, tables []*table, initial rows, with rules) (outcome, rows) {
 	} else {
 		m.rows = initial
 		o.failure = stopped.failure
-		o.escaped = !r.way.contains || r.way == inSavepoint && stopped.escapesSavepoints || stopped.refused && m.refusalEscapes
+		o.escaped = !r.way.contains || r.way == inSavepoint && stopped.escapesSavepoints || r.way == inTxnEach && m.refusal != failure{}
 		if r.showsError(o.escaped) {
 			o.is, o.as = "", false
 		}
@@ -93,13 +89,13 @@ func (m *model) admit(c *call) (header, *stop) {
 	}
 	switch {
 	case m.refusal != failure{}:
-		return h, &stop{failure: m.refusal, refused: true}
+		return h, &stop{failure: m.refusal}
 	case m.skipValidate:
 	case h.note == notePlain:
-		return h, &stop{failure: failure{code: "invalid", message: "out of paper", is: "errPlain"}, refused: true}
+		return h, &stop{failure: failure{code: "invalid", message: "out of paper", is: "errPlain"}}
 	case h.note == noteCoded:
-		return h, &stop{failure: failure{code: "empty", message: "note: the queue is empty", is: "errEmpty"}, refused: true}
-	case c.operation.writes && !m.discardValidated:
+		return h, &stop{failure: failure{code: "empty", message: "note: the queue is empty", is: "errEmpty"}}
+	case c.operation.writes:
 		h.note = strings.ToLower(h.note)
 	}
 	return h, nil
@@ -144,8 +140,7 @@ func (m *model) take(s step) *stop {
 			m.reads.note(s, "invalid")
 		}
 	case fail:
-		escapes := s.mistake == panics && m.panicEscapes || s.mistake == misusesTable && m.tableFailureEscapes
-		return &stop{failure: s.mistake.want, escapesSavepoints: escapes}
+		return &stop{failure: s.mistake.want, escapesSavepoints: s.mistake == panics && m.panicEscapes}
 	}
 	return nil
 }
@@ -214,7 +209,7 @@ func (m *model) store(at location, r row) *stop {
 				continue
 			}
 			if taken, _ := x.keyOf(other.key, t.weight(stored.value)); taken == indexKey {
-				return m.tableFailure("conflict", "another row of table %q has the same key in the unique index %q", t.name, x.name)
+				return tableFailure("conflict", "another row of table %q has the same key in the unique index %q", t.name, x.name)
 			}
 		}
 	}
@@ -227,7 +222,7 @@ func (m *model) add(s step) *stop {
 	was, _ := m.rows[at].value.(int64)
 	n := s.table.samples[s.row].(int64)
 	if !new(big.Int).Add(big.NewInt(was), big.NewInt(n)).IsInt64() {
-		return m.tableFailure("overflow", "counter %d of %s is %d: adding %d does not fit 64 bits", intKeys.keys[s.key], s.table.name, was, n)
+		return tableFailure("overflow", "counter %d of %s is %d: adding %d does not fit 64 bits", intKeys.keys[s.key], s.table.name, was, n)
 	}
 	stopped := m.store(at, row{was + n, m.rows[at].expiry})
 	if stopped == nil {
@@ -236,8 +231,8 @@ func (m *model) add(s step) *stop {
 	return stopped
 }
 
-func (m *model) tableFailure(code, format string, args ...any) *stop {
-	return &stop{failure: failure{code: code, message: fmt.Sprintf(format, args...)}, escapesSavepoints: m.tableFailureEscapes}
+func tableFailure(code, format string, args ...any) *stop {
+	return &stop{failure: failure{code: code, message: fmt.Sprintf(format, args...)}}
 }
 
 func (m *model) savepoint(s step) *stop {

@@ -193,6 +193,8 @@ type valueKind struct {
 	build   func(writes bool, h header, value any) any
 	// do calls Do or Ask.
 	do func(ctx context.Context, on quorate.Executor, operation any) (any, error)
+	// doIn calls DoIn or AskIn.
+	doIn func(tx *quorate.Tx, operation any) (any, error)
 	// direct calls Apply or Read. A query needs no tx.
 	direct func(tx *quorate.Tx, view *quorate.View, operation any) (any, error)
 }
@@ -224,6 +226,12 @@ func kindOf[V any](name string, samples []V) *valueKind {
 				return quorate.Do(ctx, on, c)
 			}
 			return quorate.Ask(ctx, on, operation.(quorate.Query[V]))
+		},
+		doIn: func(tx *quorate.Tx, operation any) (any, error) {
+			if c, ok := operation.(quorate.Command[V]); ok {
+				return quorate.DoIn(tx, c)
+			}
+			return quorate.AskIn(tx, operation.(quorate.Query[V]))
 		},
 		direct: func(tx *quorate.Tx, view *quorate.View, operation any) (any, error) {
 			if c, ok := operation.(quorate.Command[V]); ok {

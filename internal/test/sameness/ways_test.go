@@ -32,6 +32,7 @@ var (
 	inMulti      = &way{name: "in MULTI", marks: true, contains: true}
 	inCommand    = &way{name: "inside another command", marks: true, nested: true, direct: true}
 	inSavepoint  = &way{name: "in a savepoint", marks: true, contains: true, nested: true, direct: true}
+	inDoIn       = &way{name: "in DoIn or AskIn", marks: true, contains: true, nested: true}
 	inTxCall     = &way{name: "in Tx.Call", marks: true, contains: true, nested: true}
 	inUpdate     = &way{name: "in Update", marks: true, nested: true, direct: true, function: true}
 	inUpdateOnce = &way{name: "in UpdateOnce", marks: true, nested: true, direct: true, function: true}
@@ -40,7 +41,7 @@ var (
 
 // waysOf returns the ways in which a place can run an operation.
 func waysOf(p *place, o *operation) []*way {
-	ways := []*way{alone, inTxn, inTxnEach, inCommand, inSavepoint, inTxCall}
+	ways := []*way{alone, inTxn, inTxnEach, inCommand, inSavepoint, inDoIn, inTxCall}
 	switch {
 	case p.name == byRedis:
 		return append(ways, inMulti)
@@ -77,7 +78,7 @@ func (r run) perform(ctx context.Context) outcome {
 		o.reply = r.txn(ctx)
 	case inMulti:
 		o.reply = r.multi()
-	case inCommand, inSavepoint, inTxCall:
+	case inCommand, inSavepoint, inDoIn, inTxCall:
 		o.reply = p.command(ctx)
 	default:
 		o.reply = p.function(ctx)
@@ -117,7 +118,7 @@ func (r run) txn(ctx context.Context) reply {
 	}
 	service := r.place.executor.Service()
 	call, err := service.Call(r.call.goValue())
-	if err != nil {
+	if call.Name == "" { // otherwise TXN reports the error
 		return escape(goReply(nil, err))
 	}
 	marking := must(service.Call(mark{}))
@@ -201,6 +202,10 @@ func (p *probe) nest(tx *quorate.Tx) error {
 	switch p.way {
 	case inSavepoint:
 		err = tx.Savepoint(func() error { return p.callDirectly(tx, &tx.View) })
+	case inDoIn:
+		var result any
+		result, err = p.call.operation.kind.doIn(tx, p.call.goValue())
+		p.inner = goReply(result, err)
 	case inTxCall:
 		err = p.callInTx(tx)
 	default:
