@@ -46,7 +46,7 @@ func (g Grant) Apply(tx *quorate.Tx) (Granted, error) {
 		return Granted{}, refuse(rpctypes.ErrGRPCLeaseExist)
 	}
 	ttl := max(g.TTL, ttlMin)
-	session, err := lease.Open{TTL: time.Duration(ttl) * time.Second}.Apply(tx)
+	session, err := lease.Open{TTL: time.Duration(ttl) * time.Second}.Apply(tx) // DoIn would enforce lease.TTLMax
 	leases.Put(tx, g.Lease, session)
 	return Granted{g.Lease, ttl, writing(tx).base}, err
 }
@@ -60,7 +60,7 @@ func (r Revoke) Apply(tx *quorate.Tx) (bool, error) {
 	if !ok {
 		return false, refuse(rpctypes.ErrGRPCLeaseNotFound)
 	}
-	return lease.Close{Session: session}.Apply(tx)
+	return quorate.DoIn(tx, lease.Close{Session: session})
 }
 
 // Revoked returns the revision once the keys of an ended lease are gone.

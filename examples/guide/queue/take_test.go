@@ -3,6 +3,7 @@ package queue_test
 import (
 	"testing"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/examples/guide/queue"
 	"github.com/quorate/quorate/quoratetest"
 )
@@ -11,7 +12,7 @@ import (
 func TestTake_CountsUp(t *testing.T) {
 	tx := quoratetest.NewTx(t, queue.Service)
 	for want := int64(1); want <= 3; want++ {
-		number, err := queue.Take{Queue: "visa"}.Apply(tx)
+		number, err := quorate.DoIn(tx, queue.Take{Queue: "visa"})
 		if number != want || err != nil {
 			t.Errorf("got ticket %d, %v, want %d", number, err, want)
 		}

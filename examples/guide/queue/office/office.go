@@ -67,11 +67,11 @@ func CallNext(ctx context.Context, id quorate.CallID, addrs ...string) (queue.Pe
 // Transfer moves the next person of a queue to another queue, in one transaction.
 func Transfer(ctx context.Context, db quorate.DB, from, to string) (number int64, err error) {
 	err = db.Update(ctx, func(tx *quorate.Tx) error {
-		next, err := queue.Next{Queue: from}.Apply(tx)
+		next, err := quorate.DoIn(tx, queue.Next{Queue: from})
 		if err != nil {
 			return err // Update undoes all writes and returns err
 		}
-		number, err = queue.Take{Queue: to, Name: next.Name}.Apply(tx)
+		number, err = quorate.DoIn(tx, queue.Take{Queue: to, Name: next.Name})
 		return err
 	})
 	return number, err
