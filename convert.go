@@ -63,7 +63,7 @@ func typedKeys[K any](rows core.Scan) iter.Seq[K] {
 func untypedBounds[K any](bounds []Bound[K]) []core.Bound {
 	untyped := make([]core.Bound, len(bounds))
 	for i, b := range bounds {
-		untyped[i] = core.Bound{Kind: b.kind, Key: new(b.key), Fields: b.fields}
+		untyped[i] = core.Bound{Kind: b.kind, Key: new(b.key), Fields: b.fields, Detail: b.detail}
 	}
 	return untyped
 }

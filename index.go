@@ -44,8 +44,8 @@ func (x Index[I, K, V]) Get(from Reader, key I) (rowKey K, row V, ok bool) {
 	return rowKey, row, ok
 }
 
-// Range yields the rows within all bounds, ordered by index key and then by table key. The loop
-// may write to the table; it does not visit rows that it has added or moved.
+// Range yields the rows within all bounds, ordered by index key and then by table key. The loop may write to the table; it does
+// not visit rows that it has added or moved. See PageOf for pages, and Resume to continue after a row.
 func (x Index[I, K, V]) Range(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
 	return typedRows[K, V](x.impl.ScanRows(from.handle(), untypedBounds(bounds), false))
 }
@@ -53,6 +53,12 @@ func (x Index[I, K, V]) Range(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
 // Backward is like Range, but in descending order.
 func (x Index[I, K, V]) Backward(from Reader, bounds ...Bound[I]) iter.Seq2[K, V] {
 	return typedRows[K, V](x.impl.ScanRows(from.handle(), untypedBounds(bounds), true))
+}
+
+// Resume limits Range or Backward to the rows that it yields after the row with these keys, which need not exist. Unlike After
+// and Before, it keeps the remaining rows with the same index key.
+func (x Index[I, K, V]) Resume(key I, rowKey K) Bound[I] {
+	return Bound[I]{kind: core.BoundResume, key: key, detail: core.ResumedRow{Index: x.impl, Key: new(rowKey)}}
 }
 
 // Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An

@@ -1,18 +1,25 @@
 package quorate
 
-import "github.com/quorate/quorate/internal/core"
+import (
+	"iter"
+	"slices"
+
+	"github.com/quorate/quorate/internal/core"
+)
 
 // Bound limits the keys that Table.Range and its variants yield. The zero Bound has no effect.
 type Bound[K any] struct {
 	kind   core.BoundKind
 	key    K
 	fields int // of key that count, for PrefixFields
+	detail any // see core.Bound
 }
 
 // From limits a range to keys greater than or equal to key.
 func From[K any](key K) Bound[K] { return Bound[K]{kind: core.BoundFrom, key: key} }
 
-// After limits a range to keys greater than key. Use it to get the next page.
+// After limits a range to keys greater than key. Several rows can share a key in an index, so continue a range of an index
+// with Index.Resume. PageOf returns pages of both.
 func After[K any](key K) Bound[K] { return Bound[K]{kind: core.BoundAfter, key: key} }
 
 // Before limits a range to keys less than key.
@@ -32,4 +39,39 @@ func Prefix[K ~string | ~[]byte](prefix K) Bound[K] {
 // PrefixFields limits a range to keys whose first n fields match key.
 func PrefixFields[K any](key K, n int) Bound[K] {
 	return Bound[K]{kind: core.BoundFields, key: key, fields: n}
+}
+
+// PrefixLast limits a range to keys whose last field begins with that of key, and whose other fields match key. The last field
+// must be a string or []byte. For example, PrefixLast(Ref{Tenant: "acme", Name: "db-"}) selects some names within one tenant.
+func PrefixLast[K any](key K) Bound[K] { return Bound[K]{kind: core.BoundLast, key: key} }
+
+// Page is a part of a table or an index. If a query returns it and has the argument After, the command line follows its pages.
+type Page[K, V any] struct {
+	Keys []K // in the table, one for each row
+	Rows []V
+	// Next is the position after the last row. While More is true, pass it as after for the next page. It stays valid if
+	// that row is deleted, and is safe in a URL. It reveals the row's keys in the table and in the index.
+	Next string
+	More bool
+}
+
+// PageOf returns at most limit rows within all bounds, from the method Range or Backward of a Table or an Index. For the first
+// page, after is "".
+//
+//	func (l List) Read(view *quorate.View) (quorate.Page[int64, Job], error) {
+//		return quorate.PageOf(view, byOwner.Range, l.After, l.Limit, quorate.Equal(l.Owner))
+//	}
+//
+// A row that keeps its keys from the first page to the last is on exactly one page. A page ends early after 10,000 rows or 4 MiB.
+// The error has CodeInvalid if limit is below 1, or if after is not from this table or index. No after leads outside the bounds.
+func PageOf[I, K, V any](from Reader, rows func(Reader, ...Bound[I]) iter.Seq2[K, V], after string, limit int, bounds ...Bound[I]) (Page[K, V], error) {
+	var page Page[K, V]
+	pager := core.NewPager(after, limit)
+	for key, row := range rows(from, append(slices.Clip(bounds), Bound[I]{kind: core.BoundPage, detail: pager})...) {
+		page.Keys = append(page.Keys, key)
+		page.Rows = append(page.Rows, row)
+	}
+	var err error
+	page.Next, page.More, err = pager.End()
+	return page, err
 }

@@ -81,7 +81,7 @@ func (x *Index) Get(view *Handle, key any) *Slot {
 		return nil
 	}
 	var first *Slot
-	for row := range x.open(view).rows(view, x.entryRange(view, []Bound{{Kind: BoundEqual, Key: key}}), false) {
+	for row := range x.open(view).rows(view, x.entryRange(view, []Bound{{Kind: BoundEqual, Key: key}}, false), false) {
 		if first != nil {
 			view.fail(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
 				fmt.Sprint(first.key.Interface()), fmt.Sprint(row.key.Interface()), x.Table, x.Name))
@@ -100,7 +100,9 @@ func (x *Index) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
 	if !view.enter() {
 		return Scan{}
 	}
-	return Scan{view, x.open(view).rows(view, x.entryRange(view, bounds), backward)}
+	within := x.open(view).entryRange(view, bounds, backward)
+	pager := beginPage(bounds, x.prefix, &within, backward)
+	return Scan{view, pager.limit(x.rows(view, within, backward))}
 }
 
 // open ends the call unless its service lists the index, which may be nil.
@@ -115,7 +117,7 @@ func (x *Index) open(view *Handle) *Index {
 }
 
 // entryRange returns the entries that are within all bounds. Those of one key begin with that key.
-func (x *Index) entryRange(view *Handle, bounds []Bound) keyRange {
+func (x *Index) entryRange(view *Handle, bounds []Bound, backward bool) keyRange {
 	within := prefixRange(x.prefix)
 	for _, b := range bounds {
 		key := b.encode(view, x.Name, x.prefix, x.key)
@@ -126,8 +128,10 @@ func (x *Index) entryRange(view *Handle, bounds []Bound) keyRange {
 			within.lowerEnd(prefixEnd(key))
 		case BoundEqual:
 			within.intersect(BoundPrefix, key)
-		case BoundPrefix:
+		case BoundPrefix, BoundLast:
 			within.intersect(BoundPrefix, key[:len(key)-codec.StringEndBytes])
+		case BoundResume:
+			within.resume(x.table.key.Append(key, reflect.ValueOf(b.Detail.(ResumedRow).Key).Elem()), backward)
 		default:
 			within.intersect(b.Kind, key)
 		}
@@ -194,6 +198,7 @@ func (x *Index) rowWithEntry(view *Handle, entry, rowKey []byte) *Slot {
 	if stored, found := view.get(rowKey); found {
 		row := x.table.decode(view, rowKey, stored)
 		if own, _ := x.entry(rowKey, row); bytes.Equal(own, entry) {
+			row.position = entry
 			return row
 		}
 		row.Release()

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // BoundKind is the function of package quorate that has made a bound.
@@ -20,6 +21,9 @@ const (
 	BoundPrefix
 	BoundFields
 	BoundEqual
+	BoundLast
+	BoundResume
+	BoundPage
 )
 
 // Bound is a quorate.Bound without its type parameter.
@@ -27,12 +31,24 @@ type Bound struct {
 	Kind   BoundKind
 	Key    any // points to the key
 	Fields int // of the key that count, for BoundFields
+	Detail any // a ResumedRow for BoundResume, and a *Pager for BoundPage
 }
 
-// encode returns the key of the bound after a prefix. It fails if PrefixFields was called with a number of fields that
-// is not a prefix of the key of the named table or index.
+// ResumedRow is the row of a bound from quorate.Index.Resume.
+type ResumedRow struct {
+	Index *Index
+	Key   any // points to its key in the table
+}
+
+// encode returns the key of the bound after a prefix. It fails if the bound does not fit the named table or index.
 func (b Bound) encode(view *Handle, name, prefix string, key codec.Key) []byte {
 	switch {
+	case b.Kind == 0, b.Kind == BoundPage: // an adapter may refuse their zero key
+		return nil
+	case b.Kind == BoundResume && (b.Detail.(ResumedRow).Index == nil || b.Detail.(ResumedRow).Index.prefix != prefix):
+		view.fault("a bound from Resume for %s, which is not the index that made it", name)
+	case b.Kind == BoundLast && !endsWithText(reflect.TypeOf(b.Key).Elem()):
+		view.fault("PrefixLast(key) for %s, whose key does not end with a string or []byte: use PrefixFields, From and UpTo", name)
 	case b.Kind != BoundFields:
 	case b.Fields > 0 && b.Fields < len(key):
 		key = key[:b.Fields]
@@ -44,6 +60,15 @@ func (b Bound) encode(view *Handle, name, prefix string, key codec.Key) []byte {
 	}
 	const keyBytesUsual = 32
 	return key.Append(append(make([]byte, 0, len(prefix)+keyBytesUsual), prefix...), reflect.ValueOf(b.Key).Elem())
+}
+
+// endsWithText reports whether a type of keys, or its last field, is a string or []byte.
+func endsWithText(t reflect.Type) bool {
+	class := gotype.Of(t).Class
+	if class == gotype.Struct {
+		return endsWithText(t.Field(t.NumField() - 1).Type)
+	}
+	return class == gotype.String || class == gotype.Bytes
 }
 
 // keyRange is the keys of the state from start up to, but not including, end.
@@ -66,9 +91,18 @@ func (s *keyRange) intersect(kind BoundKind, key []byte) {
 	case BoundEqual:
 		s.raiseStart(key)
 		s.lowerEnd(successor(key))
-	case BoundPrefix, BoundFields:
+	case BoundPrefix, BoundFields, BoundLast:
 		s.raiseStart(key)
 		s.lowerEnd(prefixEnd(key))
+	}
+}
+
+// resume limits the range to the keys that a scan yields after a key.
+func (s *keyRange) resume(key []byte, backward bool) {
+	if backward {
+		s.lowerEnd(key)
+	} else {
+		s.raiseStart(successor(key))
 	}
 }
 

@@ -19,6 +19,9 @@ type Slot struct {
 	buf      []byte
 	reader   codec.Reader
 	pool     *sync.Pool
+	// position is the key of the state at which a scan has found the row, and storedBytes the size of the row there.
+	position    []byte
+	storedBytes int
 }
 
 // slotBytesMax bounds the buffer that a slot keeps. Most rows fit.
@@ -46,7 +49,7 @@ func (t *Table) Slot() *Slot {
 func (s *Slot) Release() {
 	s.key.SetZero()
 	s.row.SetZero()
-	s.reader = codec.Reader{}
+	s.reader, s.position = codec.Reader{}, nil
 	if cap(s.buf) <= slotBytesMax {
 		s.pool.Put(s)
 	}
@@ -93,6 +96,7 @@ func (t *Table) decodeKey(view *Handle, rowKey []byte) *Slot {
 func (t *Table) decode(view *Handle, rowKey, stored []byte) *Slot {
 	s := t.decodeKey(view, rowKey)
 	t.readRow(view, rowKey, stored, s)
+	s.position, s.storedBytes = rowKey, len(rowKey)+len(stored)
 	return s
 }
 

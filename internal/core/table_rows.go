@@ -125,13 +125,14 @@ func (t *Table) scan(view *Handle, bounds []Bound, backward bool, decode func(t 
 		return Scan{}
 	}
 	within := t.open(view).keyRange(view, bounds)
+	pager := beginPage(bounds, t.prefix, &within, backward)
 	if within.empty() {
 		return Scan{view: view}
 	}
 	stored := view.scan(t, within, backward)
-	return Scan{view, func(yield func(*Slot) bool) {
+	return Scan{view, pager.limit(func(yield func(*Slot) bool) {
 		stored(func(rowKey, row []byte) bool { return view.hidden(rowKey, row) || yield(decode(t, view, rowKey, row)) })
-	}}
+	})}
 }
 
 // keyRange returns the keys of the state that are within all bounds.

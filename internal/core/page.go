@@ -1,0 +1,106 @@
+package core
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"hash/crc32"
+	"iter"
+	"slices"
+)
+
+// The cursor of a page is the position of its last row, in base64 for URLs without padding:
+//
+//	checksum  the CRC-32 (IEEE) of that row's key in the state, or of its entry in the index; 4 bytes, big-endian
+//	position  the same key, without the prefix of the table or index
+//
+// Callers keep cursors across an upgrade, so this never changes. The checksum only catches mistakes. A forged cursor does no harm,
+// because it can only narrow the range.
+
+// A page ends early at these limits, so that it takes some 10 ms. With one more row of the highest size limit, it fits a reply.
+const (
+	pageRowsMax  = 10_000
+	pageBytesMax = 4 << 20
+)
+
+// Pager is the bound by which quorate.PageOf limits a scan to one page, and learns where that has ended.
+type Pager struct {
+	after   string
+	rowsMax int
+	err     error
+	// prefix is that of the table or index, and last the position of the newest row of the page.
+	prefix string
+	last   []byte
+	more   bool
+}
+
+// NewPager returns the pager for the page after a cursor.
+func NewPager(after string, limit int) *Pager {
+	p := &Pager{after: after, rowsMax: min(limit, pageRowsMax)}
+	if limit < 1 {
+		p.err = ErrorFields{Code: CodeInvalid, Message: "the limit of a page must be at least 1"}.Err()
+	}
+	return p
+}
+
+// beginPage returns the pager among some bounds, or nil, and limits a range to the rows after its cursor.
+func beginPage(bounds []Bound, prefix string, within *keyRange, backward bool) *Pager {
+	i := slices.IndexFunc(bounds, func(b Bound) bool { return b.Kind == BoundPage })
+	if i < 0 {
+		return nil
+	}
+	p := bounds[i].Detail.(*Pager)
+	p.prefix = prefix
+	if p.after != "" {
+		raw, _ := base64.RawURLEncoding.DecodeString(p.after)
+		position := append([]byte(prefix), raw[min(len(raw), crc32.Size):]...)
+		if p.cursor(position) != p.after {
+			p.err = Errorf(CodeInvalid, "%.64q is not the value of next from a page of this listing", p.after)
+		}
+		within.resume(position, backward)
+	}
+	if p.err != nil {
+		within.end = within.start
+	}
+	return p
+}
+
+func (p *Pager) cursor(position []byte) string {
+	raw := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(position))
+	return base64.RawURLEncoding.EncodeToString(append(raw, position[len(p.prefix):]...))
+}
+
+// limit returns the rows of the page. p may be nil.
+func (p *Pager) limit(rows iter.Seq[*Slot]) iter.Seq[*Slot] {
+	if p == nil {
+		return rows
+	}
+	return func(yield func(*Slot) bool) {
+		count, bytes := 0, 0
+		for row := range rows {
+			if count == p.rowsMax || bytes >= pageBytesMax {
+				p.more = true
+				row.Release()
+				return
+			}
+			count++
+			bytes += row.storedBytes
+			p.last = row.position
+			if !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+// End returns the cursor after the page, and whether more rows follow.
+func (p *Pager) End() (next string, more bool, err error) {
+	switch {
+	case p.err != nil:
+		return "", false, p.err
+	case p.prefix == "":
+		return "", false, Errorf(CodeInternal, "the function for PageOf has not passed its bounds to Range or Backward")
+	case p.last == nil:
+		return p.after, false, nil
+	}
+	return p.cursor(p.last), p.more, nil
+}
