@@ -55,7 +55,9 @@ func (q ReadAmounts) Read(view *quorate.View) (map[string]int64, error) {
 		maps.Insert(rows, r.Table.Range(view))
 	case "index":
 		for group := range int64(ledgerGroups) {
-			maps.Insert(rows, r.Index.Range(view, quorate.Equal(group+r.indexShift)))
+			if err := r.readGroup(view, group, rows); err != nil {
+				return nil, err
+			}
 		}
 	}
 	amounts := make(map[string]int64)
@@ -69,4 +71,20 @@ func (q ReadAmounts) Read(view *quorate.View) (map[string]int64, error) {
 		}
 	}
 	return amounts, nil
+}
+
+// readGroup adds the rows of a group from the index: at once, or for an odd group in pages.
+func (r *Release) readGroup(view *quorate.View, group int64, rows map[string]LedgerRow) (err error) {
+	within := quorate.Equal(group + r.indexShift)
+	if group%2 == 0 {
+		maps.Insert(rows, r.Index.Range(view, within))
+		return nil
+	}
+	for page := (quorate.Page[string, LedgerRow]{More: true}); page.More; {
+		page, err = quorate.PageOf(view, r.Index.Backward, page.Next, 2, within)
+		for i, key := range page.Keys {
+			rows[key] = page.Rows[i]
+		}
+	}
+	return err
 }

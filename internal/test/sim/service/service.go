@@ -123,10 +123,26 @@ func (c NotedInc) Apply(tx *quorate.Tx) (int64, error) {
 func apply[R any](tx *quorate.Tx, token int64, takes time.Duration, command quorate.Command[R]) (R, error) {
 	before := time.Duration(rand.Int64N(2)) * takes
 	time.Sleep(before)
-	result, err := command.Apply(tx)
+	result, err := applyInSomeWay(tx, token, command)
 	addMark(tx, token)
 	time.Sleep(takes - before)
 	return result, err
+}
+
+// applyInSomeWay runs a command directly or through DoIn. Sometimes a table fails a savepoint first, whose writes must not show.
+func applyInSomeWay[R any](tx *quorate.Tx, token int64, command quorate.Command[R]) (R, error) {
+	if token%4 == 0 {
+		_ = tx.Savepoint(func() error {
+			_, _ = quorate.DoIn(tx, command)
+			addMark(tx, token)
+			noise.Put(tx, string(make([]byte, quorate.KeyBytesMax)), random{})
+			return nil
+		})
+	}
+	if token%2 == 0 {
+		return quorate.DoIn(tx, command)
+	}
+	return command.Apply(tx)
 }
 
 // addMark records in the state that an operation took effect. Each time it appends the revision.
