@@ -89,7 +89,8 @@ type call struct {
 	value any
 }
 
-// drawCalls returns one call for each sample that an operation accepts and one for each mistake, in a random order.
+// drawCalls returns one call for each sample that an operation accepts, one for each mistake and one that Validate
+// changes, in a random order.
 func (s *service) drawCalls(random *rand.Rand) (calls []*call) {
 	for _, kind := range valueKinds {
 		operations := slices.DeleteFunc(slices.Clone(s.operations), func(o *operation) bool { return o.kind != kind })
@@ -107,6 +108,10 @@ func (s *service) drawCalls(random *rand.Rand) (calls []*call) {
 	for i := range mistakes {
 		o := pick(random, s.operations)
 		calls = append(calls, &call{o, header{soundBranches + i, random.IntN(keyCount), noteValid}, pick(random, o.kind.samples)})
+	}
+	if i := slices.IndexFunc(s.operations, func(o *operation) bool { return o.writes }); i >= 0 {
+		o := s.operations[i]
+		calls = append(calls, &call{o, header{random.IntN(soundBranches), random.IntN(keyCount), noteLoud}, o.kind.samples[0]})
 	}
 	random.Shuffle(len(calls), func(i, j int) { calls[i], calls[j] = calls[j], calls[i] })
 	return calls
