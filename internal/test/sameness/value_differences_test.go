@@ -119,14 +119,14 @@ const (
 )
 
 // replacing returns a rewrite with pairs of an old and a new text. It spares the arguments and the result of a direct call,
-// which are never encoded.
+// which are never encoded, and the nil reply that stands for not_found in the Redis protocol.
 func replacing(parts int, pairs ...string) func(run, *outcome) {
 	replacer := strings.NewReplacer(pairs...)
 	return func(r run, o *outcome) {
 		if parts&inArguments != 0 && !r.way.direct {
 			o.arguments = replacer.Replace(o.arguments)
 		}
-		if parts&inResult != 0 && !r.way.direct {
+		if parts&inResult != 0 && !r.way.direct && r.call.branch < soundBranches {
 			o.result = replacer.Replace(o.result)
 		}
 		if parts&inRows != 0 {
