@@ -14,7 +14,8 @@ import (
 )
 
 // Of converts a Go value whose type CheckType accepts. A time becomes an RFC 3339 string in UTC, and a
-// Duration a string such as "1m30s". A nil pointer becomes None. The entries of a map are sorted by key.
+// Duration a string such as "1m30s". A nil pointer becomes None, and so does a struct without fields, unless
+// a pointer points to it. The entries of a map are sorted by key.
 // Marshaling methods are used only for a type that cannot be stored without them; see Show.
 func Of(result any) (Value, error) {
 	switch r := result.(type) {
@@ -71,7 +72,7 @@ func valueOf(r reflect.Value, shown bool) (Value, error) {
 		if r.IsNil() {
 			return Value{}, nil
 		}
-		return valueOf(r.Elem(), shown)
+		return pointeeOf(r.Elem(), shown)
 	case gotype.Bytes:
 		if shown && gotype.Of(r.Type().Elem()).Methods != nil {
 			return listOf(r, shown)
@@ -83,6 +84,15 @@ func valueOf(r reflect.Value, shown bool) (Value, error) {
 		return mapOf(r, shown)
 	}
 	return Value{}, CheckType(r.Type())
+}
+
+// pointeeOf converts what a pointer points to. A struct without fields is an empty map there, because None is a nil pointer.
+func pointeeOf(r reflect.Value, shown bool) (Value, error) {
+	v, err := valueOf(r, shown)
+	if err == nil && v.kind == KindNone && gotype.IsEmpty(r.Type(), shown) {
+		return Map(), nil
+	}
+	return v, err
 }
 
 // yearMax is the last year that RFC 3339 can represent.

@@ -62,12 +62,6 @@ var valueDifferences = []*difference{
 		},
 	},
 	{
-		name:     "pointer-to-empty-struct-result-is-nil",
-		sentence: "A pointer to a struct without fields is nil in a result, although arguments and rows keep it.",
-		applies:  func(r run) bool { return !r.way.direct && r.hasKind("record") },
-		rewrite:  replacing(inResult, `"deny":{}`, `"deny":null`),
-	},
-	{
 		name:     "time-loses-its-zone",
 		sentence: "A time in an argument, a result or a row is read back in UTC.",
 		promised: "types.md",

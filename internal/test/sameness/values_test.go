@@ -69,6 +69,7 @@ var (
 	labelsSamples = []map[string]int32{nil, {}, {"": 0}, {"b": math.MinInt32, "a": 1}}
 	ratioSamples  = []float64{0, 0.1, -1e300, math.NaN()}
 	limitSamples  = []*int64{nil, new(int64(0)), new(int64(-1))}
+	denySamples   = []*struct{}{nil, {}}
 	priceSamples  = []cents{0, 1205}
 	recordSamples = []record{
 		{},

@@ -240,6 +240,9 @@ func resultSchema(t reflect.Type, shown bool) Schema {
 		// JSON has no numbers for these.
 		return anyOf(Schema{"type", "number", plainForm, Schema{"type", "number", "format", "double"}}, Schema{"enum", []string{"NaN", "+Inf", "-Inf"}})
 	case gotype.Pointer:
+		if gotype.IsEmpty(t.Elem(), shown) {
+			return orNull(Schema{"type", "object", "additionalProperties", false})
+		}
 		return orNull(resultSchema(t.Elem(), shown))
 	case gotype.Slice, gotype.Bytes:
 		if own.Class == gotype.Bytes && !(shown && isNamedBytes(t)) {

@@ -63,6 +63,17 @@ func describe(t reflect.Type) *Type {
 // Readable reports whether the type has methods that show it and that read it back.
 func (t *Type) Readable() bool { return t.Methods != nil && t.Methods.readable() }
 
+// IsEmpty reports whether a type is stored as a struct without fields. If shown is true, it must have no marshaler either.
+func IsEmpty(t reflect.Type, shown bool) bool {
+	switch own := Of(t); {
+	case shown && own.Methods != nil:
+		return false
+	case own.Adapter != nil:
+		return IsEmpty(own.Adapter.Stored, shown)
+	}
+	return t.Kind() == reflect.Struct && t.NumField() == 0
+}
+
 // HidingPath returns the index of the embedded struct from which a field of t is promoted, if that struct has a
 // marshaler, which may hide the field. Otherwise it returns nil.
 func HidingPath(t reflect.Type, f jsonwire.Field) []int {
