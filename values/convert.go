@@ -65,6 +65,9 @@ func valueOf(r reflect.Value, shown bool) (Value, error) {
 	case gotype.Uint:
 		return Uint(r.Uint()), nil
 	case gotype.Float:
+		if shown && r.Kind() == reflect.Float32 {
+			return Float(shortest(r.Float())), nil
+		}
 		return Float(r.Float()), nil
 	case gotype.String:
 		return Bytes(r.String()), nil

@@ -63,7 +63,7 @@ func formOf(t reflect.Type) form {
 		return known.(form)
 	}
 	f := plain
-	if !gotype.ShownAsStored(t) {
+	if !gotype.ShownAsSent(t) {
 		marks.mu.Lock()
 		f = firstMark + form(len(marks.types))
 		marks.types = append(marks.types, t)
@@ -105,12 +105,22 @@ func (v Value) shownParts() (_ Value, err error) {
 }
 
 // Show converts a Go value as the APIs show it. Unlike Of, it calls MarshalJSON or MarshalText of each type that has
-// one, and omits all fields that are tagged json:"-". The result is for output in this process: Into cannot reverse it.
+// one, gives a float32 only its own digits, and omits all fields that are tagged json:"-". The result is for output in
+// this process: Into cannot reverse it.
 func Show(result any) (Value, error) {
 	if result == nil {
 		return Value{}, nil
 	}
 	return valueOf(reflect.ValueOf(result), true)
+}
+
+// shortest returns the float64 with the fewest digits that stands for the same float32 as f.
+func shortest(f float64) float64 {
+	short, _ := strconv.ParseFloat(strconv.FormatFloat(f, 'g', -1, 32), 64) // it reads all that FormatFloat writes
+	if float32(short) != float32(f) {
+		return f // rounding twice has changed it
+	}
+	return short
 }
 
 // byMethods converts a value with its marshaler. ok is false if it is shown as it is stored.

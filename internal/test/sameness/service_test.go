@@ -207,7 +207,7 @@ type valueKind struct {
 var valueKinds = []*valueKind{
 	kindOf("count", countSamples), kindOf("name", nameSamples), kindOf("flag", flagSamples), kindOf("blob", blobSamples),
 	kindOf("tags", tagsSamples), kindOf("labels", labelsSamples), kindOf("ratio", ratioSamples), kindOf("limit", limitSamples),
-	kindOf("price", priceSamples), kindOf("deny", denySamples), kindOf("record", recordSamples),
+	kindOf("price", priceSamples), kindOf("deny", denySamples), kindOf("share", shareSamples), kindOf("record", recordSamples),
 }
 
 func kindOf[V any](name string, samples []V) *valueKind {

@@ -75,12 +75,6 @@ var valueDifferences = []*difference{
 		rewrite:  replacing(inArguments|inResult|inRows, `"due":"2027-03-01"`, `"due":"2027-02-28"`),
 	},
 	{
-		name:     "float32-is-shown-widened",
-		sentence: "HTTP and the Redis protocol show a float32 with the digits of a float64.",
-		applies:  func(r run) bool { return r.showsResult() && r.hasKind("record") },
-		rewrite:  replacing(inResult, `"share":0.1,`, `"share":0.10000000149011612,`),
-	},
-	{
 		name:     "tag-options-are-ignored",
 		sentence: "The options string and omitempty of a json tag have no effect.",
 		applies:  func(r run) bool { return r.showsResult() && r.hasKind("record") },

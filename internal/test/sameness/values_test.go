@@ -70,6 +70,7 @@ var (
 	ratioSamples  = []float64{0, 0.1, -1e300, math.NaN()}
 	limitSamples  = []*int64{nil, new(int64(0)), new(int64(-1))}
 	denySamples   = []*struct{}{nil, {}}
+	shareSamples  = []float32{0, 0.1, -math.MaxFloat32}
 	priceSamples  = []cents{0, 1205}
 	recordSamples = []record{
 		{},

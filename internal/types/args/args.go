@@ -78,14 +78,14 @@ type Signature struct {
 	Codec
 	// Result describes the result as nodes send it. Schemas describes it as the APIs show it.
 	Result Schema
-	// OwnResult is the Go type of the result if these two differ, and otherwise nil.
+	// OwnResult is the Go type of the result if the APIs need it to show the result, and otherwise nil.
 	OwnResult reflect.Type
 }
 
 // NewSignature returns the signature of an operation whose result has a Go type and the schema of ResultSchema.
 func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
 	s := Signature{Codec: c, Result: schema}
-	if !gotype.ShownAsStored(result) {
+	if !gotype.ShownAsSent(result) {
 		s.OwnResult = result
 	}
 	return s

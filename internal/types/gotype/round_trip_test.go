@@ -2,10 +2,12 @@ package gotype_test
 
 import (
 	"encoding/json"
+	"math"
 	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
@@ -58,5 +60,49 @@ func TestPointer_ToAnEmptyStruct_IsKept(t *testing.T) {
 	a.check(t, "the JSON of the result", list, err)
 	if schema := string(args.ResultSchema(reflect.TypeFor[*signal]()).JSON()); !strings.HasPrefix(schema, `{"type":["object","null"]`) {
 		t.Errorf("the schema is %s", schema)
+	}
+}
+
+func TestFloat32_IsShownWithItsOwnDigits(t *testing.T) {
+	type shares struct {
+		List   []float32
+		ByName map[string]*float32
+		Wide   float64
+	}
+	tenth := float32(0.1)
+	sent := shares{[]float32{tenth, float32(math.Inf(1))}, map[string]*float32{"a": &tenth}, float64(tenth)}
+	const want = `{"list":[0.1,"+Inf"],"by_name":{"a":0.1},"wide":0.10000000149011612}`
+	if result, row := shown(sent), must(values.Show(sent)).String(); result != want || row != want {
+		t.Errorf("a result is shown as %s, and a row as %s", result, row)
+	}
+	if got := must(values.Of(tenth)).Float(); got != float64(tenth) {
+		t.Errorf("the exact form is %v, which a condition of an earlier release would not match", got)
+	}
+	random := seeds.Random(t)
+	samples := []float32{math.MaxFloat32, math.SmallestNonzeroFloat32, 7.038531e-26} // the last one suffers from rounding twice
+	for range 1000 {
+		samples = append(samples, math.Float32frombits(random.Uint32N(math.Float32bits(math.MaxFloat32))))
+	}
+	for _, f := range samples {
+		a := argumentOf(f)
+		list, err := a.fromJSON(shown(f))
+		a.check(t, shown(f), list, err)
+		if got := float32(must(values.Show(f)).Float()); got != f {
+			t.Errorf("%v is shown as %v", f, got)
+		}
+	}
+}
+
+func TestFloat32_Condition_AcceptsWhatIsShown(t *testing.T) {
+	signature := args.NewSignature(must(args.CodecOf(reflect.TypeFor[marker]())), reflect.TypeFor[float32](), nil)
+	codec := args.TxnCodec{
+		Lookup:    func(string) (args.Codec, error) { return signature.Codec, nil },
+		OwnResult: func(string) reflect.Type { return signature.OwnResult },
+	}
+	for equals, want := range map[string]bool{"0.1": true, "0.10000000149011612": true, "0.2": false} {
+		txn := must(args.DecodeTxn(must(codec.FromJSON("TXN", []byte(`{"if":[{"share":{},"equals":`+equals+`}]}`)))))
+		if got := must(txn.If[0].Met(must(values.Of(float32(0.1))))); got != want {
+			t.Errorf("equals %s is %v", equals, got)
+		}
 	}
 }

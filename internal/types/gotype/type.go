@@ -101,6 +101,13 @@ func ShownAsStored(t reflect.Type) bool {
 // shownAsStored caches the results of ShownAsStored.
 var shownAsStored sync.Map // reflect.Type to bool
 
+// ShownAsSent is ShownAsStored for a result. Every release sends a float32 as a float64, and conditions compare that form,
+// so only the type can tell how many of its digits to show.
+func ShownAsSent(t reflect.Type) bool {
+	isFloat32 := func(t reflect.Type) bool { return t.Kind() == reflect.Float32 }
+	return ShownAsStored(t) && !reaches(t, storedParts, make(map[reflect.Type]bool), isFloat32)
+}
+
 // reaches reports whether t, or a type that is a part of it at any depth, is wanted.
 func reaches(t reflect.Type, parts func(reflect.Type) []reflect.Type, seen map[reflect.Type]bool, wanted func(reflect.Type) bool) bool {
 	if seen[t] {
