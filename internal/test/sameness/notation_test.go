@@ -53,8 +53,8 @@ func (n notation) text(value any) string {
 		}
 		return quote(string(value))
 	case float64:
-		if math.IsNaN(value) {
-			return `"NaN"`
+		if math.IsNaN(value) || math.IsInf(value, 0) {
+			return quote(fmt.Sprint(value))
 		}
 	}
 	switch v.Kind() {

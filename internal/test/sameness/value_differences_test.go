@@ -9,15 +9,15 @@ import (
 // valueDifferences are those in how a value comes back.
 var valueDifferences = []*difference{
 	{
-		name:     "nan-is-refused-only-in-json",
-		sentence: "NaN as an argument is refused in JSON, but accepted from Go and in the Redis protocol.",
+		name:     "nan-is-accepted-only-from-go",
+		sentence: "NaN as an argument is refused in JSON and in the Redis protocol, and so is infinity in JSON. Released Go programs can pass both.",
+		promised: "types.md",
 		applies: func(r run) bool {
 			ratio, _ := r.call.value.(float64)
-			return math.IsNaN(ratio) && r.showsResult() && (r.place.name == byHTTP || r.way == inTxn || r.way == inTxnEach)
+			return math.IsNaN(ratio) && r.showsResult() || math.IsInf(ratio, 0) && r.showsResult() && !r.sendsWords()
 		},
-		rule: func(with *rules) {
-			with.refusal = failure{code: "invalid", message: `field "value" is a string, not a number`}
-		},
+		rule:    refusing(`field "value" is a string, not a number`),
+		rewrite: inWords(`field "value" is a string`, `argument value is "NaN"`),
 	},
 	{
 		name:     "empty-slice-argument-is-nil",
@@ -87,6 +87,25 @@ var valueDifferences = []*difference{
 		applies:  func(r run) bool { return r.showsResult() && r.place.name == byRedis && r.hasKind("record") },
 		rewrite:  replacing(inResult, `"extra":{"a":1}`, `"extra":"{\"a\":1}"`),
 	},
+}
+
+// sendsWords reports whether the arguments are words of the Redis protocol, and neither JSON nor Go values.
+func (r run) sendsWords() bool {
+	return r.showsResult() && r.place.name == byRedis && r.way != inTxn && r.way != inTxnEach
+}
+
+// inWords returns a rewrite of a refusal, whose message differs between JSON and words.
+func inWords(json, words string) func(run, *outcome) {
+	return func(r run, o *outcome) {
+		if r.sendsWords() {
+			o.message = strings.Replace(o.message, json, words, 1)
+		}
+	}
+}
+
+// refusing returns a rule by which the arguments cannot be parsed.
+func refusing(message string) func(*rules) {
+	return func(with *rules) { with.refusal = failure{code: "invalid", message: message} }
 }
 
 // hasKind reports whether the argument and the result are of one of the kinds.

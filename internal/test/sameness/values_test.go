@@ -67,7 +67,7 @@ var (
 	blobSamples   = [][]byte{nil, {}, []byte("text"), {0, 0xff}}
 	tagsSamples   = [][]string{nil, {}, {""}, {"b", "a"}}
 	labelsSamples = []map[string]int32{nil, {}, {"": 0}, {"b": math.MinInt32, "a": 1}}
-	ratioSamples  = []float64{0, 0.1, -1e300, math.NaN()}
+	ratioSamples  = []float64{0, 0.1, -1e300, math.NaN(), math.Inf(-1)}
 	limitSamples  = []*int64{nil, new(int64(0)), new(int64(-1))}
 	denySamples   = []*struct{}{nil, {}}
 	shareSamples  = []float32{0, 0.1, -math.MaxFloat32}

@@ -105,7 +105,22 @@ func newTypeCodec(t reflect.Type) (typeCodec, error) {
 		c.schema = withPlainString(t, customSchema(t))
 	}
 	c.plainJSON, c.fromDefault = c.fromJSON, c.fromText
+	if class == gotype.Float {
+		c.fromText = withoutNaN(c.fromText)
+	}
 	return c, nil
+}
+
+// withoutNaN makes a conversion of text refuse NaN, which passes each check of a range. A program may still choose NaN
+// itself, in Go or as a default.
+func withoutNaN(fromText func([]byte) ([]byte, error)) func([]byte) ([]byte, error) {
+	return func(text []byte) ([]byte, error) {
+		arg, err := fromText(text)
+		if string(arg) == "NaN" {
+			return nil, fmt.Errorf("is %.40q, not a number", text)
+		}
+		return arg, err
+	}
 }
 
 // plainCodec returns the codec of a scalar type.

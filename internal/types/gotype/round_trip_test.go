@@ -2,6 +2,7 @@ package gotype_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"reflect"
 	"strings"
@@ -104,5 +105,34 @@ func TestFloat32_Condition_AcceptsWhatIsShown(t *testing.T) {
 		if got := must(txn.If[0].Met(must(values.Of(float32(0.1))))); got != want {
 			t.Errorf("equals %s is %v", equals, got)
 		}
+	}
+}
+
+func TestNaN_IsRefusedInText(t *testing.T) {
+	type amount float64
+	for _, value := range []any{0.0, float32(0), amount(0), new(0.0), []float64{}, []*float32{}} {
+		a := argumentOf(value)
+		for _, text := range []string{"nan", "NaN", "NAN"} {
+			if _, err := a.fromText(text); !strings.HasSuffix(fmt.Sprint(err), `is "`+text+`", not a number`) {
+				t.Errorf("%s as a %T: %v", text, value, err)
+			}
+		}
+		if _, err := a.fromText("-inf"); err != nil {
+			t.Errorf("-inf as a %T: %v", value, err)
+		}
+	}
+	for text, value := range map[string]any{`{"a":NaN}`: struct{ A float64 }{}, `{"a":"NaN"}`: map[string]float32{}, `[nan]`: [1]float64{}} {
+		if _, err := argumentOf(value).fromText(text); err == nil {
+			t.Errorf("%s is accepted as a %T", text, value)
+		}
+	}
+	type reading struct {
+		Value float32
+		Limit float64 `default:"NaN"`
+	}
+	c := must(args.CodecOf(reflect.TypeFor[reading]()))
+	got := bind[reading](c.FromStruct(reflect.ValueOf(reading{Value: float32(math.NaN())})))
+	if !math.IsNaN(float64(got.Value)) || !math.IsNaN(got.Limit) {
+		t.Errorf("NaN from Go and as a default arrives as %v", got)
 	}
 }
