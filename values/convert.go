@@ -325,7 +325,11 @@ func (v Value) textInto(r reflect.Value, class gotype.Class) error {
 		r.SetString(v.text)
 		return nil
 	case gotype.Bytes:
-		r.SetBytes([]byte(v.text))
+		if v.text == "" && gotype.EmptyIsNil(r.Type()) {
+			r.SetZero()
+		} else {
+			r.SetBytes([]byte(v.text))
+		}
 		return nil
 	}
 	return v.misfit(r)

@@ -238,17 +238,17 @@ func (r *runner) ageKeyAt(t logtime.Time) []byte {
 type fingerprint [fingerprintBytes]byte
 
 // fingerprint returns the fingerprint of a call. It is that of release v0.2.0, whose nodes and clients leave out an empty
-// map: a retry may come through one of them.
+// map or slice: a retry may come through one of them.
 func (r *runner) fingerprint(call *quorate.Call) fingerprint {
 	list := bridge.Raw(call).Args
-	if !args.MayHaveEmptyMaps(list) {
+	if !args.MayHaveEmptyCollections(list) {
 		return r.fingerprintWith(call, list)
 	}
 	var codec args.Codec
 	if op, ok := bridge.Lookup(r.machine.service, call); ok {
 		codec = bridge.Signature(op).Codec
 	}
-	if shorter, err := args.WithoutEmptyMaps(codec, list); err == nil {
+	if shorter, err := args.WithoutEmptyCollections(codec, list); err == nil {
 		list = shorter
 	}
 	return r.fingerprintWith(call, list)

@@ -20,34 +20,32 @@ var valueDifferences = []*difference{
 		rewrite: inWords(`field "value" is a string`, `argument value is "NaN"`),
 	},
 	{
-		name:     "empty-slice-argument-is-nil",
-		sentence: "An empty slice in the arguments arrives as nil, unless it is a whole argument of bytes.",
-		applies:  func(r run) bool { return !r.way.direct && r.hasKind("tags", "record") },
-		rewrite:  replacing(inArguments, `"tags":[]`, `"tags":null`, `"blob":""`, `"blob":null`),
-	},
-	{
-		name:     "nil-bytes-argument-is-empty",
-		sentence: "A whole argument of nil bytes arrives empty.",
-		applies:  func(r run) bool { return !r.way.direct && r.hasKind("blob") },
-		rewrite:  replacing(inArguments, `"blob":null`, `"blob":""`),
-	},
-	{
-		name:     "empty-slice-in-a-row-is-nil",
-		sentence: "An empty slice in a row comes back nil.",
-		applies:  func(r run) bool { return r.hasRows("tags", "record") },
-		rewrite:  replacing(inRows, `"tags":[]`, `"tags":null`, `"blob":""`, `"blob":null`),
+		name: "empty-slice-is-nil",
+		sentence: "An empty slice in a row or nested inside an argument is nil, and so is a list of no words in the Redis protocol: " +
+			"the released formats have one encoding for both.",
+		promised: "types.md",
+		applies:  func(r run) bool { return r.hasKind("tags", "record") || r.hasRows("tags", "record") },
+		rewrite: func(r run, o *outcome) {
+			parts := inRows
+			if r.hasKind("record") || r.hasKind("tags") && r.sendsWords() {
+				parts |= inArguments
+			}
+			replacing(parts, `"tags":[]`, `"tags":null`, `"blob":""`, `"blob":null`)(r, o)
+		},
 	},
 	{
 		name:     "nil-slice-result-is-empty",
-		sentence: "A nil slice in a result comes back empty.",
+		sentence: "A nil slice in a result comes back empty: released replies have [] for both.",
+		promised: "types.md",
 		applies:  func(r run) bool { return !r.way.direct && r.hasKind("tags", "blob", "record") },
 		rewrite:  replacing(inResult, `"tags":null`, `"tags":[]`, `"blob":null`, `"blob":""`),
 	},
 	{
-		name:     "nil-raw-json-result-is-invalid",
-		sentence: "A nil json.RawMessage in a result reaches a Go caller empty, which is not JSON.",
-		applies:  func(r run) bool { return !r.way.direct && !r.showsResult() && r.hasKind("record") },
-		rewrite:  replacing(inResult, `"extra":null`, `"extra":`),
+		name:     "nil-bytes-argument-is-empty",
+		sentence: "A whole argument of nil bytes arrives empty: it is required, as a string is.",
+		promised: "types.md",
+		applies:  func(r run) bool { return !r.way.direct && r.hasKind("blob") },
+		rewrite:  replacing(inArguments, `"blob":null`, `"blob":""`),
 	},
 	{
 		name:     "nil-map-is-empty",

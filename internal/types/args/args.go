@@ -136,7 +136,7 @@ type field struct {
 	doc, unit  string // tags of the field
 	optional   bool
 	hidden     bool   // only Go callers can set it
-	collection bool   // a slice or map; an empty slice and a nil map are left out
+	collection bool   // a slice or map; a nil one is left out
 	defaultArg []byte // replaces a missing or zero argument; nil for none
 	// isZero reports whether the default applies to a value.
 	isZero func(reflect.Value) bool
@@ -210,13 +210,16 @@ func fieldOf(from jsonwire.Field) (field, error) {
 	if class := gotype.StructureOf(from.Type); class == gotype.Map || class == gotype.Slice {
 		f.collection, f.optional = gotype.Of(from.Type).Adapter == nil, true
 	}
-	if k := from.Type.Kind(); k == reflect.Map || k == reflect.Struct || k == reflect.Array {
-		stored := codec.ValueOf(from.Type) // the maps inside a decoded value are empty, and not nil
+	if k := from.Type.Kind(); f.collection || k == reflect.Map || k == reflect.Struct || k == reflect.Array {
+		stored := codec.ValueOf(from.Type) // a default also replaces what is empty, and not nil
 		f.isZero = func(v reflect.Value) bool { return stored.IsZero(gotype.Addressable(v)) }
 	}
 	var err error
 	if f.codec, err = typeCodecOf(f.typ); err != nil {
 		return field{}, err
+	}
+	if f.collection && f.typ.Kind() == reflect.Slice {
+		f.codec = keepingEmpty(f.codec)
 	}
 	text, ok := from.Tag.Lookup("default")
 	if !ok {
@@ -256,7 +259,7 @@ func (f *field) format(from reflect.Value) ([]byte, error) {
 	if (f.defaultArg != nil || f.hidden) && f.isZero(from) {
 		return nil, nil
 	}
-	if k := from.Kind(); (k == reflect.Pointer || k == reflect.Map) && from.IsNil() {
+	if k := from.Kind(); (f.collection || k == reflect.Pointer || k == reflect.Map) && from.IsNil() {
 		return nil, nil
 	}
 	if f.checkKinds != nil {
@@ -264,20 +267,25 @@ func (f *field) format(from reflect.Value) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return f.omitEmpty(f.codec.format(reflect.Indirect(from))), nil
+	return f.codec.format(reflect.Indirect(from)), nil
 }
 
-// omitEmpty returns the argument of the field, or nil for an empty slice. An empty map is sent: the operation
-// can assign to it, and can tell it from one that was left out.
-func (f *field) omitEmpty(arg []byte) []byte {
-	if f.collection && f.typ.Kind() == reflect.Slice && string(arg) == emptyCollection {
+// emptyCollection is the argument of an empty slice or map. It is sent, so that the operation can tell it from one
+// that was left out.
+const emptyCollection = "\x00"
+
+// keepingEmpty returns the codec of a slice that is a whole argument, where an empty one is not nil.
+func keepingEmpty(c typeCodec) typeCodec {
+	parse := c.parse
+	c.parse = func(to fieldRef, arg []byte, arena *stringArena) error {
+		if string(arg) != emptyCollection {
+			return parse(to, arg, arena)
+		}
+		to.Set(reflect.MakeSlice(to.Type(), 0, 0))
 		return nil
 	}
-	return arg
+	return c
 }
-
-// emptyCollection is the argument of an empty slice or map.
-const emptyCollection = "\x00"
 
 // trim drops missing arguments at the end.
 func trim(args [][]byte) [][]byte {

@@ -89,6 +89,9 @@ func referenceList(arg []byte) (list []quorate.Value, ok bool) {
 	if err != nil || count > callargs.CountMax {
 		return nil, false
 	}
+	if len(arg) == 1 {
+		list = []quorate.Value{} // it was given
+	}
 	for range count {
 		switch kind, _ := rest.ReadByte(); values.Kind(kind) {
 		case values.KindInt:

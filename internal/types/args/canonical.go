@@ -27,20 +27,20 @@ func (c TxnCodec) convertNested(list [][]byte, convert func(Codec, [][]byte) ([]
 	return t.Encode()
 }
 
-// MayHaveEmptyMaps reports whether WithoutEmptyMaps can change arguments. It is cheap.
-func MayHaveEmptyMaps(list [][]byte) bool {
+// MayHaveEmptyCollections reports whether WithoutEmptyCollections can change arguments. It is cheap.
+func MayHaveEmptyCollections(list [][]byte) bool {
 	return slices.ContainsFunc(list, func(arg []byte) bool { return string(arg) == emptyCollection })
 }
 
-// WithoutEmptyMaps returns arguments as release v0.2.0 has them, which leaves out a map that is empty. It takes an
-// argument for a map if the codec, which may be nil, does not know it. It does not modify list.
-func WithoutEmptyMaps(codec Codec, list [][]byte) ([][]byte, error) {
+// WithoutEmptyCollections returns arguments as release v0.2.0 has them, which leaves out an empty map or slice. It
+// takes an argument for one if the codec, which may be nil, does not know it. It does not modify list.
+func WithoutEmptyCollections(codec Codec, list [][]byte) ([][]byte, error) {
 	var fields []field
 	switch c := codec.(type) {
 	case *StructCodec:
 		fields = c.fields
 	case TxnCodec:
-		return c.convertNested(list, WithoutEmptyMaps)
+		return c.convertNested(list, WithoutEmptyCollections)
 	}
 	list = slices.Clone(list)
 	for i := range list {

@@ -38,7 +38,6 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 		if args[i], err = f.codec.fromJSON(raw); err != nil {
 			return nil, fieldError(atPath(f.name, err))
 		}
-		args[i] = f.omitEmpty(args[i])
 	}
 	if len(given) > 0 {
 		name := slices.Min(slices.Collect(maps.Keys(given)))

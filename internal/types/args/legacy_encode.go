@@ -40,6 +40,7 @@ func (c *StructCodec) unpackRest(list [][]byte, omitted Omitted) ([][]byte, erro
 			for n := range elements.Len() {
 				list = append(list, f.element.format(elements.Index(n)))
 			}
+			return trim(list), nil
 		case list[i] != nil || f.defaultArg == nil:
 		case omitted == AsDefault:
 			list[i] = f.defaultArg

@@ -160,7 +160,7 @@ var bytesCodec = typeCodec{
 	parse: func(to fieldRef, arg []byte, arena *stringArena) error {
 		if to.Kind() == reflect.String {
 			to.SetString(arena.string(arg))
-		} else {
+		} else if len(arg) > 0 || !gotype.EmptyIsNil(to.Type()) {
 			to.SetBytes(bytes.Clone(arg))
 		}
 		return nil

@@ -24,6 +24,10 @@ type Methods struct {
 // RawMessage is the type whose text is always its JSON.
 var RawMessage = reflect.TypeFor[json.RawMessage]()
 
+// EmptyIsNil reports whether a type of bytes is never decoded as empty, but as nil. That is so if it has a marshaler,
+// which may refuse the empty value, as with RawMessage.
+func EmptyIsNil(t reflect.Type) bool { return Of(t).Methods != nil }
+
 // methods returns nil for a type that has no marshaler.
 func (c codings) methods(t reflect.Type) *Methods {
 	if c.json.marshal == nil && c.text.marshal == nil {

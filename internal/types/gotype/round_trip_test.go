@@ -136,3 +136,56 @@ func TestNaN_IsRefusedInText(t *testing.T) {
 		t.Errorf("NaN from Go and as a default arrives as %v", got)
 	}
 }
+
+func TestEmptyList_AsAWholeArgument_DiffersFromNone(t *testing.T) {
+	type edit struct {
+		Tags  []string
+		Sizes []int `default:"[1]"`
+		Parts [][]byte
+	}
+	c := must(args.CodecOf(reflect.TypeFor[edit]()))
+	none, cleared := edit{Sizes: []int{1}}, edit{[]string{}, []int{1}, [][]byte{}}
+	for how, call := range map[string]struct {
+		list [][]byte
+		want edit
+	}{
+		"nil in Go":     {must(c.FromStruct(reflect.ValueOf(edit{}))), none},
+		"empty in Go":   {must(c.FromStruct(reflect.ValueOf(edit{[]string{}, []int{}, [][]byte{}}))), cleared},
+		"null in JSON":  {must(c.FromJSON("OP", []byte(`{"tags":null}`))), none},
+		"empty in JSON": {must(c.FromJSON("OP", []byte(`{"tags":[],"sizes":[ ],"parts":[]}`))), cleared},
+		"empty in text": {must(c.FromText("OP", [][]byte{[]byte("[]")})), edit{Tags: []string{}, Sizes: []int{1}}},
+	} {
+		if got := bind[edit](call.list, nil); !reflect.DeepEqual(got, call.want) {
+			t.Errorf("%s arrives as %#v", how, got)
+		}
+		// Earlier releases leave out an empty list, and a retry may come through one of them.
+		if compared := must(args.WithoutEmptyCollections(c, call.list)); len(compared) > 0 {
+			t.Errorf("%s is compared with a retry as %q", how, compared)
+		}
+	}
+}
+
+func TestEmptyBytes_WithAMarshaler_AreNil(t *testing.T) {
+	type document struct {
+		Extra  json.RawMessage
+		Digest digest
+		List   []json.RawMessage
+		Inner  struct{ Extra *json.RawMessage }
+	}
+	with := func(empty []byte) (d document) {
+		d.Extra, d.Digest, d.List, d.Inner.Extra = empty, empty, []json.RawMessage{empty}, new(json.RawMessage(empty))
+		return d
+	}
+	c := must(args.CodecOf(reflect.TypeFor[document]()))
+	for _, sent := range []document{with(nil), with([]byte{})} {
+		for as, got := range map[string]any{
+			"an argument": bind[document](c.FromStruct(reflect.ValueOf(sent))),
+			"a row":       must(readRow(reflect.TypeOf(sent), must(storedRow(sent)))),
+			"a result":    asResult(t, sent),
+		} {
+			if !reflect.DeepEqual(got, with(nil)) {
+				t.Errorf("as %s, %#v comes back as %#v", as, sent, got)
+			}
+		}
+	}
+}
