@@ -95,30 +95,6 @@ func fromJSON(arguments reflect.Type, name string, raw json.RawMessage, own bool
 	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{name: raw}, !own)
 }
 
-func (t *typed) KeyFromJSON(raw json.RawMessage, own bool) (key []byte, err error) {
-	value, err := fromJSON(t.keyField, "key", raw, own)
-	if err != nil {
-		return nil, err
-	}
-	defer gotype.Recover(&err)
-	if string(raw) == "null" && !isWrittenAsNull(value.Interface()) {
-		return nil, errors.New(`field "key" is null`)
-	}
-	return t.key.Append(nil, value), nil
-}
-
-// isWrittenAsNull reports whether the JSON of a value is null, by its marshaling methods or in its plain form.
-func isWrittenAsNull(value any) bool {
-	for _, convert := range []func(any) (values.Value, error){values.Show, values.Of} {
-		if converted, err := convert(value); err == nil {
-			if text, _ := converted.AppendJSON(nil); string(text) == "null" {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 func (t *typed) RowFromJSON(raw json.RawMessage, own bool) ([]byte, error) {
 	value := reflect.New(t.rowType).Elem()
 	var err error
@@ -149,7 +125,7 @@ func (t *typed) Check(key, stored []byte, sizeLimit int) error {
 
 func (t *typed) AppendKey(dst, key []byte, p Purpose) []byte {
 	k := reflect.New(t.keyType).Elem()
-	parseKey := t.KeyFromJSON
+	parseKey := t.writtenKey
 	if p == ForDisplay && !gotype.ShownAsStored(t.keyType) {
 		parseKey = nil
 	}

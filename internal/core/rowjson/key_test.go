@@ -1,0 +1,72 @@
+package rowjson_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/internal/core/rowjson"
+	"github.com/quorate/quorate/internal/types/codec"
+)
+
+func codecOf[K any](t *testing.T) rowjson.Codec {
+	key, errKey := codec.KeyOf(reflect.TypeFor[K]())
+	row, errRow := codec.RowOf(reflect.TypeFor[string]())
+	if errKey != nil || errRow != nil {
+		t.Fatal(errKey, errRow)
+	}
+	return rowjson.Typed(reflect.TypeFor[K](), reflect.TypeFor[string](), key, row)
+}
+
+type (
+	place struct {
+		Tenant string `default:"acme"`
+		Shelf  int
+	}
+	// seat has other names in its JSON, which omits an empty hall.
+	seat     struct{ HallName, RowName string }
+	seatJSON struct {
+		HallName string `json:"hall,omitempty"`
+		RowName  string `json:"row"`
+	}
+	document struct {
+		Place place
+		Extra json.RawMessage
+		Name  string
+	}
+)
+
+func (s seat) MarshalJSON() ([]byte, error) { return json.Marshal(seatJSON(s)) }
+
+func (s *seat) UnmarshalJSON(raw []byte) error { return json.Unmarshal(raw, (*seatJSON)(s)) }
+
+func TestKey_NeedsEachField(t *testing.T) {
+	documents, seats := codecOf[document](t), codecOf[seat](t)
+	for _, c := range []struct {
+		table     rowjson.Codec
+		key, want string
+	}{
+		{documents, `{"place":{"tenant":"","shelf":0},"extra":null,"name":{"base64":"/w=="}}`, ""},
+		{documents, `null`, `field "key" is null`},
+		{documents, `{}`, `field "key.extra" is missing`},
+		{documents, `{"place":{"tenant":"","shelf":0},"extra":1}`, `field "key.name" is missing`},
+		{documents, `{"place":null,"extra":1,"name":""}`, `field "key.place" is null`},
+		{documents, `{"place":{"shelf":0},"extra":1,"name":""}`, `field "key.place.tenant" is missing`},
+		{documents, `{"place":{"tenant":"","shelf":null},"extra":1,"name":""}`, `field "key.place.shelf" is null`},
+		{seats, `{"hall":"A","row":"1"}`, ""},
+		{seats, `{"row":"1"}`, ""}, // as it is exported
+		{seats, `{"hall_name":"A","row_name":"1"}`, ""},
+		{seats, `{"hall":"A"}`, `field "key.row" is missing`},
+		{seats, `{"hall":"A","row":null}`, `field "key.row" is null`},
+		{seats, `{"hall_name":"A"}`, `is missing`},
+	} {
+		for _, own := range []bool{false, true} {
+			_, err := c.table.KeyFromJSON([]byte(c.key), own)
+			if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%s, with own_json %v: %v, want %q", c.key, own, err, c.want)
+			}
+		}
+	}
+}
