@@ -66,6 +66,10 @@
 //
 // In JSON, names are in snake case, times in RFC 3339, and durations like "1m30s". A type with
 // MarshalJSON or MarshalText is shown by that method in all APIs; this never changes how it is stored.
+// A json tag sets the name, but its options string, omitempty and omitzero are ignored, with a warning.
+//
+// An argument that is a list or a map is nil only if it was omitted. In rows, results and nested
+// fields, nil and empty are one value.
 //
 // A field tagged json:"-" is neither shown nor stored, and a node logs a warning if it is exported.
 // Add the tag quorate:"store" to store it, or quorate:"-" to omit it without a warning.

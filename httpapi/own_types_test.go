@@ -83,7 +83,7 @@ type Lease struct {
 	Addr   netip.Addr
 	Token  string `json:"-" quorate:"store"`
 	Fee    cents
-	Labels map[string]string
+	Labels map[string]string `json:"labels,omitempty"`
 }
 
 func (l Lease) Apply(tx *quorate.Tx) (lease, error) {
@@ -114,7 +114,8 @@ func TestOwnTypes_OnANode(t *testing.T) {
 		defer func() {
 			n.Close(ctx)
 			if got := regexp.MustCompile(`The field .*? is`).FindAllString(log.String(), -1); fmt.Sprint(got) !=
-				`[The field Lost of the rows of table \"leases\" is The field Lost of the result of operation LEASE is]` {
+				`[The field Lost of the rows of table \"leases\" is The field Lost of the result of operation LEASE is]` ||
+				!strings.Contains(log.String(), "operation LEASE, the options in these json tags are ignored: Labels (labels,omitempty).") {
 				t.Errorf("the log has %s", &log)
 			}
 		}()

@@ -143,6 +143,9 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	for _, warning := range core.HiddenFields((*core.Service)(service)) {
 		config.Log.Warn("a field is not stored", "error", warning)
 	}
+	for _, warning := range core.JSONWarnings((*core.Service)(service)) {
+		config.Log.Warn("the JSON of a type differs from its declaration", "error", warning)
+	}
 	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
 	n.descentFunc = n.currentDescent
 	n.ctx, n.cancel = context.WithCancel(context.Background())

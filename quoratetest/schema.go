@@ -31,7 +31,8 @@ const schemaVariable = "QUORATETEST_SCHEMA"
 // It fails t for each change that would misread stored rows, leave a table behind or break a caller. The
 // message names the table, the field and the declaration that makes the change legal. That includes changes
 // that keep the encoding, such as int to time.Duration, or another JSON name of an argument. It also fails for
-// an exported field that json:"-" keeps from being stored.
+// an exported field that json:"-" keeps from being stored. It logs the warnings of a node about JSON, such as
+// for the ignored option omitempty.
 //
 // After a legal change the file is outdated. That is a failure too, because the next change must be
 // compared with the current schema. The message names each renamed or retyped field: check that it still
@@ -52,6 +53,9 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 	}
 	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *bridge.Schema(service).WithSource()}
 	problems := slices.Clone(core.HiddenFields((*core.Service)(service)))
+	for _, warning := range core.JSONWarnings((*core.Service)(service)) {
+		t.Logf("service %s: %s", service.Name(), warning)
+	}
 	if len(own.Tables) == 0 {
 		problems = append(problems, "it lists no tables, so their types are unknown: list them in quorate.Define")
 	}

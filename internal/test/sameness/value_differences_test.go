@@ -74,7 +74,8 @@ var valueDifferences = []*difference{
 	},
 	{
 		name:     "tag-options-are-ignored",
-		sentence: "The options string and omitempty of a json tag have no effect.",
+		sentence: "The options string and omitempty of a json tag have no effect: released replies ignore them. A node warns of them.",
+		promised: "types.md",
 		applies:  func(r run) bool { return r.showsResult() && r.hasKind("record") },
 		rule:     func(with *rules) { with.ignoreTagOptions = true },
 	},

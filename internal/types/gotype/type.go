@@ -10,6 +10,7 @@ package gotype
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/quorate/quorate/internal/types/jsonwire"
@@ -170,6 +171,31 @@ func LostFields(t reflect.Type) (paths []string) {
 		}
 	}
 	return paths
+}
+
+// IgnoredOptions returns the path and the json tag of each shown field in a type whose tag has an option of encoding/json,
+// such as "Order.ID (id,string)". Only the name in a tag is used, except by a marshaler.
+func IgnoredOptions(t reflect.Type) (fields []string) {
+	own := Of(t)
+	if own.Methods != nil {
+		return nil
+	}
+	if own.Class != Struct {
+		for _, part := range storedParts(t) {
+			fields = append(fields, IgnoredOptions(part)...)
+		}
+		return fields
+	}
+	isOption := func(word string) bool { return word == "string" || word == "omitempty" || word == "omitzero" }
+	for _, f := range own.Shown {
+		if tag := f.Tag.Get("json"); slices.ContainsFunc(strings.Split(tag, ",")[1:], isOption) {
+			fields = append(fields, f.Name+" ("+tag+")")
+		}
+		for _, inner := range IgnoredOptions(f.Type) {
+			fields = append(fields, f.Name+"."+inner)
+		}
+	}
+	return fields
 }
 
 // Addressable returns v, or an addressable copy.
