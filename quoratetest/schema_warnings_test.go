@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/kv"
@@ -51,5 +52,26 @@ func TestCheckSchema_LogsIgnoredOptions(t *testing.T) {
 	}
 	if got := warningsOf(t, kv.Service); got != "" {
 		t.Errorf("for the built-in service the log has %q", got)
+	}
+}
+
+// localDate is midnight east of Greenwich.
+type localDate time.Time
+
+func (d localDate) MarshalText() ([]byte, error) {
+	return time.Time(d).AppendFormat(nil, time.DateOnly), nil
+}
+
+func (d *localDate) UnmarshalText(text []byte) error {
+	at, err := time.ParseInLocation(time.DateOnly, string(text), time.FixedZone("east", 3600))
+	*d = localDate(at)
+	return err
+}
+
+func TestCheckSchema_LogsADateThatNeedsItsZone(t *testing.T) {
+	for _, service := range []*quorate.Service{asKey[localDate](), asRow[localDate](), asResult[localDate]()} {
+		if got := warningsOf(t, service); !strings.Contains(got, "localDate is stored without the time zone") {
+			t.Errorf("the log has %q", got)
+		}
 	}
 }

@@ -47,6 +47,10 @@ func JSONWarnings(s *Service) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("In %s, the options in these json tags are ignored: %s. "+
 				"Remove them, or give the type MarshalJSON and UnmarshalJSON.", use, strings.Join(fields, ", ")))
 		}
+		for _, date := range args.ZoneDependent(t) {
+			warnings = append(warnings, fmt.Sprintf("In %s, a %s is stored without the time zone that its marshaler needs, "+
+				"so it is shown as another value and refused as input: %s.", use, date, args.ZoneAdvice))
+		}
 	})
 	return warnings
 }

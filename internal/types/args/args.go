@@ -348,6 +348,9 @@ func (f *field) listFromText(text [][]byte) ([]byte, error) {
 		return nil, nil
 	}
 	if whole := reflect.New(f.typ).Elem(); len(text) == 1 && f.codec.methods != nil && f.codec.methods.ReadText(whole, text[0]) == nil {
+		if err := checkZone(whole); err != nil {
+			return nil, err
+		}
 		return f.codec.tryFormat(whole) // as a result shows it
 	}
 	list := reflect.MakeSlice(f.typ, len(text), len(text))

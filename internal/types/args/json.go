@@ -237,6 +237,11 @@ func (d *jsonDecoder) decodeMap(v reflect.Value, given map[string]json.RawMessag
 		if err := d.setKey(key, jsonwire.KeyOfName(name)); err != nil {
 			return fmt.Errorf("has the key %.40q, which is not a valid %s", name, key.Type())
 		}
+		if gotype.Of(key.Type()).NamesKeys() {
+			if err := d.checkZone(key); err != nil {
+				return atPath(name, err)
+			}
+		}
 		if v.MapIndex(key).IsValid() { // such as 1 and 01
 			return atPath(name, errDuplicate)
 		}

@@ -51,6 +51,9 @@ func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 			arg, err := fromText(text)
 			return err == nil && plain.parse(refTo(to), arg, nil) == nil && (plainFirst || acceptsPlainText(to, text))
 		})
+		if err == nil && !plainFirst {
+			err = checkZone(v)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -69,9 +72,21 @@ func isNamedBytes(t reflect.Type) bool {
 
 // decodeByMethods is decode for a type that is readable by its methods.
 func (d *jsonDecoder) decodeByMethods(v reflect.Value, raw json.RawMessage) error {
-	return choose(v, raw, d.plainFirst, gotype.Of(v.Type()).Methods.ReadJSON(v, raw), func(to reflect.Value) bool {
+	err := choose(v, raw, d.plainFirst, gotype.Of(v.Type()).Methods.ReadJSON(v, raw), func(to reflect.Value) bool {
 		return d.decodePlain(to, raw) == nil && (d.plainFirst || raw[0] != '"' || acceptsPlainString(to))
 	})
+	if err != nil {
+		return err
+	}
+	return d.checkZone(v)
+}
+
+// checkZone spares a default, whose error would keep a released program from starting.
+func (d *jsonDecoder) checkZone(v reflect.Value) error {
+	if d.plainFirst && !d.stored {
+		return nil
+	}
+	return checkZone(v)
 }
 
 // choose leaves the value that the methods have read into v with the given error, or replaces it by the plain form of the
@@ -191,7 +206,11 @@ func (c *StructCodec) readOwnJSON(preset reflect.Value, body []byte, given map[s
 	if preset.IsValid() {
 		plain.Set(preset)
 	}
-	err = m.ReadJSON(own, bytes.Trim(body, jsonwire.Space))
+	if err = m.ReadJSON(own, bytes.Trim(body, jsonwire.Space)); err == nil {
+		if err := checkZone(own); err != nil {
+			return own, false, errorf("", "the body %v", err)
+		}
+	}
 	if err == nil && maps.EqualFunc(given, membersOf(own, m), func(_, _ json.RawMessage) bool { return true }) {
 		return own, true, nil
 	}

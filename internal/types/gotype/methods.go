@@ -19,6 +19,7 @@ import (
 type Methods struct {
 	typ        reflect.Type
 	json, text coding
+	hasTimes   bool
 }
 
 // RawMessage is the type whose text is always its JSON.
@@ -37,6 +38,9 @@ func (c codings) methods(t reflect.Type) *Methods {
 }
 
 func (m *Methods) readable() bool { return m.json.unmarshal != nil || m.text.unmarshal != nil }
+
+// HasTimes reports whether a time is stored for a value of the type.
+func (m *Methods) HasTimes() bool { return m.hasTimes }
 
 // IsText reports whether the JSON of each value is a string from MarshalText.
 func (m *Methods) IsText() bool { return m.json.marshal == nil }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/types/args"
@@ -187,5 +188,99 @@ func TestEmptyBytes_WithAMarshaler_AreNil(t *testing.T) {
 				t.Errorf("as %s, %#v comes back as %#v", as, sent, got)
 			}
 		}
+	}
+}
+
+var east = time.FixedZone("east", 3600)
+
+type (
+	// date is midnight in the zone east, and so is textDate.
+	date     struct{ time.Time }
+	textDate time.Time
+	// correctedDate follows the advice for date.
+	correctedDate struct{ date }
+	// westDate is midnight in a zone where that is the same day in UTC.
+	westDate struct{ time.Time }
+	// stamp keeps its offset in JSON, and omits the fraction of a second.
+	stamp struct{ time.Time }
+	// dates is shown as the text of its only element.
+	dates []textDate
+)
+
+func (d date) MarshalJSON() ([]byte, error) { return json.Marshal(d.Format(time.DateOnly)) }
+
+func (d *date) UnmarshalJSON(raw []byte) (err error) {
+	d.Time, err = time.ParseInLocation(`"2006-01-02"`, string(raw), east)
+	return err
+}
+
+func (d textDate) MarshalText() ([]byte, error) { return day(d).MarshalText() }
+
+func (d *textDate) UnmarshalText(text []byte) error {
+	at, err := time.ParseInLocation(time.DateOnly, string(text), east)
+	*d = textDate(at)
+	return err
+}
+
+func (d correctedDate) MarshalJSON() ([]byte, error) { return date{d.In(east)}.MarshalJSON() }
+
+func (d westDate) MarshalJSON() ([]byte, error) { return date(d).MarshalJSON() }
+
+func (d *westDate) UnmarshalJSON(raw []byte) (err error) {
+	d.Time, err = time.ParseInLocation(`"2006-01-02"`, string(raw), time.FixedZone("west", -3600))
+	return err
+}
+
+func (s stamp) MarshalJSON() ([]byte, error) { return json.Marshal(s.Format(time.RFC1123Z)) }
+
+func (s *stamp) UnmarshalJSON(raw []byte) (err error) {
+	s.Time, err = time.Parse(`"`+time.RFC1123Z+`"`, string(raw))
+	return err
+}
+
+func (d dates) MarshalText() ([]byte, error) { return d[0].MarshalText() }
+
+func (d *dates) UnmarshalText(text []byte) error {
+	*d = make(dates, 1)
+	return (*d)[0].UnmarshalText(text)
+}
+
+func TestDate_ThatWouldMove_IsRefused(t *testing.T) {
+	const first = `"2027-03-01"`
+	for _, c := range []struct {
+		value   any
+		json    string
+		refused bool
+	}{
+		{date{}, first, true},
+		{&date{}, first, true},
+		{textDate{}, first, true},
+		{dates{}, first, true},
+		{struct{ Due []*date }{}, `{"due":[` + first + `]}`, true},
+		{map[textDate]int{}, `{` + first + `:1}`, true},
+		{day{}, first, false},
+		{westDate{}, first, false},
+		{correctedDate{}, first, false},
+		{stamp{}, `"Mon, 01 Mar 2027 00:30:00.5 +0800"`, false},
+	} {
+		a := argumentOf(c.value)
+		_, errJSON := a.fromJSON(c.json)
+		_, errText := a.fromText(strings.Trim(c.json, `"`))
+		errRow := a.ReadStored(reflect.New(a.operation.Type()).Elem(), map[string]json.RawMessage{"v": []byte(c.json)}, true)
+		for how, err := range map[string]error{"JSON": errJSON, "text": errText, "a row": errRow} {
+			if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), `would come back as "2027-02-28"`) {
+				t.Errorf("a %T in %s: %v", c.value, how, err)
+			}
+		}
+		if got := args.ZoneDependent(reflect.TypeOf(c.value)); (len(got) > 0) != c.refused {
+			t.Errorf("in a %T, the types %v are reported", c.value, got)
+		}
+	}
+	type withDefaults struct {
+		Due  date   `default:"2027-03-01"`
+		List []date `default:"[\"2027-03-01\"]"`
+	}
+	if _, err := args.CodecOf(reflect.TypeFor[withDefaults]()); err != nil {
+		t.Errorf("a default is refused: %v", err)
 	}
 }

@@ -52,11 +52,15 @@ func describe(t reflect.Type) *Type {
 		own.Adapter = codings.adapter(t)
 	}
 	own.Methods = codings.methods(t)
+	stored := t
 	if own.Adapter != nil {
-		own.Class = Adapted
+		own.Class, stored = Adapted, own.Adapter.Stored
 	} else if own.Class == Struct {
 		own.Shown = jsonwire.Fields(t)
 		own.Hidden = slices.DeleteFunc(slices.Clone(jsonwire.StoredFields(t)), func(f jsonwire.Field) bool { return !f.Hidden })
+	}
+	if own.Methods != nil {
+		own.Methods.hasTimes = reaches(stored, structuralParts, make(map[reflect.Type]bool), IsTime)
 	}
 	return own
 }
@@ -107,6 +111,19 @@ var shownAsStored sync.Map // reflect.Type to bool
 func ShownAsSent(t reflect.Type) bool {
 	isFloat32 := func(t reflect.Type) bool { return t.Kind() == reflect.Float32 }
 	return ShownAsStored(t) && !reaches(t, storedParts, make(map[reflect.Type]bool), isFloat32)
+}
+
+// ReadableWithTimes returns the outermost types in t that are Readable, if their Methods have times.
+func ReadableWithTimes(t reflect.Type) (found []reflect.Type) {
+	switch own := Of(t); {
+	case !own.Readable():
+		for _, part := range storedParts(t) {
+			found = append(found, ReadableWithTimes(part)...)
+		}
+	case own.Methods.hasTimes:
+		return []reflect.Type{t}
+	}
+	return found
 }
 
 // reaches reports whether t, or a type that is a part of it at any depth, is wanted.
