@@ -44,7 +44,7 @@ func checkStructure(t reflect.Type, within []reflect.Type) error {
 		return checkType(t.Elem(), within)
 	case Map:
 		if key := Of(t.Key()); !key.NamesKeys() && key.Class != String && !key.Class.IsInteger() {
-			return fmt.Errorf("%s has keys of type %s: use a slice of structs, or a map whose keys are strings or integers, or have MarshalText and UnmarshalText", t, t.Key())
+			return unsupportedKeys(t)
 		}
 		if err := checkType(t.Key(), within); err != nil {
 			return err
@@ -68,6 +68,17 @@ func unsupported(t reflect.Type) error {
 		return fmt.Errorf("a %s cannot be written in JSON: use a struct of two floats", t)
 	}
 	return fmt.Errorf("a %s cannot be stored or sent to another node: remove it, or tag its field `json:\"-\"`", t)
+}
+
+func unsupportedKeys(t reflect.Type) error {
+	const advice = "use a slice of structs, or a map whose keys are strings or integers"
+	switch key := t.Key(); {
+	case key.Kind() == reflect.Pointer:
+		return fmt.Errorf("%s has keys of type %s, which are compared by address: %s", t, key, advice)
+	case reaches(key, structuralParts, make(map[reflect.Type]bool), IsTime):
+		return fmt.Errorf("%s has keys of type %s, in which == compares a time zone that is not stored: %s, such as the result of UnixNano", t, key, advice)
+	}
+	return fmt.Errorf("%s has keys of type %s: %s, or have MarshalText and UnmarshalText", t, t.Key(), advice)
 }
 
 func interfaceName(t reflect.Type) string {

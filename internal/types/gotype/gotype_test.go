@@ -560,6 +560,7 @@ func TestRegister_Mistakes(t *testing.T) {
 		"wrapper has no exported":   values.CheckType(reflect.TypeOf(struct{ W wrapper }{wrapper{note: ""}})),
 		"big.Float has no exported": values.CheckType(reflect.TypeFor[big.Float]()),
 		"has keys of type *big.Int": values.CheckType(reflect.TypeFor[map[*big.Int]bool]()),
+		"== compares a time zone":   values.CheckType(reflect.TypeFor[map[time.Time]int]()),
 	} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v, want %q", err, want)
