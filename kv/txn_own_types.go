@@ -17,7 +17,7 @@ import (
 )
 
 // hasOwnTypes reports whether an operation of another package has arguments, or a query has a result, whose JSON
-// differs from its stored form. JSON could change such values, omit a hidden field, or make a nil map empty.
+// differs from its stored form. JSON could change such values, omit a hidden field, or make a nil map or slice empty.
 func (t Txn) hasOwnTypes(s *quorate.Service) bool {
 	return slices.ContainsFunc(t.Then, hasOwnArguments) || slices.ContainsFunc(t.Else, hasOwnArguments) || slices.ContainsFunc(t.If, func(c Condition) bool {
 		call, _ := s.Call(c.Query) // an error is reported later
@@ -31,8 +31,10 @@ func hasOwnArguments(operation any) bool {
 	if v.Kind() != reflect.Struct {
 		return false
 	}
-	isMap := func(f jsonwire.Field) bool { return f.Type.Kind() == reflect.Map }
-	return !gotype.ShownAsStored(v.Type()) || slices.ContainsFunc(gotype.Of(v.Type()).Shown, isMap)
+	mayBeNil := func(f jsonwire.Field) bool {
+		return f.Type.Kind() == reflect.Map || gotype.ClassOf(f.Type) == gotype.Slice && v.FieldByIndex(f.Index).IsNil()
+	}
+	return !gotype.ShownAsStored(v.Type()) || slices.ContainsFunc(gotype.Of(v.Type()).Shown, mayBeNil)
 }
 
 // encodedCall returns the call of the transaction without converting its operations to JSON.

@@ -194,3 +194,17 @@ func TestTxn_UnknownTypeWithTheNameOfAnOperation_DoesNotRun(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// hasTags reports whether its list was given.
+type hasTags struct{ Tags []string }
+
+func (h hasTags) Apply(*quorate.Tx) (bool, error) { return h.Tags != nil, nil }
+
+func TestTxn_KeepsNilAndEmptyListsApart(t *testing.T) {
+	on := inmem.New(quorate.Define("tags", quorate.Write[hasTags]("HAS", "")))
+	for _, tags := range [][]string{nil, {}} {
+		if got := doTxn(t, on, kv.Txn{Then: []any{hasTags{tags}}}).Results[0].Value.Bool(); got != (tags != nil) {
+			t.Errorf("%#v counts as given: %v", tags, got)
+		}
+	}
+}
