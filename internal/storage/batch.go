@@ -40,6 +40,9 @@ type Batch struct {
 	bytes int
 	// expiryStats describes the state with the writes of the batch.
 	expiryStats ExpiryStats
+	// expired is the result of ExpiredKeys, and lastExpiry the newest expiry in it.
+	expired    []byte
+	lastExpiry logtime.Time
 	// accepted is the position of the last Accept.
 	accepted savepoint
 }
@@ -90,7 +93,7 @@ func (b *Batch) Set(space Space, key, value []byte) { b.put(space, key, value, f
 // Delete deletes a key.
 func (b *Batch) Delete(space Space, key []byte) { b.put(space, key, nil, true) }
 
-func (b *Batch) put(space Space, key, value []byte, deleted bool) {
+func (b *Batch) put(space Space, key, value []byte, deleted bool) *write {
 	b.setKey(space, key)
 	invariant.Must(withinLimits(b.key, len(value)), "a write is within the limits")
 	hash := b.view.store.seed.Hash(b.key)
@@ -110,7 +113,8 @@ func (b *Batch) put(space Space, key, value []byte, deleted bool) {
 		b.gaps = b.gaps.without(b.key)
 	}
 	// Clip it: a reader that appends to the value must not write into its memory.
-	w.value, w.deleted = slices.Clip(value), deleted
+	w.value, w.deleted, w.expired = slices.Clip(value), deleted, false
+	return w
 }
 
 // Bytes returns an upper bound of the size of the writes in the log.
@@ -230,12 +234,14 @@ func (b *Batch) Err() error { return b.view.Err() }
 // WrittenKeys yields the written keys of the Data space. A key whose expiry was changed is one of them.
 func (b *Batch) WrittenKeys(yield func(key []byte) bool) {
 	for i := range b.all {
-		key := b.all[i].key
-		if (Space(key[0]) == Data || Space(key[0]) == Expiry) && !yield(key[1:]) {
+		if w := &b.all[i]; w.changesData() && !yield(w.key[1:]) {
 			return
 		}
 	}
 }
+
+// changesData reports whether a write is to a key of the Data space, or to its expiry.
+func (w *write) changesData() bool { return Space(w.key[0]) == Data || Space(w.key[0]) == Expiry }
 
 // Changes returns the changes to the keys of the Data space that a function selects; nil if there are none. It reads the
 // old values while it is iterated, and the batch must not be written meanwhile.
@@ -260,11 +266,14 @@ func (b *Batch) Changes(selects func(key []byte) bool) iter.Seq[core.KeyChange] 
 	}
 }
 
-// AppendKeys appends the keys of WrittenKeys to dst, each after its length.
+// AppendKeys appends the keys of WrittenKeys to dst, each after its length. It omits keys that only DeleteExpired has
+// written: see ExpiredKeys.
 func (b *Batch) AppendKeys(dst []byte) []byte {
 	dst = slices.Grow(dst, len(b.keys)) // a length mostly takes the place of the space
-	for key := range b.WrittenKeys {
-		dst = append(binary.AppendUvarint(dst, uint64(len(key))), key...)
+	for i := range b.all {
+		if w := &b.all[i]; w.changesData() && !w.expired {
+			dst = append(binary.AppendUvarint(dst, uint64(len(w.key)-1)), w.key[1:]...)
+		}
 	}
 	return dst
 }

@@ -95,18 +95,36 @@ func (b *Batch) DeleteExpired(now logtime.Time, count int) (deleted int) {
 	// removed them.
 	most := b.bytes + expireBytesMax
 	for queued := range b.Scan(ExpiryQueue, queueKey(b.expiryStats.NextExpiry, nil), nil).All() {
-		end, key := ExpiryOf(queued), queued[expiryBytes:]
+		end, key := SplitQueueKey(queued)
 		if b.expiryStats.NextExpiry = end; end > now || count == 0 || b.bytes > most {
 			break
 		}
-		b.Delete(Data, key)
-		b.Delete(Expiry, key)
+		b.put(Data, key, nil, true).expired = true
+		b.put(Expiry, key, nil, true).expired = true
 		b.Delete(ExpiryQueue, queued)
+		b.expired = append(binary.AppendUvarint(b.expired, uint64(len(queued))), queued...)
+		b.lastExpiry = end
 		b.expiryStats.remove()
 		count--
 		deleted++
 	}
 	return deleted
+}
+
+// ExpiredKeys returns the keys of the ExpiryQueue space that DeleteExpired has deleted, each after its length, and their
+// newest expiry. A rollback does not change the result.
+func (b *Batch) ExpiredKeys() (queued []byte, last logtime.Time) { return b.expired, b.lastExpiry }
+
+// AnyExpiry reports whether a stored key expires after one log time, and at or before another.
+func (b *Batch) AnyExpiry(after, until logtime.Time) bool {
+	next := b.expiryStats.NextExpiry
+	if next == 0 || until < next {
+		return false
+	}
+	for queued := range b.Scan(ExpiryQueue, queueKey(max(next, after+1), nil), nil).All() {
+		return ExpiryOf(queued) <= until
+	}
+	return false
 }
 
 // NextExpiry returns the log time at which the next key expires; 0 if none does.
@@ -142,6 +160,11 @@ func ExpiredKey(w *entry.Write, now logtime.Time) (key []byte, ok bool) {
 func queueKey(end logtime.Time, key []byte) []byte {
 	queued := make([]byte, 0, expiryBytes+len(key))
 	return append(binary.BigEndian.AppendUint64(queued, uint64(end)), key...)
+}
+
+// SplitQueueKey returns the two parts of a key of the ExpiryQueue space.
+func SplitQueueKey(queued []byte) (end logtime.Time, key []byte) {
+	return ExpiryOf(queued), queued[expiryBytes:]
 }
 
 // ExpiryOf returns the log time in a value of the Expiry space, or at the start of a key of the

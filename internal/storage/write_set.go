@@ -35,6 +35,8 @@ type write struct {
 	slot        int // position in writeSet.all
 	hash        uint32
 	deleted     bool
+	// expired is set if the newest write of the key is its deletion by DeleteExpired. A rollback does not set it again.
+	expired bool
 }
 
 // undoRecord is the previous state of a write.

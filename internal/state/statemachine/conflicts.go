@@ -7,36 +7,60 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
+// A transaction that ran on another node conflicts with two kinds of events: a write after its revision to a key that it has
+// read, and the expiry of such a key after its log time. The deletion of a key that had expired before is neither: the
+// transaction saw no such key.
+
 const (
-	// recentWritesBytesMax bounds the memory of recentWrites: some 60,000 writes.
-	recentWritesBytesMax = 4 << 20
+	// recentKeysBytesMax bounds the memory of one recentKeys: some 50,000 short keys.
+	recentKeysBytesMax = 4 << 20
 	// keyOverheadBytes is the least that each key costs, with its share of an entry.
 	keyOverheadBytes = 64
 )
 
-// recentWrites holds the keys that the newest entries wrote. With it a leader can tell whether the
-// reads of a transaction that ran on another node are still valid. It covers only entries that this
-// node executed; anything older counts as changed.
-type recentWrites struct {
-	// mu guards the fields below.
-	mu sync.Mutex
-	// since is the revision after which all writes are known.
-	since   uint64
-	entries []entryWrites
-	bytes   int // of keys, and changeBytes for each
+// recentChanges holds the keys that the newest entries changed. It covers only entries that this node executed; anything
+// older counts as changed.
+type recentChanges struct {
+	// written is ordered by the revision after each entry. expired has keys of the ExpiryQueue space, and is ordered by their
+	// expiry. Each has its own limit, so that expiries displace no writes.
+	written, expired recentKeys
 }
 
-// entryWrites is the keys that one entry wrote, each after its length.
-type entryWrites struct {
-	revision uint64 // after the entry
+// add records an entry that this node executed, and that has led to a revision.
+func (c *recentChanges) add(revision uint64, x *Execution) {
+	c.written.add(revision, x.keys)
+	c.expired.add(uint64(x.lastExpiry), x.expired)
+}
+
+// reset drops everything and starts at a revision.
+func (c *recentChanges) reset(revision uint64) {
+	c.written.reset(revision)
+	c.expired.reset(0)
+}
+
+// recentKeys holds the newest keys of a sequence with rising positions.
+type recentKeys struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// since is the position after which all keys are known, and last the highest position.
+	since, last uint64
+	entries     []entryKeys
+	bytes       int // of keys, and keyOverheadBytes for each
+}
+
+// entryKeys is the keys of one entry, each after its length. None has a higher position than the entry.
+type entryKeys struct {
+	position uint64
 	keys     []byte
 	bytes    int
 }
 
-// add records an entry that this node executed.
-func (c *recentWrites) add(revision uint64, keys []byte) {
+// add records the keys of an entry.
+func (c *recentKeys) add(position uint64, keys []byte) {
 	if len(keys) == 0 {
 		return
 	}
@@ -44,30 +68,31 @@ func (c *recentWrites) add(revision uint64, keys []byte) {
 	anyKey(keys, func([]byte) bool { bytes += keyOverheadBytes; return false })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.entries = append(c.entries, entryWrites{revision, keys, bytes})
+	c.last = max(c.last, position)
+	c.entries = append(c.entries, entryKeys{c.last, keys, bytes})
 	c.bytes += bytes
-	for c.bytes > recentWritesBytesMax {
-		c.since = c.entries[0].revision
+	for c.bytes > recentKeysBytesMax {
+		c.since = c.entries[0].position
 		c.bytes -= c.entries[0].bytes
 		c.entries = c.entries[1:]
 	}
 }
 
-// reset drops everything and starts at a revision.
-func (c *recentWrites) reset(revision uint64) {
+// reset drops everything and starts at a position.
+func (c *recentKeys) reset(position uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.since, c.entries, c.bytes = revision, nil, 0
+	c.since, c.last, c.entries, c.bytes = position, position, nil, 0
 }
 
-// anyAfter reports whether test may hold for a key that was written after a revision.
-func (c *recentWrites) anyAfter(revision uint64, test func(key []byte) bool) bool {
+// anyAfter reports whether test may hold for a key of an entry after a position.
+func (c *recentKeys) anyAfter(position uint64, test func(key []byte) bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if revision < c.since {
+	if position < c.since {
 		return true
 	}
-	for i := len(c.entries) - 1; i >= 0 && c.entries[i].revision > revision; i-- {
+	for i := len(c.entries) - 1; i >= 0 && c.entries[i].position > position; i-- {
 		if anyKey(c.entries[i].keys, test) {
 			return true
 		}
@@ -86,19 +111,63 @@ func anyKey(keys []byte, test func(key []byte) bool) bool {
 	return false
 }
 
-// conflicts reports whether test may hold for a key that was written after a revision, including by
-// the entries in flight and the earlier calls of the same entry.
-func (g *guard) conflicts(after uint64, now logtime.Time, test func(key []byte) bool) bool {
-	g.Lock()
-	defer g.Unlock()
-	for _, x := range g.flying {
-		if x.base.Revision >= after && anyKey(x.keys, test) {
+// readSet is what a transaction has read, and the revision and the log time of the state that it saw.
+type readSet struct {
+	revision uint64
+	time     logtime.Time
+	keys     map[string]struct{}
+	ranges   []keyRange // a result of mergeRanges
+}
+
+// has reports whether the transaction depends on a key.
+func (s *readSet) has(key []byte) bool {
+	_, read := s.keys[string(key)]
+	// The follower has checked its release against the record of shapes.
+	return read || inRanges(s.ranges, key) || bytes.HasPrefix(key, []byte(schema.Prefix))
+}
+
+// sawAlive reports whether the transaction has read a key, given as a key of the ExpiryQueue space, before its expiry.
+func (s *readSet) sawAlive(queued []byte) bool {
+	end, key := storage.SplitQueueKey(queued)
+	return end > s.time && s.has(key)
+}
+
+// expiresIn reports whether a key that the transaction has read has expired since, and is not deleted yet. It looks up what
+// was read, because the expired keys may be millions.
+func (s *readSet) expiresIn(batch *storage.Batch, now logtime.Time) bool {
+	if !batch.AnyExpiry(s.time, now) {
+		return false
+	}
+	missed := func(end logtime.Time) bool { return s.time < end && end <= now }
+	for key := range s.keys {
+		if missed(batch.Expiry([]byte(key))) {
 			return true
 		}
 	}
-	// Expired keys that are not deleted yet have changed too. There are rarely many.
-	due := g.batch.ExpiryStats().NextExpiry
-	return due != 0 && due <= now || anyKey(g.batch.AppendKeys(nil), test) || g.recentWrites.anyAfter(after, test)
+	for _, one := range s.ranges {
+		for _, end := range batch.Scan(storage.Expiry, one.start, one.end).All() {
+			if missed(storage.ExpiryOf(end)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// conflicts reports whether anything that a transaction has read may have changed by a log time, including by the entries in
+// flight and the earlier calls of the same entry.
+func (g *guard) conflicts(read *readSet, now logtime.Time) bool {
+	g.Lock()
+	defer g.Unlock()
+	for _, x := range g.flying {
+		if x.base.Revision >= read.revision && (anyKey(x.keys, read.has) || anyKey(x.expired, read.sawAlive)) {
+			return true
+		}
+	}
+	expired, _ := g.batch.ExpiredKeys()
+	return anyKey(g.batch.AppendKeys(nil), read.has) || g.recent.written.anyAfter(read.revision, read.has) ||
+		anyKey(expired, read.sawAlive) || g.recent.expired.anyAfter(uint64(read.time), read.sawAlive) ||
+		read.expiresIn(g.batch.Batch, now)
 }
 
 // keyRange is a range of keys that was read, without end.

@@ -8,10 +8,10 @@ import (
 )
 
 // The limit covers the memory of entries and keys, not only the bytes in them.
-func TestRecentWrites_Add_IsBounded(t *testing.T) {
+func TestRecentKeys_Add_IsBounded(t *testing.T) {
 	testkit.Long(t)
 	never := func([]byte) bool { return false }
-	var c recentWrites
+	var c recentKeys
 	for revision := range uint64(1_000_000) {
 		c.add(revision+1, nil) // an entry without writes, such as SET NX of an existing key
 	}
@@ -21,7 +21,7 @@ func TestRecentWrites_Add_IsBounded(t *testing.T) {
 	for revision := range uint64(1_000_000) {
 		c.add(revision+1, append(binary.AppendUvarint(nil, 1), 'k'))
 	}
-	if most := recentWritesBytesMax / keyOverheadBytes; len(c.entries) > most || len(c.entries) < most/2 {
+	if most := recentKeysBytesMax / keyOverheadBytes; len(c.entries) > most || len(c.entries) < most/2 {
 		t.Errorf("%d entries of one key are kept, want up to %d", len(c.entries), most)
 	}
 	if !c.anyAfter(0, never) || c.anyAfter(999_999, never) {

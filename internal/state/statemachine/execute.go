@@ -23,8 +23,10 @@ type Execution struct {
 
 	served []servedWaiter
 	batch  *storage.Batch
-	keys   []byte // that were written, for recentWrites
 	oldest []byte // as in Machine
+	// keys, expired and lastExpiry are the results of batch.AppendKeys and batch.ExpiredKeys, for recentChanges.
+	keys, expired []byte
+	lastExpiry    logtime.Time
 	// growth is as in runner.
 	growth map[string]int64
 	// base describes the state on which the entry was executed. time and receipt are those of the entry.
@@ -176,9 +178,10 @@ func (r *runner) finish() *Execution {
 		Forwarded: r.forwarded, Users: r.guard.wroteUsers, Level: r.raisedLevel(),
 	}
 	data := make([]byte, 0, entry.HeaderBytesMax+len(r.forwarded)+r.batch.Room())
+	expired, lastExpiry := r.batch.ExpiredKeys()
 	return &Execution{
 		Entry: r.batch.Append(h.Append(data)), Replies: r.replies[:r.taken], served: r.served, Bytes: r.batch.Bytes(),
-		batch: r.batch, keys: r.batch.AppendKeys(nil), oldest: r.oldest, growth: r.growth,
+		batch: r.batch, keys: r.batch.AppendKeys(nil), expired: expired, lastExpiry: lastExpiry, oldest: r.oldest, growth: r.growth,
 		base: r.base, time: h.Time, receipt: r.receipt, done: make(chan struct{}),
 	}
 }

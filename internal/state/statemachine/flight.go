@@ -163,6 +163,6 @@ type start struct {
 	oldest []byte // as in Machine
 	// unmerged is the writes that the view lacks.
 	unmerged []storage.Unmerged
-	// flying has at least the executions whose keys recentWrites lacks.
+	// flying has at least the executions whose keys recentChanges lacks.
 	flying []*Execution
 }

@@ -16,8 +16,8 @@ import (
 // guard is the state that the commands of one entry see. Once the running command is abandoned, its next access
 // panics, and the batch belongs to the supervisor.
 type guard struct {
-	recentWrites *recentWrites // the machine's
-	flying       []*Execution  // as in start
+	recent *recentChanges // the machine's
+	flying []*Execution   // as in start
 
 	// The lock of Run guards the fields below while a call is running.
 	usercode.Run

@@ -61,8 +61,8 @@ type Machine struct {
 	store   *storage.Store
 
 	flights flights
-	// recentWrites holds the keys that this node wrote as the leader.
-	recentWrites recentWrites
+	// recent holds the keys that this node changed as the leader.
+	recent recentChanges
 	// oldest is a key of the RepliesByAge space. All keys before it are deleted, so most entries
 	// need not look for replies to evict. It is nil until the first search. Invariant: it changes
 	// what is read, but never the result.
@@ -180,7 +180,7 @@ func New(c Config) *Machine {
 	}
 	m.users.Store(m.Users())
 	m.applied.Advance(m.store.Meta().Index)
-	m.recentWrites.reset(m.store.Meta().Revision)
+	m.recent.reset(m.store.Meta().Revision)
 	return m
 }
 
@@ -244,7 +244,7 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 	m.users.Store(m.Users())
 	m.oldest.Store(nil)
 	m.flights.decide(func(x *Execution) (Outcome, bool) { return m.outcomeIn(s, x) })
-	m.recentWrites.reset(s.Meta().Revision)
+	m.recent.reset(s.Meta().Revision)
 	m.expiryChanged.notify()
 	m.shapesChanged.notify()
 	m.applied.Advance(s.Meta().Index)

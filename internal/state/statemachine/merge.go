@@ -123,9 +123,9 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 	}
 	m.storedRows.Load().note(writes)
 	if own == nil {
-		m.recentWrites.reset(after.Revision)
+		m.recent.reset(after.Revision)
 	} else if err == nil {
-		m.recentWrites.add(after.Revision, own.keys)
+		m.recent.add(after.Revision, own)
 		m.flights.merged(own)
 	}
 	if errors.Is(err, entry.ErrSource) {

@@ -19,7 +19,7 @@ func (m *Machine) Renumber(index, revision uint64) error {
 	if err := m.store.SetMeta(meta); err != nil {
 		return err
 	}
-	m.recentWrites.reset(revision)
+	m.recent.reset(revision)
 	m.applied.Advance(index)
 	return m.Flush()
 }

@@ -110,7 +110,7 @@ func (m *Machine) newRunner(view *storage.View, from start, stamp logtime.Stamp,
 	if r.scratch == nil {
 		r.scratch = new(scratch)
 	}
-	r.guard = &guard{recentWrites: &m.recentWrites, flying: from.flying, batch: storage.DataState{Batch: r.batch}}
+	r.guard = &guard{recent: &m.recent, flying: from.flying, batch: storage.DataState{Batch: r.batch}}
 	r.guard.Runaways = &m.abandoned
 	r.handle = &r.memory
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)

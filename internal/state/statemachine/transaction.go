@@ -15,12 +15,11 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // A follower can run a function on its own state. The leader then makes the same writes if nothing
-// that the function read has changed since, and refuses them otherwise. For that the follower sends,
-// with numbers as uvarints:
+// that the function read has changed or expired since, and refuses them otherwise. For that the follower
+// sends, with numbers as uvarints:
 //
 //	revision of its state, log time of the run
 //	count of keys      each: length, key
@@ -219,31 +218,16 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 	}
 	state, at := bridge.StateOf(tx)
 	r := txDecoder{data: transaction}
-	revision, then := r.uvarint(), logtime.Time(r.uvarint())
-	keys := make(map[string]struct{})
-	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
-		keys[string(r.bytes())] = struct{}{}
-	}
-	var ranges []keyRange
-	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
-		if one := (keyRange{r.bytes(), r.bytes()}); len(one.end) == 0 || bytes.Compare(one.start, one.end) < 0 {
-			ranges = append(ranges, one)
-		}
-	}
+	read := r.readSet()
 	if r.err != nil {
 		return r.err
 	}
-	ranges = mergeRanges(ranges)
-	seen := func(key []byte) bool {
-		_, read := keys[string(key)]
-		// The follower has checked its release against the record of shapes.
-		return read || inRanges(ranges, key) || bytes.HasPrefix(key, []byte(schema.Prefix))
-	}
-	if state.(*guard).conflicts(revision, at.Time, seen) {
+	if state.(*guard).conflicts(read, at.Time) {
 		return quorate.Errorf(CodeConflict, "data read by the transaction has changed")
 	}
 	// Keys that expire keep their full TTL.
-	return core.ReplayIndexed((*core.Handle)(&tx.View), func(admit func([]byte) bool) error { return replay(state, r.data, at.Time.Sub(then), admit) })
+	later := at.Time.Sub(read.time)
+	return core.ReplayIndexed((*core.Handle)(&tx.View), func(admit func([]byte) bool) error { return replay(state, r.data, later, admit) })
 }
 
 // replay makes the writes of a transaction to the keys that are admitted. Those to the expiry queue follow from
@@ -282,6 +266,23 @@ var (
 	errTruncated = errors.New("transaction is truncated")
 	errPatch     = errors.New("transaction contains a patch instead of a whole value")
 )
+
+// readSet decodes the fields before the writes.
+func (r *txDecoder) readSet() *readSet {
+	read := &readSet{revision: r.uvarint(), time: logtime.Time(r.uvarint()), keys: make(map[string]struct{})}
+	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
+		read.keys[string(r.bytes())] = struct{}{}
+	}
+	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
+		if one := (keyRange{r.bytes(), r.bytes()}); len(one.end) == 0 {
+			read.ranges = append(read.ranges, keyRange{start: one.start})
+		} else if bytes.Compare(one.start, one.end) < 0 {
+			read.ranges = append(read.ranges, one)
+		}
+	}
+	read.ranges = mergeRanges(read.ranges)
+	return read
+}
 
 func (r *txDecoder) uvarint() uint64 {
 	n, size := binary.Uvarint(r.data)
