@@ -200,7 +200,9 @@ func TestRights_Functions(t *testing.T) {
 		// The right is taken away between the run on a follower and its commit.
 		s.wantCode(s.node.Update(auth.As(s.Context(), "owner"), func(tx *quorate.Tx) error {
 			notes.Put(tx, "late", "")
-			s.acl("SETUSER owner resetkeys")
+			var admin sync.WaitGroup // the goroutine of the function may not write
+			admin.Go(func() { s.acl("SETUSER owner resetkeys") })
+			admin.Wait()
 			return nil
 		}), quorate.CodeForbidden)
 	})

@@ -314,7 +314,7 @@ func TestIndex_UpdateOnFollower(t *testing.T) {
 			c.must(follower.Update(t.Context(), func(tx *quorate.Tx) error {
 				count, _ := Population{"Rome"}.Read(&tx.View)
 				if counts = append(counts, count); len(counts) == 1 {
-					c.put(leader, step.meanwhile)
+					meanwhile(func() { c.put(leader, step.meanwhile) })
 				}
 				emailCensus.rows.Put(tx, 9, citizen{City: "Bern"})
 				return nil

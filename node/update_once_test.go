@@ -103,9 +103,11 @@ func TestUpdateOnce_Conflict_LeavesTheIDFree(t *testing.T) {
 		leader, follower, runs := c.nodes[c.leader()], c.nodes[c.follower()], 0
 		got, err := quorate.UpdateOnce(t.Context(), follower, "id", func(tx *quorate.Tx) (int64, error) {
 			if runs++; runs == 1 {
-				if _, err := quorate.UpdateOnce(t.Context(), leader, "", deposit); err != nil {
-					t.Error(err)
-				}
+				meanwhile(func() {
+					if _, err := quorate.UpdateOnce(t.Context(), leader, "", deposit); err != nil {
+						t.Error(err)
+					}
+				})
 			}
 			return deposit(tx)
 		})

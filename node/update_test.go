@@ -590,6 +590,13 @@ func TestView_IsConsistent(t *testing.T) {
 	})
 }
 
+// meanwhile makes the writes of another caller while a function runs. The goroutine of the function may not make them.
+func meanwhile(write func()) {
+	var other sync.WaitGroup
+	other.Go(write)
+	other.Wait()
+}
+
 // The pauses between runs grow to 100 ms on average, however many conflicts there were.
 func TestUpdate_Conflicts_PausesDoNotShrink(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
@@ -604,14 +611,14 @@ func TestUpdate_Conflicts_PausesDoNotShrink(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		began, runs := time.Now(), 0
-		err := follower.Update(ctx, func(tx *quorate.Tx) error {
+		err := follower.Update(ctx, func(tx *quorate.Tx) (err error) {
 			balance, _ := accounts.Get(tx, account(0))
 			accounts.Add(tx, account(1), balance+1)
 			runs++
-			if runs > conflicts {
-				return nil
+			if runs <= conflicts {
+				meanwhile(func() { err = leader.Update(ctx, deposit) })
 			}
-			return leader.Update(ctx, deposit)
+			return err
 		})
 		if mean := time.Since(began) / conflicts; err != nil || runs != conflicts+1 || mean < 60*time.Millisecond {
 			t.Errorf("%d runs with pauses of %v on average: %v", runs, mean, err)

@@ -185,7 +185,7 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 	}
 	failed := make(chan error, 1) // buffered: fn may return after its call timed out
 	call := bridge.Function(c.service, func(tx *quorate.Tx) error {
-		err := bridge.RunTx(tx, fn)
+		err := c.runFunction(tx, fn)
 		failed <- err
 		return err
 	})
@@ -203,7 +203,7 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 // updateOnce is Update for quorate.UpdateOnce.
 func (c *Local) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) error {
 	call := bridge.FunctionWithResult(c.service, func(tx *quorate.Tx) (quorate.Value, error) {
-		err := bridge.RunTx(tx, fn)
+		err := c.runFunction(tx, fn)
 		return once.Produced, err
 	})
 	call.ID, call.Caller = quorate.CallID(once.ID), quorate.CallerOf(ctx)
@@ -211,6 +211,12 @@ func (c *Local) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quo
 	reply := c.execute(0, call)[0]
 	once.Result = reply.Value
 	return reply.Err
+}
+
+// runFunction runs the function of Update. As on a node, its writes are refused even after it was abandoned.
+func (c *Local) runFunction(tx *quorate.Tx, fn func(tx *quorate.Tx) error) (err error) {
+	c.machine.Guard().Writer().Run(func() { err = bridge.RunTx(tx, fn) })
+	return err
 }
 
 // contextErr returns the error of a call whose context had ended before.

@@ -2,9 +2,13 @@ package usercode_test
 
 import (
 	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/http/httptest"
 	"runtime"
+	"runtime/pprof"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -141,27 +145,90 @@ func TestGuard_WriteInsideACommand_IsRefused(t *testing.T) {
 			want  quorate.Code
 		}{
 			{leader, leader, quorate.CodeInvalid}, {leader, follower, quorate.CodeInvalid}, {leader, c.client, quorate.CodeInvalid},
-			{local, local, quorate.CodeInvalid}, {leader, local, ""},
+			{follower, follower, quorate.CodeInvalid}, {follower, leader, quorate.CodeInvalid}, {follower, c.client, quorate.CodeInvalid},
+			{local, local, quorate.CodeInvalid}, {leader, local, ""}, {follower, local, ""}, {local, follower, ""},
 		} {
 			c.apply = func(*quorate.Tx) error {
 				if db, ok := test.inner.(quorate.DB); ok {
 					wantCode(t, db.Update(t.Context(), func(*quorate.Tx) error { return nil }), test.want)
+					wantCode(t, updateOnce(t, db, func(*quorate.Tx) error { return nil }), test.want)
 				}
-				return errorOf(quorate.Do(t.Context(), test.inner, add{Key: "inner"}))
+				key := "inner"
+				if test.want == "" {
+					key = "elsewhere"
+				}
+				return errorOf(quorate.Do(t.Context(), test.inner, add{Key: key}))
 			}
 			wantCode(t, errorOf(quorate.Do(t.Context(), test.outer, command{})), test.want)
 			wantCode(t, test.outer.Update(t.Context(), c.apply), test.want)
+			wantCode(t, updateOnce(t, test.outer, c.apply), test.want)
 		}
-		// A goroutine that the command does not wait for may write.
-		later := make(chan error)
-		c.must(leader.Update(t.Context(), func(*quorate.Tx) error {
-			go func() { later <- errorOf(quorate.Do(t.Context(), leader, add{Key: "inner"})) }()
-			time.Sleep(time.Millisecond)
-			return nil
-		}))
-		c.must(<-later)
-		if n := c.count("inner"); n != 1 {
-			t.Errorf("%d inner commands were applied, want the last one", n)
+		if n := c.count("inner"); n != 0 {
+			t.Errorf("%d inner commands were applied", n)
+		}
+	})
+}
+
+func updateOnce(t *testing.T, db quorate.DB, fn func(*quorate.Tx) error) error {
+	return errorOf(quorate.UpdateOnce(t.Context(), db, quorate.CallID(rand.Text()), func(tx *quorate.Tx) (bool, error) { return true, fn(tx) }))
+}
+
+// Neither a deep stack, nor profiler labels, nor a function of another cluster hides the function.
+func TestGuard_WriteInsideUpdate_IsRefusedFromAnywhere(t *testing.T) {
+	withCluster(t, 3, 0, func(t *testing.T, c *cluster) {
+		other := quoratetest.NewCluster(t, service, 1)
+		for _, n := range []quorate.DB{c.leader(), c.follower()} {
+			write := func() error { return errorOf(quorate.Do(t.Context(), n, add{Key: "inner"})) }
+			c.must(n.Update(t.Context(), func(*quorate.Tx) error {
+				wantCode(t, descend(300, write), quorate.CodeInvalid)
+				pprof.Do(t.Context(), pprof.Labels("job", "test"), func(context.Context) { wantCode(t, write(), quorate.CodeInvalid) })
+				wantCode(t, other.Update(t.Context(), func(*quorate.Tx) error { return write() }), quorate.CodeInvalid)
+				wantCode(t, write(), quorate.CodeInvalid)
+				return nil
+			}))
+			c.must(write())
+		}
+	})
+}
+
+func TestGuard_WriteInsideAnAbandonedUpdate_IsRefused(t *testing.T) {
+	withCluster(t, 3, 0, func(t *testing.T, c *cluster) {
+		for _, db := range []quorate.DB{c.leader(), c.follower(), quoratetest.NewLocal(t, service)} {
+			inner := make(chan error, 1)
+			wantCode(t, db.Update(t.Context(), func(*quorate.Tx) error {
+				time.Sleep(2 * time.Second)
+				inner <- errorOf(quorate.Do(t.Context(), db, add{Key: "inner"}))
+				return nil
+			}), quorate.CodeTooSlow)
+			wantCode(t, <-inner, quorate.CodeInvalid)
+		}
+	})
+}
+
+func descend(depth int, fn func() error) error {
+	if depth == 0 {
+		return fn()
+	}
+	return descend(depth-1, fn)
+}
+
+// Goroutines that the function does not wait for may write, also from a function of another cluster.
+func TestGuard_WriteBesideUpdate_IsAccepted(t *testing.T) {
+	withCluster(t, 3, 0, func(t *testing.T, c *cluster) {
+		local := quoratetest.NewLocal(t, service)
+		for _, n := range []quorate.DB{c.leader(), c.follower()} {
+			write := func(*quorate.Tx) error { return errorOf(quorate.Do(t.Context(), n, add{Key: "beside"})) }
+			later := make(chan error)
+			c.must(n.Update(t.Context(), func(*quorate.Tx) error {
+				go func() { later <- write(nil) }()
+				go func() { later <- local.Update(t.Context(), write) }()
+				time.Sleep(time.Millisecond)
+				return nil
+			}))
+			c.must(errors.Join(<-later, <-later))
+		}
+		if n := c.count("beside"); n != 4 {
+			t.Errorf("%d of 4 commands were applied", n)
 		}
 	})
 }

@@ -1,56 +1,83 @@
 package usercode
 
 import (
+	"bytes"
 	"context"
 	"runtime"
 	"runtime/pprof"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
 )
 
-// A command that waits for another write to its own cluster waits for itself. Go has no goroutine ids, so such a write is
-// recognized in three steps of rising cost: a command of a user runs in this process; the current goroutine is inside a
-// command; it has the label of a supervisor of that cluster.
+// A command that waits for another write to its own cluster waits for itself. The function of Update on a follower would not,
+// but would repeat that write with each run. Such a write is recognized in three steps of rising cost: a writer runs user code
+// in this process; the current goroutine is inside a command or function; it is a writer of that cluster.
 
 // ErrReentry refuses such a write.
 var ErrReentry = quorate.Errorf(quorate.CodeInvalid,
 	"Do and Update cannot be called inside a command, trigger or Update, which would wait for itself: call the other command's Apply with the same Tx")
 
-// writers is the supervisors in this process whose commands run user code.
-var writers struct {
+// Writer is a goroutine that runs transactions of a guard's cluster.
+type Writer struct {
+	guard     *Guard
+	goroutine string
+}
+
+// Writer returns the current goroutine. That takes microseconds, so do not call it while other calls wait.
+func (g *Guard) Writer() *Writer { return &Writer{g, goroutineID()} }
+
+// goroutineID returns the number in the first line of a stack trace: "goroutine 7 [running]:".
+func goroutineID() string {
+	var header [32]byte
+	return string(bytes.Fields(header[:runtime.Stack(header[:], false)])[1])
+}
+
+// writers is the writers in this process that run user code.
+var writers = struct {
 	count atomic.Int64
-	// mu guards list.
-	mu   sync.Mutex
-	list []*supervisor
+	// mu guards set.
+	mu  sync.Mutex
+	set map[*Writer]bool
+}{set: make(map[*Writer]bool)}
+
+func (w *Writer) begin() {
+	writers.mu.Lock()
+	defer writers.mu.Unlock()
+	writers.set[w] = true
+	writers.count.Add(1)
+}
+
+func (w *Writer) end() {
+	writers.mu.Lock()
+	defer writers.mu.Unlock()
+	delete(writers.set, w)
+	writers.count.Add(-1)
+}
+
+// Run calls work, whose writes to the cluster are refused. It must be called on the goroutine of the writer.
+func (w *Writer) Run(work func()) {
+	w.begin()
+	defer w.end()
+	AsCommand(work)
 }
 
 // BlockWrites notes that, until Supervise returns, all writes of the cluster wait for user code. The goroutine of the Run calls
 // it between calls, inside AsCommand.
 func (r *Run) BlockWrites() {
-	s := r.supervisor
-	if s.blocksWrites {
-		return
+	if s := r.supervisor; !s.blocksWrites {
+		s.blocksWrites = true
+		s.writer.begin()
 	}
-	s.blocksWrites = true
-	writers.mu.Lock()
-	defer writers.mu.Unlock()
-	writers.list = append(writers.list, s)
-	writers.count.Add(1)
 }
 
 func (s *supervisor) unblockWrites() {
-	if !s.blocksWrites {
-		return
+	if s.blocksWrites {
+		s.blocksWrites = false
+		s.writer.end()
 	}
-	s.blocksWrites = false
-	writers.mu.Lock()
-	defer writers.mu.Unlock()
-	writers.list = slices.DeleteFunc(writers.list, func(other *supervisor) bool { return other == s })
-	writers.count.Add(-1)
 }
 
 // AsCommand calls work with commandAddress on the stack.
@@ -65,24 +92,30 @@ var commandAddress = func() uintptr {
 	return caller[0]
 }()
 
-// Join calls work as a part of the running command, which waits for it. Afterwards the goroutine has the profiler labels of
-// ctx, as after pprof.Do.
-func (r *Run) Join(ctx context.Context, work func()) {
+// Join calls work on the goroutine of a writer as a part of the running command, which waits for it. Afterwards the goroutine
+// has the profiler labels of ctx, as after pprof.Do.
+func (r *Run) Join(ctx context.Context, w *Writer, work func()) {
 	defer pprof.SetGoroutineLabels(ctx)
-	pprof.SetGoroutineLabels(r.supervisor.labels)
-	AsCommand(work)
+	pprof.SetGoroutineLabels(r.supervisor.labels) // for the stack in the log
+	w.Run(work)
 }
 
-// InCommand reports whether the current goroutine runs a command of any cluster.
+// InCommand reports whether the current goroutine runs a command or a function of any cluster.
 func InCommand() bool {
 	if writers.count.Load() == 0 {
 		return false
 	}
-	var stack [128]uintptr
-	return slices.Contains(stack[:runtime.Callers(2, stack[:])], commandAddress)
+	var frames [128]uintptr
+	for skip, count := 2, len(frames); count == len(frames); skip += count {
+		count = runtime.Callers(skip, frames[:])
+		if slices.Contains(frames[:count], commandAddress) {
+			return true
+		}
+	}
+	return false
 }
 
-// Reenters reports whether the current goroutine runs a command of the guard's cluster.
+// Reenters reports whether the current goroutine runs a command or a function of the guard's cluster.
 func (g *Guard) Reenters() bool {
 	if !InCommand() {
 		return false
@@ -90,20 +123,23 @@ func (g *Guard) Reenters() bool {
 	if g.cluster != nil {
 		return ReentersCluster(g.cluster())
 	}
-	return runsCommandOf(func(other *Guard) bool { return other == g })
+	return slices.Contains(enteredGuards(), g)
 }
 
-// ReentersCluster reports whether the current goroutine runs a command of a cluster. It is slow: ask InCommand first.
+// ReentersCluster is Reenters for the id of a cluster. It is slow: ask InCommand first.
 func ReentersCluster(id string) bool {
-	return runsCommandOf(func(g *Guard) bool { return g.cluster != nil && g.cluster() == id })
+	return slices.ContainsFunc(enteredGuards(), func(g *Guard) bool { return g.cluster != nil && g.cluster() == id })
 }
 
-func runsCommandOf(wanted func(*Guard) bool) bool {
+// enteredGuards returns the guards for which the current goroutine runs user code as a writer.
+func enteredGuards() (guards []*Guard) {
+	current := goroutineID()
 	writers.mu.Lock()
-	list := slices.Clone(writers.list)
-	writers.mu.Unlock()
-	isAsking := func(stack string) bool { return strings.Contains(stack, "/usercode.runsCommandOf") }
-	return slices.ContainsFunc(list, func(s *supervisor) bool {
-		return wanted(s.guard) && slices.ContainsFunc(stacksWith(s.marker()), isAsking)
-	})
+	defer writers.mu.Unlock()
+	for w := range writers.set {
+		if w.goroutine == current {
+			guards = append(guards, w.guard)
+		}
+	}
+	return guards
 }

@@ -21,7 +21,8 @@ type supervisor struct {
 	// labels has a profiler label with the value name, by which the goroutine is found.
 	labels context.Context
 	name   string
-	// blocksWrites is set while the supervisor is in writers.
+	// writer is the goroutine, which sets it. blocksWrites is set while it is in writers.
+	writer       *Writer
 	blocksWrites bool
 }
 
@@ -38,6 +39,7 @@ func startSupervisor(g *Guard) *supervisor {
 	s.name = "quorate-run-" + strconv.FormatUint(supervisorCount.Add(1), 10)
 	s.labels = pprof.WithLabels(context.Background(), pprof.Labels("quorate.run", s.name))
 	go func() {
+		s.writer = g.Writer()
 		for next := range s.jobs {
 			s.run(next.run, next.work)
 		}

@@ -149,6 +149,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
 	bridge.Raw(&call).Login, bridge.Raw(&call).Fence = u.actor.Login, u.fence
 	call.TraceParent = u.actor.TraceParent
+	writer := u.replica.data.Machine.Guard().Writer()
 	answered := make(chan quorate.Reply, 1)
 	u.replica.calls.Goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
 	ran := false
@@ -156,7 +157,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 		select {
 		case tx := <-turn:
 			ran = true
-			statemachine.JoinCommand(ctx, tx, func() { u.failed = runInTurn(tx, u.fn, ended) })
+			statemachine.JoinCommand(ctx, tx, writer, func() { u.failed = runInTurn(tx, u.fn, ended) })
 		case u.reply = <-answered:
 			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
 			if !ran && retry.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {

@@ -49,7 +49,10 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 		r.recordKey(acl.Key(user.Name)) // fn runs again if the rights change before the commit
 	}
 	tx := bridge.NewTx(m.service, r, at)
-	if err := m.runFunction(&r.limit, at.CallInfo(), &tx.View, fn, func() error { return bridge.RunTx(tx, fn) }); err != nil {
+	m.guard.Writer().Run(func() {
+		err = m.runFunction(&r.limit, at.CallInfo(), &tx.View, fn, func() error { return bridge.RunTx(tx, fn) })
+	})
+	if err != nil {
 		return nil, cmp.Or(view.Err(), err)
 	}
 	if len(r.tables) == 0 {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
@@ -81,12 +80,9 @@ func (strayCommand) Apply(tx *quorate.Tx) (bool, error) {
 	return true, nil
 }
 
-// reenter calls Do inside a transaction of the leader.
+// reenter calls Do inside a transaction.
 func reenter(ctx context.Context, n *node.Node) error {
-	return n.Update(ctx, func(tx *quorate.Tx) error {
-		if _, at := bridge.StateOf(tx); at.Optimistic { // on a follower, the function blocks no write
-			return errRefused
-		}
+	return n.Update(ctx, func(*quorate.Tx) error {
 		_, err := quorate.Do(ctx, n, strayCommand{})
 		return err
 	})
