@@ -50,12 +50,13 @@ func OutcomeUnknown(err error) bool {
 	return ok && (e.OutcomeUnknown || e.Outcome != NotApplied && e.original == nil)
 }
 
-// Error describes why a call failed.
+// Error describes why a call failed. To return data with an error, an operation sets Value: unlike an error type of the
+// service, it reaches callers on every node.
 type Error struct {
 	Code           Code
 	Message        string
 	Field          string // the invalid argument, such as "jobs[2].queue"
-	Value          Value  // the value found instead of the expected one, for CodeConflict
+	Value          Value  // data for the caller, with any code; for CodeConflict, the value that was found
 	OutcomeUnknown bool   // if false, the call did not take effect and never will
 
 	// Deprecated: Use the function OutcomeUnknown.

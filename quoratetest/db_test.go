@@ -15,10 +15,11 @@ import (
 func onEachDB(t *testing.T, test func(t *testing.T, on quorate.DB)) {
 	t.Helper()
 	for name, open := range map[string]func(t *testing.T) quorate.DB{
-		"Local":    func(t *testing.T) quorate.DB { return quoratetest.NewLocal(t, bank) },
-		"Cluster":  func(t *testing.T) quorate.DB { return quoratetest.NewCluster(t, bank, 3) },
-		"leader":   func(t *testing.T) quorate.DB { return quoratetest.NewCluster(t, bank, 3).Leader() },
-		"follower": func(t *testing.T) quorate.DB { return quoratetest.NewCluster(t, bank, 3).Follower() },
+		"Local":          func(t *testing.T) quorate.DB { return quoratetest.NewLocal(t, bank) },
+		"Local.Follower": func(t *testing.T) quorate.DB { return quoratetest.NewLocal(t, bank).Follower() },
+		"Cluster":        func(t *testing.T) quorate.DB { return quoratetest.NewCluster(t, bank, 3) },
+		"leader":         func(t *testing.T) quorate.DB { return quoratetest.NewCluster(t, bank, 3).Leader() },
+		"follower":       func(t *testing.T) quorate.DB { return quoratetest.NewCluster(t, bank, 3).Follower() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) { test(t, open(t)) })

@@ -23,7 +23,8 @@
 // From the smallest scope to the largest:
 //
 //   - NewTx returns a transaction on an empty state, for tests that call Apply.
-//   - NewLocal returns a quorate.DB in memory, with a clock that the test sets.
+//   - NewLocal returns a quorate.DB in memory, with a clock that the test sets. Its Follower
+//     shows code that works only on the leader.
 //   - NewCluster starts real nodes with an in-memory network and disks. A test can Stop, Start,
 //     Kill, Cut, Pause, Upgrade and RollBack them.
 //   - CheckLinearizable makes random calls under random faults and compares the answers with a

@@ -3,6 +3,7 @@ package quoratetest
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -32,19 +33,23 @@ type Local struct {
 	// lock is held while a call executes. It is a channel because a command may sleep, and virtual
 	// time stands still while a goroutine waits for a mutex.
 	lock chan struct{}
+	// mistakes writes to the test's log. notedTypes is the set of each reflect.Type that noteOwnTypes has logged.
+	mistakes   *slog.Logger
+	notedTypes sync.Map
 }
 
 // NewLocal returns a DB that runs a service on a state in memory, without a disk or other nodes.
 // Calls are executed one at a time, as a leader does. Call ids, expiry, transactions, waiting,
 // triggers and watches work as on a node. Mistakes such as a panic or the late use of a Tx appear in the test's log.
+// So does an error type that callers would see only on the leader. Follower shows what else differs on other nodes.
 //
 // Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it. The duration of quorate.Wait is
 // measured on the caller's clock, like the deadline of its context, and does not follow this clock.
 func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	t.Helper()
-	c := &Local{t: t, service: service, lock: make(chan struct{}, 1)}
+	c := &Local{t: t, service: service, lock: make(chan struct{}, 1), mistakes: errorLog(t)}
 	c.machine = statemachine.New(statemachine.Config{
-		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: errorLog(t), Triggers: true,
+		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: c.mistakes, Triggers: true,
 	})
 	c.feed = feed.New(c.machine, &c.log, share.BudgetOf(0), func(context.Context, time.Duration) error { return nil })
 	t.Cleanup(func() {
@@ -83,6 +88,9 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			replies[i] = c.execute(0, call)[0]
 		default:
 			replies[i] = c.machine.Read([]quorate.Call{call}, 0)[0]
+		}
+		if write && replies[i].Revision > 0 {
+			c.noteOwnTypes(call.Name, replies[i].Err)
 		}
 	}
 	return legacy.Replies(callreply.WithTypes(c.service, calls, replies))
@@ -174,11 +182,8 @@ func (c *Local) Service() *quorate.Service { return c.service }
 
 // Update implements quorate.DB. If fn panics, Update returns an error with code CodePanicked.
 func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
-	if ctx.Err() != nil {
-		return contextErr(ctx)
-	}
-	if c.machine.Guard().Reenters() {
-		return usercode.ErrReentry
+	if err := c.admitFunction(ctx); err != nil {
+		return err
 	}
 	if once := core.AcceptOnce(ctx); once != nil {
 		return c.updateOnce(ctx, once, fn)
@@ -200,6 +205,17 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 	}
 }
 
+// admitFunction returns why the function of Update must not run, or nil.
+func (c *Local) admitFunction(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return contextErr(ctx)
+	}
+	if c.machine.Guard().Reenters() {
+		return usercode.ErrReentry
+	}
+	return nil
+}
+
 // updateOnce is Update for quorate.UpdateOnce.
 func (c *Local) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) error {
 	call := bridge.FunctionWithResult(c.service, func(tx *quorate.Tx) (quorate.Value, error) {
@@ -209,6 +225,7 @@ func (c *Local) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quo
 	call.ID, call.Caller = quorate.CallID(once.ID), quorate.CallerOf(ctx)
 	call.TraceParent = quorate.TraceParentOf(ctx)
 	reply := c.execute(0, call)[0]
+	c.noteOwnTypes(call.Name, reply.Err)
 	once.Result = reply.Value
 	return reply.Err
 }

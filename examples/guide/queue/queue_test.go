@@ -31,6 +31,26 @@ func TestNext_CallsInOrder(t *testing.T) {
 	}
 }
 
+// Code that uses the service, as it runs on a follower.
+func TestTake_InUpdate(t *testing.T) {
+	db := quoratetest.NewLocal(t, queue.Service).Follower()
+	var tickets []int64
+	err := db.Update(t.Context(), func(tx *quorate.Tx) error {
+		tickets = nil // the function runs again: without this line, the test fails
+		for _, name := range []string{"visa", "permit"} {
+			ticket, err := queue.Take{Queue: name}.Apply(tx)
+			if err != nil {
+				return err
+			}
+			tickets = append(tickets, ticket)
+		}
+		return nil
+	})
+	if !slices.Equal(tickets, []int64{1, 1}) || err != nil {
+		t.Errorf("got %v, %v, want the first ticket of each queue", tickets, err)
+	}
+}
+
 // Three nodes in this process. The leader crashes.
 func TestLine_AfterLeaderCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
