@@ -35,9 +35,10 @@ type DB interface {
 	// returns an error, Update undoes its writes and returns the same error.
 	//
 	// On the leader, fn runs between commands. On other nodes it runs on a snapshot, and again
-	// if a row that it has read changes before its writes are committed. Use a Command for rows
-	// that many callers change concurrently. Since fn may run again, it must have no other side
-	// effects. It must also not call the DB.
+	// if a row that it has read or written changes or expires before its writes are committed.
+	// Use a Command for rows that many callers change concurrently. Since fn may run again, it
+	// must have no other side effects. It must also not call the DB: on every node, Do and Update
+	// inside fn fail with CodeInvalid. Tx.Revision in fn is not unique.
 	Update(ctx context.Context, fn func(tx *Tx) error) error
 	// View runs fn on a snapshot with every write that was acknowledged before the call. The snapshot
 	// can be read for 10 minutes.

@@ -43,7 +43,11 @@ func (v *View) Context() context.Context { return v.handle().Context() }
 type Tx struct{ View }
 
 // Revision returns the number of this transaction. It is greater than the revision of every transaction
-// whose writes this one can see, so it can serve as a fencing token.
+// whose writes this one can see, so it can serve as a fencing token for a lock in a row.
+//
+// In a command the number is unique, and in the order of commits. In Update and UpdateOnce it is neither: on a follower it
+// is one more than the revision of the snapshot, so concurrent transactions that use different rows can get the same
+// number. To number events or rows, use Counters.
 func (t *Tx) Revision() uint64 { return t.handle().At().Revision }
 
 // Savepoint runs fn and returns its error, or the error of a table that has ended fn, such as a conflict in a unique index. After

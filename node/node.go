@@ -251,7 +251,7 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 // runs on the state of that node, and again if anything that it read has changed before it is
 // committed: use a Command for rows that many callers change concurrently. It also runs again if the
 // leader changes. fn may therefore run several times, and only the last run counts. It must have no
-// other side effects, and must not use the node, which would make it wait for itself. It is subject
+// other side effects, and must not use the node: a write inside fn fails with CodeInvalid. It is subject
 // to the limits of a Command and to Config.CallTimeout.
 //
 // An error for which quorate.OutcomeUnknown is true means that the transaction may have been
