@@ -87,6 +87,25 @@ func TestUpdateAndView_UnlistedTable(t *testing.T) {
 	})
 }
 
+func TestUpdateAndView_MisusedTable(t *testing.T) {
+	onEachDB(t, func(t *testing.T, on quorate.DB) {
+		misuse := func(view *quorate.View) error {
+			balances.Range(view, quorate.PrefixFields(int64(1), 1))
+			return nil
+		}
+		once := func(tx *quorate.Tx) (bool, error) { return true, misuse(&tx.View) }
+		for name, err := range map[string]error{
+			"View":       on.View(t.Context(), misuse),
+			"Update":     on.Update(t.Context(), func(tx *quorate.Tx) error { return misuse(&tx.View) }),
+			"UpdateOnce": errorOf(quorate.UpdateOnce(t.Context(), on, "id", once)),
+		} {
+			if quorate.CodeOf(err) != quorate.CodePanicked || !strings.Contains(err.Error(), "whose key is not a struct") {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
+}
+
 func TestUpdateAndView_CanceledContext(t *testing.T) {
 	onEachDB(t, func(t *testing.T, on quorate.DB) {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -36,6 +36,13 @@ func (f failure) Error() string {
 	return f.err.Error()
 }
 
+// detailed returns the error for the caller of a function, who is in the process of a node and may see the details.
+func (f failure) detailed() error {
+	local, _ := Hooks.ErrorOf(f.err)
+	local.Message = f.Error()
+	return local.Err()
+}
+
 // asFailure returns the failure that a panic stands for, if any. An adapter of a key fails by a panic.
 func asFailure(p any) (failure, bool) {
 	if err, ok := p.(*gotype.Error); ok {
@@ -50,6 +57,9 @@ func asFailure(p any) (failure, bool) {
 func RunView(view *Handle, fn func() error) (err error) {
 	defer recoverFailure(&err)
 	err = fn()
+	if failed := view.Failure(nil); failed != nil { // fn has recovered it, or is another RunView
+		return failure{failed}.detailed()
+	}
 	return view.Failure(err)
 }
 
@@ -59,9 +69,7 @@ func recoverFailure(err *error) {
 		if !ok {
 			panic(p)
 		}
-		local, _ := Hooks.ErrorOf(failed.err)
-		local.Message = failed.Error()
-		*err = local.Err()
+		*err = failed.detailed()
 	}
 }
 
