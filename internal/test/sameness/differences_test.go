@@ -42,12 +42,6 @@ var callDifferences = []*difference{
 		applies:  usesSavepoints,
 		rule:     func(with *rules) { with.panicEscapes = true },
 	},
-	{
-		name:     "write-inside-update-commits-on-a-follower",
-		sentence: "Do inside the function of Update is refused on the leader and on Local, but commits on a follower.",
-		applies:  func(r run) bool { return r.place.name == onFollower && r.way.function },
-		rule:     func(with *rules) { with.commitInnerWrites = true },
-	},
 
 	// Errors.
 	{
@@ -74,8 +68,9 @@ var callDifferences = []*difference{
 	},
 	{
 		name:     "function-sees-the-cause-of-a-misuse",
-		sentence: "The error of Update or View says how a table was misused, unlike the error of an operation. UpdateOnce says it only on a follower.",
-		applies:  func(r run) bool { return r.way.function && (r.way != inUpdateOnce || r.place.name == onFollower) },
+		sentence: "The error of Update, UpdateOnce or View says how a table was misused, unlike the error of an operation.",
+		promised: "service-code.md",
+		applies:  func(r run) bool { return r.way.function },
 		rewrite: func(_ run, o *outcome) {
 			if o.failure == misusesTable.want {
 				o.message = "quorate: PrefixFields(key, 1) for table marks, whose key is not a struct: use From, UpTo or Prefix"

@@ -28,17 +28,15 @@ type rules struct {
 	// refusal fails the call before Validate.
 	refusal failure
 	// panicEscapes lets a panic pass through each savepoint.
-	panicEscapes      bool
-	commitInnerWrites bool
-	ignoreTagOptions  bool
+	panicEscapes     bool
+	ignoreTagOptions bool
 }
 
 // model predicts one run.
 type model struct {
 	rules
-	rows        rows
-	reads       journal
-	innerWrites int
+	rows  rows
+	reads journal
 }
 
 // stop is why an operation has ended early.
@@ -71,7 +69,6 @@ func predict(r run, tables []*table, initial rows, with rules) (outcome, rows) {
 	if r.way.marks && !o.escaped {
 		o.marks[outerMarks] = 2
 	}
-	o.marks[innerMarks] = int64(m.innerWrites)
 	m.reads.Reset()
 	for _, t := range tables {
 		m.run(t.listing())
@@ -133,12 +130,7 @@ func (m *model) take(s step) *stop {
 	case savepoint:
 		return m.savepoint(s)
 	case innerWrite:
-		if m.commitInnerWrites {
-			m.innerWrites++
-			m.reads.note(s, "")
-		} else {
-			m.reads.note(s, "invalid")
-		}
+		m.reads.note(s, "invalid")
 	case fail:
 		return &stop{failure: s.mistake.want, escapesSavepoints: s.mistake == panics && m.panicEscapes}
 	}
