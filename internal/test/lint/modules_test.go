@@ -52,7 +52,7 @@ func otherModules(t *testing.T) (folders []string) {
 		switch {
 		case err != nil:
 			return err
-		case entry.Name() == ".git" || entry.Name() == "node_modules":
+		case entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules"):
 			return fs.SkipDir
 		case strings.HasSuffix(name, "/go.mod"):
 			folders = append(folders, path.Dir(name))
