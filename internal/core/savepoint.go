@@ -43,7 +43,7 @@ func (h *Handle) settle(saved savepoint, err error) error {
 	}
 	h.at.NextExpiry, h.writtenBytes = saved.nextExpiry, saved.writtenBytes
 	if index.Awaited(err) {
-		h.err = cmp.Or(h.err, err)
+		h.err = cmp.Or(h.err, ReplicableError(err))
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 
 // ErrReentry refuses such a write.
 var ErrReentry = quorate.Errorf(quorate.CodeInvalid,
-	"Do and Update cannot be called inside a command, trigger or Update, which would wait for itself: call the other command's Apply with the same Tx")
+	"Do and Update cannot be called inside a command, trigger or Update, which would wait for itself: use DoIn with the same Tx")
 
 // Writer is a goroutine that runs transactions of a guard's cluster.
 type Writer struct {
