@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"path"
 	"strings"
 
@@ -51,7 +50,7 @@ their existing data. serve --restore performs the same restore on first start.`,
 			defer file.Close()
 			p.shareWithService(dir)
 			meter := p.showProgress(cmd)
-			info, err := node.Restore(p.service, node.Config{Dir: dir, ArgsBytesMax: limit, Log: slog.New(slog.DiscardHandler)}, meter.Reader("restoring", file))
+			info, err := node.Restore(p.service, node.Config{Dir: dir, ArgsBytesMax: limit, Log: p.warningLog(meter)}, meter.Reader("restoring", file))
 			meter.Stop()
 			if err != nil {
 				return failed("%v", err)

@@ -222,6 +222,9 @@ func (p *program) reportRestoredRows(output string, answer []byte) error {
 		err = printJSON(p.out, answer)
 	} else {
 		_, err = fmt.Fprintf(p.out, "%d restored, %d unchanged, %d in conflict, %d expired, %d skipped\n", r.Restored, r.Unchanged, r.Conflicts, r.Expired, r.Skipped)
+		if r.Invalid > 0 {
+			fmt.Fprintf(p.log, "warning: restored rows that a write would refuse: %d, such as %s\n", r.Invalid, escape(strings.Join(r.Warnings, "; ")))
+		}
 	}
 	switch {
 	case err != nil:

@@ -18,6 +18,9 @@ func (p *program) upgradeCheckCommand() *cobra.Command {
 rows. The command fails if serve would refuse the data, or if a migration fails for a row.
 It names the table and the rows. It contacts no node, and does not change the backup.
 
+It also warns of a table with rows that this release omits, and of duplicates under a unique
+index. Warnings go to standard error, and do not change the exit code.
+
 FILE and PLACE have the same meaning as for restore. The state is unpacked into a temporary
 directory, which you can choose with --temp-dir or TMPDIR.`,
 		Example: "  " + p.name + " backup - | " + p.name + " upgrade check -",
@@ -25,6 +28,7 @@ directory, which you can choose with --temp-dir or TMPDIR.`,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			return p.withBackup(cmd, words[0], flags, func(config node.Config, file io.Reader) error {
 				meter := p.showProgress(cmd)
+				config.Log = p.warningLog(meter)
 				rows, err := node.CheckBackup(cmd.Context(), p.service, config, meter.Reader("unpacking", file))
 				meter.Stop()
 				if err != nil {

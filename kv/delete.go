@@ -127,10 +127,14 @@ func deleteBatch(tx *quorate.Tx, from keyRange, dryRun bool) Flushed {
 		bytes int
 		began = time.Now()
 	)
-	// A replay must delete the keys that release v0.1.0 did. That had no limit on time, and counted their prefix.
+	// A replay must delete the keys that release v0.1.0 did. That had no limit on time, counted their prefix, and left the
+	// empty key.
 	state, _ := bridge.StateOf(tx)
 	_, replays := state.(core.ReplayState)
 	for key := range records(tx).Keys(tx, from.bounds()...) {
+		if replays && key == "" {
+			continue
+		}
 		if done.Deleted == flushKeysMax || bytes >= flushBytesMax || !replays && done.Deleted > 0 && time.Since(began) > flushTimeMax {
 			done.More = true
 			break

@@ -90,10 +90,19 @@ func (r *record) ParseRow(text rowjson.RowText) error {
 // CheckRow implements rowjson.TextRow.
 func (r *record) CheckRow(key []byte, sizeLimit int) error {
 	switch {
-	case r.value().Kind() == values.KindNone:
+	case r[0].Kind() == values.KindNone && r.value().Kind() == values.KindNone:
 		return errors.New("the row has no value")
 	case len(r.value().Text()) > sizeLimit:
 		return checkText(len(r.value().Text()), sizeLimit)
+	}
+	return checkLength(Key(key))
+}
+
+// CheckWrite returns why no operation writes the record under a key, or nil. Up to release v0.4.0, a service could store
+// such records with Put.Apply, so CheckRow accepts them.
+func (r *record) CheckWrite(key []byte) error {
+	if !collection.IsInline(r.value()) && collection.TypeOf(r.value()) == "" {
+		return checkRecord(Key(key), r.value())
 	}
 	return Key(key).check()
 }

@@ -13,6 +13,9 @@ import (
 // Scan returns a page of keys in the order of their bytes. While More is true, the caller requests
 // the next page with After set to Next. Each page shows the state at one revision. A key that
 // exists from the first page to the last appears on exactly one page.
+//
+// Scan and Size include the empty key, which a release up to v0.4.0 may have stored. An empty After means the first page,
+// so no page ends with that key while More is true, even if Limit is 1.
 type Scan struct {
 	Prefix Key `default:"" doc:"only keys with this prefix"`
 	After  Key `default:"" doc:"only keys after this one"`
@@ -81,7 +84,8 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 		visits, bytes, compared int
 	)
 	for key := range records(view).Keys(view, s.keyRange().bounds()...) {
-		if int64(len(page.Keys)) == s.Limit || visits == scanVisitsMax || bytes >= pageBytesMax || compared >= compareMax {
+		full := int64(len(page.Keys)) >= s.Limit || visits == scanVisitsMax || bytes >= pageBytesMax || compared >= compareMax
+		if full && page.Next != "" {
 			page.More = true
 			break
 		}
@@ -157,7 +161,7 @@ func (s Size) Read(view *quorate.View) (Count, error) {
 	var count Count
 	from := keyRange{prefix: s.Prefix, after: s.After}
 	for key := range records(view).Keys(view, from.bounds()...) {
-		if count.Keys == s.Limit {
+		if count.Keys >= s.Limit && count.Next != "" {
 			count.More = true
 			break
 		}
@@ -173,11 +177,14 @@ func (s Size) Read(view *quorate.View) (Count, error) {
 	return count, nil
 }
 
-// keyRange is the keys that begin with prefix and follow after.
+// keyRange is the keys that begin with prefix and follow after, unless that is empty.
 type keyRange struct{ prefix, after Key }
 
 // bounds returns the bounds of the range for the table.
 func (s keyRange) bounds() []quorate.Bound[Key] {
+	if s.after == "" {
+		return []quorate.Bound[Key]{quorate.Prefix(s.prefix)}
+	}
 	return []quorate.Bound[Key]{quorate.Prefix(s.prefix), quorate.After(s.after)}
 }
 

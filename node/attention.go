@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // Severity says how urgent a Concern is.
@@ -61,6 +62,7 @@ func concernRules() []concernRule {
 		{"member_not_ready", Warning, "a-missing-member", eachMember(notReady)},
 		{"member_behind", Warning, "a-missing-member", eachMember(behind)},
 		{"job_failing", Warning, "a-failing-job", jobsFailing},
+		ofFindings(schema.DuplicateKeys, Warning, duplicateKeys),
 		{"runaway_calls", Warning, "runaway-calls", eachMember(runawayCalls)},
 		{"disk_low", Warning, "a-full-disk", eachMember(diskLow)},
 		{"backup_unattended", Warning, "late-backups", ofBackups(backupUnattended)},
@@ -70,6 +72,8 @@ func concernRules() []concernRule {
 		{"clocks_apart", Warning, "wrong-clocks", eachMember(clockApart)},
 		{"repaired", Warning, "a-damaged-node", eachMember(repaired)},
 		{"migration_waiting", Notice, "a-stuck-migration", migrationsWaiting},
+		ofFindings(schema.TableOmitted, Notice, tableOmitted),
+		ofFindings(schema.InvalidRows, Notice, invalidRows),
 		{"upgrade_due", Notice, "an-unfinished-upgrade", upgradeDue},
 	}
 }
@@ -109,9 +113,9 @@ func (s *Status) since(t time.Time) time.Duration { return s.Time.Add(s.ClockOff
 // withheld replaces an error in a redacted status.
 const withheld = "only a user with +@admin sees this error"
 
-// Redacted returns the status for a user who is no administrator. It lacks the errors of jobs and migrations and the causes
-// of damage, which may quote keys and rows, and BackupStatus.Location. It keeps BackupStatus.Error, which monitors without
-// rights rely on, although that may name the location.
+// Redacted returns the status for a user who is no administrator. It lacks the errors of jobs and migrations, Finding.Rows
+// and the causes of damage, which may quote keys and rows, and BackupStatus.Location. It keeps BackupStatus.Error, which monitors
+// without rights rely on, although that may name the location.
 func (s Status) Redacted() Status {
 	s.Jobs, s.Migrations, s.Members = slices.Clone(s.Jobs), slices.Clone(s.Migrations), slices.Clone(s.Members)
 	for i := range s.Jobs {
@@ -119,6 +123,10 @@ func (s Status) Redacted() Status {
 	}
 	for i := range s.Migrations {
 		withhold(&s.Migrations[i].Error)
+	}
+	s.Findings = slices.Clone(s.Findings)
+	for i := range s.Findings {
+		withhold(&s.Findings[i].Rows)
 	}
 	s.Integrity.redact(&s.NotReady)
 	for i := range s.Members {

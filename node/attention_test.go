@@ -19,6 +19,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -314,6 +315,40 @@ var conditions = map[string]func(*watched){
 		w.shows("", `"ann"`)
 		w.update(func(tx *quorate.Tx) { newTags.Delete(tx, "ann") })
 	},
+	"duplicate_keys": func(w *watched) {
+		plain, unique := quorate.NewTable[string, string]("tags"), quorate.NewTable[string, string]("tags")
+		byTag := func(_, tag string) (string, bool) { return tag, true }
+		w.startWith(nil, quorate.NewIndex(plain, "tag", byTag))
+		w.update(func(tx *quorate.Tx) { plain.Put(tx, "ann", "red"); plain.Put(tx, "bob", "red") })
+		next := quorate.Define("kv", kv.Service, quorate.NewUniqueIndex(unique, "tag", byTag))
+		for i := range w.nodes {
+			w.upgrade(i, next)
+		}
+		w.shows("", `"ann" and "bob"`)
+		w.update(func(tx *quorate.Tx) { unique.Delete(tx, "ann") })
+	},
+	"table_omitted": func(w *watched) {
+		w.startWith(nil, oldTags)
+		w.update(func(tx *quorate.Tx) { oldTags.Put(tx, "ann", "red") })
+		for i := range w.nodes {
+			w.upgrade(i, kv.Service)
+		}
+		w.shows("", "table tags")
+		for i := range w.nodes {
+			w.upgrade(i, quorate.Define("kv", kv.Service, quorate.Drop("tags")))
+		}
+	},
+	"invalid_rows": func(w *watched) {
+		w.startWith(nil)
+		w.update(func(tx *quorate.Tx) {
+			_ = core.ImportRow((*core.Handle)(&tx.View), []byte(`{"table":"kv.3","key":"","row":{"value":1}}`)) // or it is not shown
+		})
+		w.makeLeader(2)
+		w.shows("", "table kv.3")
+		if _, err := quorate.Do(w.t.Context(), w.nodes[1], kv.Flush{}, kv.InDatabase(3)); err != nil {
+			w.t.Fatal(err)
+		}
+	},
 	"upgrade_due": func(w *watched) {
 		supported := 1
 		w.startWith(func(_ int, config *node.Config) { platform.Of(config).LevelMax = supported })
@@ -388,6 +423,7 @@ func TestStatus_Redacted(t *testing.T) {
 	integrity := node.Integrity{Damage: &damage, Repairs: []node.Repair{{Damage: damage, At: time.Now()}}}
 	s := node.Status{
 		Jobs: []node.JobStatus{{Error: "secret"}}, Migrations: []node.MigrationStatus{{Error: "secret"}}, Backups: &node.BackupStatus{Location: "secret"},
+		Findings:  []node.Finding{{Kind: "duplicate_keys", Rows: "secret"}},
 		Integrity: integrity, NotReady: "secret", Members: []node.Member{{Integrity: integrity, NotReady: "secret"}},
 	}
 	s.Attention, s.Summary = s.Concerns(), s.Describe()

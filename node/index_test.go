@@ -503,8 +503,9 @@ func TestIndex_Restore(t *testing.T) {
 		c.must(c.audit(0))
 
 		rows += `{"table":"citizens","key":5000,"row":{"email":"7@example.com"}}`
-		if _, err := node.Restore(emailRelease, onDisk(vfs.NewMem()), strings.NewReader(rows)); !strings.Contains(fmt.Sprint(err), "line 1102: another row") {
-			t.Errorf("rows with the same unique key are restored with %v", err)
+		config, log := withWarnings()
+		if _, err := node.Restore(emailRelease, config, strings.NewReader(rows)); err != nil || !strings.Contains(log.String(), "7 and 5000") {
+			t.Errorf("rows with the same unique key are restored with %v, and the log %q", err, log)
 		}
 	})
 }

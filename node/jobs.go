@@ -10,7 +10,7 @@ import (
 
 // JobStatus describes a background job of the leader that has work or is failing.
 type JobStatus struct {
-	// Kind is "collection", "expiry", "index", "migration" or "trigger".
+	// Kind is "collection", "expiry", "index", "inspection", "migration" or "trigger".
 	Kind string `json:"kind"`
 	// Name is the index, table or trigger; empty for a job that serves its whole kind.
 	Name string `json:"name,omitempty"`
@@ -46,13 +46,12 @@ func ownJobs(r *replica.Replica) (all []JobStatus) {
 	return all
 }
 
-// leaderJobs returns the jobs of the member that leads the newest term.
-func leaderJobs(replies []statusReply) (jobs []JobStatus) {
-	var term uint64
+// leaderStatus returns the reply of the member that leads the newest term, or a zero status.
+func leaderStatus(replies []statusReply) (leader Status) {
 	for _, reply := range replies {
-		if reply.Role == Leader && reply.Term > term {
-			jobs, term = reply.Jobs, reply.Term
+		if reply.Role == Leader && reply.Term > leader.Term {
+			leader = reply.Status
 		}
 	}
-	return jobs
+	return leader
 }

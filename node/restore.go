@@ -37,11 +37,15 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 // Instead of a backup, Restore also accepts rows from ExportRows, which include no cached replies or
 // sessions. Such a cluster has the level of a new one.
 //
-// Restore returns ErrShape if Open would refuse the restored data.
+// Restore returns ErrShape if Open would refuse the restored data. It keeps duplicates under a unique index, rows of package kv
+// that a write would refuse and the tables that the service omits, and reports them in Config.Log.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
 	err = inNewDirectory(service, config, func(h datadir.History) error {
 		restored, err := backupfile.Restore(h, backup)
 		info = BackupInfo(restored)
+		if err == nil {
+			leaderjob.InspectRestored(h.Data, h.Log)
+		}
 		return err
 	})
 	return info, err
@@ -118,6 +122,9 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 // It compares the shapes as Open does, and rehearses the migrations as a leader does. The error wraps ErrShape, or
 // names the rows that cannot be migrated. CheckBackup also returns the number of rows that it has rehearsed.
 //
+// What does not stop a node is no error, and is reported in Config.Log at the levels Warn and Error: a table with rows that the release
+// omits, duplicates under a unique index, also a new one, and rows of package kv that a write would refuse.
+//
 // Only Dir, Log, ArgsBytesMax and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
@@ -126,7 +133,7 @@ func CheckBackup(ctx context.Context, service *quorate.Service, config Config, b
 		if err != nil {
 			return err
 		}
-		rows, err = leaderjob.RehearseRestored(ctx, h.Data.Machine, h.Data.Scratch(), config.CallTimeout)
+		rows, err = leaderjob.RehearseRestored(ctx, h.Data, h.Log, config.CallTimeout)
 		if info.Cluster == "" { // exported rows are converted as they are read
 			rows = info.Keys
 		}

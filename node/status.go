@@ -94,6 +94,9 @@ type Status struct {
 	// Jobs lists the background jobs of the leader that have work or are failing. It is empty if no leader answers, or if
 	// the leader runs release v0.3.0 or older.
 	Jobs []JobStatus `json:"jobs,omitempty"`
+	// Findings lists the first 32 findings of the leader, which inspects the data after its election. It is empty if no leader
+	// answers, or if the leader runs release v0.4.0 or older.
+	Findings []Finding `json:"findings,omitempty"`
 	// Integrity is the result of Node.Integrity.
 	Integrity Integrity `json:"integrity,omitzero"`
 	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
@@ -206,7 +209,8 @@ func (n *Node) Status(ctx context.Context) Status {
 	}
 	s.markNonFollowers()
 	s.Backups = n.clusterBackups(s.Members, replies)
-	s.Jobs = leaderJobs(replies)
+	leader := leaderStatus(replies)
+	s.Jobs, s.Findings = leader.Jobs, leader.Findings
 	newest := s.AppliedIndex
 	for _, m := range s.Members {
 		newest = max(newest, m.AppliedIndex)
@@ -383,7 +387,7 @@ type statusReply struct {
 	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
 }
 
-// ownReply returns the status of this node for the others. The leader adds its jobs, and when it heard from them.
+// ownReply returns the status of this node for the others. The leader adds its jobs and findings, and when it heard from them.
 func (n *Node) ownReply() (statusReply, error) {
 	if err := n.replica.Status().Stalled; err != nil {
 		return statusReply{}, err
@@ -403,7 +407,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	}
 	if reply.Role == Leader {
 		reply.Members = n.Members()
-		reply.Jobs = ownJobs(n.replica)
+		reply.Jobs, reply.Findings = ownJobs(n.replica), ownFindings(n.replica)
 	}
 	return reply, nil
 }

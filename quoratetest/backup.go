@@ -1,6 +1,7 @@
 package quoratetest
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 
@@ -13,7 +14,8 @@ import (
 //	func TestUpgrade(t *testing.T) { quoratetest.CheckBackup(t, service, "prod.qbk") }
 //
 // It fails t if a node would refuse the data, or if a migration fails for a row. The message names the table and the
-// rows. The file is unpacked into t.TempDir, and is not changed.
+// rows. What a node would only report, such as duplicates under a unique index or an omitted table with rows, is in the log of t.
+// The file is unpacked into t.TempDir, and is not changed.
 func CheckBackup(t testing.TB, service *quorate.Service, path string) {
 	t.Helper()
 	file, err := os.Open(path)
@@ -22,7 +24,8 @@ func CheckBackup(t testing.TB, service *quorate.Service, path string) {
 		return
 	}
 	defer file.Close()
-	if _, err := node.CheckBackup(t.Context(), service, node.Config{Dir: t.TempDir()}, file); err != nil {
+	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	if _, err := node.CheckBackup(t.Context(), service, node.Config{Dir: t.TempDir(), Log: log}, file); err != nil {
 		t.Errorf("service %s cannot run on %s: %v", service.Name(), path, err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/quorate/quorate"
@@ -42,6 +43,10 @@ type Report struct {
 	Expired int `json:"expired"`
 	// Skipped rows belong to internal tables, such as locks and sessions, or a migration drops them.
 	Skipped int `json:"skipped"`
+	// Invalid counts the restored rows that Put would refuse, but that a release has stored: those with the same key in a unique
+	// index as another line, and those with a key or value that package kv refuses. Warnings describes the first ten.
+	Invalid  int      `json:"invalid,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func (r *Report) add(other Report) {
@@ -51,6 +56,8 @@ func (r *Report) add(other Report) {
 	r.Conflicting = append(r.Conflicting, other.Conflicting[:min(len(other.Conflicting), namesMax-len(r.Conflicting))]...)
 	r.Expired += other.Expired
 	r.Skipped += other.Skipped
+	r.Invalid += other.Invalid
+	r.Warnings = append(r.Warnings, other.Warnings[:min(len(other.Warnings), namesMax-len(r.Warnings))]...)
 }
 
 // item is a row to restore. Its exported field identifies it in stepID.
@@ -60,10 +67,13 @@ type item struct {
 	// steps store its parts. If that is needless, verdict says why.
 	steps   []func(*quorate.Tx) error
 	verdict *Report
+	// shared has those of its core.UniqueKeys that another item has too.
+	shared []string
 }
 
 // Restore stores lines of node.ExportRows or Get in the running cluster. It ignores the header of an export, with its users.
 // A row that exists is kept unless the options say otherwise. That is not an error, so check Report.Conflicts.
+// A row may share its key in a unique index only if another line has that key too: see Report.Invalid.
 //
 // Restore checks the types of all lines before it stores any. Each row, and each collection, appears atomically, but many
 // rows take several transactions. If a later one fails, the report counts the earlier ones and quorate.OutcomeUnknown is true.
@@ -72,6 +82,9 @@ func (e *Editor) Restore(ctx context.Context, id quorate.CallID, lines io.Reader
 		return Report{}, err
 	}
 	items, skipped, err := readItems(e.db.Service(), lines)
+	if err == nil {
+		err = e.findShared(ctx, items)
+	}
 	report := Report{Skipped: skipped, Conflicting: []string{}}
 	for len(items) > 0 && err == nil {
 		batch := nextBatch(items)
@@ -124,6 +137,39 @@ func readItems(service *quorate.Service, lines io.Reader) (items []item, skipped
 		}
 	}
 	return items, skipped, err
+}
+
+// findShared sets item.shared. Any other duplicate would be a new one, which the index refuses.
+func (e *Editor) findShared(ctx context.Context, items []item) error {
+	var indexed []*item
+	for i := range items {
+		if len(items) > 1 && core.HasUniqueIndex((*core.Service)(e.db.Service()), items[i].Row) {
+			indexed = append(indexed, &items[i])
+		}
+	}
+	for some := range slices.Chunk(indexed, batchRowsMax) {
+		err := e.db.View(ctx, func(view *quorate.View) error {
+			for _, it := range some {
+				if !hasExpired(view, it.Row) {
+					it.shared = core.UniqueKeys((*core.Handle)(view), it.Row)
+				}
+			}
+			return nil
+		})
+		if err != nil && quorate.CodeOf(err) != quorate.CodeForbidden { // a user who may only write restores no duplicates
+			return err
+		}
+	}
+	holders := make(map[string]int)
+	for _, it := range indexed {
+		for _, key := range it.shared {
+			holders[key]++
+		}
+	}
+	for _, it := range indexed {
+		it.shared = slices.DeleteFunc(it.shared, func(key string) bool { return holders[key] == 1 })
+	}
+	return nil
 }
 
 // nextBatch returns the items for the next transaction. Only the first may have steps.
@@ -186,10 +232,15 @@ func (e *Editor) storeBatch(tx *quorate.Tx, batch []item, options RestoreOptions
 			result.Report.add(*verdict)
 			continue
 		}
-		if err := (*core.Handle)(&tx.View).Isolate(func() error { return store(tx, row, it.record) }); err != nil {
+		if err := (*core.Handle)(&tx.View).Isolate(func() error { return it.store(tx, row) }); err != nil {
 			return result, quorate.Errorf(quorate.CodeOf(err), "%s: %w", e.name(row), err)
 		}
 		result.Report.Restored++
+		if err := core.CheckRow((*core.Handle)(&tx.View), row); err != nil {
+			result.Report.add(Report{Invalid: 1, Warnings: []string{fmt.Sprintf("%s: %v", e.name(row), err)}})
+		} else if len(it.shared) > 0 {
+			result.Report.add(Report{Invalid: 1, Warnings: []string{e.name(row) + ": another row has the same key in a unique index"}})
+		}
 		if len(names) < namesMax {
 			names = append(names, e.name(row))
 		}
@@ -223,12 +274,19 @@ func (e *Editor) judge(view *quorate.View, row core.Row, record extension.Record
 	return &Report{Conflicts: 1, Conflicting: []string{e.name(row)}}
 }
 
-// store stores a converted row. record may be nil.
-func store(tx *quorate.Tx, row core.Row, record extension.Record) (err error) {
-	if record != nil {
-		if row.Stored, err = record.Commit(tx); err != nil {
-			return err
-		}
+// store stores the converted row of the item.
+func (it *item) store(tx *quorate.Tx, row core.Row) error {
+	row, err := commit(tx, row, it.record)
+	if err != nil {
+		return err
 	}
-	return core.StoreRow((*core.Handle)(&tx.View), row)
+	return core.RestoreRow((*core.Handle)(&tx.View), row, it.shared)
+}
+
+// commit returns a row as it must be stored with the parts of its record, which may be nil.
+func commit(tx *quorate.Tx, row core.Row, record extension.Record) (_ core.Row, err error) {
+	if record != nil {
+		row.Stored, err = record.Commit(tx)
+	}
+	return row, err
 }

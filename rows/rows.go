@@ -129,7 +129,10 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 		if err != nil {
 			return nil, err
 		}
-		return line, store(tx, row, record)
+		if row, err = commit(tx, row, record); err != nil {
+			return nil, err
+		}
+		return line, core.StoreRow((*core.Handle)(&tx.View), row)
 	})
 }
 

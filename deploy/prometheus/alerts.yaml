@@ -172,6 +172,14 @@ groups:
           summary: '{{ $labels.instance }} has repaired damaged data within the last day. Check its disk and its memory; `quorate status` shows the cause.'
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-damaged-node
 
+      - alert: DuplicateKeys
+        expr: max by (job) (quorate_attention{kind="duplicate_keys"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Rows have the same key in a unique index. `quorate status` names them.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#rows-that-do-not-fit-the-release
+
       - alert: MigrationWaiting
         expr: max by (job) (quorate_attention{kind="migration_waiting"}) > 0
         for: 1h
@@ -179,6 +187,22 @@ groups:
         annotations:
           summary: A migration or an index has been waiting for an hour. `quorate status` shows the next step.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#a-stuck-migration
+
+      - alert: TableOmitted
+        expr: max by (job) (quorate_attention{kind="table_omitted"}) > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: The release omits a table that has rows. `quorate status` names it.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#rows-that-do-not-fit-the-release
+
+      - alert: InvalidRows
+        expr: max by (job) (quorate_attention{kind="invalid_rows"}) > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: A row is stored under the empty key. `quorate status` shows how to delete it.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#rows-that-do-not-fit-the-release
 
       - alert: UpgradeDue
         expr: max by (job) (quorate_attention{kind="upgrade_due"}) > 0

@@ -175,6 +175,9 @@ func importRow(tx *Handle, line []byte) error {
 	if retired == nil || t != retired.from {
 		old = tx.beforeWrite(t, stateKey)
 	}
+	if old != nil {
+		old.mayShare = anyKey // an Inspection reports duplicates
+	}
 	tx.setWithExpiry(stateKey, stored, expiry)
 	tx.afterWrite(old)
 	return nil

@@ -193,6 +193,11 @@ func (x *Index) rowKey(view *Handle, entry, value []byte) []byte {
 	return append(append(view.alloc(len(x.table.prefix)+len(key)), x.table.prefix...), key...)
 }
 
+// keyInEntry returns the beginning that the entry of a row shares with those of other rows with the same index key.
+func (x *Index) keyInEntry(entry, rowKey []byte) []byte {
+	return entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
+}
+
 // rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
 func (x *Index) rowWithEntry(view *Handle, entry, rowKey []byte) *Slot {
 	if stored, found := view.get(rowKey); found {

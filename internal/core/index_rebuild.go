@@ -105,14 +105,14 @@ func (x *Index) scanTable(view *Handle, within keyRange, backward bool) iter.Seq
 func (x *Index) isTaken(view *Handle, entry, rowKey []byte) bool {
 	switch old := x.predecessor; {
 	case x.ready(view):
-		return x.duplicate(view, entry, rowKey) != nil
+		return x.hasDuplicate(view, entry, rowKey)
 	case view.at.Optimistic: // the leader checks, if its release has the index
 		return false
 	case old != nil && old.unique && old.ready(view):
 		task, _ := x.Task(view.state)
-		return task.Phase == index.Filling && x.duplicate(view, entry, rowKey) != nil // before that, entries may be stale
+		return task.Phase == index.Filling && x.hasDuplicate(view, entry, rowKey) // before that, entries may be stale
 	}
-	key := entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
+	key := x.keyInEntry(entry, rowKey)
 	return slices.ContainsFunc(x.computeEntries(view, prefixRange(string(key))), func(other computedEntry) bool {
 		return !bytes.Equal(other.entry, entry)
 	})

@@ -3,7 +3,6 @@ package core
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/types/index"
@@ -18,7 +17,12 @@ type indexedRow struct {
 	// entries has one for each index of the table, nil if the row is not in it.
 	entries [][]byte
 	expiry  logtime.Time
+	// mayShare, if not nil, reports whether the row may have a keyInEntry in a unique index that other rows have too.
+	mayShare func(key []byte) bool
 }
+
+// anyKey is the mayShare of a row that is not checked.
+func anyKey([]byte) bool { return true }
 
 // unindexedRow returns a row that has no entries.
 func (t *Table) unindexedRow(rowKey []byte) *indexedRow {
@@ -141,7 +145,7 @@ func (h *Handle) reindex(rows ...*indexedRow) {
 			if entry != nil && (moved || now.expiry != old.expiry) {
 				x.put(h, entry, now.rowKey, now.expiry)
 			}
-			if entry != nil && moved && x.unique {
+			if entry != nil && moved && x.unique && (old.mayShare == nil || !old.mayShare(x.keyInEntry(entry, now.rowKey))) {
 				unchecked = append(unchecked, added{x, entry, now.rowKey})
 			}
 		}
@@ -170,38 +174,30 @@ func (x *Index) checkUnique(tx *Handle, entry, rowKey []byte) {
 	}
 }
 
-// duplicate returns the key of another row with the same key in the index, or nil.
-func (x *Index) duplicate(view *Handle, entry, rowKey []byte) []byte {
-	key := entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
-	for other, value := range view.unexpired(view.state.Scan(key, prefixEnd(key))) {
+// hasDuplicate reports whether the index has another row with the key of an entry.
+func (x *Index) hasDuplicate(view *Handle, entry, rowKey []byte) bool {
+	key := x.keyInEntry(entry, rowKey)
+	for other := range view.unexpired(view.state.Scan(key, prefixEnd(key))) {
 		if !bytes.Equal(other, entry) {
-			return x.rowKey(view, other, value)
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
-// FillIndex adds the entry of a row to an index. If that is unique and has the key already, it names both rows.
-func FillIndex(tx *Handle, name string, rowKey, stored []byte) (duplicates string) {
+// FillIndex adds the entry of a row to an index, even if that is unique and has the key already.
+func FillIndex(tx *Handle, name string, rowKey, stored []byte) {
 	x := tx.service.indexes[name]
 	if tx.hidden(rowKey, stored) {
-		return ""
+		return
 	}
 	entry, err := x.storedEntry(tx, rowKey, stored)
 	if err != nil {
 		tx.fail(err)
 	}
-	if entry == nil {
-		return ""
+	if entry != nil {
+		x.put(tx, entry, rowKey, tx.state.Expiry(rowKey))
 	}
-	x.put(tx, entry, rowKey, tx.state.Expiry(rowKey))
-	if !x.unique {
-		return ""
-	}
-	if other := x.duplicate(tx, entry, rowKey); other != nil {
-		return fmt.Sprintf("%s and %s", x.table.keyText(other), x.table.keyText(rowKey))
-	}
-	return ""
 }
 
 // ReplayIndexed runs replay, which repeats the writes of another node on the state below a transaction, and then updates
@@ -211,11 +207,14 @@ func ReplayIndexed(tx *Handle, replay func(admit func(key []byte) bool) error) e
 	seen := make(map[string]bool)
 	tx.repairs = true // the other node has decided whether it may write the rows
 	gate := newReplayGate(tx)
+	restores := false
 	err := replay(func(key []byte) bool {
 		name, _, _ := bytes.Cut(key, []byte{0})
 		table := tx.service.tables[string(name)]
 		switch indexed := table != nil && table.indexes != nil; {
 		case seen[string(key)]:
+		case string(key) == index.RestoresDuplicatesKey:
+			restores = true
 		case gate.waiting[string(name)] != nil:
 			seen[string(key)] = true
 			gate.admit(string(name), bytes.Clone(key))
@@ -228,9 +227,15 @@ func ReplayIndexed(tx *Handle, replay func(admit func(key []byte) bool) error) e
 		}
 		return !bytes.HasPrefix(key, []byte(index.Prefix))
 	})
-	if err == nil {
-		gate.finish()
-		tx.reindex(rows...)
+	if err != nil {
+		return err
 	}
-	return err
+	if restores { // the other node has checked which keys its rows may share
+		for _, row := range rows {
+			row.mayShare = anyKey
+		}
+	}
+	gate.finish()
+	tx.reindex(rows...)
+	return nil
 }

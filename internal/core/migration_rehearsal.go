@@ -46,7 +46,7 @@ func rehearseRow(view *Handle, rowKey, stored []byte, to *RehearsalStep) {
 		case entry == nil && r == nil:
 			to.include(x.prefix) // the row may have had an entry
 		case entry != nil && x.unique && c.converts:
-			to.claim(entry[:len(entry)-len(rowKey)+len(c.table.prefix)], r == nil && x.ready(view))
+			to.claim(x.keyInEntry(entry, rowKey), r == nil && x.ready(view))
 		}
 	}
 }

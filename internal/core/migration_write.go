@@ -54,8 +54,6 @@ func (c *chain) fetch(tx *Handle, newKey []byte) (stuck *route, oldKey, converte
 type MigrationStep struct {
 	Done     uint64
 	Finished bool
-	// Duplicates names pairs of rows with the same key in a unique index.
-	Duplicates []string
 }
 
 // Command returns the operation that makes the step for a table whose migration has begun. It has the limits of any command.
@@ -65,8 +63,8 @@ func (s *MigrationStep) Command(service *Service, table string) *Operation {
 			before := tx.writtenBytes
 			if r := service.retired[table]; r == nil {
 				service.tables[table].convertRow(tx, rowKey, stored)
-			} else if rows := r.moveRow(tx, rowKey, stored); rows != "" {
-				s.Duplicates = append(s.Duplicates, rows)
+			} else {
+				r.moveRow(tx, rowKey, stored)
 			}
 			return tx.writtenBytes - before
 		})
@@ -132,16 +130,15 @@ func (x *Index) lacks(view *Handle, entry, rowKey []byte) bool {
 	return !found && (x.ready(view) || x.HasFilled(view.state, rowKey))
 }
 
-// moveRow moves a row of the old table, in a step of the leader. It names two rows that have the same key in
-// a unique index.
-func (r *route) moveRow(tx *Handle, oldKey, stored []byte) (duplicates string) {
+// moveRow moves a row of the old table, in a step of the leader.
+func (r *route) moveRow(tx *Handle, oldKey, stored []byte) {
 	if !tx.expired(oldKey) {
 		if newKey, stored := r.verified(tx, oldKey, stored); stored != nil {
-			return r.place(tx, oldKey, newKey, stored)
+			r.place(tx, oldKey, newKey, stored)
+			return
 		}
 	}
 	tx.delete(oldKey)
-	return ""
 }
 
 // verified is forward, but fails if the new key does not lead back to the old one.
@@ -155,14 +152,11 @@ func (r *route) verified(view *Handle, oldKey, stored []byte) (newKey, converted
 }
 
 // place replaces a row of the old table by one of the new table, and adds it to the indexes.
-func (r *route) place(tx *Handle, oldKey, newKey, stored []byte) (duplicates string) {
+func (r *route) place(tx *Handle, oldKey, newKey, stored []byte) {
 	r.relocate(tx, oldKey, newKey, stored)
 	for _, x := range r.chain.table.indexes {
-		if rows := FillIndex(tx, x.Name, newKey, stored); rows != "" {
-			duplicates = rows
-		}
+		FillIndex(tx, x.Name, newKey, stored)
 	}
-	return duplicates
 }
 
 // relocate is place without the indexes. The row keeps its expiry and its references.

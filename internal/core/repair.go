@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // Package rows reads and writes single rows with these functions. They fail as the methods of a Table do, but also work on rows
@@ -194,6 +197,24 @@ func ConvertRow(view *Handle, row Row) Row {
 
 // StoreRow stores a result of ConvertRow, or deletes the row if Stored is nil.
 func StoreRow(tx *Handle, row Row) error {
+	if err := CheckRow(tx, row); err != nil {
+		return err
+	}
+	return RestoreRow(tx, row, nil)
+}
+
+// CheckRow returns why the operations of a built-in table would not write a row, or nil.
+func CheckRow(view *Handle, row Row) error {
+	if !row.Record || row.Stored == nil {
+		return nil
+	}
+	t, _ := view.service.storedTable(row.Table)
+	return t.checkWritable(view, row.Key, row.Stored)
+}
+
+// RestoreRow is StoreRow for a row that a release has stored. It does not apply CheckRow, and allows other rows to have
+// some of its UniqueKeys.
+func RestoreRow(tx *Handle, row Row, shared []string) error {
 	t, retired := tx.repairedTable(row, toWrite)
 	if t.database != 0 && tx.at.Level == level.First {
 		return ErrDatabaseLevel()
@@ -208,8 +229,17 @@ func StoreRow(tx *Handle, row Row) error {
 		tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
 	default:
 		old := tx.beforeWrite(t, row.Key)
+		if old != nil && len(shared) > 0 {
+			old.mayShare = func(key []byte) bool { return slices.Contains(shared, string(key)) }
+			if tx.at.Optimistic {
+				tx.writable.Delete([]byte(index.RestoresDuplicatesKey))
+			}
+		}
 		tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
 		tx.afterWrite(old)
+		if len(shared) > 0 || row.Record && len(row.Key) == len(t.prefix) {
+			schema.Touch(tx.writable, t.name) // the leader repeats its inspections
+		}
 	}
 	return nil
 }

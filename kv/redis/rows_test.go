@@ -3,8 +3,10 @@ package redis_test
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
@@ -13,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
 )
 
@@ -94,7 +97,32 @@ func TestRows_Edited(t *testing.T) {
 			t.Errorf("%s gives %s, want %s", row, got, want)
 		}
 	}
-	if _, err := stateOfRows(`{"table":"kv","key":"","row":{"value":1}}`); err == nil || !strings.Contains(err.Error(), "the key is empty") {
-		t.Errorf("the empty key: %v", err)
+}
+
+// Release v0.4.0 may have stored the empty key. It is listed and counted, also in pages of one key, and a flush deletes it.
+func TestEmptyKey_FromAnEarlierRelease(t *testing.T) {
+	for _, flush := range []string{"FLUSHALL", "FLUSHDB"} {
+		state, err := stateOfRows(`{"table":"kv","key":"","row":{"value":1}}
+			{"table":"kv","key":"a","row":{"value":1}}
+			{"table":"kv","key":"b","row":{"value":1}}`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		on := inmem.New(redis.Service)
+		on.Data = state
+		var keys []kv.Key
+		for page := (kv.Page{More: true}); page.More && len(keys) < 9; keys = append(keys, page.Keys...) {
+			if page, err = quorate.Ask(t.Context(), on, kv.Scan{After: page.Next, Limit: 1}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		count, err := quorate.Ask(t.Context(), on, kv.Size{Limit: 1})
+		if !slices.Equal(keys, []kv.Key{"", "a", "b"}) || err != nil || count != (kv.Count{Keys: 2, Next: "a", More: true}) {
+			t.Errorf("the keys are %q, and the first count is %+v, %v", keys, count, err)
+		}
+		synctest.Test(t, func(t *testing.T) { dial(t, on).must(flush, "OK") })
+		if rows := rowsAt(t, on.Data, level.Max); rows != "" {
+			t.Errorf("%s leaves %s", flush, rows)
+		}
 	}
 }

@@ -140,13 +140,31 @@ func (l *Large) Release() {
 	}
 }
 
-// TypeOf returns the type of a collection from the value of its key, and "" for any other value. No other
-// list begins with a list.
+// TypeOf returns the type of a collection from the value of its key, and "" for any other value.
 func TypeOf(value quorate.Value) string {
-	if list := value.List(); value.Kind() == values.KindList && len(list) > 0 && list[0].Kind() == values.KindList {
-		return list[0].List()[0].Text()
+	if list := value.List(); value.Kind() == values.KindList && len(list) > 0 && list[0].Kind() == values.KindList && len(list[0].List()) > 0 {
+		switch typ := list[0].List()[0].Text(); typ {
+		case Hash, List, Set, ZSet, Stream:
+			return typ
+		}
 	}
 	return ""
+}
+
+// IsInline reports whether a value is a string, an integer, or a hash, list, set or sorted set with all its elements.
+func IsInline(value quorate.Value) bool {
+	isText := func(v quorate.Value) bool { return v.Kind() == values.KindBytes || v.Kind() == values.KindInt }
+	list := value.List()
+	for i, v := range list {
+		if value.Kind() == values.KindMap && i%2 == 1 && (list[1].Kind() == values.KindBool || list[1].Kind() == values.KindFloat) {
+			if v.Kind() != list[1].Kind() || v.Kind() == values.KindBool && !v.Bool() {
+				return false
+			}
+		} else if !isText(v) {
+			return false
+		}
+	}
+	return len(list) > 0 || isText(value)
 }
 
 // Write writes the nodes that have changed, and returns prefix followed by the encoded value for the key of the

@@ -66,11 +66,8 @@ func (restorer) Open(row core.Row, parts map[string][]byte) (record extension.Re
 		}
 	}()
 	r := &restored{stateKey: row.Key, value: valueInRow(row.Stored), nodes: make(map[uint64][]byte)}
-	if isInline(r.value) {
+	if TypeOf(r.value) == "" {
 		return r, nil
-	}
-	if !slices.Contains([]string{Hash, List, Set, ZSet, Stream}, TypeOf(r.value)) {
-		return nil, errMalformed
 	}
 	l := Open(nil, r.value)
 	if l.rows.collection != 0 {
@@ -87,14 +84,6 @@ func (restorer) Open(row core.Row, parts map[string][]byte) (record extension.Re
 func valueInRow(row []byte) quorate.Value {
 	value, _ := codec.CutElement(row[1+codec.ElementBytes(row[1:]):])
 	return value
-}
-
-// isInline reports whether a value is a string, an integer or a small collection.
-func isInline(value quorate.Value) bool {
-	if list := value.List(); len(list) > 0 {
-		return !slices.ContainsFunc(list, func(v quorate.Value) bool { return v.Kind() == values.KindList || v.Kind() == values.KindMap })
-	}
-	return value.Kind() == values.KindBytes || value.Kind() == values.KindInt
 }
 
 // addChildren collects the nodes below a parent, and checks that they have the elements that the parent counts.

@@ -2,7 +2,6 @@ package leaderjob
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -51,7 +50,6 @@ func (x indexer) step(ctx context.Context, task *index.Task) (Result, error) {
 	}
 	*task = step.Task
 	log := x.Log.With("index_name", task.Name, "table", task.Table)
-	logDuplicates(log, step.Duplicates)
 	switch {
 	case step.More:
 	case task.Phase == index.Filling:
@@ -64,10 +62,4 @@ func (x indexer) step(ctx context.Context, task *index.Task) (Result, error) {
 
 func indexProgress(task *index.Task) Progress {
 	return Progress{Phase: task.Phase.String(), Done: task.Done}
-}
-
-func logDuplicates(log *slog.Logger, pairs []string) {
-	if len(pairs) > 0 {
-		log.Error("rows have the same key in a unique index: change or delete one of each pair", "count", len(pairs), "rows", pairs[0])
-	}
 }

@@ -1,4 +1,4 @@
-// Package leaderjob runs the background jobs of a leader: indexes, migrations, collection, expiry and triggers.
+// Package leaderjob runs the background jobs of a leader: indexes, migrations, inspections, collection, expiry and triggers.
 //
 // It keeps three rules. A job runs only during a term that this node leads. A job that fails or hangs delays no other
 // job. While callers are active, the paced jobs together work at most half of the time.
@@ -22,12 +22,13 @@ const (
 	Collection Kind = "collection"
 	Expiry     Kind = "expiry"
 	Index      Kind = "index"
+	Inspection Kind = "inspection"
 	Migration  Kind = "migration"
 	Trigger    Kind = "trigger"
 )
 
 // Kinds returns all kinds.
-func Kinds() []Kind { return []Kind{Collection, Expiry, Index, Migration, Trigger} }
+func Kinds() []Kind { return []Kind{Collection, Expiry, Index, Inspection, Migration, Trigger} }
 
 // ID identifies a job. Name is its index, table or trigger, and empty for a job that serves its whole kind.
 type ID struct {

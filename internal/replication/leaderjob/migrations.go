@@ -80,7 +80,6 @@ func (m migrator) step(ctx context.Context, table string, log *slog.Logger) erro
 	if err := m.commit(ctx, bridge.LocalCall(step.Command((*core.Service)(m.Service), table))); err != nil {
 		return err
 	}
-	logDuplicates(log, step.Duplicates)
 	if step.Finished {
 		log.Info("migration has finished", "count", step.Done)
 	}

@@ -145,16 +145,3 @@ func (h *rehearser) noteProgress(tasks []schema.Task, done uint64) error {
 	}
 	return nil
 }
-
-// RehearseRestored rehearses all unfinished migrations on a restored state, with the time limit that calls will have
-// in the cluster. It returns the number of rows.
-func RehearseRestored(ctx context.Context, machine *statemachine.Machine, scratch storage.Scratch, callTimeout time.Duration) (rows uint64, err error) {
-	reader := machine.Reader(callTimeout)
-	defer reader.Guard().Close()
-	rehearsal := reader.NewRehearsal(declaredTasks(machine))
-	defer rehearsal.Close()
-	if err := rehearsal.Run(ctx, scratch, func() error { return nil }); err != nil {
-		return 0, err
-	}
-	return rehearsal.Done, rehearsal.Failure.Err()
-}

@@ -44,6 +44,8 @@ type Set struct {
 	// Runner has the status of the jobs.
 	Runner *Runner
 	leader *Leader
+	// findings has the results of the inspections.
+	findings findings
 	// backlogs belongs to the execution of entries.
 	backlogs  Backlogs
 	rehearsed atomic.Bool
@@ -61,7 +63,7 @@ func (s *Set) Run(ctx context.Context) {
 	var rehearsing sync.WaitGroup
 	defer rehearsing.Wait()
 	rehearsing.Go(func() { h.run(ctx, l.Serves, func() { s.rehearsed.Store(true) }) })
-	s.Runner.Run(ctx, l.expiryJobs, l.wakeJobs, l.auditJobs, indexer{l}.jobs, migrator{l, h}.jobs)
+	s.Runner.Run(ctx, l.expiryJobs, l.wakeJobs, l.auditJobs, indexer{l}.jobs, migrator{l, h}.jobs, s.inspectionJobs)
 }
 
 // Rehearsed reports whether the readiness of the node no longer waits for its first rehearsal.

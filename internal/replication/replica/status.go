@@ -137,6 +137,14 @@ func (r *Replica) Jobs() []leaderjob.Status {
 	return nil
 }
 
+// Findings returns what the inspections of this node have found in the latest term that it has led.
+func (r *Replica) Findings() []schema.Finding {
+	if run, err := r.running(); err == nil {
+		return run.jobs.Findings()
+	}
+	return nil
+}
+
 // jobFailures returns the number of failed steps for each kind of job.
 func (r *Replica) jobFailures() map[string]uint64 {
 	run, err := r.running()

@@ -112,8 +112,15 @@ func (g *Guard) ReportShapes() {
 	defer g.calls.Done()
 	for _, warning := range g.machine.ShapeWarnings() {
 		if _, logged := g.warnings.LoadOrStore(warning.Error(), nil); !logged {
-			g.log.Warn("this release differs from the data of the cluster", "error", warning)
+			LogWarnings(g.log, warning)
 		}
+	}
+}
+
+// LogWarnings logs results of statemachine.Machine.ShapeWarnings.
+func LogWarnings(log *slog.Logger, warnings ...error) {
+	for _, warning := range warnings {
+		log.Warn("this release differs from the data of the cluster", "error", warning)
 	}
 }
 

@@ -35,8 +35,6 @@ type IndexStep struct {
 	// Task is the task after the step, and More whether it has further steps.
 	index.Task
 	More bool
-	// Duplicates names pairs of rows with the same key in a unique index.
-	Duplicates []string
 }
 
 // Call returns the call that makes the step. It is executed like a command, with the same limits on time and space.
@@ -44,10 +42,17 @@ func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
 	return bridge.Function(service, func(tx *quorate.Tx) error {
 		state, _ := bridge.StateOf(tx)
 		s.Task, s.More = index.Step(state, id, func(rowKey, row []byte) {
-			if rows := core.FillIndex((*core.Handle)(&tx.View), id.Name, rowKey, row); rows != "" {
-				s.Duplicates = append(s.Duplicates, rows)
-			}
+			core.FillIndex((*core.Handle)(&tx.View), id.Name, rowKey, row)
 		})
 		return nil
 	})
+}
+
+// Inspect makes one step of an inspection on the current state. After an error, the inspection must begin again.
+func (m *Machine) Inspect(n *core.Inspection) (ready, more bool, err error) {
+	err = m.RunView(0, Actor{}, measureTimeMax, func(view *quorate.View) error {
+		ready, more = n.Step((*core.Handle)(view))
+		return nil
+	})
+	return ready, more, err
 }

@@ -51,7 +51,7 @@ func (m *Machine) NewRehearsal(tasks []schema.Task) *Rehearsal {
 	return r
 }
 
-// Reader returns a machine for queries on the current store, with another time limit. Only its guard must be closed.
+// Reader returns a machine on the current store with another time limit, for queries and ApplyAlone. Only its guard must be closed.
 func (m *Machine) Reader(timeout time.Duration) *Machine {
 	return New(Config{Service: m.service, Store: m.state(), Limits: m.limits, Log: m.log, Timeout: timeout})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -136,7 +137,7 @@ func (m *Machine) ShapeWarnings() []error {
 	defer view.Release()
 	warnings := m.shapesOf(view).recorded.ChangedOperations(m.release)
 	for name := range schema.StoredTables(view) {
-		if _, declared := m.release.Tables[name]; !declared && !m.release.Partial {
+		if m.omits(view, name) {
 			warnings = append(warnings, shape.LeftOut(name))
 		}
 		for _, hop := range append(m.release.Path(name), name) {
@@ -146,6 +147,23 @@ func (m *Machine) ShapeWarnings() []error {
 		}
 	}
 	return warnings
+}
+
+// OmittedTables returns the tables that have rows in the current state, and that this release leaves out.
+func (m *Machine) OmittedTables() []string {
+	view := m.View()
+	defer view.Release()
+	return slices.DeleteFunc(slices.Collect(schema.StoredTables(view)), func(name string) bool { return !m.omits(view, name) })
+}
+
+// omits reports whether this release leaves out a table. A service that lists no tables may make any inside an operation,
+// so it omits only those that an earlier release has recorded.
+func (m *Machine) omits(view *storage.View, table string) bool {
+	if _, declared := m.release.Tables[table]; declared || !m.release.Partial {
+		return !declared
+	}
+	_, recorded := m.shapesOf(view).recorded.Tables[table]
+	return recorded && !(*core.Service)(m.service).HasTable(table)
 }
 
 // reconcile writes down the shapes of this release and the indexes that it maintains, in the first entry of a term,

@@ -34,6 +34,9 @@ const (
 	entryPrefix = Prefix + "e"
 	readyPrefix = Prefix + "r"
 	taskPrefix  = Prefix + "t"
+	// RestoresDuplicatesKey is never stored. A follower deletes it in a transaction that restores rows with the same key in a unique
+	// index, so that the leader does not refuse them. A leader of release v0.4.0 ignores the key, and refuses the rows.
+	RestoresDuplicatesKey = Prefix + "d"
 )
 
 // Reader is the part of an core.ReadState that this package needs.

@@ -2,8 +2,10 @@ package checker
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/sim/world"
@@ -45,6 +47,16 @@ func outlastsFaults(w *world.World, c node.Concern) bool {
 		return true
 	case "clocks_apart", "backup_late", "backup_log_late": // nobody corrects the clocks
 		return true
+	case "table_omitted": // after a rollback
+		table := strings.Fields(c.Cause)[1]
+		return slices.ContainsFunc(w.Survivors(), func(m *world.Machine) bool {
+			l := m.Running()
+			if l == nil {
+				return false
+			}
+			_, declared := bridge.Schema(l.Node.Service()).Tables[table]
+			return !declared
+		})
 	case "member_unreached":
 		return len(w.Survivors()) < len(w.Machines)
 	case "repaired", "damage", "members_differ": // the checks of damage have their own time limits

@@ -1,0 +1,97 @@
+package leaderjob
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/replication/shapeguard"
+	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
+)
+
+// restored does the work of a leader on a restored state, which has no cluster.
+type restored struct {
+	machine *statemachine.Machine
+	service *quorate.Service
+	log     *slog.Logger
+}
+
+// RehearseRestored rehearses all unfinished migrations on a restored state, with the time limit that calls will have
+// in the cluster, and returns the number of rows. It also logs what InspectRestored does, but fills the unique indexes first.
+// The state must be discarded afterwards.
+func RehearseRestored(ctx context.Context, data *localdata.Data, log *slog.Logger, callTimeout time.Duration) (rows uint64, err error) {
+	r := restored{data.Machine.Reader(callTimeout), data.Service(), log}
+	defer r.machine.Guard().Close()
+	shapeguard.LogWarnings(log, r.machine.ShapeWarnings()...)
+	rehearsal := r.machine.NewRehearsal(declaredTasks(r.machine))
+	err = rehearsal.Run(ctx, data.Scratch(), func() error { return nil })
+	rehearsal.Close()
+	if err != nil {
+		return 0, err
+	}
+	if err := rehearsal.Failure.Err(); err != nil {
+		return rehearsal.Done, err
+	}
+	return rehearsal.Done, r.inspect(ctx, true)
+}
+
+// InspectRestored logs how this release differs from a restored state, and the findings in all its rows. It changes nothing.
+func InspectRestored(data *localdata.Data, log *slog.Logger) {
+	shapeguard.LogWarnings(log, data.Machine.ShapeWarnings()...)
+	_ = restored{data.Machine, data.Service(), log}.inspect(context.Background(), false) // only its context can fail it
+}
+
+// inspect makes all inspections. Without fill it leaves the indexes that are not ready to the cluster.
+func (r restored) inspect(ctx context.Context, fill bool) error {
+	if !r.log.Enabled(ctx, slog.LevelError) {
+		return nil
+	}
+	for _, n := range core.Inspections((*core.Service)(r.service), true) {
+		var err error
+		if fill && n.Index != "" {
+			err = r.fill(ctx, index.ID{Table: n.Table, Name: n.Index})
+		}
+		for ready, more := true, true; ready && more && err == nil && ctx.Err() == nil; {
+			ready, more, err = r.machine.Inspect(&n)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			r.log.Warn("rows could not be inspected; a leader would meet the same error", "table", n.Table, "index_name", n.Index, "error", err)
+		case n.Count > 0:
+			logFinding(r.log, n.Finding)
+		}
+	}
+	return nil
+}
+
+// fill makes an index ready, with the rows that migrations move to its table.
+func (r restored) fill(ctx context.Context, id index.ID) (err error) {
+	m := r.machine
+	m.RecordShapes()
+	meta := m.Meta()
+	apply := func(call quorate.Call) {
+		if err = ctx.Err(); err == nil {
+			err = m.ApplyAlone(logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}, call)
+		}
+	}
+	apply(m.BeginMigrations(meta.Term))
+	for step := (&statemachine.IndexStep{More: true}); err == nil && step.More; {
+		apply(step.Call(r.service, id))
+	}
+	for _, task := range declaredTasks(m) {
+		moves := task.Phase == schema.Moving && m.Release().Destination(task.Table) == id.Table
+		for step := new(core.MigrationStep); err == nil && moves && !step.Finished; {
+			apply(bridge.LocalCall(step.Command((*core.Service)(r.service), task.Table)))
+		}
+	}
+	return err
+}

@@ -1,0 +1,18 @@
+package schema
+
+// The kinds of findings.
+const (
+	DuplicateKeys = "duplicate_keys"
+	InvalidRows   = "invalid_rows"
+	TableOmitted  = "table_omitted"
+)
+
+// Finding describes stored rows that a release keeps, although it would not write them. Findings are computed from the
+// rows and never stored, so they do not depend on which releases have led before.
+type Finding struct {
+	Kind, Table, Index string
+	// Count is the number of invalid rows, or of rows with the same key in the index as an earlier row. Rows names the
+	// first of them.
+	Count uint64
+	Rows  string
+}
