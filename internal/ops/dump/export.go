@@ -25,6 +25,9 @@ const (
 	exportKeysMax   = 128
 )
 
+// onlyInRows ends the reason for omitting a key that a release up to v0.4.0 has stored, and that no import could store again.
+const onlyInRows = ", which import would refuse: backup rows includes it, and rows delete deletes it"
+
 // Export writes the keys of all databases that the user may read. It accepts replies up to the age staleMax. A failed call is a *CallError.
 func (c Cluster) Export(ctx context.Context, to io.Writer, staleMax time.Duration) error {
 	e := &exporter{
@@ -64,7 +67,12 @@ func (e *exporter) exportDatabase() (begun bool, _ error) {
 		begun = true
 		listed := replies[0].Value
 		after, more = listed.Field("next").String(), listed.Field("more").Bool()
-		for keys := textsOf(listed.Field("keys").List()); len(keys) > 0; {
+		keys := textsOf(listed.Field("keys").List())
+		if len(keys) > 0 && keys[0] == "" {
+			e.Omit(Omission{e.position(""), "the key is empty" + onlyInRows})
+			keys = keys[1:]
+		}
+		for len(keys) > 0 {
 			done, err := e.exportKeys(keys[:min(len(keys), e.size.count)])
 			if err != nil {
 				return begun, err
@@ -225,6 +233,9 @@ func partOf(key string, get, ttl quorate.Reply) (p part, whole bool, err error) 
 	}
 	if err := errorOf(get, ttl); err != nil {
 		return p, false, err
+	}
+	if !collection.IsInline(get.Value) && get.Value.Field("last_id").Text() == "" {
+		return p, false, keyErrorf("the value is an unsupported %s%s", get.Value.Kind(), onlyInRows)
 	}
 	list := get.Value.List()
 	if len(list) == 0 {

@@ -3,11 +3,14 @@ package dump_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -189,4 +192,30 @@ func TestExport_RepliesTooLarge(t *testing.T) {
 	to.mustImport(from.mustExport())
 	to.mustHave(from.content())
 	from.mustHaveOmitted()
+}
+
+// Import accepts all that an export writes, and the export names what it leaves out.
+func TestExport_KeysThatPutRefuses(t *testing.T) {
+	golden, err := os.ReadFile("../../../node/testdata/rows-v0.4.0.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	from, to := newStore(t), newStore(t)
+	for line := range strings.Lines(string(golden)) {
+		if !strings.HasPrefix(line, `{"table":"kv"`) {
+			continue
+		}
+		if err := core.ImportRow((*core.Handle)(&bridge.NewTx(from.Service(), from.Data, core.ApplyContext{}).View), []byte(line)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	to.mustImport(from.mustExport())
+	from.mustHaveOmitted(`key "": the key is empty`, `"bool": the value is`, `"empty list"`, `"float"`, `"nested"`, `"none"`, `"uint"`)
+	to.mustHaveOmitted()
+	to.mustHave(map[string]string{"sound": "string green"})
+
+	// Release v0.4.0 has exported such values.
+	to.mustImport(`{"key":"a","value":true} {"key":"b","value":null} {"key":"c","value":1.5} {"key":"last","value":1}`)
+	to.mustHaveOmitted(`key "a"`, `key "b"`, `key "c"`)
+	to.mustHave(map[string]string{"sound": "string green", "last": "integer 1"})
 }

@@ -147,7 +147,7 @@ func (im *importer) selectDatabase(line object, text []byte) ([]byte, error) {
 	return text, nil
 }
 
-// callsOfLine returns the calls of a line. The error is a *keyError if the line is valid, but beyond a limit.
+// callsOfLine returns the calls of a line. The error is a *keyError if the line is valid, but cannot be stored.
 func (im *importer) callsOfLine(line object, text []byte) ([]queued, error) {
 	if line.has("table") || line.has("revision") && !line.has("key") {
 		return nil, errors.New("this is the output of backup rows, which restore reads for a new cluster, and rows restore for a running one; import reads the output of export")
@@ -165,7 +165,7 @@ func (im *importer) callsOfLine(line object, text []byte) ([]queued, error) {
 		name = "txn"
 	}
 	calls, err := im.parse(step{name, string(text)})
-	if key := line.key(); isTooLarge(err) || err != nil && key != nil && *key == "" {
+	if key := line.key(); isTooLarge(err) || err != nil && key != nil && (*key == "" || line.hasUnsupportedValue()) {
 		return nil, keyErrorf("%v", err)
 	}
 	return calls, err

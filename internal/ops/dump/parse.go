@@ -51,6 +51,13 @@ func (o object) key() *string {
 	return new(string(key))
 }
 
+// hasUnsupportedValue reports whether the field "value" is null, a boolean or a number that is no integer of 64 bits. An
+// export of release v0.4.0 may have such lines.
+func (o object) hasUnsupportedValue() bool {
+	_, isInteger := o.integer("value")
+	return jsonwire.IsNumber(o["value"]) && !isInteger || slices.Contains([]string{"null", "true", "false"}, string(o["value"]))
+}
+
 // integer returns a field that is an integer of 64 bits.
 func (o object) integer(name string) (int64, bool) {
 	if !jsonwire.IsNumber(o[name]) {
