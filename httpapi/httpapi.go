@@ -27,6 +27,7 @@
 //	GET  /v1/backup                          a backup of the whole state; see node.VerifyBackup
 //	GET  /v1/tables                          the names of the tables
 //	GET  /v1/tables/{name}?from=…            a page of rows; pass next as from for the next page
+//	GET  /v1/tables/{name}?key=…             the page that begins at a key; repeat key for each leading field of a struct
 //	POST /v1/acl {"args":["LIST"]}           users; see auth.Users.Command
 //	GET  /livez                              200 if the process runs; needs no leader
 //	GET  /readyz                             200, or 503 with the reason

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 const operationsPath = "/v1/operations"
@@ -39,6 +40,8 @@ type operationInfo struct {
 	Writes bool   `json:"writes"`
 	Method string `json:"method"`
 	Path   string `json:"path"`
+	// BuiltIn is true for the operations of the packages kv, redis and lease.
+	BuiltIn bool `json:"built_in,omitempty"`
 	// Arguments is the schema of the request body, with the fields in the order of the
 	// arguments. Result describes the value in the response.
 	Arguments json.RawMessage `json:"arguments"`
@@ -60,7 +63,7 @@ func newCatalog(service *quorate.Service) []byte {
 	operations := service.Operations()
 	for i := range operations {
 		op := &operations[i]
-		d := operationInfo{Name: op.Name(), Doc: op.Doc(), Writes: op.Writes(), Method: http.MethodPost, Path: pathOf(op)}
+		d := operationInfo{Name: op.Name(), Doc: op.Doc(), Writes: op.Writes(), Method: http.MethodPost, Path: pathOf(op), BuiltIn: isBuiltIn(op)}
 		d.Arguments, d.Result = bridge.Signature(op).Schemas()
 		list.Operations = append(list.Operations, d)
 	}
@@ -75,6 +78,8 @@ func newCatalog(service *quorate.Service) []byte {
 	}
 	return body.Bytes()
 }
+
+func isBuiltIn(op *quorate.Operation) bool { return (*core.Operation)(op).BuiltIn() }
 
 // pathOf returns the path of an operation.
 func pathOf(op *quorate.Operation) string { return "/" + strings.ToLower(op.Name()) }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // newMux returns the routes of the server, and a sentence that lists them for callers who ask for another route.
@@ -165,15 +166,18 @@ func (s *Server) noRoute(r *http.Request) error {
 // routesNamedMax bounds how many operations the sentence about routes names.
 const routesNamedMax = 32
 
-// routesSentence names the routes of the operations, and then the other routes.
+// routesSentence names the routes of the service's own operations, of the built-in ones, and then the other routes.
 func routesSentence(operations []quorate.Operation, others []string) string {
-	var routes []string
-	for i, op := range operations {
-		if i == routesNamedMax {
-			routes = append(routes, "and more")
-			break
+	var routes, builtIn []string
+	for i := range operations {
+		if op := &operations[i]; isBuiltIn(op) || op.Name() == args.TxnName {
+			builtIn = append(builtIn, pathOf(op))
+		} else {
+			routes = append(routes, pathOf(op))
 		}
-		routes = append(routes, "/"+strings.ToLower(op.Name()))
+	}
+	if routes = append(routes, builtIn...); len(routes) > routesNamedMax {
+		routes = append(routes[:routesNamedMax], "and more")
 	}
 	last := len(others) - 1
 	routes = append(routes, "POST /v1/{NAME} for each of them")

@@ -102,6 +102,24 @@ func TestTables_Pages(t *testing.T) {
 	})
 }
 
+func TestTables_PageAtAKey(t *testing.T) {
+	withShop(t, func(s shop) {
+		for path, want := range map[string]string{
+			"stock?key=240":         `200 {"rows":[{"table":"stock","key":240,`,
+			"stock?key=-5":          `200 {"rows":[{"table":"stock","key":0,`,
+			"stock?key=250":         `200 {"rows":[]}`,
+			"stock?key=many":        `400 {"error":"not a key of table stock: field \"key\" is`,
+			"stock?key=1&from=AA":   `400 {"error":"the only query parameter is from`,
+			"stock?from=AA&from=AA": `400 {"error":"the only query parameter is from`,
+			"missing?key=1":         `404 {"error":"there is no table`,
+		} {
+			if w := s.get("::1", "", "/v1/tables/"+path); !strings.HasPrefix(fmt.Sprint(w.Code, " ", w.Body), want) {
+				s.Errorf("%s: %d %.200s, want %s", path, w.Code, w.Body, want)
+			}
+		}
+	})
+}
+
 func TestTablesAndPage_WhoMay(t *testing.T) {
 	withShop(t, func(s shop) {
 		want := func(ip, user, path string, status int) {
@@ -126,5 +144,8 @@ func TestTablesAndPage_WhoMay(t *testing.T) {
 		want("10.0.0.1", "reader", "/v1/tables/stock", 403)
 		want("10.0.0.1", "keeper", "/v1/tables/stock", 200)
 		want("10.0.0.1", "keeper", "/v1/tables/notes", 403)
+		want("10.0.0.1", "reader", "/v1/tables/stock?key=7", 403)
+		want("10.0.0.1", "keeper", "/v1/tables/stock?key=7", 200)
+		want("10.0.0.1", "keeper", "/v1/tables/notes?key=1", 403)
 	})
 }

@@ -100,9 +100,9 @@ func (t *Table) appendRow(dst []byte, view *Handle, stateKey, stored []byte, exp
 
 // ListRows yields the stored key and the JSON of each row of a table that the user may read, from a stored key on.
 func ListRows(view *Handle, name string, from []byte, yield func(key, line []byte) bool) error {
-	t := view.service.table(name)
-	if !view.service.HasTable(name) || t.indirect != nil { // the rows of an indirect table are parts of others, and have no rights
-		return Errorf(CodeNotFound, "there is no table %.64q", name)
+	t, err := view.service.browsedTable(name)
+	if err != nil {
+		return err
 	}
 	within := prefixRange(t.prefix)
 	within.start = append([]byte(t.prefix), from...)
