@@ -86,3 +86,10 @@ func TestDashboard_OwnServiceWithLogin(t *testing.T) {
 	startInFolder(t, bank, "dev", "--name", "n1", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2], "--secret-file", "cluster.secret")
 	browse(t, browser, "service", addrs[0], dir, addrs[1])
 }
+
+func TestDashboard_DataOfAComposedService(t *testing.T) {
+	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 3)
+	tenants := procs.MustBuild(t, "..", "./web/testdata/tenants")
+	startInFolder(t, tenants, "dev", "--name", "n1", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2])
+	browse(t, browser, "tables", addrs[0])
+}

@@ -4,6 +4,7 @@
 const assert = require('node:assert/strict');
 const fs = require('node:fs');
 const { chromium } = require('playwright-core');
+const { tables } = require('./tables.js');
 const { healthy, logIn, number, pictures, press, says, shell, timeout, until } = require('./kit.js');
 const { trouble } = require('./trouble.js');
 
@@ -204,16 +205,16 @@ async function service(page, folder, resp) {
     await page.locator('[name=account]').fill(account);
     await page.locator('[name=balance]').fill(balance);
     await press(page, 'Run');
-    await says(page.getByRole('status'), new RegExp(`"value":${balance},`));
+    await says(page.getByRole('status'), new RegExp(`"value": ${balance},`));
   }
   await page.getByRole('link', { name: 'TRANSFER' }).click();
   for (const [name, value] of Object.entries({ from: 'ann', to: 'bob', amount: '2500' })) await page.locator(`[name=${name}]`).fill(value);
   shell(await page.locator('#page code').innerText(), folder);
   await press(page, 'Run');
-  await says(page.getByRole('status'), /"from":7000,"to":9500/);
+  await says(page.getByRole('status'), /"from": 7000,\s+"to": 9500/);
   await pictures(page, 'operations');
   await page.getByRole('link', { name: 'Data' }).click();
-  await says(page.getByRole('table'), /key\s+balance\s+transfers\s+<b>eve<\/b>\s+0\s+0\s+ann\s+7000\s+2\s+bob\s+9500\s+2/);
+  await says(page.getByRole('table'), /Key\s+Row\s+balance\s+transfers\s+<b>eve<\/b>\s+0\s+0\s+ann\s+7000\s+2\s+bob\s+9500\s+2/);
   await pictures(page, 'tables');
   assert.deepEqual(await page.evaluate(() => [document.cookie, localStorage.length, sessionStorage.length]), ['', 0, 0]);
 
@@ -234,12 +235,13 @@ async function service(page, folder, resp) {
   page.setDefaultTimeout(timeout);
   const problems = [];
   // The scenarios provoke answers such as 401 and 409, which the console lists too.
-  page.on('console', (line) => line.type() === 'error' && !/status of (401|403|409|503|504)/.test(line.text()) && problems.push(line.text()));
+  const provoked = (line) => /status of (401|403|409|503|504)/.test(line.text()) || line.location().url.endsWith('/usage?key=many');
+  page.on('console', (line) => line.type() === 'error' && !provoked(line) && problems.push(line.text()));
   page.on('pageerror', (error) => problems.push(error.stack));
   page.on('request', (request) => new URL(request.url()).host === address || problems.push(`a request for ${request.url()}`));
   page.on('dialog', (dialog) => dialog.accept());
   try {
-    await { demo, cluster, service, trouble: () => trouble(page, address, ...args) }[scenario](page, ...args);
+    await { demo, cluster, service, tables: () => tables(page, address), trouble: () => trouble(page, address, ...args) }[scenario](page, ...args);
   } catch (error) {
     problems.push(error.stack, `the page says:\n${await page.locator('body').innerText()}`);
   }

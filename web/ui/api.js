@@ -16,6 +16,7 @@ class Integer {
 
 // parse is JSON.parse that keeps the digits of large integers.
 export function parse(text) {
+  if (!/\d{16}/.test(text)) return JSON.parse(text); // 2^53 has 16 digits, and a reviver is slow on a large row
   return JSON.parse(text, (_, value, context) => {
     if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value;
     if (!context) throw new Error('this browser would round an integer above 2^53: use a newer browser');

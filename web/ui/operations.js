@@ -2,7 +2,9 @@
 
 import { fromText, parse, post, stringify, text } from './api.js';
 import { operationCommand, unitOf } from './command.js';
-import { card, commandBox, errorLine, h, reporting, write } from './dom.js';
+import { card, commandBox, errorLine, fill, h, reporting } from './dom.js';
+import { menu } from './menu.js';
+import { valueBox } from './value.js';
 
 // typesOf returns the JSON types that a schema allows. Bytes in base64 are not typed into a form.
 function typesOf(schema) {
@@ -59,7 +61,7 @@ function field(name, schema, required, unit) {
 function form(operation) {
   const { properties = {}, required = [] } = operation.arguments;
   const fields = Object.entries(properties).map(([name, schema]) => field(name, schema, required.includes(name), unitOf(operation.name, name)));
-  const [error, result, typed] = [errorLine(), h('pre', { role: 'status' }), commandBox()];
+  const [error, result, typed] = [errorLine(), h('div', { class: 'stack optional', role: 'status' }), commandBox()];
   const args = () => Object.fromEntries(fields.map((f) => [f.name, f.read()]));
   function showCommand() {
     try {
@@ -69,8 +71,8 @@ function form(operation) {
     }
   }
   const run = reporting(error, async () => {
-    write(result, '');
-    write(result, stringify(await post(encodeURIComponent(operation.name.toLowerCase()), args())));
+    fill(result);
+    fill(result, valueBox(await post(encodeURIComponent(operation.name.toLowerCase()), args())));
   });
   showCommand();
   return card([operation.name, ' ', h('span', { class: `badge ${operation.writes ? 'leader' : 'voter'}` }, operation.writes ? 'writes' : 'reads')],
@@ -80,7 +82,8 @@ function form(operation) {
 }
 
 export function operationsPage({ catalog: { operations }, detail }) {
-  const chosen = operations.find((o) => encodeURIComponent(o.name) === detail) ?? operations[0];
-  const link = (o) => h('a', { href: `#operations/${encodeURIComponent(o.name)}`, 'aria-current': o === chosen && 'page' }, o.name);
-  return { element: h('div', { class: 'menu' }, card('Operations', h('nav', { class: 'list', 'aria-label': 'Operations' }, operations.map(link))), form(chosen)) };
+  const names = operations.map((o) => o.name);
+  const builtIn = operations.filter((o) => o.built_in || o.name === 'TXN').map((o) => o.name);
+  const { element, chosen } = menu({ title: 'Operations', page: 'operations', detail, names, builtIn });
+  return { element: h('div', { class: 'menu' }, element, form(operations[names.indexOf(chosen)])) };
 }

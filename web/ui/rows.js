@@ -1,0 +1,68 @@
+// @ts-check
+// A page of rows as a table. The key, the row and the metadata are separate groups of columns, so their names cannot collide.
+
+import { h } from './dom.js';
+import { isObject, oneLine, valueCell } from './value.js';
+
+/**
+ * @typedef {{ key?: unknown, row?: unknown, stored_key?: string, stored_row?: string, version?: number, expires?: string }} Line
+ * @typedef {{ rows: Line[], next?: string, key_fields?: string[], row_fields?: string[] }} Page the response of GET /v1/tables/{name}
+ * @typedef {object} Group
+ * @property {string} title
+ * @property {string} kind the class of its cells
+ * @property {string[]} [fields] its columns, if it has a struct
+ * @property {(line: Line) => unknown} of
+ */
+
+// The columns share lineChars characters, but each has room for a time or a UUID.
+const [lineChars, cellCharsMin] = [120, 40];
+
+/** @type {(value: unknown, stored?: string) => unknown} */
+const orStored = (value, stored) => (stored === undefined ? value : `stored bytes in base64: ${stored}`);
+
+/** @param {Line} line */
+const keyOf = (line) => orStored(line.key, line.stored_key);
+
+/**
+ * @param {Page} page
+ * @returns {Group[]}
+ */
+function groupsOf({ rows, key_fields, row_fields }) {
+  const groups = [
+    { title: 'Key', kind: 'of-key', fields: key_fields, of: keyOf },
+    { title: 'Row', kind: 'of-row', fields: row_fields, of: (/** @type {Line} */ line) => orStored(line.row, line.stored_row) },
+  ];
+  return rows.some((line) => line.expires) ? [...groups, { title: 'Row expires', kind: 'metadata', of: (line) => line.expires }] : groups;
+}
+
+/** @param {Group[]} groups */
+function head(groups) {
+  const fields = groups.flatMap(({ kind, fields = [] }) => fields.map((name) => h('th', { scope: 'col', class: `field ${kind}` }, name)));
+  const titles = groups.map(({ title, kind, fields: own }) =>
+    h('th', own ? { scope: 'colgroup', class: kind, colspan: own.length } : { scope: 'col', class: kind, rowspan: fields.length ? 2 : 1 }, title));
+  return h('thead', {}, h('tr', {}, titles), fields.length > 0 && h('tr', {}, fields));
+}
+
+/**
+ * @param {Group} group
+ * @param {Line} line
+ * @param {number} chars
+ */
+function cells({ title, kind, fields, of }, line, chars) {
+  const whole = of(line);
+  /** @type {(name: string, value: unknown, colspan?: number) => HTMLElement} */
+  const cell = (name, value, colspan) => h('td', { class: `value ${kind}`, 'data-label': name, colspan },
+    value !== undefined && h('span', {}, valueCell(value, chars, `${name} · ${oneLine(keyOf(line), lineChars)}`)));
+  // A struct can be null, or its stored bytes.
+  if (!fields || !isObject(whole)) return cell(title, whole, fields?.length);
+  return fields.map((name) => cell(name, Object.hasOwn(whole, name) ? whole[name] : undefined));
+}
+
+/** @param {Page} page */
+export function rowsTable(page) {
+  const groups = groupsOf(page);
+  const columns = groups.reduce((sum, { fields }) => sum + (fields?.length ?? 1), 0);
+  const chars = Math.max(cellCharsMin, Math.floor(lineChars / columns));
+  return h('div', { class: 'scroll', tabindex: 0 }, h('table', { class: 'rows folding' }, head(groups),
+    h('tbody', {}, page.rows.map((line) => h('tr', {}, groups.map((group) => cells(group, line, chars)))))));
+}
