@@ -258,6 +258,6 @@ type TextRow interface {
 	FormatRow() RowText
 	// ParseRow sets the row from its form.
 	ParseRow(RowText) error
-	// CheckRow returns an error if the operations of the table cannot use the row under a stored key.
+	// CheckRow returns an error if no release can have stored the row under a stored key.
 	CheckRow(key []byte, sizeLimit int) error
 }
