@@ -6,6 +6,8 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Code identifies a kind of error. Services define codes of their own.
@@ -255,7 +257,10 @@ func (e *Error) shows(id identity) bool {
 	// An error without a code gets one of these two.
 	sameCode := id.code == e.Code || id.code == "" && (e.Code == CodeFailed || e.Code == CodeInvalid)
 	before, found := strings.CutSuffix(e.Message, id.text)
-	return sameCode && found && (before == "" || strings.HasSuffix(before, ": "))
+	if !found {
+		return sameCode && core.EndsWithDuplicates(e.Message, id.text)
+	}
+	return sameCode && (before == "" || strings.HasSuffix(before, ": "))
 }
 
 // wrap records that e wraps a chain of errors. Its code and its message must be final.

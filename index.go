@@ -25,7 +25,7 @@ func NewIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bo
 }
 
 // NewUniqueIndex is like NewIndex, but a write fails with CodeConflict if another row has the same
-// index key.
+// index key. Index.Conflict tells which index has refused the write.
 func NewUniqueIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
 	return Index[I, K, V]{impl: core.NewIndex(table.impl, name, reflect.TypeFor[I](), true, indexFunc(key))}
 }
@@ -64,6 +64,14 @@ func (x Index[I, K, V]) Resume(key I, rowKey K) Bound[I] {
 // Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An
 // operation can use it to choose between the two indexes of a ReplaceIndex.
 func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.IsFilled(from.handle()) }
+
+// Conflict returns the error with which a unique index refuses a write. Use it with errors.Is, on the error of
+// Tx.Savepoint or DoIn, or in the caller of a command. It also matches the conflict of Get, and no error of another index.
+//
+//	if errors.Is(err, byEmail.Conflict()) {
+//		return ErrEmailTaken
+//	}
+func (x Index[I, K, V]) Conflict() error { return x.impl.Conflict() }
 
 // ReplaceIndex returns a part of a service that keeps an index up to date beside its successor, so that a table of any
 // size is indexed again without an outage. Operations read the old index until the successor is Ready. The previous release

@@ -83,8 +83,7 @@ func (x *Index) Get(view *Handle, key any) *Slot {
 	var first *Slot
 	for row := range x.open(view).rows(view, x.entryRange(view, []Bound{{Kind: BoundEqual, Key: key}}, false), false) {
 		if first != nil {
-			view.fail(Errorf(CodeConflict, "rows %.64q and %.64q of table %q have the same key in the unique index %q: change or delete one",
-				fmt.Sprint(first.key.Interface()), fmt.Sprint(row.key.Interface()), x.Table, x.Name))
+			view.fail(x.duplicatesError(first.key.Interface(), row.key.Interface()))
 		}
 		first = row
 		if !x.unique {

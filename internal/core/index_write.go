@@ -169,8 +169,8 @@ func (x *Index) checkUnique(tx *Handle, entry, rowKey []byte) {
 		return // a failed row was replaced, so another rehearsal will compare all keys
 	}
 	tx.awaitWhole(x.table)
-	if x.isTaken(tx, entry, rowKey) { // the user may have no right to know by which row
-		tx.fail(Errorf(CodeConflict, "another row of table %q has the same key in the unique index %q", x.Table, x.Name))
+	if x.isTaken(tx, entry, rowKey) {
+		tx.fail(x.Conflict())
 	}
 }
 

@@ -201,7 +201,9 @@ func (m *model) store(at location, r row) *stop {
 				continue
 			}
 			if taken, _ := x.keyOf(other.key, t.weight(stored.value)); taken == indexKey {
-				return tableFailure("conflict", "another row of table %q has the same key in the unique index %q", t.name, x.name)
+				stopped := tableFailure("conflict", "another row of table %q has the same key in the unique index %q", t.name, x.name)
+				stopped.is = x.name
+				return stopped
 			}
 		}
 	}

@@ -52,6 +52,11 @@ func failureOf(err error) failure {
 	if errors.Is(err, errPlain) {
 		f.is += "errPlain"
 	}
+	for name, conflict := range indexConflicts.Range {
+		if errors.Is(err, conflict.(error)) {
+			f.is += name.(string)
+		}
+	}
 	_, f.as = errors.AsType[*lockedError](err)
 	return f
 }

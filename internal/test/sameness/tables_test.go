@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -135,6 +136,9 @@ var tableKinds = []func(random *rand.Rand, name string) *table{
 	},
 }
 
+// indexConflicts has the Conflict of each index of all seeds, by the name of the index, which includes its table's name.
+var indexConflicts sync.Map
+
 // newTable draws up to two indexes for a table.
 func newTable[I, K, V any](
 	random *rand.Rand, name string, rows quorate.Table[K, V], keys keyKind[K], indexKeys keyKind[I], rowName string, samples []V, weight func(V) int,
@@ -154,6 +158,7 @@ func newTable[I, K, V any](
 			rank, ok := x.keyOf(keys.rank(key), weight(row))
 			return indexKeys.keys[rank%keyCount], ok
 		})
+		indexConflicts.Store(x.name, declared.Conflict())
 		typed.indexes = append(typed.indexes, declared)
 		t.indexes = append(t.indexes, x)
 		t.parts = append(t.parts, declared)
