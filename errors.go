@@ -52,8 +52,8 @@ func OutcomeUnknown(err error) bool {
 	return ok && (e.OutcomeUnknown || e.Outcome != NotApplied && e.original == nil)
 }
 
-// Error describes why a call failed. To return data with an error, an operation sets Value: unlike an error type of the
-// service, it reaches callers on every node.
+// Error describes why a call failed. To return data with an error, an operation uses With: unlike an error type of the
+// service, the data reaches callers on every node.
 type Error struct {
 	Code           Code
 	Message        string

@@ -39,7 +39,7 @@
 //	code     a code from package quorate or from the service
 //	field    the invalid field of the body, such as then[0].inc.key
 //	outcome  not_applied or unknown, for commands and for status 503
-//	value    the current value, which can be null, for the code conflict
+//	value    the data of the error; for the code conflict the current value, which can be null
 //
 // A write without an Idempotency-Key whose outcome is unknown has the status 504 instead of 503, because
 // 503 indicates that a retry is safe.

@@ -107,7 +107,10 @@ var (
 		panics,
 		rewraps,
 		{errEmpty, failure{code: "empty", message: "the queue is empty", is: "errEmpty"}},
-		{fmt.Errorf("visa: %w", errEmpty), failure{code: "empty", message: "visa: the queue is empty", is: "errEmpty"}},
+		{
+			fmt.Errorf("visa: %w", errEmpty.With(struct{ OpensAt int }{9})),
+			failure{code: "empty", message: "visa: the queue is empty", value: `{"opens_at":9}`, is: "errEmpty"},
+		},
 		{errPlain, failure{code: "failed", message: "out of paper", is: "errPlain"}},
 		{fmt.Errorf("door: %w", &lockedError{}), failure{code: "failed", message: "door: locked by ann", as: true}},
 		{quorate.Errorf(quorate.CodeNotFound, "no such seat"), failure{code: "not_found", message: "no such seat"}},
