@@ -45,7 +45,7 @@
 // 503 indicates that a retry is safe.
 //
 // ReadArgs, WriteResult, WriteError and StatusOf are for handlers of your own that answer like the built-in
-// routes.
+// routes. RegisterStatus gives your own error codes a status, in both.
 package httpapi
 
 import (

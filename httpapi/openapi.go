@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,7 +29,8 @@ type object = args.Schema
 // UTF-8, a float that is not finite, and a constant without a name. GET /v1/operations has the exact schemas.
 func OpenAPI(service *quorate.Service) []byte {
 	var schemas args.Components
-	failures := errorResponses(schemas.Add("Error", errorSchema()))
+	refusals := clientErrors()
+	failures := errorResponses(refusals, schemas.Add("Error", errorSchema()))
 	paths, ids := object{}, make(map[string]bool)
 	operations := service.Operations()
 	for i := range operations {
@@ -38,7 +40,7 @@ func OpenAPI(service *quorate.Service) []byte {
 			id = args.Identifier(op.Name()) + strconv.Itoa(number)
 		}
 		ids[id] = true
-		paths = append(paths, pathOf(op), object{"post", describeOperation(op, id, &schemas)})
+		paths = append(paths, pathOf(op), object{"post", describeOperation(op, id, refusals, &schemas)})
 	}
 	api := object{
 		"servers", servers(),
@@ -77,7 +79,7 @@ func servers() []any {
 	}
 }
 
-func describeOperation(op *quorate.Operation, id string, schemas *args.Components) object {
+func describeOperation(op *quorate.Operation, id string, refusals []clientError, schemas *args.Components) object {
 	signature := bridge.Signature(op)
 	arguments := schemas.Arguments(op.Name(), signature)
 	fields := object{
@@ -91,8 +93,8 @@ func describeOperation(op *quorate.Operation, id string, schemas *args.Component
 	}
 	reply := schemas.Add(id+"Reply", object{"type", "object", "properties", fields, "required", []string{"value", "revision"}})
 	responses := object{"200", object{"description", "The result.", "content", jsonContent(reply)}}
-	for _, e := range clientErrors {
-		if op.Writes() || e.status != statusOfCode(quorate.CodeIDReused) {
+	for _, e := range refusals {
+		if op.Writes() || !e.commandsOnly {
 			responses = append(responses, strconv.Itoa(e.status), reference("responses", e.name))
 		}
 	}
@@ -127,27 +129,46 @@ func parameters() object {
 	}
 }
 
-// clientErrors lists the statuses from 400 to 499 that a call can get.
-var clientErrors = []struct {
+// clientError is a response with a status from 400 to 499.
+type clientError struct {
 	status            int
 	name, description string
-}{
-	{http.StatusBadRequest, "BadRequest", "`invalid`: the body, a header or a parameter is invalid."},
-	{http.StatusUnauthorized, "Unauthorized", "`unauthenticated`: the login is missing or wrong."},
-	{http.StatusForbidden, "Forbidden", "`forbidden`: the user lacks a right. `foreign_origin`: the origin or the host of the request is not allowed."},
-	{http.StatusNotFound, "NotFound", "`not_found`: what the arguments name does not exist. `unknown_operation`: the node lacks the operation."},
-	{http.StatusConflict, "Conflict", "`conflict`, or any other code with which the operation refuses the call."},
-	{http.StatusRequestEntityTooLarge, "TooLarge", "`too_large`: the call or its result is over a limit."},
-	{http.StatusUnprocessableEntity, "KeyReused", "`id_reused`: the " + idHeader + " was used for a different call."},
+	commandsOnly      bool
+}
+
+// builtInClientErrors is sorted by status.
+var builtInClientErrors = []clientError{
+	{http.StatusBadRequest, "BadRequest", "`invalid`: the body, a header or a parameter is invalid.", false},
+	{http.StatusUnauthorized, "Unauthorized", "`unauthenticated`: the login is missing or wrong.", false},
+	{http.StatusForbidden, "Forbidden", "`forbidden`: the user lacks a right. `foreign_origin`: the origin or the host of the request is not allowed.", false},
+	{http.StatusNotFound, "NotFound", "`not_found`: what the arguments name does not exist. `unknown_operation`: the node lacks the operation.", false},
+	{http.StatusConflict, "Conflict", "`conflict`, or any other code with which the operation refuses the call.", false},
+	{http.StatusRequestEntityTooLarge, "TooLarge", "`too_large`: the call or its result is over a limit.", false},
+	{http.StatusUnprocessableEntity, "KeyReused", "`id_reused`: the " + idHeader + " was used for a different call.", true},
+}
+
+// clientErrors returns the responses from 400 to 499 that a call can get, including those of RegisterStatus.
+func clientErrors() []clientError {
+	list := slices.Clone(builtInClientErrors)
+	for _, code := range ownCodes() {
+		status := statusOfCode(code)
+		i, found := slices.BinarySearchFunc(list, status, func(e clientError, status int) int { return e.status - status })
+		if !found {
+			list = slices.Insert(list, i, clientError{status: status, name: strings.ReplaceAll(http.StatusText(status), " ", "")})
+		}
+		list[i].description = strings.TrimSpace(fmt.Sprintf("%s `%s`: the operation refuses the call.", list[i].description, code))
+		list[i].commandsOnly = false
+	}
+	return list
 }
 
 // errorResponses returns the responses that all operations share, by name.
-func errorResponses(schema object) object {
+func errorResponses(refusals []clientError, schema object) object {
 	header := func(description string) object {
 		return object{"description", description, "schema", object{"type", "string"}}
 	}
 	var responses object
-	for _, e := range clientErrors {
+	for _, e := range refusals {
 		response := object{"description", e.description, "content", jsonContent(schema)}
 		if e.status == http.StatusUnauthorized {
 			response = append(response, "headers", object{"WWW-Authenticate", header("How to log in.")})
@@ -164,11 +185,11 @@ func errorResponses(schema object) object {
 // errorStatuses returns the status of each code, as Markdown.
 func errorStatuses() string {
 	text := "An error. Its status depends on its code:\n\n"
-	for _, code := range []quorate.Code{
+	for _, code := range append([]quorate.Code{
 		quorate.CodeInvalid, quorate.CodeUnauthenticated, quorate.CodeForbidden, quorate.CodeNotFound, quorate.CodeUnknownOperation,
 		quorate.CodeTooLarge, quorate.CodeIDReused, quorate.CodeInternal, quorate.CodePanicked, quorate.CodeTooSlow,
 		quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooStale,
-	} {
+	}, ownCodes()...) {
 		text += fmt.Sprintf("- %d `%s`\n", statusOfCode(code), code)
 	}
 	return text + fmt.Sprintf("- %d `%s`\n", http.StatusForbidden, crossOrigin) +

@@ -19,23 +19,27 @@ import (
 )
 
 // StatusOf returns the HTTP status of an error, and 200 for nil. A code that package quorate does not
-// define belongs to a service. It means that the state did not allow the call, and maps to 409.
+// define belongs to a service. It means that the state did not allow the call, and maps to 409
+// unless RegisterStatus has given it another status.
 //
-// An error whose outcome is unknown has 504 instead of 503: common HTTP clients repeat any request after 503,
-// and would apply a command twice.
+// An error whose outcome is unknown has 504 instead of 503, and 409 instead of a registered status: common HTTP
+// clients repeat any request after 503 or 429, and would apply a command twice.
 func StatusOf(err error) int {
 	if err == nil {
 		return http.StatusOK
 	}
-	status := statusOfCode(quorate.CodeOf(err))
-	if status == http.StatusServiceUnavailable && quorate.OutcomeUnknown(err) {
+	if !quorate.OutcomeUnknown(err) {
+		return statusOfCode(quorate.CodeOf(err))
+	}
+	status := builtInStatus(quorate.CodeOf(err))
+	if status == http.StatusServiceUnavailable {
 		return http.StatusGatewayTimeout
 	}
 	return status
 }
 
-// statusOfCode returns the status of an error after which a retry cannot apply a command twice.
-func statusOfCode(code quorate.Code) int {
+// builtInStatus is statusOfCode without RegisterStatus.
+func builtInStatus(code quorate.Code) int {
 	switch code {
 	case quorate.CodeInvalid:
 		return http.StatusBadRequest
