@@ -11,9 +11,12 @@ import (
 )
 
 // ReadArgs decodes the JSON body of a request into the command or query that operation points to.
-// Names, defaults and error messages are the same as for the built-in routes. A field that your code has
-// set already, such as from the path, may be missing in the body; a different value there is
-// refused. An empty body counts as {}.
+// Names, defaults and error messages are the same as for the built-in routes. An empty body counts as {}.
+//
+// A field that already has a value other than its zero value, such as from the path, may be missing in the body; a
+// different value there is refused. A field that is false, 0 or "" counts as not set, so the body can change it. Therefore
+// set each field that the caller must not choose, such as its user name or its rights, after ReadArgs. Give such a field a
+// default, so that the body may omit it.
 func ReadArgs(r *http.Request, operation any) (err error) { return ReadArgsFor(nil, r, operation) }
 
 // ReadArgsFor is ReadArgs with the size limit of a service. A nil service has the default limit.
