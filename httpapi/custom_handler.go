@@ -2,12 +2,13 @@ package httpapi
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"net/http"
+	"reflect"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/values"
 )
 
 // ReadArgs decodes the JSON body of a request into the command or query that operation points to.
@@ -38,12 +39,19 @@ func ReadArgsFor(service *quorate.Service, r *http.Request, operation any) (err 
 // WriteResult writes a result as {"value":…}, without a revision, or err with its status and
 // outcome. The message of an error without a code is not sent to the caller; it is written to
 // the default logger of package slog.
+//
+// The result may have any type that an operation may return, or be a map[string]any or []any of such values, also nested.
+// Any other result, such as a struct with a field of type any, is logged and answered with the status 500. Its outcome
+// is unknown, because the handler may have executed a command.
 func WriteResult(w http.ResponseWriter, result any, err error) {
 	var body []byte
 	if err == nil {
 		var value quorate.Value
-		if value, err = values.Show(result); err == nil {
+		if value, err = showAny(reflect.ValueOf(result), 0); err == nil {
 			body, err = value.AppendJSON([]byte(`{"value":`))
+		}
+		if err != nil {
+			err = fmt.Errorf("httpapi.WriteResult cannot write a %T (pass a type that an operation may return, or a map[string]any of such values): %w", result, err)
 		}
 	}
 	if err == nil {

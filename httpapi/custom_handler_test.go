@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
@@ -125,6 +126,10 @@ func TestReadArgs_InvalidBody(t *testing.T) {
 	}
 }
 
+type masked map[string]any
+
+func (masked) MarshalText() ([]byte, error) { return []byte("***"), nil }
+
 func TestWriteResult(t *testing.T) {
 	overloaded := quorate.Errorf(quorate.CodeOverloaded, "later")
 	lost := &quorate.Error{Code: quorate.CodeUnavailable, Message: "time is up", OutcomeUnknown: true}
@@ -138,6 +143,10 @@ func TestWriteResult(t *testing.T) {
 		{int64(7), nil, 200, `{"value":7}`},
 		{values.Bytes("\xff"), nil, 200, `{"value":{"base64":"/w=="}}`},
 		{struct{ MaxAge int }{3}, nil, 200, `{"value":{"max_age":3}}`},
+		{map[string]any{"b": nil, "a": []any{1, "x", 0.5, &struct{ MaxAge int }{3}}}, nil, 200, `{"value":{"a":[1,"x",0.5,{"max_age":3}],"b":null}}`},
+		{[]map[string]any{{"in": map[string]any{"ttl": time.Second}}, nil}, nil, 200, `{"value":[{"in":{"ttl":"1s"}},{}]}`},
+		{map[string][][]byte{"a": {[]byte("x")}, "b": nil}, nil, 200, `{"value":{"a":["x"],"b":[]}}`},
+		{[]any{masked{"pin": 1234}}, nil, 200, `{"value":["***"]}`},
 		{int64(7), overloaded, 503, `{"error":"later","code":"overloaded","outcome":"not_applied"}`},
 		{nil, fmt.Errorf("order: %w", lost), 504, `{"error":"time is up","code":"unavailable","outcome":"unknown"}`},
 		{nil, &quorate.Error{Code: "sold_out", Value: values.Int(3)}, 409, `{"error":"sold_out","code":"sold_out","outcome":"not_applied","value":3}`},
@@ -157,12 +166,16 @@ func TestWriteResult_HidesAnErrorWithoutACode(t *testing.T) {
 	const want = `{"error":"internal error; see the node's log","code":"internal","outcome":"unknown"}` + "\n"
 	was := slog.Default()
 	defer slog.SetDefault(was)
+	endless := map[string]any{}
+	endless["self"] = endless
 	for name, c := range map[string]struct {
 		result any
 		err    error
 	}{
 		"secret path":      {nil, errors.New("secret path")},
 		"cannot be stored": {make(chan int), nil}, // a result that no API can show
+		"levels deep":      {endless, nil},
+		"pass a type that": {struct{ Data any }{1}, nil},
 	} {
 		var log bytes.Buffer
 		slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
