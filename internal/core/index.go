@@ -60,7 +60,8 @@ func (x *Index) addTo(s *Service) error {
 		return errors.New(zeroIndex)
 	}
 	if other, ok := s.indexes[x.Name]; ok && other != x {
-		return fmt.Errorf("two indexes are called %q: rename one, or use one variable for both", x.Name)
+		return fmt.Errorf("two indexes are called %q: rename one, or use one variable for both%s", x.Name,
+			s.owners(other, x, func(in *Service) any { return in.indexes[x.Name] }))
 	}
 	s.indexes[x.Name] = x
 	return x.table.addTo(s)

@@ -57,7 +57,7 @@ func (t *Trigger) addTo(s *Service) error {
 		return errors.New("quorate.Trigger needs a name and a function")
 	}
 	if other := s.triggers[t.Name]; other != nil && other != t {
-		return fmt.Errorf("two triggers are called %q: rename one", t.Name)
+		return fmt.Errorf("two triggers are called %q: rename one%s", t.Name, s.owners(other, t, func(in *Service) any { return in.triggers[t.Name] }))
 	}
 	s.triggers[t.Name] = t
 	return nil

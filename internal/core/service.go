@@ -25,6 +25,7 @@ type Service struct {
 	indexes    map[string]*Index
 	triggers   map[string]*Trigger
 	extensions []*Extension
+	included   []*Service // the services among its parts, for the errors of Define
 	info       ServiceInfo
 	sizeLimit  int // 0 for the default
 	// shapes returns the shapes of its calls. It is nil in the zero service.
@@ -161,6 +162,7 @@ func (s *Service) Watches() []Operation { return s.operations[s.callable:] }
 // addTo adds all parts of a service except TXN, which each service has for itself. A part that both
 // services have, such as that of a third package that they use, is added once.
 func (s *Service) addTo(outer *Service) error {
+	outer.included = append(outer.included, s)
 	outer.sizeLimit = max(outer.sizeLimit, s.sizeLimit)
 	var parts []Part
 	for _, x := range s.indexes {
@@ -195,6 +197,32 @@ func (s *Service) add(parts []Part) error {
 	return nil
 }
 
+// owners ends the error for two parts with one name. It says to which services they belong, because a user may not
+// know the parts of a service that Define lists. named returns the part with that name in a service.
+func (s *Service) owners(first, second any, named func(in *Service) any) string {
+	ownerOf := func(part any) *Service {
+		for _, in := range s.included {
+			if named(in) == part {
+				return in
+			}
+		}
+		return s
+	}
+	a, b := ownerOf(first), ownerOf(second)
+	if a == b {
+		return ""
+	}
+	return fmt.Sprintf(" (one belongs to service %q, and the other to service %q)", a.name, b.name)
+}
+
+// kindOf returns the type of the operation with a name, or nil.
+func (s *Service) kindOf(name string) any {
+	if op := s.byName[name]; op != nil {
+		return op.kind
+	}
+	return nil
+}
+
 func (o Operation) addTo(s *Service) error {
 	if err := o.validate(); err != nil {
 		return err
@@ -216,7 +244,8 @@ func (o Operation) addTo(s *Service) error {
 		case same && other.name == o.name:
 			return fmt.Errorf("operation %s is listed twice: remove one", o.name)
 		case other.name == o.name:
-			return fmt.Errorf("two operations are called %s: %s and %s; rename one", o.name, other.kind, o.kind)
+			return fmt.Errorf("two operations are called %s: %s and %s; rename one%s", o.name, other.kind, o.kind,
+				s.owners(other.kind, o.kind, func(in *Service) any { return in.kindOf(o.name) }))
 		case same && o.watch != nil:
 			return fmt.Errorf("table %s is published as %s and as %s: remove one", o.info.WatchedTable, other.name, o.name)
 		case same:

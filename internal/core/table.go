@@ -103,7 +103,8 @@ func (t *Table) addTo(s *Service) error {
 	case t.database != 0:
 		return nil
 	default:
-		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both", t.name)
+		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both%s", t.name,
+			s.owners(other, t, func(in *Service) any { return in.tables[t.name] }))
 	}
 	s.tables[t.name] = t
 	markListed(t)

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,8 @@ import (
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
+	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/kv/redis"
 )
 
 // A service of people, and two services that include it.
@@ -125,11 +128,39 @@ func TestDefine_ServiceTwice(t *testing.T) {
 	}
 }
 
+func TestDefine_NamesTheOwnerOfAHiddenPart(t *testing.T) {
+	index := func(table string) quorate.Part {
+		return quorate.NewIndex(quorate.NewTable[int, int](table), "by_row", func(_, row int) (int, bool) { return row, true })
+	}
+	trigger := func() quorate.Part { return quorate.Trigger("sweep", func(*quorate.Tx) error { return nil }) }
+	library := quorate.Define("library", quorate.Define("inner", index("a"), trigger()))
+	for _, c := range []struct {
+		owner   string
+		service *quorate.Service
+		own     quorate.Part
+	}{
+		{"kv", redis.Service, quorate.NewTable[int, int]("settings")},
+		{"kv", redis.Service, quorate.NewTable[int, int]("messages")},
+		{"kv", kv.Service, quorate.NewTable[int, int]("collections")},
+		{"kv", kv.Service, quorate.Write[Add]("PUT", "")},
+		{"library", library, index("b")},
+		{"library", library, trigger()},
+	} {
+		for _, parts := range [][]quorate.Part{{c.service, c.own}, {c.own, c.service}} {
+			_, p := sample.Panicking(func() bool { quorate.Define("s", parts...); return true })
+			if got := fmt.Sprint(p); !strings.Contains(got, `to service "`+c.owner+`"`) || !strings.Contains(got, `to service "s"`) {
+				t.Errorf("got %s, want the services %s and s", got, c.owner)
+			}
+		}
+	}
+}
+
 func TestDefine_ConflictingServices(t *testing.T) {
+	const mailAndOther = ` (one belongs to service "mail", and the other to service "other")`
 	for want, parts := range map[string][]quorate.Part{
-		`two tables are called "mails", and would share their rows: rename one, or use one variable for both`: {
+		`two tables are called "mails", and would share their rows: rename one, or use one variable for both` + mailAndOther: {
 			mail, quorate.Define("other", quorate.NewTable[string, string]("mails"))},
-		`two operations are called SEND: api_test.Send and api_test.Add; rename one`: {
+		`two operations are called SEND: api_test.Send and api_test.Add; rename one` + mailAndOther: {
 			mail, quorate.Define("other", quorate.Write[Add]("SEND", ""))},
 		`api_test.Send is operation SEND and operation POST: define a separate type for one of them`: {
 			mail, quorate.Define("other", quorate.Write[Send]("POST", ""))},
