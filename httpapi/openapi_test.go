@@ -196,6 +196,19 @@ type echo[T any] struct{ Sent T }
 
 func (e echo[T]) Apply(*quorate.Tx) (T, error) { return e.Sent, nil }
 
+type pair[T any] struct{ First, Second T }
+
+func TestOpenAPI_NamesOfGenericTypes(t *testing.T) {
+	document := string(httpapi.OpenAPI(quorate.Define("generic",
+		quorate.Write[echo[quorate.Page[string, Job]]]("A", ""), quorate.Write[echo[quorate.Page[int64, Job]]]("B", ""),
+		quorate.Write[echo[pair[Job]]]("C", ""), quorate.Write[echo[pair[int64]]]("D", ""))))
+	for _, name := range []string{"PageOfStringJobOutput", "PageOfInt64JobOutput", "PageOfInt64JobInput", "PairOutput", "PairOutput2"} {
+		if !strings.Contains(document, `"`+name+`": {`) {
+			t.Errorf("no schema is named %s", name)
+		}
+	}
+}
+
 func TestOpenAPI_NamesAreUnique(t *testing.T) {
 	first := quorate.Write[echo[Job]]("A.B", "")
 	type Job struct{ Number int64 }

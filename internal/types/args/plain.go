@@ -17,7 +17,7 @@ type hint int
 const (
 	// plainForm has the Schema that replaces this one for code generators.
 	plainForm hint = iota
-	// typeName has the name of a Go struct type.
+	// typeName has the componentName of a Go struct type.
 	typeName
 	// sharedName has the name of a form that needs no suffix: it is not one of a user.
 	sharedName
@@ -108,7 +108,6 @@ func (c plainConversion) convert(exact Schema, keepNull bool) Schema {
 		if c.input {
 			suffix = "Input"
 		}
-		name, _, _ = strings.Cut(name, "[") // the arguments of a generic type
 		plain = c.components.Add(identifier(name)+suffix, plain)
 	}
 	if keepNull && exact.allowsNull() {

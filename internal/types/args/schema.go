@@ -276,7 +276,7 @@ func structSchema(t reflect.Type, shown bool) Schema {
 		properties = append(properties, f.JSON, withUnit(append(s, resultSchema(f.Type, shown)...), f.Tag.Get("unit")))
 		required = append(required, f.JSON)
 	}
-	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false, typeName, t.Name()}
+	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false, typeName, componentName(t)}
 }
 
 // nestedSchema returns the schema of an argument whose type has no plainCodec.
@@ -293,7 +293,7 @@ func nestedSchema(t reflect.Type) (Schema, error) {
 		if isEmptyStruct(t) {
 			return orNull(c.Schema()), nil
 		}
-		return append(c.Schema(), typeName, t.Name()), nil
+		return append(c.Schema(), typeName, componentName(t)), nil
 	}
 	element, err := typeCodecOf(t.Elem())
 	if err != nil {

@@ -1,0 +1,29 @@
+package args
+
+import (
+	"reflect"
+	"testing"
+	"time"
+)
+
+type Page[T any] struct{ Rows []T }
+
+func TestComponentName(t *testing.T) {
+	type local struct{}
+	for want, page := range map[string]reflect.Type{
+		"PageOfString":         reflect.TypeFor[Page[string]](),
+		"PageOfSignature":      reflect.TypeFor[Page[Signature]](),
+		"PageOfLocal":          reflect.TypeFor[Page[local]](),
+		"PageOfOptionalTime":   reflect.TypeFor[Page[*time.Time]](),
+		"PageOfListOfError":    reflect.TypeFor[Page[[]Error]](),
+		"PageOfMapOfStringInt": reflect.TypeFor[Page[map[string]int]](),
+		"PageOfPageOfError":    reflect.TypeFor[Page[Page[Error]]](),
+	} {
+		if got := identifier(componentNameOf("github.com/quorate/quorate", page.Name())); got != want {
+			t.Errorf("%s is named %s, want %s", page, got, want)
+		}
+		if got := componentName(page); got != "Page" {
+			t.Errorf("%s of another package is named %s", page, got)
+		}
+	}
+}
