@@ -95,7 +95,7 @@ const SizeAdvice = "; quorate.SizeLimit, node.Config.ArgsBytesMax or --size-limi
 // SizeAdviceFor returns SizeAdvice, unless a size limit cannot be raised.
 func SizeAdviceFor(sizeLimit int) string {
 	if sizeLimit >= SizeLimitMax {
-		return "; quorate.SizeLimit, node.Config.ArgsBytesMax and --size-limit allow no more"
+		return "; quorate.SizeLimit, node.Config.ArgsBytesMax and --size-limit allow no more: store a larger value in chunks (docs/reference/limits.md)"
 	}
 	return SizeAdvice
 }
