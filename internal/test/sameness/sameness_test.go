@@ -58,6 +58,9 @@ func (tr *trial) run() {
 			ways := waysOf(p, c.operation)
 			if turn := tr.random.IntN(len(ways)); p.name != onLocal && testkit.Size(true, false) {
 				ways = ways[turn : turn+1]
+				if p.wire != nil && ways[0].nested { // no result would cross the wire
+					ways = append(ways, alone)
+				}
 			}
 			for _, w := range ways {
 				tr.check(number, run{c, p, w})
