@@ -28,9 +28,14 @@ type Change[K, V any] struct {
 // writers: changes are read from the log on demand. Transactions that were committed together show only
 // the last value of each row.
 //
-// Watch yields an error once its node has been unable to serve for about 4 s, or 10 s before the first changes.
+// A listing comes in pages of 256 KiB. It restarts if its node is lost, if it has several pages and takes more
+// than ten minutes, or if the changes since it began have left the log by its end (node.Config.LogRetention).
+// Before a listing that is likely to fail again, and at the fourth restart in a row at the latest, Watch yields
+// an error that names the limit: CodeTooSlow, or CodeUnavailable for a lost node.
+//
+// Watch also yields an error once its node has been unable to serve for about 4 s, or 10 s before the first changes.
 // A client moves to another node instead, and yields an error after 15 s without a usable node. If the loop
-// continues after such an error, so does the watch, even if the node or client is closed. The watch ends with
+// continues after any of these errors, so does the watch, even if the node or client is closed. The watch ends with
 // the error of ctx or with a permanent error, such as CodeForbidden.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
 	return typedChanges[K, V](changesOf(ctx, on, t.impl, after, bounds))

@@ -33,7 +33,8 @@ type watcher struct {
 	// starting is set until the first page of a Table.Watch, which a program may begin while its node starts.
 	starting bool
 	// served is set once a step has succeeded.
-	served bool
+	served   bool
+	restarts listingRestarts
 }
 
 func (t *Table) watcher(ctx context.Context, on Executor, after uint64, bounds []Bound) (*watcher, error) {
@@ -88,13 +89,18 @@ const (
 func (w *watcher) pages(ctx context.Context) iter.Seq2[watchstep.Page, error] {
 	return func(yield func(watchstep.Page, error) bool) {
 		for {
-			listing := len(w.step.From) > 0
+			listing, requested := len(w.step.From) > 0, time.Now()
 			page, err := w.next(ctx)
 			if err != nil {
 				if !yield(watchstep.Page{}, err) || ctx.Err() != nil || !isRetryable(err) {
 					return
 				}
 				continue
+			}
+			if !listing && !page.Reset {
+				w.restarts = listingRestarts{}
+			} else if err := w.restarts.note(&page, requested); err != nil && !yield(watchstep.Page{}, err) {
+				return
 			}
 			last := page.Current && !w.follow
 			if len(page.Next) > 0 {

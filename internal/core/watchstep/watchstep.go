@@ -32,6 +32,13 @@ type Step struct {
 // StepWaitMax bounds Step.Wait. It is also how long a watcher takes to notice that its node is gone.
 const StepWaitMax = 5 * time.Second
 
+const (
+	// ListingTimeMax is for how long a node keeps the snapshot of a listing. The space of deleted keys is not freed meanwhile.
+	ListingTimeMax = 10 * time.Minute
+	// ListingShareMax is the age up to which a new listing may share the snapshot of another, and so has less time.
+	ListingShareMax = time.Minute
+)
+
 // Page is the result of a Step.
 type Page struct {
 	// Revision is the one up to which the page has all changes, or that of its rows.

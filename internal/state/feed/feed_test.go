@@ -238,7 +238,7 @@ func fill(n *node, rows int, value string) {
 
 // The pages of all rows are of one moment, unless the watcher takes so long that the snapshot is gone.
 func TestWatch_AllRows(t *testing.T) {
-	for pause, wantResets := range map[time.Duration]int{time.Second: 1, 2 * time.Minute: 2} {
+	for pause, wantResets := range map[time.Duration]int{time.Second: 1, 2 * time.Minute: 1, 11 * time.Minute: 2} {
 		inBubble(t, func(t *testing.T, n *node) {
 			fill(n, 1000, strings.Repeat("old", 300))
 			rows, resets, pages := make(map[string]string), 0, 0

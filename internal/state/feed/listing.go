@@ -19,10 +19,9 @@ const (
 	listingBytesMax = 256 << 10
 	// flushInterval is the least time between two snapshots for listings, each of which is a flush.
 	flushInterval = time.Second
-	// A snapshot is released when no page was read for snapshotIdleMax, and after snapshotAgeMax, because
-	// the space of deleted keys is not freed meanwhile. So there are at most 600.
+	// A snapshot is released after watchstep.ListingTimeMax, so there are at most 600. Once its listings have ended, it is kept
+	// only for snapshotIdleMax, in which a watcher may ask for the last page again.
 	snapshotIdleMax = time.Minute
-	snapshotAgeMax  = 10 * time.Minute
 )
 
 // listings reads all rows of one moment, in pages. Rows that fit one page need no snapshot. Others are read from
@@ -46,6 +45,8 @@ type snapshot struct {
 	taken   time.Time
 	timer   *time.Timer
 	readers int // that use the view at this moment
+	// unfinished counts the listings that have read their first page and not their last. A repeated last page makes it too low.
+	unfinished int
 }
 
 func newListings(machine *statemachine.Machine) *listings {
@@ -67,31 +68,41 @@ func (l *listings) first(ctx context.Context, keys acl.Ranges, turns share.Turns
 	return page, err
 }
 
-// next returns the rows of a revision from a key on. The error is ErrGone if this node does not have that state.
+// next returns the rows of a revision from a key on; nil begins a listing. The error is ErrGone if this node does not have that state.
 func (l *listings) next(revision uint64, from []byte, keys acl.Ranges, turns share.Turns) (watchstep.Page, error) {
 	l.mu.Lock()
 	s := l.snapshots[revision]
 	if s != nil {
 		s.readers++
+		if from == nil {
+			s.unfinished++
+		}
 	}
 	l.mu.Unlock()
 	if s == nil {
 		return watchstep.Page{}, ErrGone
 	}
-	defer l.finish(s)
 	page, err := l.list(s.view, from, keys, turns)
+	l.finish(s, len(page.Next) == 0)
 	if err != nil {
 		return page, ErrGone // a snapshot from another node has replaced the state
 	}
 	return page, nil
 }
 
-// finish notes that a page has been read.
-func (l *listings) finish(s *snapshot) {
+// finish notes that a page has been read, and whether it is the last of its listing.
+func (l *listings) finish(s *snapshot, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if last && s.unfinished > 0 {
+		s.unfinished--
+	}
+	left := watchstep.ListingTimeMax - time.Since(s.taken)
+	if last && s.unfinished == 0 {
+		left = min(left, snapshotIdleMax)
+	}
 	if s.readers--; l.snapshots[s.view.Meta().Revision] == s {
-		s.timer.Reset(min(snapshotIdleMax, snapshotAgeMax-time.Since(s.taken)))
+		s.timer.Reset(left)
 	} else if s.readers == 0 {
 		s.view.Release()
 	}
@@ -124,7 +135,7 @@ func (l *listings) reuse(atLeast uint64) (revision uint64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.snapshots[l.newest]
-	return l.newest, s != nil && l.newest >= atLeast && time.Since(s.taken) < snapshotIdleMax && s.view.Err() == nil
+	return l.newest, s != nil && l.newest >= atLeast && time.Since(s.taken) < watchstep.ListingShareMax && s.view.Err() == nil
 }
 
 // keep makes a view the newest snapshot.
@@ -136,10 +147,11 @@ func (l *listings) keep(view *storage.View) error {
 		return errors.New("the node is closing")
 	}
 	l.newest = view.Meta().Revision
+	s := &snapshot{view: view, taken: time.Now()}
 	if same := l.snapshots[l.newest]; same != nil {
+		s.unfinished = same.unfinished // those listings continue in the new snapshot
 		l.drop(same)
 	}
-	s := &snapshot{view: view, taken: time.Now()}
 	s.timer = time.AfterFunc(snapshotIdleMax, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()

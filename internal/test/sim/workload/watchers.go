@@ -53,17 +53,22 @@ func startWatchers(w *world.World) *watchers {
 
 func (m *markWatcher) run(ctx context.Context, on quorate.Executor, pauseMax time.Duration) {
 	var marks map[int64][]uint64
+	listings := 0
 	for changes, err := range service.MarkTable.Watch(ctx, on, 0) {
 		if err != nil {
 			code := quorate.CodeOf(err)
 			limited := code == quorate.CodeOverloaded && m.sim.Plan.Has("rate-limit") // the watch continues
-			if ctx.Err() == nil && code != quorate.CodeUnavailable && !limited {
+			outlastedLog := code == quorate.CodeTooSlow && listings >= 2              // the watch continues too
+			if ctx.Err() == nil && code != quorate.CodeUnavailable && !limited && !outlastedLog {
 				m.sim.Fail("watch", "the watch ended: %v", err)
 			}
 			continue
 		}
 		if changes.Reset {
 			marks = make(map[int64][]uint64)
+			listings++
+		} else if changes.Revision != 0 {
+			listings = 1 // this may be the last page of a listing
 		}
 		if changes.Revision != 0 && changes.Revision < m.revision.Load() {
 			m.sim.Fail("watch", "revision %d follows %d", changes.Revision, m.revision.Load())
