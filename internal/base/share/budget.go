@@ -66,4 +66,10 @@ func (b Budget) LogCache() int64 { return b.part(32, logCacheMax) }
 // FeedCache returns the size of the decoded entries that each class of watchers shares.
 func (b Budget) FeedCache() int { return int(b.part(128, feedCacheMax)) }
 
+// LargeReplies returns the size of the replies that a leader keeps for retries because the state cannot cache them.
+func (b Budget) LargeReplies() int { return int(b.part(16, largeRepliesMax)) }
+
+// largeRepliesMax holds two of the largest results that pass through a follower.
+const largeRepliesMax = 48 << 20
+
 func (b Budget) part(oneIn, most int64) int64 { return min(max(int64(b), BudgetMin)/oneIn, most) }

@@ -28,6 +28,7 @@ type proposer struct {
 	slow       *slowLog
 	entryCalls *stats.Sizes
 	platform   platform.Platform
+	large      largeReplies
 	// served counts the proposals of callers, without those that must be retried: they may be waiting for a job.
 	served atomic.Uint64
 	// commitTime is how long the last entry took from its submission to its outcome.
@@ -45,6 +46,7 @@ type proposer struct {
 // start starts the batcher, which calls the proposer.
 func (p *proposer) start() {
 	p.flights = make(chan flight, statemachine.WindowMax)
+	p.large.bytesMax = p.platform.Memory.LargeReplies()
 	p.batch = batch.New(p)
 }
 
@@ -55,6 +57,7 @@ func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.
 	p.group.AwaitTerm(ctx)
 	var timing batch.Timing
 	replies := p.resolve(ctx, calls, p.batch.DoTimed(ctx, calls, &timing))
+	p.large.restore(calls, replies)
 	if len(replies) > 0 && (replies[0].Err == nil || quorate.CodeOf(replies[0].Err) != quorate.CodeUnavailable) {
 		p.served.Add(1)
 	}
@@ -72,6 +75,7 @@ type flight struct {
 
 	proposal  raftgroup.Proposal
 	submitted time.Time
+	large     []*largeReply
 }
 
 // window is a result of Group.Window, and when it was computed.
@@ -122,7 +126,7 @@ func (p *proposer) Submit(calls []quorate.Call, follows bool) (taken int, ok boo
 	}
 	p.space.NoteWritten(executed.Bytes)
 	p.before = p.group.LastLogged()
-	f := flight{executed: executed, submitted: time.Now()}
+	f := flight{executed: executed, submitted: time.Now(), large: largeAmong(calls, executed.Replies)}
 	f.proposal = p.group.Submit(executed.Entry)
 	p.flights <- f
 	return len(executed.Replies), true
@@ -162,6 +166,9 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 	p.newest.CompareAndSwap(executed, nil)
 	p.transfers.checkAbandoned()
 	if err == nil {
+		for _, reply := range f.large {
+			p.large.keep(reply)
+		}
 		return executed.Replies, nil
 	}
 	replies := make([]quorate.Reply, len(executed.Replies))

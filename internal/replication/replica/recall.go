@@ -42,9 +42,12 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 		if reply.Err == nil || reply.Revision != 0 || !retry.Recallable(r.service, call) {
 			continue
 		}
+		failure := reply.Err
 		// An error shows again in the second lookup.
 		if found, _ := r.data.Machine.Recall(call, reply); !found && needsProof(call, reply.Err) {
 			open = append(open, i)
+		} else if found && leaderMayRestore(call, failure, reply.Err) {
+			*reply = quorate.Reply{Err: errReplyOnLeader}
 		}
 	}
 	if len(open) == 0 {
