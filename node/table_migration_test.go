@@ -188,6 +188,45 @@ func TestMigration_WaitsWhileANewCommandIsCalled(t *testing.T) {
 	})
 }
 
+// The node of a new command may get the leadership without having seen the refusal of that command.
+func TestMigration_WaitsForANewCommandWhoseRefusalWasMissed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		next := migratedPurses(toCents)
+		next.parts = append(next.parts, quorate.Write[like]("LIKE", ""))
+		release := nextRelease(next)
+		c := startPurses(t, 3, 10, nil)
+		defer c.close()
+		c.replace(1, release)
+		c.replace(2, release)
+		c.lead(0)
+		_, err := Pay{ID: 1, Euros: 1}.through(t.Context(), c.nodes[0])
+		c.must(err)
+		warm, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, _ = Pay{ID: 1, Euros: 1}.through(warm, c.nodes[2]) // the leader learns the shapes, so that the next call needs one request
+		c.net.Delay(host(0), host(2), func() time.Duration { return 10 * time.Millisecond })
+		brief, cancel := context.WithTimeout(t.Context(), 5*time.Millisecond)
+		defer cancel()
+		_, _ = quorate.Do(brief, c.nodes[2], like{})
+		time.Sleep(time.Second)
+		status := c.nodes[2].Status(t.Context())
+		if status.Role != node.Leader {
+			t.Fatalf("the node of the new command does not lead:\n%s", c.log)
+		}
+		var paying sync.WaitGroup
+		defer paying.Wait()
+		for range 10 {
+			paying.Go(func() { _, _ = Pay{ID: 1, Euros: 1}.through(t.Context(), c.nodes[0]) })
+			_, err := quorate.Do(t.Context(), c.nodes[2], like{})
+			c.must(err)
+			time.Sleep(time.Second / 2)
+		}
+		if elections := c.nodes[2].Status(t.Context()).Term - status.Term; elections != 0 {
+			t.Errorf("%d elections while the new command was called:\n%s", elections, c.log)
+		}
+	})
+}
+
 // payInOneSlice makes a call that waits for the older release, and after it one that need not.
 func (c purseCluster) payInOneSlice(i int) {
 	c.t.Helper()

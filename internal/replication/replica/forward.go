@@ -259,7 +259,7 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 	// The other node checked them, perhaps with another release of the service.
 	supported, older := run.supported(calls)
 	if older != nil {
-		// Last, so that the sender learns from the reply which operation is new before it leads.
+		// Last, so that the handover does not interrupt the calls before it.
 		defer run.suggestSuccessor(from.ID, calls[supported])
 	}
 	valid, invalid := check(s.service, s.machine.Guard().Validate(s.service, calls[:supported]), nil)

@@ -16,24 +16,27 @@ import (
 )
 
 // The request of MethodKnowsCall is entry.AppendCalls of one call, which is not executed. The reply is empty if the member's
-// release of the service knows the operation and all its arguments, and otherwise an error.
+// release of the service knows the operation and all its arguments, and otherwise an error. The request also tells the member that
+// the leader does not know the call.
 
 // askAgainAfter is the pause between two such requests to a voter. It is shorter than the time for which a suggestion counts.
 const askAgainAfter = 500 * time.Millisecond
 
 // suggestSuccessor suggests the voters that know a forwarded call which this leader does not know. It returns immediately.
 //
-// A standby cannot lead, so for its calls the voters are asked. A wrong guess would cost an election and double the cooldown.
+// A standby cannot lead, so for its calls all voters are asked. A wrong guess would cost an election and double the cooldown.
+// A sender that votes is asked too, although it knows the call: the handover may overtake the refusal, and a successor that has
+// not learned which operation is new would hand back for a migration while that operation is in use.
 func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
 	if !r.group.IsLeader() {
 		return
 	}
-	if slices.Contains(r.group.Voters(), string(sender)) {
-		r.group.Suggest(leaderpolicy.ReasonUnknownOperation, sender)
-		return
-	}
+	senderVotes := slices.Contains(r.group.Voters(), string(sender))
 	encode := sync.OnceValue(func() []byte { return entry.AppendCalls(nil, []quorate.Call{call}) })
 	for _, voter := range r.group.OtherVoters() {
+		if senderVotes && voter.ID != sender {
+			continue
+		}
 		if _, asked := r.askedVoters.LoadOrStore(voter.ID, true); asked {
 			continue
 		}
@@ -59,6 +62,9 @@ func (s *server) serveKnowsCall(_ context.Context, _ transport.Member, body []by
 	calls, _, err := entry.ReadCalls(body)
 	if err == nil && (len(calls) != 1 || !knowsCall(s.service, &calls[0])) {
 		err = errors.New("this release of the service does not know the call")
+	}
+	if run, notRunning := s.running(); err == nil && notRunning == nil {
+		run.transfers.noteNewer(&calls[0])
 	}
 	reply(nil, err)
 }

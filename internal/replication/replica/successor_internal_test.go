@@ -41,7 +41,7 @@ func TestMayKnowCall(t *testing.T) {
 					identify := func() (transport.ClusterID, transport.Member) { return cluster, self }
 					port := transport.New(transport.Config{Listener: listener, Dial: network.Host(host).Dial, Self: identify})
 					if !c.legacy {
-						(&server{service: service}).register(port)
+						(&server{service: service, running: func() (*running, error) { return nil, notLeader() }}).register(port)
 					}
 					port.Start()
 					t.Cleanup(func() { port.Close() })

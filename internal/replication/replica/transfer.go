@@ -49,12 +49,17 @@ func (t *transferReasons) checkAbandoned() {
 func (t *transferReasons) noteForwarded(calls []quorate.Call, replies []quorate.Reply) {
 	for i, reply := range replies {
 		if reply.Err != nil && quorate.CodeOf(reply.Err) == quorate.CodeUnavailable && strings.Contains(reply.Err.Error(), olderLeaderText) {
-			t.newer.Store(bridge.QualifiedName(&calls[i]), true)
-			t.anyNewer.Store(true)
-			t.group.NoteNewerOperation()
+			t.noteNewer(&calls[i])
 			return
 		}
 	}
+}
+
+// noteNewer records that a leader does not know the operation of a call.
+func (t *transferReasons) noteNewer(call *quorate.Call) {
+	t.newer.Store(bridge.QualifiedName(call), true)
+	t.anyNewer.Store(true)
+	t.group.NoteNewerOperation()
 }
 
 // noteExecuted tells the group if this leader has served an operation that an earlier leader did not know.
