@@ -136,7 +136,7 @@ var (
 	// errNoAnswer ends an attempt at a node that is silent.
 	errNoAnswer = errors.New("no answer")
 	// errDeadline ends an attempt when its caller stops waiting.
-	errDeadline = errors.New("the deadline passed")
+	errDeadline = errors.New(retry.DeadlinePassed)
 	// errRows ends the attempts at a call that could take effect twice.
 	errRows = errors.New("the cluster has been restored from rows, which include no cached replies")
 )

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -79,6 +80,14 @@ func (c *Client) retry(ctx context.Context, calls []quorate.Call) []quorate.Repl
 // interrupted lets errors.Is find the end of ctx in the errors of calls that were given up. The client gives up
 // shortly before the deadline, so that counts as exceeded unless there is another reason.
 func (c *Client) interrupted(ctx context.Context, replies []quorate.Reply, rejected bool) []quorate.Reply {
+	for i := range replies {
+		// The deadline that a node has named was that of an earlier attempt, and not the caller's.
+		if e, ok := replies[i].Err.(*quorate.Error); ok && ctx.Err() == context.Canceled && replies[i].Revision == 0 {
+			reworded := *e
+			reworded.Message = strings.ReplaceAll(e.Message, retry.DeadlinePassed, "the attempt timed out")
+			replies[i].Err = &reworded
+		}
+	}
 	if !rejected && c.ctx.Err() == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, 0) // a context that has ended keeps its error

@@ -22,6 +22,17 @@ func ContextError(ctx context.Context) error {
 	return nil
 }
 
+// DeadlinePassed is the result of Ended for a context that was not canceled.
+const DeadlinePassed = "the deadline passed"
+
+// Ended returns the words with which an error begins that is due to the end of a context.
+func Ended(ctx context.Context) string {
+	if ctx.Err() == context.Canceled {
+		return "the context was canceled"
+	}
+	return DeadlinePassed
+}
+
 // Interrupted lets errors.Is find the end of ctx, if it has ended, in the errors of the calls that
 // could not be served until then. It returns the replies.
 func Interrupted(ctx context.Context, replies []quorate.Reply) []quorate.Reply {

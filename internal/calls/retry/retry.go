@@ -117,7 +117,7 @@ func (a *Attempts) Record(replies []quorate.Reply) (again bool) {
 func (a *Attempts) GiveUp() {
 	a.replies = append(a.replies, a.refused...)
 	a.pending, a.past = a.pending[len(a.refused):], a.past[len(a.refused):]
-	a.abandon("the calls before it were not answered in time")
+	a.abandon("the calls before it were not answered")
 }
 
 // abandon answers the pending calls without another attempt.

@@ -213,8 +213,8 @@ func errNotTried(err error) error {
 	return quorate.Errorf(quorate.CodeUnavailable, "not tried, because an earlier call failed: %s", retry.Reason(err))
 }
 
-func errDeadline() error {
-	return quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the call was executed")
+func errNotExecuted(ctx context.Context) error {
+	return quorate.Errorf(quorate.CodeUnavailable, "%s before the call was executed", retry.Ended(ctx))
 }
 
 func errClosed() error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
@@ -222,7 +222,7 @@ func errClosed() error { return quorate.Errorf(quorate.CodeUnavailable, "the nod
 // propose replicates calls that fit one batch. An error without replies applies to all of them.
 func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int, timing *Timing) ([]quorate.Reply, error) {
 	if ctx.Err() != nil {
-		return nil, errDeadline()
+		return nil, errNotExecuted(ctx)
 	}
 	p := b.proposals.Get().(*proposal)
 	p.calls, p.bytes = calls, size
@@ -237,14 +237,14 @@ func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int, t
 	case <-ctx.Done():
 	}
 	if b.withdraw(p, timing) {
-		return nil, errDeadline() // p is still in the queue and cannot be reused
+		return nil, errNotExecuted(ctx) // p is still in the queue and cannot be reused
 	}
 	select {
 	case <-p.done: // answered at the same moment
 		return b.release(p)
 	default:
 	}
-	return nil, retry.Unknown("the deadline passed while it was being replicated")
+	return nil, retry.Unknown(retry.Ended(ctx) + " while it was being replicated")
 }
 
 // release returns the result of a proposal and puts it back into the pool. Only the caller may

@@ -125,7 +125,7 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 		return 0, errYielding
 	}
 	if ctx.Err() != nil {
-		return 0, quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the membership change began")
+		return 0, quorate.Errorf(quorate.CodeUnavailable, "%s before the membership change began", retry.Ended(ctx))
 	}
 	type result struct {
 		index uint64
@@ -145,7 +145,7 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 	case r := <-done:
 		return r.index, r.err
 	case <-ctx.Done():
-		return 0, retry.Unknown("no majority has confirmed the membership change in time")
+		return 0, retry.Unknown(retry.Ended(ctx) + " before a majority confirmed the membership change")
 	}
 }
 

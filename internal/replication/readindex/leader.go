@@ -75,7 +75,7 @@ func (c *Coalescer) awaitOthers(ctx context.Context, voter string) error {
 		return nil
 	case <-joined.done:
 	case <-ctx.Done():
-		return errDeadline()
+		return errNotConfirmed(ctx)
 	}
 	select {
 	case <-read.confirmed: // although the round may have failed for the other reads

@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/linger"
 	"github.com/quorate/quorate/internal/stats"
 )
@@ -141,14 +142,14 @@ func (c *Coalescer) Index(ctx context.Context) (Confirmed, error) {
 	case <-joined.done:
 		return joined.Confirmed, joined.err
 	case <-ctx.Done():
-		return Confirmed{}, errDeadline()
+		return Confirmed{}, errNotConfirmed(ctx)
 	}
 }
 
 func errClosing() error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
 
-func errDeadline() error {
-	return quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the leader was confirmed")
+func errNotConfirmed(ctx context.Context) error {
+	return quorate.Errorf(quorate.CodeUnavailable, "%s before the leader was confirmed", retry.Ended(ctx))
 }
 
 // join adds a read to the next round, which has not begun yet. witnessed may be nil. It returns nil after Close.

@@ -162,7 +162,7 @@ func appendTimeLeft(ctx context.Context) ([]byte, error) {
 	deadline, _ := ctx.Deadline()
 	left := time.Until(deadline)
 	if left <= 0 || ctx.Err() != nil {
-		return nil, quorate.Errorf(quorate.CodeUnavailable, "the deadline passed before the call could be forwarded to the leader")
+		return nil, quorate.Errorf(quorate.CodeUnavailable, "%s before the call could be forwarded to the leader", retry.Ended(ctx))
 	}
 	return binary.AppendUvarint(nil, uint64(max(left.Milliseconds(), 1))), nil
 }

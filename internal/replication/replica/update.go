@@ -129,8 +129,10 @@ func (u *update) runHere(ctx context.Context) {
 	}
 }
 
-// errNotRun is the error of a function whose caller gave up before the function could run.
-var errNotRun = quorate.Errorf(quorate.CodeUnavailable, "%w", uncached("the deadline passed before the function could run"))
+// errNotRun returns the error of a function whose caller gave up before the function could run.
+func errNotRun(ctx context.Context) error {
+	return quorate.Errorf(quorate.CodeUnavailable, "%w", uncached(retry.Ended(ctx)+" before the function could run"))
+}
 
 // runOnLeader runs the function on this node, which leads: on the goroutine of the caller, in its turn
 // among the commands of a batch.
@@ -143,7 +145,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 			err := <-ended
 			return u.result, err
 		case <-gone:
-			return quorate.Value{}, errNotRun
+			return quorate.Value{}, errNotRun(ctx)
 		}
 	})
 	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
@@ -161,7 +163,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 		case u.reply = <-answered:
 			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
 			if !ran && retry.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
-				u.reply.Err = errNotRun
+				u.reply.Err = errNotRun(ctx)
 			}
 			return
 		}
