@@ -37,7 +37,7 @@ func startOnAnyPort(service *quorate.Service, config Config) (*Node, error) {
 // listenOnAnyPort listens on the port of the previous start if that is free, and otherwise on a new one.
 func (c Config) listenOnAnyPort() (net.Listener, error) {
 	dir := c.directory()
-	id, _ := dir.Load() // openDirectory reports the error
+	id, _ := dir.Load() // identify reports the error
 	if port := portOf(id.Peer); port != "" {
 		listener, err := c.Listen(withPort(c.Peer, port))
 		if err == nil {

@@ -21,11 +21,16 @@ func (c Config) oldData() datadir.OldData {
 // openDirectory locks the data directory of a node, or prepares a new one.
 func (c Config) openDirectory(service *quorate.Service) (*datadir.Dir, error) {
 	dir := c.directory()
-	dir.LevelWanted = min(dir.LevelMax, level.Wanted(service.SizeLimit()))
 	if err := dir.Open(); err != nil {
 		return nil, err
 	}
-	return dir, dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
+	return dir, c.identify(dir, service)
+}
+
+// identify reads or creates the identity in an open directory. After an error, the directory is closed.
+func (c Config) identify(dir *datadir.Dir, service *quorate.Service) error {
+	dir.LevelWanted = min(dir.LevelMax, level.Wanted(service.SizeLimit()))
+	return dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
 }
 
 // CheckDir returns an error with which Start would refuse the data directory, as far as can be determined

@@ -128,9 +128,12 @@ func Start(service *quorate.Service, config Config) (*Node, error) {
 
 // start is Start for a complete configuration. Its errors have no advice yet.
 func start(service *quorate.Service, config Config) (*Node, error) {
-	config.oldData().MakeRoom(0)
-	dir, err := config.openDirectory(service)
-	if err != nil {
+	dir := config.directory()
+	if err := dir.Open(); err != nil {
+		return nil, err
+	}
+	config.oldData().MakeRoom(0) // under the lock, and before the first write
+	if err := config.identify(dir, service); err != nil {
 		return nil, err
 	}
 	config = config.forRejoin(dir)

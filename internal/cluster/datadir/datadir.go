@@ -76,10 +76,19 @@ func At(path string, p platform.Platform, log *slog.Logger) *Dir {
 	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, LevelWanted: min(p.LevelMax, level.Usual), updating: make(chan struct{}, 1)}
 }
 
+// ErrInUse is wrapped by the error of Lock if the lock has another holder.
+var ErrInUse = errors.New("in use by another process, or by another node of this process")
+
 // Lock locks an existing directory until Close.
 func (d *Dir) Lock() (err error) {
 	d.lock, err = d.fs.Lock(d.join(lockFile))
-	return err
+	if platform.IsLocked(err) {
+		return fmt.Errorf("data directory %s is %w", d.path, ErrInUse)
+	}
+	if err != nil {
+		return fmt.Errorf("lock data directory %s: %w", d.path, err)
+	}
+	return nil
 }
 
 // Open creates the directory if it is missing, locks it, and opens its journal. Identify must follow.
@@ -88,7 +97,7 @@ func (d *Dir) Open() error {
 		return fmt.Errorf("make data directory: %w", err)
 	}
 	if err := d.Lock(); err != nil {
-		return fmt.Errorf("data directory %s is in use by another process: %w", d.path, err)
+		return err
 	}
 	d.OpenJournal()
 	return nil

@@ -20,8 +20,10 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 	if err != nil {
 		return found, fmt.Errorf("read the data directory %s: %w", dir, err)
 	}
-	if err := d.Lock(); err != nil {
-		return found, fmt.Errorf("data directory %s is in use: stop the node, or recover it with its address: %w", dir, err)
+	if err := d.Lock(); errors.Is(err, datadir.ErrInUse) {
+		return found, fmt.Errorf("data directory %s is in use: stop the node, or recover it with its address", dir)
+	} else if err != nil {
+		return found, err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
 	if err := d.Check(id, service.Name()); err != nil {

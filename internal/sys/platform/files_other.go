@@ -9,7 +9,7 @@ import (
 )
 
 // systemFS returns the file system of the machine.
-func systemFS() vfs.FS { return vfs.Default }
+func systemFS() vfs.FS { return unixFS{vfs.Default} }
 
 // isHeld returns false: here an open file does not hinder other programs.
 func isHeld(error) bool { return false }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/windows"
@@ -32,8 +33,14 @@ type windowsFS struct{ vfs.FS }
 // Rename implements vfs.FS.
 func (windowsFS) Rename(source, target string) error { return moveFile(source, target) }
 
-// Lock implements vfs.FS.
+// Lock implements vfs.FS. Pebble opens the file without sharing it, so the lock lasts until that handle is closed.
 func (w windowsFS) Lock(name string) (io.Closer, error) { return w.FS.Lock(extended(name)) }
+
+// IsLocked reports whether an error of the method Lock of a file system means that the lock has another holder. A file
+// system in memory returns EAGAIN.
+func IsLocked(err error) bool {
+	return errors.Is(err, windows.ERROR_SHARING_VIOLATION) || errors.Is(err, syscall.EAGAIN)
+}
 
 // GetDiskUsage implements vfs.FS. GetDiskFreeSpaceEx requires that a UNC path ends with a backslash.
 func (w windowsFS) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
