@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/internal/base/logqueue"
 )
 
 func TestLog_JSONWithoutTerminal(t *testing.T) {
@@ -47,7 +49,7 @@ func TestLog_ReaderStalls_DropsAndCounts(t *testing.T) {
 		log := mustOpenLog(t, logFlags{}, writer)
 		log.Info("first")
 		synctest.Wait()
-		for range logLinesMax + 7 {
+		for range logqueue.LinesMax + 7 {
 			log.Info("more")
 		}
 		go func() {
@@ -56,7 +58,7 @@ func TestLog_ReaderStalls_DropsAndCounts(t *testing.T) {
 		}()
 		text, _ := io.ReadAll(reader)
 		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-		if last := lines[len(lines)-1]; len(lines) != logLinesMax+2 || !strings.HasSuffix(last, `"count":7}`) {
+		if last := lines[len(lines)-1]; len(lines) != logqueue.LinesMax+2 || !strings.HasSuffix(last, `"count":7}`) {
 			t.Errorf("the log has %d lines, and ends with %s", len(lines), last)
 		}
 	})
@@ -67,7 +69,7 @@ func TestLog_LastLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reader, writer := io.Pipe()
 		log := mustOpenLog(t, logFlags{}, writer)
-		for range logLinesMax + 7 {
+		for range logqueue.LinesMax + 7 {
 			log.Info("more")
 		}
 		log.last = func(direct *slog.Logger) {

@@ -17,10 +17,11 @@ import (
 	"golang.org/x/sys/windows/svc/mgr"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/logqueue"
 )
 
 // stopMax bounds the time that server.Run takes to stop, and that the log takes to be written.
-const stopMax = 30*time.Second + logCloseMax
+const stopMax = 30*time.Second + logqueue.FlushMax
 
 // stopWait is how long the service manager and uninstall wait for a stop. A machine that shuts down is busy.
 const stopWait = 2 * stopMax
