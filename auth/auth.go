@@ -13,13 +13,13 @@
 package auth
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/pki"
 )
@@ -56,7 +56,7 @@ type Users struct {
 // New returns the users of a *node.Node, or of a wrapper whose method Unwrap leads to a node;
 // see [quorate.Executor]. Any other Executor has only the users default and root.
 func New(on quorate.Executor, config Config) *Users {
-	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	config.Log, _ = logqueue.Wrap(config.Log)
 	member := nodeinfo.FindMember(on)
 	u := &Users{config: config, node: member.DB, list: member.ACL, verifier: newVerifier()}
 	u.password.Store(&config.Password)

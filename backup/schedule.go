@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/node"
 )
 
@@ -64,7 +65,8 @@ type Schedule struct {
 // if it has a Scheduler, and otherwise the member with the lowest id that has one. A member whose state is damaged makes
 // no backups: it gives up leadership, and leaves the duty to a sound member.
 type Scheduler struct {
-	schedule Schedule // with its defaults
+	schedule Schedule        // with its defaults
+	logQueue *logqueue.Queue // of Schedule.Log; nil if the caller has one
 	reporter
 }
 
@@ -84,8 +86,9 @@ func NewScheduler(schedule Schedule) (*Scheduler, error) {
 			return nil, fmt.Errorf("%.64q is not the id of a cluster: give 8 to 32 of the hexadecimal digits that backup list shows", id)
 		}
 	}
-	s := new(Scheduler)
-	s.reporter = reporter{log: cmp.Or(schedule.Log, slog.New(slog.DiscardHandler)).With("place", schedule.Store.String())}
+	log, logQueue := logqueue.Wrap(schedule.Log)
+	s := &Scheduler{logQueue: logQueue}
+	s.reporter = reporter{log: log.With("place", schedule.Store.String())}
 	s.schedule = Schedule{
 		Store:    watchedStore{schedule.Store, &s.reporter},
 		Every:    cmp.Or(schedule.Every, time.Hour),
@@ -108,6 +111,7 @@ func (s *Scheduler) Status() node.BackupStatus { return s.current() }
 // 8 s. To stop a node, therefore, transfer its leadership, stop its callers, cancel ctx, wait for Run to
 // return, and then close the node.
 func (s *Scheduler) Run(ctx context.Context, n *node.Node) {
+	defer s.logQueue.Flush(context.WithoutCancel(ctx))
 	work, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	done := make(chan struct{})

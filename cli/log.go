@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -30,15 +31,18 @@ func (l *logFlags) addTo(cmd *cobra.Command, level string) {
 	pathVar(cmd.Flags(), &l.file, "log-file", "append the log to this file and reopen it on SIGHUP (default: standard error)")
 }
 
-// nodeLog is the log of a node. It writes on a goroutine of its own, and drops lines when too many wait: a
-// reader that has stopped, or a disk that hangs, must not hold up raft or a call.
+// nodeLog is the log of the process: standard error, or a file that can be reopened.
 type nodeLog struct {
 	*slog.Logger
 	queue *logqueue.Queue
 	level slog.LevelVar
 	path  string // empty for standard error
-	// out is used only by the goroutine.
+	// out is used only by the goroutine of the queue.
 	out io.Writer
+	// direct writes to out without the queue, so only that goroutine may use it.
+	direct *slog.Logger
+	// reopening is true while the queue has a call of reopenFile.
+	reopening atomic.Bool
 	// last, if not nil, logs the last line. That line is never dropped, and no other line follows it. Set last
 	// before close.
 	last func(*slog.Logger)
@@ -59,15 +63,12 @@ func (l *logFlags) open(stderr io.Writer) (*nodeLog, error) {
 	}
 	log.level.Set(levels[l.level.value])
 	options := &slog.HandlerOptions{Level: &log.level}
-	text := l.format.value == "text" || l.format.value == "auto" && isTerminal(log.out)
-	newLogger := func(w io.Writer) *slog.Logger {
-		if text {
-			return slog.New(slog.NewTextHandler(w, options))
-		}
-		return slog.New(slog.NewJSONHandler(w, options))
+	var handler slog.Handler = slog.NewJSONHandler(directWriter{log}, options)
+	if l.format.value == "text" || l.format.value == "auto" && isTerminal(log.out) {
+		handler = slog.NewTextHandler(directWriter{log}, options)
 	}
-	log.queue = logqueue.New(directWriter{log}, newLogger(directWriter{log}), log.reopenFile, log.closeFile)
-	log.Logger = newLogger(log.queue)
+	log.direct = slog.New(handler)
+	log.Logger, log.queue = logqueue.Wrap(log.direct)
 	return log, nil
 }
 
@@ -77,18 +78,23 @@ type directWriter struct{ log *nodeLog }
 // Write implements io.Writer.
 func (d directWriter) Write(line []byte) (int, error) { return d.log.out.Write(line) }
 
-func (l *nodeLog) reopenFile() {
-	if l.path == "" {
-		return
+// rotate opens the file again, which logrotate may have renamed.
+func (l *nodeLog) rotate() {
+	if l.path != "" && l.reopening.CompareAndSwap(false, true) {
+		l.queue.Do(l.reopenFile)
 	}
+}
+
+func (l *nodeLog) reopenFile() {
+	l.reopening.Store(false)
 	file, err := platform.OpenLog(l.path)
 	if err != nil {
-		l.Error("cannot reopen the log file; still writing to the old file", "error", err)
+		l.direct.Error("cannot reopen the log file; still writing to the old file", "error", err)
 		return
 	}
 	l.closeFile()
 	l.out = file
-	l.Info("reopened", "file", l.path)
+	l.direct.Info("reopened", "file", l.path)
 }
 
 func (l *nodeLog) closeFile() {
@@ -97,6 +103,12 @@ func (l *nodeLog) closeFile() {
 	}
 }
 
-func (l *nodeLog) rotate() { l.queue.Rotate() }
-
-func (l *nodeLog) close() { l.queue.Close(l.last) }
+// close writes the lines that wait, unless that takes longer than logqueue.FlushMax.
+func (l *nodeLog) close() {
+	l.queue.Close(func() {
+		if l.last != nil {
+			l.last(l.direct)
+		}
+		l.closeFile()
+	})
+}

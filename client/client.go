@@ -56,6 +56,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/deadline"
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
@@ -65,6 +66,7 @@ import (
 type Client struct {
 	service   *quorate.Service
 	config    Config
+	logQueue  *logqueue.Queue // of Config.Log; nil if the caller has one
 	policy    retry.Policy
 	inflight  inflight
 	waiting   waitingConns
@@ -120,6 +122,7 @@ func Open(service *quorate.Service, config Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{service: service, config: config, changed: make(chan struct{})}
+	c.config.Log, c.logQueue = logqueue.Wrap(config.Log)
 	c.reserve.turn = make(chan struct{}, 1)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.policy.Nodes = len(config.Addrs)
@@ -143,6 +146,7 @@ func (c *Client) Close() error {
 	c.mu.Unlock()
 	c.cancel(errClosed)
 	c.running.Wait()
+	c.logQueue.Flush(context.Background())
 	return nil
 }
 

@@ -71,9 +71,6 @@ func (config Config) withDefaults() (Config, error) {
 	if config.Login == nil {
 		config.Login = func() (string, string) { return config.User, config.Password }
 	}
-	if config.Log == nil {
-		config.Log = slog.New(slog.DiscardHandler)
-	}
 	return config, config.check()
 }
 

@@ -59,6 +59,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
@@ -149,6 +150,8 @@ type Server struct {
 	upkeepMemory *share.Pool
 	// hashes, pages and verifications limit the content hashes, the pages of tables and the verifications in progress.
 	hashes, pages, verifications slots
+	// logQueue is the queue of Config.Log, unless the caller has one.
+	logQueue *logqueue.Queue
 }
 
 // New returns a Server. Call Serve, or mount its Handler on a server of your own.
@@ -156,9 +159,8 @@ func New(config Config) *Server {
 	if config.Service == nil {
 		config.Service = config.Executor.Service()
 	}
-	if config.Log == nil {
-		config.Log = slog.New(slog.DiscardHandler)
-	}
+	var logQueue *logqueue.Queue
+	config.Log, logQueue = logqueue.Wrap(config.Log)
 	if config.Ready == nil {
 		config.Ready = func(context.Context) error { return nil }
 	}
@@ -180,6 +182,7 @@ func New(config Config) *Server {
 		hashes:        make(slots, hashesMax),
 		verifications: make(slots, verificationsMax),
 		pages:         make(slots, pagesMax),
+		logQueue:      logQueue,
 	}
 	if s.users = config.Users; s.users == nil {
 		s.users = auth.New(config.Executor, auth.Config{Log: config.Log})

@@ -68,6 +68,7 @@ func (s *Server) Connections() int { return int(s.places.Used()) }
 // connections when ctx ends. It waits at most a second for the rest of a request, and ends backups
 // immediately.
 func (s *Server) Shutdown(ctx context.Context) error {
+	defer s.logQueue.Flush(ctx)
 	s.close()
 	defer time.AfterFunc(drainGrace, s.drain.closeIncomplete).Stop()
 	if err := s.http.Shutdown(ctx); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peers"
@@ -85,7 +86,8 @@ type Config struct {
 	// it when a majority of the voters does not respond. The command line of a service sets it.
 	RecoverCommand string
 	// Log receives one line for each change of state. The default discards them, but a node that is
-	// not ready a few seconds after its start says why on slog.Default.
+	// not ready a few seconds after its start says why on slog.Default. A slow handler does not block the node: up to 4,096
+	// lines wait for it, and further lines are dropped and counted. Close, and a Start that fails, wait up to 5 s for the handler.
 	Log *slog.Logger
 	// ElectionTimeout is how long a follower waits for its leader before it asks for votes.
 	// Default 1 s.
@@ -139,6 +141,8 @@ type Config struct {
 	addrs peers.Addrs
 	// withoutLog is true if Log has its default.
 	withoutLog bool
+	// logQueue is the queue of Log, unless the caller has one.
+	logQueue *logqueue.Queue
 }
 
 func init() {
@@ -152,9 +156,7 @@ func init() {
 
 // withDefaults returns the configuration with its defaults, or an error if it is invalid.
 func (c Config) withDefaults() (Config, error) {
-	if c.Log == nil {
-		c.Log, c.withoutLog = slog.New(slog.DiscardHandler), true
-	}
+	c = c.withQueuedLog()
 	if c.ElectionTimeout == 0 {
 		c.ElectionTimeout = time.Second
 	}
@@ -192,6 +194,15 @@ func (c Config) withDefaults() (Config, error) {
 		return c, err
 	}
 	return c, c.check()
+}
+
+// withQueuedLog returns the configuration with a Log that cannot block.
+func (c Config) withQueuedLog() Config {
+	c.withoutLog = c.withoutLog || c.Log == nil
+	if c.logQueue == nil {
+		c.Log, c.logQueue = logqueue.Wrap(c.Log)
+	}
+	return c
 }
 
 // Check returns the error with which Start would refuse the configuration. It does not examine the data

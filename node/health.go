@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -67,6 +68,7 @@ var waitingPauses = backoff.Schedule{Min: 3 * time.Second, Max: time.Minute}
 
 // reportWaiting says what the node waits for, until it is ready. Without that, a first program seems to hang.
 func (n *Node) reportWaiting() {
+	log, _ := logqueue.Wrap(slog.Default())
 	for round := 1; ; round++ {
 		ctx, cancel := context.WithTimeout(n.ctx, waitingPauses.After(round))
 		err := n.Ready(ctx)
@@ -74,7 +76,7 @@ func (n *Node) reportWaiting() {
 		if err == nil || n.ctx.Err() != nil {
 			return
 		}
-		slog.Warn("a Quorate node is waiting for its cluster; node.Config.Log shows more", "peer", n.config.Advertise, "error", err)
+		log.Warn("a Quorate node is waiting for its cluster; node.Config.Log shows more", "peer", n.config.Advertise, "error", err)
 	}
 }
 

@@ -83,6 +83,7 @@ var _ quorate.DB = (*Node)(nil)
 // Open opens a node and waits until it is ready, or until ctx ends. It logs what it
 // waits for, such as the other nodes: see Config.Log. See Start.
 func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, error) {
+	config = config.withQueuedLog() // one queue for all starts
 	for {
 		n, err := Start(service, config)
 		if errors.Is(err, ErrRestart) && ctx.Err() == nil {
@@ -105,18 +106,22 @@ func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, 
 // as unavailable; use Ready to wait. An error indicates a problem with the configuration or the data
 // directory. Only if the log or the identity of the node is damaged, Start waits up to 3 s for a majority from which the
 // node can be repaired. Without one, its error wraps ErrRestart.
-func Start(service *quorate.Service, config Config) (*Node, error) {
-	config, err := config.withDefaults()
-	if err != nil {
+func Start(service *quorate.Service, config Config) (n *Node, err error) {
+	if config, err = config.withDefaults(); err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err != nil { // the program may be about to exit
+			config.logQueue.Flush(context.Background())
+		}
+	}()
 	if service, err = config.sized(service); err != nil {
 		return nil, err
 	}
 	if config.choosesPort() {
 		return startOnAnyPort(service, config)
 	}
-	n, err := start(service, config)
+	n, err = start(service, config)
 	if datadir.IsDamage(err) {
 		if err = config.planRejoin(err, service.Name()); err != nil {
 			return nil, err
@@ -357,6 +362,7 @@ func (n *Node) shutdown(ctx context.Context) {
 		return
 	}
 	defer close(n.done)
+	defer n.config.logQueue.Flush(context.WithoutCancel(ctx))
 	n.background.Wait()
 	n.replica.Stop(ctx)
 	if err := n.peers.Port.Close(); err != nil {

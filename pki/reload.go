@@ -2,13 +2,13 @@ package pki
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
@@ -32,7 +32,8 @@ type reloader[T any] struct {
 }
 
 func newReloader[T any](log *slog.Logger, bytesMax int, parse func([][]byte) (T, error), names ...string) (*reloader[T], error) {
-	r := &reloader[T]{names: names, bytesMax: bytesMax, parse: parse, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	log, _ = logqueue.Wrap(log) // a handshake between nodes may log
+	r := &reloader[T]{names: names, bytesMax: bytesMax, parse: parse, log: log}
 	r.regular = !slices.ContainsFunc(names, textfile.IsSpecial)
 	_, err := r.reload()
 	return r, err

@@ -159,9 +159,6 @@ func (config Config) withDefaults() Config {
 	if config.Voters == nil {
 		config.Voters = func() int { return 1 }
 	}
-	if config.Log == nil {
-		config.Log = slog.New(slog.DiscardHandler)
-	}
 	if config.Users == nil {
 		config.Users = auth.New(config.Executor, auth.Config{Password: config.Password, Aliases: config.Table.Aliases, Log: config.Log})
 		config.Password = "" // Serve refuses one that is not in effect

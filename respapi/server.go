@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/deadline"
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
@@ -30,6 +31,7 @@ type Server struct {
 	config   Config
 	member   nodeinfo.FoundMember
 	guard    *usercode.Guard // nil without a node
+	logQueue *logqueue.Queue // of Config.Log; nil if the caller has one
 	commands map[string]*command
 	// databases is how many the service has. hasLevel is set once the cluster is known to allow them all.
 	databases int
@@ -88,10 +90,13 @@ type counters struct {
 // New returns a Server. It accepts connections after Serve. It panics if a command of the Table
 // could never be called; the message says what to write instead.
 func New(config Config) *Server {
+	var logQueue *logqueue.Queue
+	config.Log, logQueue = logqueue.Wrap(config.Log)
 	config = config.withDefaults()
 	member := nodeinfo.FindMember(config.Executor)
 	s := &Server{
 		config:      config,
+		logQueue:    logQueue,
 		guard:       usercode.Of(config.Executor),
 		member:      member,
 		runID:       newRunID(),

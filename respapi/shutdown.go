@@ -25,6 +25,7 @@ const (
 // Shutdown stops accepting connections, closes idle ones, and waits for calls in progress until ctx
 // is cancelled. Blocked commands get no reply, as in Redis. It waits one second for the rest of a call that has begun to arrive.
 func (s *Server) Shutdown(ctx context.Context) error {
+	defer s.logQueue.Flush(ctx)
 	s.stopListening()
 	for _, c := range s.clients() {
 		if !c.reader.partial.Load() {

@@ -18,11 +18,11 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"log/slog"
 	"sync"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/node"
 )
 
@@ -36,6 +36,7 @@ type Server struct {
 	config    Config
 	tls       *tls.Config       // of the ports for clients; nil without TLS
 	scheduler *backup.Scheduler // nil without a schedule
+	logQueues []*logqueue.Queue // of the loggers in config
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -67,9 +68,8 @@ func New(service *quorate.Service, config Config) (*Server, error) {
 	if err := config.check(); err != nil {
 		return nil, err
 	}
-	config.Node.Log = cmp.Or(config.Node.Log, config.Log)
-	config.Log = cmp.Or(config.Log, config.Node.Log, slog.New(slog.DiscardHandler))
 	s := &Server{service: service, config: config, password: config.Password, changed: make(chan struct{})}
+	s.queueLogs()
 	if err := s.schedule(); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,6 @@ func (s *Server) schedule() (err error) {
 	if schedule.Store == nil {
 		return nil
 	}
-	schedule.Log = cmp.Or(schedule.Log, s.config.Log)
 	if s.scheduler, err = backup.NewScheduler(schedule); err != nil {
 		return err
 	}
@@ -103,7 +102,7 @@ func (s *Server) schedule() (err error) {
 // error if the server cannot start, or if it fails later: see ErrStopped and node.ErrPermanent.
 //
 // To stop, the server transfers leadership, answers the calls in flight, stops tasks and listeners, archives the
-// rest of the log, and closes the node. That takes less than 30 s, except during a restore: the server waits until
+// rest of the log, and closes the node. That takes less than 30 s, and 5 s more for a stalled logger, except during a restore: the server waits until
 // the reader from node.Config.Restore ends or fails. If that reader fails with context.Canceled, as the reader
 // from backup.OpenAt does when its context is canceled, Run returns nil, and the next start restores again.
 func (s *Server) Run(ctx context.Context) (err error) {
@@ -120,6 +119,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		s.ended = cmp.Or(err, ErrStopped)
 		s.announce()
 	}()
+	defer s.flushLogs()
 	unregister, err := s.register()
 	if err != nil {
 		return err
