@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +21,7 @@ const startWaitMax = 5 * time.Second
 
 var (
 	errNotServing = quorate.Errorf(quorate.CodeUnavailable, "this node is not running: use another node, or retry")
-	errExposed    = quorate.Errorf(quorate.CodeForbidden, "without a login, the API is served at localhost and loopback TCP addresses only: "+
+	errExposed    = quorate.Errorf(quorate.CodeForbidden, "without a login, the API is served at localhost and loopback TCP addresses only, and not through a proxy: "+
 		"set server.Config.Secret, name the user with auth.As, or set Insecure if a firewall protects the port")
 )
 
@@ -31,8 +33,11 @@ var (
 // the address and the prefix, such as "10.0.0.1:8080/quorate", so that the backup command finds the routes.
 //
 // Like the port, it refuses unknown host names: see Config.Hosts. Without Config.Secret, Password or Insecure, it
-// serves only requests to localhost or a loopback address over TCP. Neither rule applies to a request whose
-// user an outer handler has set with auth.As.
+// serves only requests to localhost or a loopback address over TCP, and none with a header that proxies add, such as
+// Forwarded, X-Forwarded-For or Via. Neither rule applies to a request whose user an outer handler has set with auth.As.
+//
+// A proxy on the same machine that adds no header, such as nginx with a plain proxy_pass, looks like a local client. On
+// a port that a proxy publishes, therefore, mount the server only with a login, or behind your own authentication.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !s.config.hasLogin() && !s.config.Insecure && isExposed(r) {
 		httpapi.WriteResult(w, nil, errExposed)
@@ -57,7 +62,22 @@ func isExposed(r *http.Request) bool {
 	}
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	host := (&url.URL{Host: r.Host}).Hostname()
-	return !ok || !local.IP.IsLoopback() || !ports.IsLoopback(net.JoinHostPort(host, "0"))
+	return !ok || !local.IP.IsLoopback() || !ports.IsLoopback(net.JoinHostPort(host, "0")) || isForwarded(r.Header)
+}
+
+// forwardingMarks are parts of the names of headers that proxies add, such as X-Forwarded-For, True-Client-IP,
+// CF-Connecting-IP and X-Envoy-External-Address.
+var forwardingMarks = []string{"forwarded", "real-ip", "client-ip", "clientip", "connecting-ip", "x-original-", "x-envoy-", "cdn-loop"}
+
+// isForwarded reports whether a proxy has added a header. Any value counts: the visitor may have chosen it.
+func isForwarded(header http.Header) bool {
+	for name := range header {
+		name = strings.ReplaceAll(strings.ToLower(name), "_", "-")
+		if name == "via" || slices.ContainsFunc(forwardingMarks, func(mark string) bool { return strings.Contains(name, mark) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // requests counts the requests in flight in ServeHTTP. The caller's HTTP server knows them, but does not know

@@ -140,6 +140,34 @@ func TestServeHTTP_ChecksTheHost(t *testing.T) {
 	}
 }
 
+func TestServeHTTP_WithoutALogin_RefusesForwardedRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := inMemory(1)[0]
+		config.Insecure = true
+		private, insecure := start(t, inMemory(1)[0]), start(t, config)
+		for _, header := range []string{
+			"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "x_real_ip", "True-Client-IP",
+			"CF-Connecting-IP", "X-Original-URI", "X-Envoy-External-Address",
+		} {
+			for _, value := range []string{"203.0.113.7", "127.0.0.1", ""} {
+				forwarded := func(method, path string) *http.Request {
+					r := request(method, path, "")
+					r.Header.Set(header, value)
+					return r
+				}
+				for _, path := range []string{"/", "/metrics", "/v1/backup", "/v1/status", "/v1/tables/kv", "/v1/watch/kv"} {
+					expect(t, private, forwarded("GET", path), 403, "not through a proxy")
+				}
+				expect(t, private, forwarded("POST", "/inc"), 403, "not through a proxy")
+				r := forwarded("GET", "/v1/operations")
+				expect(t, private, r.WithContext(auth.As(r.Context(), "default")), 200, "")
+				expect(t, insecure, r, 200, "")
+			}
+		}
+		expect(t, private, request("GET", "/v1/operations", ""), 200, "")
+	})
+}
+
 func TestLogin(t *testing.T) {
 	testkit.Long(t)
 	for password, want := range map[string]string{"sesame": "password is wrong", "": "a secret or a password"} {
