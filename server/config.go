@@ -74,7 +74,7 @@ type Config struct {
 	// Wrap returns a wrapper around all calls of operations that arrive through HTTP and the Redis protocol, and so from the
 	// Go client, the command line and the dashboard. It is called each time the node has started. The wrapper sees a call
 	// on the node that receives it, and not again on the leader. It does not see administration, such as changes of users
-	// and members, backups and pages of tables, or the calls of Tasks and Listeners.
+	// and members, backups and pages of tables, or the calls of Tasks, Listeners and Server.Execute.
 	Wrap func(next quorate.Executor) quorate.Executor
 
 	// Tasks run beside the node.

@@ -44,7 +44,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	starting, cancel := context.WithTimeout(r.Context(), startWaitMax)
-	in, err := s.await(starting)
+	in, err := s.await(starting, nil)
 	cancel()
 	if err != nil || !in.mounted.begin() {
 		httpapi.WriteError(w, r, errNotServing)

@@ -76,10 +76,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if s == nil {
 		return
 	}
-	s.mu.Lock()
-	in := s.current
-	s.mu.Unlock()
-	if in != nil {
+	if in := s.running(); in != nil {
 		in.collector.Collect(out)
 	}
 }

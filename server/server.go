@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/base/logqueue"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/node"
 )
 
@@ -30,8 +31,10 @@ import (
 // failure is also logged. Server.Node returns ErrStopped after a clean stop.
 var ErrStopped = errors.New("the node stopped")
 
-// Server is a node and its API servers. It is an http.Handler, and is safe for concurrent use.
+// Server is a node and its API servers. It is a quorate.DB that follows the node across restarts, and an http.Handler. It
+// is safe for concurrent use.
 type Server struct {
+	guardFunc
 	service   *quorate.Service
 	config    Config
 	tls       *tls.Config       // of the ports for clients; nil without TLS
@@ -79,6 +82,8 @@ func New(service *quorate.Service, config Config) (*Server, error) {
 	if err := s.config.Node.Check(); err != nil {
 		return nil, err
 	}
+	s.service = bridge.WithSizeLimit(service, config.Node.ArgsBytesMax) // as each node runs it
+	s.guardFunc = s.followGuard()
 	return s, nil
 }
 
@@ -138,22 +143,29 @@ func (s *Server) Run(ctx context.Context) (err error) {
 }
 
 // Node waits until Run has started the node, and returns it. The node may have no leader yet. Do not keep it,
-// because node.ErrRestart replaces it. After Run has returned, Node returns Run's error, or ErrStopped.
+// because node.ErrRestart replaces it: for calls, use the Server itself. After Run has returned, Node returns Run's error, or ErrStopped.
 func (s *Server) Node(ctx context.Context) (*node.Node, error) {
-	in, err := s.await(ctx)
+	in, err := s.await(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
 	return in.node, nil
 }
 
-// await waits until there is a current instance.
-func (s *Server) await(ctx context.Context) (*instance, error) {
+// running returns the current instance, or nil.
+func (s *Server) running() *instance {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current
+}
+
+// await waits until there is a current instance other than old, which may be nil.
+func (s *Server) await(ctx context.Context, old *instance) (*instance, error) {
 	for {
 		s.mu.Lock()
 		in, ended, changed := s.current, s.ended, s.changed
 		s.mu.Unlock()
-		if in != nil || ended != nil {
+		if in != nil && in != old || ended != nil {
 			return in, ended
 		}
 		select {
