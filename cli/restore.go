@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -78,7 +76,7 @@ func (p *program) restoreFrom(ctx context.Context, from string, until moment, ba
 	if from == "" {
 		return nil
 	}
-	open := func() (io.ReadCloser, error) {
+	return func() (io.ReadCloser, error) {
 		if until != (moment{}) || !sameLocation(from, backupTo) {
 			return p.openRestore(ctx, from, until)
 		}
@@ -88,51 +86,6 @@ func (p *program) restoreFrom(ctx context.Context, from string, until moment, ba
 		}
 		return state, err
 	}
-	return func() (io.ReadCloser, error) {
-		state, err := open()
-		if err != nil {
-			return nil, cmp.Or(ctx.Err(), err)
-		}
-		return interruptible{state, ctx}, nil
-	}
-}
-
-// interruptible is a backup that cannot be read after its context has ended. Files ignore contexts.
-type interruptible struct {
-	io.ReadCloser
-	ctx context.Context
-}
-
-// Read implements io.Reader.
-func (r interruptible) Read(p []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return r.ReadCloser.Read(p)
-}
-
-// Close also returns the error of the context, because a restore of rows does not wrap the errors of Read.
-func (r interruptible) Close() error { return errors.Join(r.ReadCloser.Close(), r.ctx.Err()) }
-
-// Name returns the name of the backup, for error messages.
-func (r interruptible) Name() string {
-	if file, ok := r.ReadCloser.(interface{ Name() string }); ok {
-		return file.Name()
-	}
-	return "the backup"
-}
-
-// Size returns the number of bytes for a meter, or 0 if it is unknown.
-func (r interruptible) Size() int64 {
-	switch file := r.ReadCloser.(type) {
-	case interface{ Size() int64 }:
-		return file.Size()
-	case fs.File:
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			return info.Size()
-		}
-	}
-	return 0
 }
 
 // sameLocation reports whether two locations differ at most in their spelling.

@@ -51,7 +51,7 @@ func (s *Server) runNode(ctx context.Context) error {
 		return err
 	}
 	defer listeners.Close()
-	in, err := s.start(listeners)
+	in, err := s.start(ctx, listeners)
 	if err != nil {
 		return err
 	}
@@ -89,10 +89,11 @@ func (s *Server) runNode(ctx context.Context) error {
 }
 
 // start starts the node, creates its API servers, and makes the instance the current one.
-func (s *Server) start(listeners ports.Listeners) (*instance, error) {
+func (s *Server) start(ctx context.Context, listeners ports.Listeners) (*instance, error) {
 	config := s.config.withListeners(listeners)
 	config.HTTP = cmp.Or(config.HTTP, s.config.reachable(s.config.HTTP, listeners[ports.HTTP]))
 	config.RESP = cmp.Or(config.RESP, s.config.reachable(s.config.RESP, listeners[ports.RESP]))
+	config.Restore = interruptRestore(ctx, config.Restore)
 	var commands *web.CommandLine
 	if config.RESP != "" && s.config.CommandLine != nil {
 		commands = s.config.CommandLine(config.RESP)

@@ -107,9 +107,8 @@ func (s *Server) schedule() (err error) {
 // error if the server cannot start, or if it fails later: see ErrStopped and node.ErrPermanent.
 //
 // To stop, the server transfers leadership, answers the calls in flight, stops tasks and listeners, archives the
-// rest of the log, and closes the node. That takes less than 30 s, and 5 s more for a stalled logger, except during a restore: the server waits until
-// the reader from node.Config.Restore ends or fails. If that reader fails with context.Canceled, as the reader
-// from backup.OpenAt does when its context is canceled, Run returns nil, and the next start restores again.
+// rest of the log, and closes the node. That takes less than 30 s, and up to 5 s more with a stalled logger. A restore from
+// node.Config.Restore is interrupted at its next Read, and the next start restores again.
 func (s *Server) Run(ctx context.Context) (err error) {
 	s.mu.Lock()
 	ran := s.ran
