@@ -22,6 +22,7 @@ func TestAPI(t *testing.T) {
 	api := &platform.API{DB: db, Users: map[string]platform.User{"a": {Name: "ann", Admin: true}, "e": {Name: "eve"}}}
 	server := httptest.NewServer(api.Handler())
 	defer server.Close()
+	key := ""
 	check := func(user, method, path, body string, status int, want string) {
 		t.Helper()
 		request, err := http.NewRequestWithContext(t.Context(), method, server.URL+path, strings.NewReader(body))
@@ -29,6 +30,9 @@ func TestAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 		request.Header.Set("Authorization", user)
+		if key != "" {
+			request.Header.Set("Idempotency-Key", key)
+		}
 		response, err := http.DefaultClient.Do(request)
 		if err != nil {
 			t.Fatal(err)
@@ -54,6 +58,11 @@ func TestAPI(t *testing.T) {
 	check("e", "POST", "/orders?order=8", "", 409, `"code":"no_funds"`)
 	check("e", "POST", "/orders", "", 400, `"code":"invalid"`)
 	check("e", "GET", "/books.csv", "", 200, "2,eve,charge,-500,")
+	key = strings.Repeat("k", 2*quorate.CallIDBytesMax)
+	for range 2 { // the second is a retry
+		check("a", "PUT", "/flags/prod/beta", `{"value":"on"}`, 200, `"by":"ann"`)
+		check("e", "PUT", "/flags/prod/beta", `{"value":"off"}`, 200, `"version":2,"by":"eve"`)
+	}
 	stats, err := quorate.Ask(t.Context(), db, jobs.Stats{Queue: "ship"})
 	if err != nil || stats.Queued != 1 {
 		t.Errorf("got %+v, %v, want one queued job for the order that was paid", stats, err)

@@ -3,11 +3,14 @@ package office
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"net"
 	"net/http"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/examples/guide/queue"
 	"github.com/quorate/quorate/server"
@@ -20,15 +23,7 @@ func Run(ctx context.Context, web net.Listener, config server.Config) error {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/api/", http.StripPrefix("/api", s))
-	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) {
-		n, err := s.Node(r.Context())
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		visa(w, r, n)
-	})
+	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, s) })
 	pages := &http.Server{Handler: mux}
 	go pages.Serve(web)
 	defer pages.Shutdown(context.WithoutCancel(ctx))
@@ -37,8 +32,9 @@ func Run(ctx context.Context, web net.Listener, config server.Config) error {
 
 // visa takes a ticket for the person in the form.
 func visa(w http.ResponseWriter, r *http.Request, db quorate.DB) {
-	id := quorate.CallID(r.Header.Get("Idempotency-Key")) // if there is one, a repeated request gets the same ticket
-	number, err := quorate.Do(r.Context(), db, queue.Take{Queue: "visa", Name: r.FormValue("name")}, quorate.Once(id))
+	name := r.FormValue("name") // an application with logins takes it from the login
+	id := callID(name, r.Header.Get("Idempotency-Key"))
+	number, err := quorate.Do(r.Context(), db, queue.Take{Queue: "visa", Name: name}, quorate.Once(id))
 	switch {
 	case err == nil:
 		fmt.Fprintf(w, "ticket %d\n", number)
@@ -47,6 +43,27 @@ func visa(w http.ResponseWriter, r *http.Request, db quorate.DB) {
 	default:
 		http.Error(w, "you did not get a ticket: "+err.Error(), http.StatusServiceUnavailable)
 	}
+}
+
+// callID returns the id with which a caller's repeated requests take effect once. A request without a key gets none.
+func callID(caller, key string) quorate.CallID {
+	if key == "" {
+		return ""
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", caller, key)) // the quotes keep "a", "bc" apart from "ab", "c"
+	return quorate.CallID(hex.EncodeToString(sum[:]))
+}
+
+// MountForStaff serves the node's API and dashboard under /api/, only to requests that isStaff accepts.
+func MountForStaff(mux *http.ServeMux, s *server.Server, isStaff func(*http.Request) bool) {
+	api := http.StripPrefix("/api", s)
+	mux.HandleFunc("/api/", func(w http.ResponseWriter, r *http.Request) {
+		if !isStaff(r) {
+			http.Error(w, "for staff only", http.StatusForbidden)
+			return
+		}
+		api.ServeHTTP(w, r.WithContext(auth.As(r.Context(), "default"))) // this user has all rights
+	})
 }
 
 // CallNext calls the next person from another process. addrs are the Redis addresses of the nodes.

@@ -5,7 +5,9 @@ package office_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -28,29 +30,61 @@ import (
 
 func TestServe(t *testing.T) {
 	web, redis := testkit.Listen(t), testkit.Listen(t)
-	testOffice(t, web.Addr().String(), redis.Addr().String(), func(ctx context.Context, config node.Config) error {
-		return office.Serve(ctx, web, redis, config)
+	start(t, func(ctx context.Context, config node.Config) error { return office.Serve(ctx, web, redis, config) })
+	testOffice(t, "http://"+web.Addr().String(), redis.Addr().String())
+}
+
+func TestRun(t *testing.T) {
+	web, api, redis := testkit.Listen(t), testkit.FreeAddr(t), testkit.FreeAddr(t)
+	start(t, func(ctx context.Context, config node.Config) error {
+		return office.Run(ctx, web, server.Config{Node: config, HTTP: api, RESP: redis})
 	})
+	testOffice(t, "http://"+web.Addr().String(), redis)
+	testAPI(t, api, redis)
 }
 
 // The commands find the routes under their prefix.
-func TestRun(t *testing.T) {
+func TestMountForStaff(t *testing.T) {
 	web, redis := testkit.Listen(t), testkit.FreeAddr(t)
 	api := web.Addr().String() + "/api"
-	testOffice(t, web.Addr().String(), redis, func(ctx context.Context, config node.Config) error {
+	start(t, func(ctx context.Context, config node.Config) error {
 		config.HTTP = api
-		return office.Run(ctx, web, server.Config{Node: config, RESP: redis})
+		return runMounted(ctx, web, server.Config{Node: config, RESP: redis}, true)
 	})
-	for _, args := range [][]string{{"members", "--addr", redis}, {"backup", "-", "--addr", redis}, {"health", "--http", api}} {
-		var log strings.Builder
-		if exit := cli.Run(t.Context(), queue.Service, append(args, "--timeout=1m"), nil, io.Discard, &log); exit != 0 {
-			t.Errorf("%s: exit code %d: %s", args, exit, &log)
-		}
+	testAPI(t, api, redis)
+}
+
+func TestRunWithRedis(t *testing.T) {
+	api, redis := testkit.FreeAddr(t), testkit.FreeAddr(t)
+	start(t, func(ctx context.Context, config node.Config) error {
+		return office.RunWithRedis(ctx, server.Config{Node: config, HTTP: api, RESP: redis})
+	})
+	testAPI(t, api, redis)
+	conn, err := net.Dial("tcp", redis)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "SET a 1\r\nTTL a\r\nQUIT\r\n")
+	if got, err := io.ReadAll(conn); string(got) != "+OK\r\n:-1\r\n+OK\r\n" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 
-// testOffice runs the office until the test ends, and uses it.
-func testOffice(t *testing.T, web, redis string, run func(context.Context, node.Config) error) {
+// runMounted serves only the routes of the node, to visitors who are all staff or all not.
+func runMounted(ctx context.Context, web net.Listener, config server.Config, staff bool) error {
+	s, err := server.New(queue.Service, config)
+	if err != nil {
+		return err
+	}
+	mux := http.NewServeMux()
+	office.MountForStaff(mux, s, func(*http.Request) bool { return staff })
+	go http.Serve(web, mux)
+	return s.Run(ctx)
+}
+
+// start runs the office until the test ends.
+func start(t *testing.T, run func(context.Context, node.Config) error) {
 	ctx, stop := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() {
@@ -64,22 +98,54 @@ func testOffice(t *testing.T, web, redis string, run func(context.Context, node.
 			t.Error(err)
 		}
 	})
-	var log strings.Builder
-	testkit.WaitFor(t, "the node to be ready", func() error {
-		log.Reset()
-		if cli.Run(t.Context(), queue.Service, []string{"health", "--http", web + "/api"}, nil, io.Discard, &log) != 0 {
-			return errors.New(log.String())
+}
+
+// testAPI uses the HTTP API of a node, also through the command line.
+func testAPI(t *testing.T, api, redis string) {
+	run := func(args ...string) error {
+		var log strings.Builder
+		if exit := cli.Run(t.Context(), queue.Service, append(args, "--timeout=1m"), nil, io.Discard, &log); exit != 0 {
+			return fmt.Errorf("%s: exit code %d: %s", args, exit, &log)
+		}
+		return nil
+	}
+	testkit.WaitFor(t, "the node to be ready", func() error { return run("health", "--http", api) })
+	if _, got := send(t, "POST", "http://"+api+"/take", "application/json", "", `{"queue":"permit"}`); !strings.HasPrefix(got, `{"value":1,`) {
+		t.Errorf("POST /take: got %s", got)
+	}
+	if err := errors.Join(run("members", "--addr", redis), run("backup", "-", "--addr", redis)); err != nil {
+		t.Error(err)
+	}
+}
+
+// takeTicket returns the page that a person gets.
+func takeTicket(t *testing.T, base, name, key string) string {
+	_, page := send(t, "POST", base+"/visa", "application/x-www-form-urlencoded", key, url.Values{"name": {name}}.Encode())
+	return page
+}
+
+func awaitFirstTicket(t *testing.T, base string) {
+	testkit.WaitFor(t, "the first ticket", func() error {
+		if page := takeTicket(t, base, "ann", "a1"); page != "ticket 1\n" {
+			return errors.New(page)
 		}
 		return nil
 	})
-	base := "http://" + web
-	for range 2 { // the second is a retry
-		if got := mustPost(t, base+"/visa", "application/x-www-form-urlencoded", url.Values{"name": {"ann"}}.Encode()); got != "ticket 1\n" {
-			t.Errorf("POST /visa: got %q", got)
+}
+
+// testOffice uses the pages and the Redis port of the office.
+func testOffice(t *testing.T, base, redis string) {
+	awaitFirstTicket(t, base)
+	for _, c := range []struct {
+		name, key string
+		ticket    int
+	}{
+		{"ann", "a1", 1}, {"bob", "a1", 2}, {"anna", "1", 3}, {"ann", "", 4}, {"ann", "", 5},
+		{"ann", strings.Repeat("k", 200), 6}, {"ann", strings.Repeat("k", 200), 6},
+	} {
+		if got := takeTicket(t, base, c.name, c.key); got != fmt.Sprintln("ticket", c.ticket) {
+			t.Errorf("%s with the key %.10q: got %q, want ticket %d", c.name, c.key, got, c.ticket)
 		}
-	}
-	if got := mustPost(t, base+"/api/take", "application/json", `{"queue":"visa"}`); !strings.HasPrefix(got, `{"value":2,`) {
-		t.Errorf("POST /api/take: got %s", got)
 	}
 	for range 2 { // the second is a retry
 		called, err := office.CallNext(t.Context(), "desk-4/1", redis)
@@ -87,10 +153,12 @@ func testOffice(t *testing.T, web, redis string, run func(context.Context, node.
 			t.Errorf("first person: got %+v, %v", called, err)
 		}
 	}
-	if called, err := office.CallNext(t.Context(), "desk-4/2", redis); called.Ticket != 2 || err != nil {
-		t.Errorf("second person: got %+v, %v", called, err)
+	for ticket := int64(2); ticket <= 6; ticket++ {
+		if called, err := office.CallNext(t.Context(), quorate.CallID(fmt.Sprint("desk-4/", ticket)), redis); called.Ticket != ticket || err != nil {
+			t.Errorf("person %d: got %+v, %v", ticket, called, err)
+		}
 	}
-	if called, err := office.CallNext(t.Context(), "desk-4/3", redis); called != (queue.Person{}) || err != nil {
+	if called, err := office.CallNext(t.Context(), "desk-4/7", redis); called != (queue.Person{}) || err != nil {
 		t.Errorf("empty queue: got %+v, %v", called, err)
 	}
 }
@@ -114,15 +182,17 @@ func TestTransfer_Atomic(t *testing.T) {
 	})
 }
 
-// mustPost sends a request whose id is its URL.
-func mustPost(t *testing.T, url, kind, body string) string {
+// send returns the status and the body of a response.
+func send(t *testing.T, method, url, kind, key, body string) (int, string) {
 	t.Helper()
-	request, err := http.NewRequest(http.MethodPost, url, strings.NewReader(body))
+	request, err := http.NewRequest(method, url, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
 	request.Header.Set("Content-Type", kind)
-	request.Header.Set("Idempotency-Key", url)
+	if key != "" {
+		request.Header.Set("Idempotency-Key", key)
+	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
@@ -132,5 +202,5 @@ func mustPost(t *testing.T, url, kind, body string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(text)
+	return response.StatusCode, string(text)
 }

@@ -7,24 +7,21 @@ import (
 	"net/http"
 
 	"github.com/quorate/quorate/examples/guide/queue"
-	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
 
-// Serve is Run without package server: it runs only a node, the web pages, and APIs that serve the operations. It
+// Serve is Run without package server: it runs only a node, the web pages, and the operations on the Redis port. It
 // returns when ctx is done or one of these parts fails.
 func Serve(ctx context.Context, web, redis net.Listener, config node.Config) (err error) {
 	n, err := node.Open(ctx, queue.Service, config)
 	if err != nil {
 		return err
 	}
-	api := httpapi.New(httpapi.Config{Executor: n, Ready: n.Ready})
+	commands := respapi.New(respapi.Config{Executor: n})
 	mux := http.NewServeMux()
-	mux.Handle("/api/", http.StripPrefix("/api", api.Handler()))
 	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, n) })
 	pages := &http.Server{Handler: mux}
-	commands := respapi.New(respapi.Config{Executor: n})
 
 	failed := make(chan error, 2)
 	go func() { failed <- pages.Serve(web) }()
