@@ -30,8 +30,8 @@
 //   - To call: [Do] for a command, and [Ask] for a query. Add [Once] if you will retry the command yourself, and [Stale] if an
 //     older answer will do. [Service.Call] and [Executor] are for batches and for servers of your own.
 //   - To use one operation inside another: [DoIn] and [AskIn]. [Tx.Savepoint] lets any other code fail alone.
-//   - To run a function without declaring it: Update or View of a [DB], and [UpdateOnce] to retry safely. They need a node in
-//     this process. Prefer a command for rows that many callers change.
+//   - To run a function without declaring it: Update or View of a [DB], and [UpdateOnce] to retry safely. They need a node or a
+//     server in this process. Prefer a command for rows that many callers change.
 //   - To react to changes: [Table.Watch] follows a table, and the function [Watch] allows that to clients. A [Trigger] runs on
 //     the leader, and can write.
 //   - To change a table in a later release: [Migrate] for the type of its rows, [Move] for its key, [Rename] for its name, and

@@ -27,8 +27,8 @@ type Executor interface {
 	Execute(ctx context.Context, calls []Call) []Reply
 }
 
-// DB is an Executor that also runs functions of this process in transactions. It is a node, or a
-// Local of package quoratetest.
+// DB is an Executor that also runs functions of this process in transactions. It is a node, a Server of
+// package server, or a Local of package quoratetest.
 type DB interface {
 	Executor
 	// Update runs fn in a transaction and returns once its writes are committed. If fn
@@ -75,7 +75,7 @@ func Ask[R any](ctx context.Context, on Executor, q Query[R], options ...Option)
 // A function has no arguments to compare, so if the same user passes a different function with the same id,
 // that call also gets the first reply. With an empty id, each call takes effect.
 //
-// The argument on must be a node, a DB from package quoratetest, or a wrapper that passes the context to either.
+// The argument on must be one of those that DB names, or a wrapper that passes the context to it.
 func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R, error)) (R, error) {
 	var zero, result R
 	err := updateOnce(ctx, on, id, &result, func(tx *Tx) (Value, error) {
