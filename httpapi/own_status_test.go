@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
-	"github.com/quorate/quorate/lease"
+	leasepkg "github.com/quorate/quorate/lease"
 )
 
 // refuseCommand and refuseQuery fail with a code.
@@ -95,7 +95,7 @@ func TestRegisterStatus_Refusals(t *testing.T) {
 	}
 	for _, code := range []quorate.Code{
 		"", quorate.CodeConflict, quorate.CodeWrongType, quorate.CodeOverflow, quorate.CodeFailed, quorate.CodeOverloaded,
-		quorate.CodeNotFound, "foreign_origin", "method_not_allowed", lease.ErrHeld.Code, lease.ErrEnded.Code,
+		quorate.CodeNotFound, "foreign_origin", "method_not_allowed", leasepkg.ErrHeld.Code, leasepkg.ErrEnded.Code,
 	} {
 		refused(code, http.StatusLocked, "a built-in code keeps its status")
 	}
