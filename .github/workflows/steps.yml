@@ -32,7 +32,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 20
-      - if: contains(fromJSON('["etcd", "import", "s3", "languages", "queues"]'), inputs.step)
+      - if: contains(fromJSON('["etcd", "tofu", "import", "s3", "languages", "queues"]'), inputs.step)
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
