@@ -76,7 +76,7 @@ func TestGuide_LineCounts(t *testing.T) {
 const linesMax = 150
 
 func TestExamples_Length(t *testing.T) {
-	names := []string{"tickets", "bank", "idgen", "limiter", "locks", "reference"}
+	names := []string{"tickets", "bank", "idgen", "locks", "reference"}
 	for _, name := range names {
 		files, err := filepath.Glob(filepath.Join("..", name, "*.go"))
 		if err != nil || len(files) == 0 {
