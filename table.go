@@ -86,7 +86,8 @@ func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
 	return typedKeys[K](t.impl.ScanKeys(from.handle(), untypedBounds(bounds)))
 }
 
-// Counters is a table of integers. A counter that does not exist is 0.
+// Counters is a table of integers. A counter that does not exist is 0. Read it with Get, which it has from Table, like all
+// other methods of that type.
 type Counters[K any] struct{ Table[K, int64] }
 
 // NewCounters returns the counters with the given name. See NewTable.
