@@ -24,10 +24,11 @@ func smallBackup(t *testing.T) []byte {
 	}
 	var backup bytes.Buffer
 	err := localdata.Use(config, func(d *localdata.Data) error {
-		snapshot, err := d.Load(0, 1, func(tx *quorate.Tx) (bool, error) {
+		store := func(tx *quorate.Tx) error {
 			accounts.Put(tx, "a", 100)
-			return false, nil
-		})
+			return nil
+		}
+		snapshot, err := d.Load(0, 1, func() (func(*quorate.Tx) error, bool) { return store, false })
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,8 @@ package backupfile
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -88,7 +90,7 @@ const (
 	// loadRowsMax is how many rows are stored in one transaction, and loadBytesMax after how many bytes of JSON
 	// it ends.
 	loadRowsMax, loadBytesMax = 1024, 256 << 10
-	// LoadTimeMax bounds such a transaction. It waits for its rows, which may come through a pipe, and delays no other.
+	// LoadTimeMax bounds such a transaction while no node runs, since it then delays no other.
 	LoadTimeMax = 24 * time.Hour
 	// lineBytesMax bounds a line for each MiB of the size limit: a row takes up to six times as much with escapes.
 	lineBytesMax = 8 << 20
@@ -116,33 +118,54 @@ func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err erro
 		parent.Rows, parent.Recovered = true, false
 		term = max(term, parent.Term)
 	}
-	loaded.state, err = data.Load(uint64(header.Revision), term, func(tx *quorate.Tx) (more bool, err error) {
-		if len(header.Users) > 0 {
-			header.Users.store(tx)
+	loaded.state, err = data.Load(uint64(header.Revision), term, func() (func(*quorate.Tx) error, bool) {
+		if users := header.Users; len(users) > 0 {
 			header.Users = nil
-			return true, nil
+			return func(tx *quorate.Tx) error { users.store(tx); return nil }, true
 		}
-		for rows, size := 0, 0; rows < loadRowsMax && size < loadBytesMax; rows++ {
-			line, err := lines.next()
-			if line == nil || err != nil {
-				return false, err
-			}
-			switch err := core.ImportRow((*core.Handle)(&tx.View), line); {
-			case err == nil:
-				loaded.count++
-			case errors.Is(err, core.ErrExpired):
-				loaded.expired++
-			case errors.Is(err, core.ErrNoRow):
-			case isHeader(line):
-				return false, lines.errorf("the revision, the lineage and the users must come before all rows")
-			default:
-				return false, lines.errorf("%v", err) // a reply would keep only a wrapped *quorate.Error
-			}
-			size += len(line)
-		}
-		return true, nil
+		batch, more, unread := lines.batch() // outside the transaction and its time limit: the source may be slow
+		return func(tx *quorate.Tx) error { return cmp.Or(loaded.store(tx, batch), unread) }, more
 	})
 	return loaded, err
+}
+
+// store stores and counts some rows.
+func (l *loadedRows) store(tx *quorate.Tx, batch []rowObject) error {
+	for _, row := range batch {
+		switch err := core.ImportRow((*core.Handle)(&tx.View), row.text); {
+		case err == nil:
+			l.count++
+		case errors.Is(err, core.ErrExpired):
+			l.expired++
+		case errors.Is(err, core.ErrNoRow):
+		case isHeader(row.text):
+			return row.errorf("the revision, the lineage and the users must come before all rows")
+		default:
+			return row.errorf("%v", err) // a reply would keep only a wrapped *quorate.Error
+		}
+	}
+	return nil
+}
+
+// rowObject is the JSON of a row, and its position in the input.
+type rowObject struct {
+	text []byte
+	position
+}
+
+// position is that of an object: its line, and its number among all objects. sharesLine is true if the object before it begins
+// on the same line.
+type position struct {
+	line, count int
+	sharesLine  bool
+}
+
+// errorf returns an error about the object.
+func (p position) errorf(format string, args ...any) error {
+	if p.sharesLine {
+		return fmt.Errorf("line %d, object %d: %w", p.line, p.count, fmt.Errorf(format, args...))
+	}
+	return fmt.Errorf("line %d: %w", p.line, fmt.Errorf(format, args...))
 }
 
 // rowsReader reads the header and the rows.
@@ -150,9 +173,21 @@ type rowsReader struct {
 	records *textfile.Records
 	// first is the first object, if that is no header and next has not returned it.
 	first []byte
-	// count is the number of objects so far. sharesLine is true if the last two begin on one line.
-	count      int
-	sharesLine bool
+	// last is the position of the newest object.
+	last position
+}
+
+// batch returns the rows for one transaction, also those before an error.
+func (r *rowsReader) batch() (rows []rowObject, more bool, err error) {
+	for size := 0; len(rows) < loadRowsMax && size < loadBytesMax; {
+		object, err := r.next()
+		if object == nil || err != nil {
+			return rows, false, err
+		}
+		rows = append(rows, rowObject{bytes.Clone(object), r.last})
+		size += len(object)
+	}
+	return rows, true, nil
 }
 
 // next returns the next object, nil at the end.
@@ -166,17 +201,8 @@ func (r *rowsReader) next() (object []byte, err error) {
 	if err == io.EOF {
 		return nil, nil
 	}
-	r.count++
-	r.sharesLine = r.records.Line() == before
+	r.last = position{r.records.Line(), r.last.count + 1, r.records.Line() == before}
 	return object, err
-}
-
-// errorf returns an error about the last object.
-func (r *rowsReader) errorf(format string, args ...any) error {
-	if r.sharesLine {
-		return fmt.Errorf("line %d, object %d: %w", r.records.Line(), r.count, fmt.Errorf(format, args...))
-	}
-	return fmt.Errorf("line %d: %w", r.records.Line(), fmt.Errorf(format, args...))
 }
 
 // header returns the header in the first object. Rows from elsewhere need none.
@@ -191,7 +217,7 @@ func (r *rowsReader) header() (h rowsHeader, err error) {
 		err = h.check()
 	}
 	if err != nil {
-		return h, r.errorf("%w", err)
+		return h, r.last.errorf("%w", err)
 	}
 	return h, nil
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// Load fills the state of this node, which must be empty, and returns it as a snapshot for Restore. next is
-// called with one transaction after the other, all after a revision and in a term, until it returns false or an error.
-func (d *Data) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool, err error)) (*storage.Snapshot, error) {
+// Load fills the state of this node, which must be empty, and returns it as a snapshot for Restore. It runs the transactions
+// that next returns, all after a revision and in a term, until one fails or more is false. next itself has no time limit.
+func (d *Data) Load(revision, term uint64, next func() (store func(*quorate.Tx) error, more bool)) (*storage.Snapshot, error) {
 	began := logtime.Offset(time.Now().UnixNano()) // log time begins now
 	merge := func(index uint64, data []byte) error {
 		_, err := d.Machine.Merge([]statemachine.Entry{{Index: index, Term: term, Data: data}})
@@ -27,16 +27,17 @@ func (d *Data) Load(revision, term uint64, next func(tx *quorate.Tx) (more bool,
 	if err == nil && d.Machine.Level() >= level.LargeRows {
 		err = merge(2, d.Machine.NoOp(term)) // raises the state to that level
 	}
-	more := true
-	load := bridge.Function(d.config.Service, func(tx *quorate.Tx) (err error) {
-		more, err = next(tx)
-		if !more {
-			state, _ := bridge.StateOf(tx)
-			schema.RecordImported(state, d.Machine.Release())
-		}
-		return err
-	})
-	for at := logtime.Time(2); err == nil && more; at++ {
+	for at, more := logtime.Time(2), true; err == nil && more; at++ {
+		var store func(*quorate.Tx) error
+		store, more = next()
+		load := bridge.Function(d.config.Service, func(tx *quorate.Tx) error {
+			err := store(tx)
+			if !more {
+				state, _ := bridge.StateOf(tx)
+				schema.RecordImported(state, d.Machine.Release())
+			}
+			return err
+		})
 		err = d.Machine.ApplyAlone(logtime.Stamp{Time: at, Term: term, Offset: began}, load)
 	}
 	if err != nil {

@@ -25,10 +25,11 @@ func TestGuard_Run_StopsAReleaseThatWouldMisread(t *testing.T) {
 		Platform: platform.Platform{FS: vfs.NewMem(), SegmentBytes: 64 << 10}.WithDefaults(),
 	}
 	err := localdata.Use(config, func(d *localdata.Data) error {
-		snapshot, err := d.Load(0, 1, func(tx *quorate.Tx) (bool, error) {
+		store := func(tx *quorate.Tx) error {
 			accounts.Put(tx, "a", 100)
-			return false, nil
-		})
+			return nil
+		}
+		snapshot, err := d.Load(0, 1, func() (func(*quorate.Tx) error, bool) { return store, false })
 		if err != nil {
 			return err
 		}
