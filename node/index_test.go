@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -382,6 +383,35 @@ func TestIndex_NotReady_CallsWait(t *testing.T) {
 			}
 		}
 		c.must(c.audit(0))
+	})
+}
+
+// A part of a transaction that can fail alone meets its conflict on a follower too, although the index is not ready.
+func TestIndex_NotReady_ConflictEndsOnlyItsPart(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCensus(t, plainRelease, plainRelease, plainRelease)
+		defer c.close()
+		c.populate(1500)
+		c.put(0, Relocate{ID: 0, City: "Rome", Email: strings.Repeat("x", quorate.KeyBytesMax)})
+		for i := range c.nodes {
+			c.upgrade(i, emailRelease)
+		}
+		c.mustShow(0, "[{email citizens filling 0}]")
+		taken, undo := emailRelocate{ID: 2000, City: "Rome", Email: "7@example.com"}, errors.New("undo")
+		for i, n := range c.nodes {
+			err := n.Update(t.Context(), func(tx *quorate.Tx) error {
+				emailCensus.rows.Delete(tx, 0) // it stops the fill, and would stop a scan
+				inSavepoint := tx.Savepoint(func() error { _, err := taken.Apply(tx); return err })
+				_, nested := quorate.DoIn(tx, taken)
+				if conflict := emailCensus.byEmail.Conflict(); !errors.Is(inSavepoint, conflict) || !errors.Is(nested, conflict) {
+					t.Errorf("node %d: Savepoint returns %v, and DoIn %v", i, inSavepoint, nested)
+				}
+				return undo
+			})
+			if !errors.Is(err, undo) {
+				t.Errorf("node %d: %v", i, err)
+			}
+		}
 	})
 }
 

@@ -106,7 +106,7 @@ func (x *Index) isTaken(view *Handle, entry, rowKey []byte) bool {
 	switch old := x.predecessor; {
 	case x.ready(view):
 		return x.hasDuplicate(view, entry, rowKey)
-	case view.at.Optimistic: // the leader checks, if its release has the index
+	case view.at.Optimistic && !x.checksOnFollower(view): // the leader checks, if its release has the index
 		return false
 	case old != nil && old.unique && old.ready(view):
 		task, _ := x.Task(view.state)
@@ -116,4 +116,15 @@ func (x *Index) isTaken(view *Handle, entry, rowKey []byte) bool {
 	return slices.ContainsFunc(x.computeEntries(view, prefixRange(string(key))), func(other computedEntry) bool {
 		return !bytes.Equal(other.entry, entry)
 	})
+}
+
+// checksOnFollower reports whether a follower checks a unique key itself while the index is not ready. It does so in a savepoint or
+// a nested call, since a conflict on the leader would end the whole transaction. It does not if the leader lacks the index,
+// or need not scan the table: each step of the fill would make the transaction run again.
+func (x *Index) checksOnFollower(view *Handle) bool {
+	if view.savepoints == 0 && view.depth == 0 || view.repairs || x.predecessor != nil && x.predecessor.unique {
+		return false
+	}
+	task, begun := x.Task(view.state)
+	return begun && task.Phase != index.Dropping
 }
