@@ -41,9 +41,10 @@ func freezeAny(value any, to slog.Handler) (frozen any) {
 			}
 		}
 	}()
+	if v := reflect.ValueOf(value); v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8 { // slog shows it as text
+		return reflect.AppendSlice(v.Slice3(0, 0, 0), v).Interface()
+	}
 	switch v := value.(type) {
-	case []byte:
-		return slices.Clone(v)
 	case []string:
 		return slices.Clone(v)
 	case error:

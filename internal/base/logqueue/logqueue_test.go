@@ -3,6 +3,7 @@ package logqueue_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -123,6 +124,8 @@ func (e *changingError) Error() string { return e.text }
 // otherHandler hides the type of a handler.
 type otherHandler struct{ slog.Handler }
 
+type digest []byte
+
 func TestQueue_WritesValuesAsTheyWereLogged(t *testing.T) {
 	for name, newHandler := range map[string]func(io.Writer) slog.Handler{
 		"text":       func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, nil) },
@@ -140,6 +143,7 @@ func TestQueue_WritesValuesAsTheyWereLogged(t *testing.T) {
 			args := []any{
 				"lazy", lazy{&text}, "map", counts, "bytes", raw, "names", names, "error", err, "row", row, slog.Group("group", "row", row),
 				"nil", nil, "nil error", (*changingError)(nil), "joined", errors.Join(io.EOF), "addr", netip.IPv6Loopback(), "level", slog.LevelWarn,
+				"JSON", json.RawMessage(`{"a":1}`), "digest", digest("old"),
 			}
 			for _, l := range []*slog.Logger{slog.New(newHandler(&want)), log} {
 				record := slog.NewRecord(time.Time{}, slog.LevelInfo, "first", 0)
