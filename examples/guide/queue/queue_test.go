@@ -38,7 +38,7 @@ func TestTake_InUpdate(t *testing.T) {
 	err := db.Update(t.Context(), func(tx *quorate.Tx) error {
 		tickets = nil // the function runs again: without this line, the test fails
 		for _, name := range []string{"visa", "permit"} {
-			ticket, err := queue.Take{Queue: name}.Apply(tx)
+			ticket, err := quorate.DoIn(tx, queue.Take{Queue: name})
 			if err != nil {
 				return err
 			}
