@@ -6,7 +6,8 @@ import "slices"
 // was sent.
 type difference struct {
 	name, sentence string
-	// promised is the page of docs/reference on which a release has promised the difference. Without one it is a fault to fix.
+	// promised is the page of docs/reference that states the difference, which released programs or formats depend on.
+	// Without one it is a fault to fix.
 	promised string
 	// applies selects the runs that can show the difference.
 	applies func(r run) bool

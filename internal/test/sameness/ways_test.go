@@ -36,6 +36,7 @@ var (
 	inTxCall     = &way{name: "in Tx.Call", marks: true, contains: true, nested: true}
 	inUpdate     = &way{name: "in Update", marks: true, nested: true, direct: true, function: true}
 	inUpdateOnce = &way{name: "in UpdateOnce", marks: true, nested: true, direct: true, function: true}
+	inUpdateDoIn = &way{name: "in DoIn or AskIn in Update", marks: true, contains: true, nested: true}
 	inView       = &way{name: "in View", nested: true, direct: true, function: true}
 )
 
@@ -48,9 +49,9 @@ func waysOf(p *place, o *operation) []*way {
 	case !p.hasDB():
 		return ways
 	case o.writes:
-		return append(ways, inUpdate, inUpdateOnce)
+		return append(ways, inUpdate, inUpdateDoIn, inUpdateOnce)
 	}
-	return append(ways, inUpdate, inView)
+	return append(ways, inUpdate, inUpdateDoIn, inView)
 }
 
 // run is one call, in one place and one way.
@@ -176,7 +177,7 @@ func (p *probe) function(ctx context.Context) (r reply) {
 	}()
 	var err error
 	switch db := p.place.db; p.way {
-	case inUpdate:
+	case inUpdate, inUpdateDoIn:
 		err = db.Update(ctx, p.nest)
 	case inUpdateOnce:
 		p.inner.result, err = quorate.UpdateOnce(ctx, db, quorate.CallID(rand.Text()), func(tx *quorate.Tx) (string, error) {
@@ -202,7 +203,7 @@ func (p *probe) nest(tx *quorate.Tx) error {
 	switch p.way {
 	case inSavepoint:
 		err = tx.Savepoint(func() error { return p.callDirectly(tx, &tx.View) })
-	case inDoIn:
+	case inDoIn, inUpdateDoIn:
 		var result any
 		result, err = p.call.operation.kind.doIn(tx, p.call.goValue())
 		p.inner = goReply(result, err)
