@@ -131,7 +131,11 @@ func (n *node) counts() (reads, steps int) {
 	return n.reads, n.steps
 }
 
-func (n *node) FirstIndex() uint64 { return n.first }
+func (n *node) FirstIndex() uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.first
+}
 
 func (n *node) Entry(_ context.Context, index uint64) (statemachine.Entry, error) {
 	n.mu.Lock()

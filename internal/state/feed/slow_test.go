@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -17,10 +18,13 @@ const pageRows = 16
 // fillPages writes rows for so many pages of a listing.
 func fillPages(n *node, pages int) { fill(n, pages*pageRows, strings.Repeat("x", 16<<10)) }
 
-// dropLog makes a write whose entry the log no longer has.
+// dropLog makes a write whose entry the log never has, so the feed cannot cache it either.
 func (n *node) dropLog() {
+	synctest.Wait() // the feed may be reading the log
+	n.mu.Lock()
+	n.first = uint64(len(n.entries)) + 2
+	n.mu.Unlock()
 	n.write(func(tx *quorate.Tx) { other.Put(tx, "key", fmt.Sprint(len(n.entries))) })
-	n.first = uint64(len(n.entries)) + 1
 	n.write(put("last", fmt.Sprint(len(n.entries))))
 }
 
