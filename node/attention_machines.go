@@ -1,0 +1,82 @@
+package node
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate/internal/text/notation"
+)
+
+// The rules of concernRules for the machines of the members.
+
+const (
+	// lowDiskBytes is the free space that a member should have beyond the size of its state, unless that is more than half of
+	// its disk. A snapshot from another member is stored beside the state that it replaces.
+	lowDiskBytes      = 1e9
+	certificateNotice = 7 * 24 * time.Hour
+	clocksApartMax    = time.Second
+)
+
+func diskFull(_ *Status, m *Member) []Concern {
+	if !m.Usage.DiskFull {
+		return nil
+	}
+	return []Concern{{
+		Cause: fmt.Sprintf("the disk of %s is nearly full: the remaining %s are its reserve", m.Name, notation.FormatBytes(m.Usage.FreeBytes)),
+		Next:  "Enlarge the disk, or delete keys or other programs' files. The member then accepts writes again by itself.",
+	}}
+}
+
+func diskLow(_ *Status, m *Member) []Concern {
+	u := m.Usage
+	wanted := u.StateBytes + min(lowDiskBytes, u.DiskBytes/2)
+	if u.DiskBytes == 0 || u.DiskFull || u.FreeBytes >= wanted {
+		return nil
+	}
+	return []Concern{{
+		Cause: fmt.Sprintf("the disk of %s is low on space: %s are free", m.Name, notation.FormatBytes(u.FreeBytes)),
+		Next:  fmt.Sprintf("Enlarge the disk, or delete keys or other programs' files, until %s are free.", notation.FormatBytes(wanted)),
+	}}
+}
+
+func runawayCalls(_ *Status, m *Member) []Concern {
+	if m.Usage.Runaways == 0 {
+		return nil
+	}
+	return []Concern{{
+		Cause: fmt.Sprintf("runaway calls on %s: %d still running after the time limit", m.Name, m.Usage.Runaways),
+		Next:  `Its log has each operation and its stack under "call abandoned after its timeout". Restart the member to end them, and fix the operation.`,
+	}}
+}
+
+func certificatesExpiring(s *Status, m *Member) (all []Concern) {
+	for _, use := range slices.Sorted(maps.Keys(m.Certificates)) {
+		expiry := m.Certificates[use]
+		if s.since(expiry) < -certificateNotice {
+			continue
+		}
+		verb := "expires"
+		if s.since(expiry) > 0 {
+			verb = "has expired"
+		}
+		all = append(all, Concern{
+			Cause: fmt.Sprintf("the %s certificate of %s %s at %s", strings.Replace(use, "api", "API", 1), m.Name, verb, toSeconds(expiry)),
+			Next:  "Replace the files of the certificate and its key. The node reloads them without a restart.",
+		})
+	}
+	return all
+}
+
+func clockApart(s *Status, m *Member) []Concern {
+	offset := (time.Duration(m.ClockOffsetMS)*time.Millisecond - s.ClockOffset()).Abs()
+	if !m.Reached || offset <= clocksApartMax {
+		return nil
+	}
+	return []Concern{{
+		Cause: fmt.Sprintf("the clock of %s differs from the other clocks by %v", m.Name, offset.Round(100*time.Millisecond)),
+		Next:  "Check the time synchronization of the machines.",
+	}}
+}
