@@ -2,12 +2,15 @@ package storage
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/storage/reread"
 )
 
 // Pebble searches a damaged block for a flipped bit before it reports the damage, and hashes the block once for each of
@@ -29,13 +32,16 @@ func (g guardedFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error
 // checkedTable is a table that Pebble reads. Each read is of one block with its trailer, or of the small footer.
 type checkedTable struct{ vfs.File }
 
-// ReadAt implements vfs.File.
+// ReadAt implements vfs.File. Pebble gets an unreadable block as it gets a wrong checksum.
 func (t checkedTable) ReadAt(into []byte, offset int64) (int, error) {
 	n, err := t.File.ReadAt(into, offset)
 	if n == len(into) && n > uncheckedBytesMax {
 		if err := checkBlock(into, offset); err != nil {
 			return 0, fmt.Errorf("%w: %w", pebble.ErrCorruption, err)
 		}
+	}
+	if errors.Is(err, reread.ErrUnreadable) {
+		return 0, fmt.Errorf("%w: %w", pebble.ErrCorruption, err)
 	}
 	return n, err
 }

@@ -91,3 +91,18 @@ func TestSnapshot_OfADamagedStore_Fails(t *testing.T) {
 		}
 	}
 }
+
+func TestDigest_OfADamagedStore_IsRefused(t *testing.T) {
+	s := mustOpenMem(t)
+	mustPut(t, s, 1, "a", "1")
+	view := s.View()
+	defer view.Release()
+	s.Suspect(errors.New("a patch does not fit"))
+	if _, err := view.Digest(nil, 1); err != nil {
+		t.Errorf("a suspect store returns %v, although only a comparison ends the suspicion", err)
+	}
+	s.Distrust(storage.ErrDamaged)
+	if _, err := view.Digest(nil, 1); !errors.Is(err, storage.ErrDamaged) {
+		t.Errorf("a distrusted store returns %v", err)
+	}
+}

@@ -90,10 +90,7 @@ func (s *Store) tablePath(table tableFile) string {
 
 // verifyTable returns what is wrong with a table, or the error that has kept it from finding out.
 func (s *Store) verifyTable(table tableFile, pace reread.Pace) (damage, err error) {
-	file := &reread.Reader{
-		FS: s.fs, Path: s.tablePath(table), Bytes: table.size,
-		Witness: s.tracked.optionsFile().path, Pace: pace, Hold: s.holdFiles,
-	}
+	file := &reread.Reader{FS: s.fs, Path: s.tablePath(table), Bytes: table.size, Pace: pace, Hold: s.holdFiles}
 	if table.size == 0 {
 		// The reader below meets any error of Stat again, and classifies it.
 		file.Bytes = 1

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/storage/reread"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
@@ -62,6 +63,9 @@ func mustReplace(t *testing.T, fs vfs.FS, path string, content []byte) {
 	must(t, errors.Join(err, f.Close()))
 }
 
+// classified is the file system of a node, whose witness is a file of a new store.
+func classified(fs vfs.FS) vfs.FS { return reread.Classify(fs, fs.PathJoin(dir, "MANIFEST-000001")) }
+
 func verifyTables(s *storage.Store) error { return s.VerifyTables(0, nil, func(uint64) {}) }
 
 func mustNameDamage(t *testing.T, what string, err error, path string) {
@@ -101,12 +105,12 @@ func TestStore_VerifyTables_TellsDamageFromOtherErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		var failing atomic.Pointer[string]
-		s := mustOpen(t, errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		s := mustOpen(t, classified(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if prefix := failing.Load(); prefix != nil && op.Kind == errorfs.OpFileReadAt && strings.HasPrefix(op.Path, *prefix) {
 				return errorfs.ErrInjected
 			}
 			return nil
-		})))
+		}))))
 		mustFlushKeys(t, s, 30_000)
 		synctest.Wait()
 		must(t, verifyTables(s))
@@ -224,12 +228,15 @@ func TestStore_Failed_TellsDamageFromOtherErrors(t *testing.T) {
 		"compaction": func(t *testing.T, s *storage.Store) { _ = s.Reclaim(t.Context()) },
 	}
 	for use, run := range uses {
-		for _, fault := range []string{"flipped", "cut short", "read error"} {
+		for _, fault := range []string{"flipped", "cut short", "unreadable", "read error"} {
 			t.Run(use+"/"+fault, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					mem, failed := vfs.NewMem(), make(chan error, 1)
 					var armed atomic.Bool
 					o := options(faultyTables{mem, fault, &armed})
+					if fault == "unreadable" {
+						o.FS = classified(o.FS)
+					}
 					o.Failed = func(err error) { failed <- err }
 					s, err := storage.Open(o)
 					must(t, err)
@@ -305,7 +312,7 @@ func (f faultyTable) ReadAt(into []byte, offset int64) (int, error) {
 		return f.File.ReadAt(into, offset)
 	case f.disk.fault == "cut short":
 		return f.File.ReadAt(into, offset+1<<30)
-	case f.disk.fault == "read error":
+	case f.disk.fault == "read error", f.disk.fault == "unreadable":
 		return 0, errorfs.ErrInjected
 	}
 	n, err := f.File.ReadAt(into, offset)

@@ -21,6 +21,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/reread"
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
@@ -73,6 +74,7 @@ type Dir struct {
 // At returns the data directory at a path, without touching it. The platform must have its defaults. log may be nil
 // unless Open or OpenJournal is called.
 func At(path string, p platform.Platform, log *slog.Logger) *Dir {
+	p.FS = reread.Classify(p.FS, p.FS.PathJoin(path, IdentityFile), p.FS.PathJoin(path, localdata.LogDir, "vote"))
 	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, LevelWanted: min(p.LevelMax, level.Usual), updating: make(chan struct{}, 1)}
 }
 

@@ -57,7 +57,8 @@ type damageError struct {
 // IsDamage reports whether an error says that a part of the data directory is damaged or missing.
 func IsDamage(err error) bool {
 	_, damaged := errors.AsType[damageError](err)
-	return damaged || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, statemachine.ErrDiverged)
+	return damaged || errors.Is(err, reread.ErrUnreadable) ||
+		errors.Is(err, wal.ErrCorrupt) || errors.Is(err, storage.ErrDamaged) || errors.Is(err, statemachine.ErrDiverged)
 }
 
 // IsMissing reports whether such an error says that a part is missing.

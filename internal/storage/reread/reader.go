@@ -9,10 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ErrUnreadable is wrapped by the error for a file that is missing, ends early or fails repeated reads, while the
-// disk works.
-var ErrUnreadable = errors.New("the file is unreadable")
-
 // Reader reads the beginning of a file in paced chunks, and keeps one chunk in memory. It is not safe for
 // concurrent use.
 type Reader struct {
@@ -20,10 +16,7 @@ type Reader struct {
 	Path string
 	// Bytes is the size of the part that may be read. The file must have at least that size.
 	Bytes int64
-	// Witness is the path of another file on the same disk, which is not empty. Unless the witness is readable, a
-	// failure is attributed to the disk and not to the file.
-	Witness string
-	Pace    Pace
+	Pace  Pace
 	// Hold keeps the file from being removed or renamed until release is called. The reader never holds the file
 	// while Pace runs. An error of Hold is returned as it is.
 	Hold func() (release func(), err error)
@@ -36,6 +29,7 @@ type Reader struct {
 }
 
 // Err returns the error that has ended reading: an error of Pace, Hold or the disk, or one that wraps ErrUnreadable.
+// A file that is missing from its directory or ends early counts as unreadable.
 func (r *Reader) Err() error { return r.err }
 
 // FileSize returns the size of the whole file at the last read.
@@ -73,28 +67,17 @@ func (r *Reader) load(start int64) error {
 		return err
 	}
 	defer release()
-	return r.readChunk()
-}
-
-// attempts is how many reads of a chunk must fail, each followed by a successful read of the witness.
-const attempts = 2
-
-// readChunk fills the chunk, or returns an error that distinguishes a damaged file from a failing disk.
-func (r *Reader) readChunk() (err error) {
-	for range attempts {
-		if r.fileSize, err = read(r.FS, r.Path, r.chunk, r.start); err == nil {
-			return nil
-		}
-		// Other failures to open a file, such as a lack of descriptors, say nothing about its content.
-		suspect := isReadError(err) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, fs.ErrNotExist)
-		if !suspect || !r.diskWorks() {
-			return fmt.Errorf("read %s at offset %d: %w", r.Path, r.start, err)
-		}
+	r.fileSize, err = read(r.FS, r.Path, r.chunk, start)
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, fs.ErrNotExist) && r.hasDirectory() {
+		err = fmt.Errorf("%w: %v", ErrUnreadable, err)
 	}
-	return fmt.Errorf("%w: %d bytes at offset %d: %v", ErrUnreadable, len(r.chunk), r.start, err)
+	if err != nil {
+		return fmt.Errorf("read %d bytes of %s at offset %d: %w", len(r.chunk), r.Path, start, err)
+	}
+	return nil
 }
 
-func (r *Reader) diskWorks() bool {
-	_, err := read(r.FS, r.Witness, make([]byte, 1), 0)
+func (r *Reader) hasDirectory() bool {
+	_, err := r.FS.Stat(r.FS.PathDir(r.Path))
 	return err == nil
 }

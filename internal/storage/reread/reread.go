@@ -1,16 +1,16 @@
-// Package reread reads the files of a running node again, so that their owner can verify them.
+// Package reread reads the files of a running node again, so that their owner can verify them. It also decides whether
+// a failed read, of a verification or any other, is damage to one file or a failure of the disk (fs.go).
 //
 // The page cache would hide what the disk holds, so on Linux the cached pages of a range are dropped before it is
 // read. On other systems, and for a file without a descriptor, a read may be served from memory.
 //
-// A file is open only during one read. The package does not interpret the bytes.
+// A verification has a file open only during one read. The package does not interpret the bytes.
 package reread
 
 import (
 	"bytes"
 	"errors"
 	"io"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -42,7 +42,7 @@ func compare(fs vfs.FS, path string, offset int64, want []byte) (same bool, size
 		piece := buffer[:min(len(want), len(buffer))]
 		size, err = read(fs, path, piece, offset)
 		switch {
-		case errors.Is(err, io.ErrUnexpectedEOF), isReadError(err) && errors.Is(err, syscall.EIO):
+		case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, ErrUnreadable):
 			return false, size, nil
 		case err != nil || !bytes.HasPrefix(want, piece):
 			return false, size, err
@@ -51,17 +51,6 @@ func compare(fs vfs.FS, path string, offset int64, want []byte) (same bool, size
 		}
 		want, offset = want[len(piece):], offset+int64(len(piece))
 	}
-}
-
-// readError is the failure of a read from a file that could be opened.
-type readError struct{ error }
-
-// Unwrap returns the error of the file system.
-func (e readError) Unwrap() error { return e.error }
-
-func isReadError(err error) bool {
-	_, ok := errors.AsType[readError](err)
-	return ok
 }
 
 // read opens a file, fills into from the disk, closes the file and returns its size. The error for a file that ends
@@ -84,6 +73,6 @@ func read(fs vfs.FS, path string, into []byte, offset int64) (size int64, err er
 	case err == nil || errors.Is(err, io.EOF):
 		return info.Size(), io.ErrUnexpectedEOF
 	default:
-		return info.Size(), readError{err}
+		return info.Size(), err
 	}
 }

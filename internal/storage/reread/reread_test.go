@@ -73,29 +73,53 @@ func TestReader_IsPacedAndHoldsNothingMeanwhile(t *testing.T) {
 	}
 }
 
-func TestReader_TellsTheFileFromTheDisk(t *testing.T) {
+func TestClassify_TellsTheFileFromTheDisk(t *testing.T) {
+	isRead := func(op errorfs.Op) bool { return op.Kind == errorfs.OpFileReadAt || op.Kind == errorfs.OpFileRead }
+	inFile := func(op errorfs.Op, _ int) bool { return isRead(op) && op.Path == "file" }
+	const errorCRC = syscall.Errno(23) // of Windows
 	for name, c := range map[string]struct {
 		fails              func(op errorfs.Op, earlier int) bool
+		with               error
 		failed, unreadable bool
 	}{
-		"one read": {fails: func(op errorfs.Op, earlier int) bool { return op.Kind == errorfs.OpFileReadAt && earlier == 0 }},
-		"the file": {func(op errorfs.Op, _ int) bool { return op.Kind == errorfs.OpFileReadAt && op.Path == "file" }, true, true},
-		"the disk": {func(op errorfs.Op, _ int) bool { return op.Kind == errorfs.OpFileReadAt }, true, false},
-		"opening":  {func(op errorfs.Op, _ int) bool { return op.Kind == errorfs.OpOpen && op.Path == "file" }, true, false},
+		"one read":       {func(op errorfs.Op, earlier int) bool { return isRead(op) && earlier == 0 }, syscall.EIO, false, false},
+		"the file":       {inFile, syscall.EIO, true, true},
+		"another code":   {inFile, errorCRC, true, true},
+		"lack of memory": {inFile, syscall.ENOMEM, true, false},
+		"one witness":    {func(op errorfs.Op, _ int) bool { return isRead(op) && op.Path != "second" }, syscall.EIO, true, true},
+		"the disk":       {func(op errorfs.Op, _ int) bool { return isRead(op) }, syscall.EIO, true, false},
+		"opening":        {func(op errorfs.Op, _ int) bool { return op.Kind == errorfs.OpOpen && op.Path == "file" }, syscall.EIO, true, false},
 	} {
-		disk, failures := vfs.NewMem(), 0
-		mustCreate(t, disk, "file", 10)
-		mustCreate(t, disk, "witness", 10)
-		faulty := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if !c.fails(op, failures) {
-				return nil
+		for use, read := range map[string]func(vfs.FS) error{
+			"Reader": func(disk vfs.FS) error {
+				r := &reread.Reader{FS: disk, Path: "file", Bytes: 10, Hold: func() (func(), error) { return func() {}, nil }}
+				_, err := r.ReadAt(make([]byte, 10), 0)
+				return err
+			},
+			"Read": func(disk vfs.FS) error {
+				file, err := disk.Open("file")
+				if err != nil {
+					return err
+				}
+				_, err = io.ReadAll(file)
+				return errors.Join(err, file.Close())
+			},
+		} {
+			disk, failures := vfs.NewMem(), 0
+			for _, path := range []string{"file", "first", "second"} {
+				mustCreate(t, disk, path, 10)
 			}
-			failures++
-			return syscall.EIO
-		}))
-		r := &reread.Reader{FS: faulty, Path: "file", Bytes: 10, Witness: "witness", Hold: func() (func(), error) { return func() {}, nil }}
-		if _, err := r.ReadAt(make([]byte, 10), 0); (err != nil) != c.failed || errors.Is(err, reread.ErrUnreadable) != c.unreadable {
-			t.Errorf("%s fails: the error is %v", name, err)
+			faulty := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+				if !c.fails(op, failures) {
+					return nil
+				}
+				failures++
+				return c.with
+			}))
+			err := read(reread.Classify(faulty, "file", "first", "second"))
+			if errors.Is(err, c.with) != (c.failed && !c.unreadable) || errors.Is(err, reread.ErrUnreadable) != c.unreadable || !c.failed && err != nil {
+				t.Errorf("%s fails for %s: the error is %v", name, use, err)
+			}
 		}
 	}
 }

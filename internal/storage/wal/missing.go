@@ -3,6 +3,7 @@ package wal
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 
@@ -59,6 +60,9 @@ func (l *Log) missingAt(path string, offset int64, s *segment) bool {
 		piece = make([]byte, recordBytes)
 	}
 	if err := readFull(file, piece, offset); err != nil {
+		if errors.Is(err, ErrCorrupt) && offset < durable {
+			l.noteDamage(s, fmt.Errorf("%s at offset %d: %w", path, offset, err))
+		}
 		return errors.Is(err, io.ErrUnexpectedEOF) // any other error is one of the disk, which the next write reports
 	}
 	if s.isOwnHeader(piece, offset) {

@@ -143,6 +143,9 @@ func (d directory) isUsableSpare(path string, size int64) (bool, error) {
 	}
 	magic := make([]byte, len(segmentMagic))
 	err = errors.Join(readFull(file, magic, 0), file.Close())
+	if errors.Is(err, ErrCorrupt) {
+		return false, nil
+	}
 	return string(magic) == segmentMagic, err
 }
 

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -15,6 +16,8 @@ import (
 //     damaged.
 //   - If there is none, the missing batch was the last one and was not acknowledged, or it is
 //     damaged beyond distinction. The stream ends before it.
+//   - But an unreadable page is no trace of a crash, and may hide any number of batches. If the segment with the remains
+//     of the missing batch has such a page, the log is damaged.
 type replay struct {
 	// index receives the entries.
 	index *index
@@ -63,6 +66,7 @@ type recordAt struct {
 func (p *replay) run(chain []*segment) error {
 	p.start, p.offset = headerBytes, headerBytes
 	var data window
+	unreadable := make(map[*segment]error)
 	for i, s := range chain {
 		data.open(s)
 		err := p.replaySegment(chain, i, &data)
@@ -71,6 +75,9 @@ func (p *replay) run(chain []*segment) error {
 		}
 		if err != nil {
 			return err
+		}
+		if data.unreadable != nil {
+			unreadable[s] = data.unreadable
 		}
 	}
 	// A segment is prepared only while the one before it is in use, so at most one may follow the
@@ -81,6 +88,19 @@ func (p *replay) run(chain []*segment) error {
 	if !p.complete && p.skipped == nil {
 		return damaged(chain[0].path, 0, "older segments are missing, and no record says that they were removed")
 	}
+	return p.skipUnreadable(unreadable)
+}
+
+// skipUnreadable adds the segments with unreadable pages to the skipped ones, even if no record was there: a write to such
+// a page may fail.
+func (p *replay) skipUnreadable(unreadable map[*segment]error) error {
+	for s, damage := range unreadable {
+		if s.path == p.torn.path {
+			return fmt.Errorf("%w; cutting it at offset %d could lose acknowledged entries", damage, p.torn.offset)
+		}
+	}
+	maps.Copy(unreadable, p.skipped)
+	p.skipped = unreadable
 	return nil
 }
 

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/quorate/quorate/internal/storage/reread"
 )
 
 // segment is an open segment file.
@@ -64,7 +66,7 @@ func (s entryPos) read(index uint64) (Entry, error) {
 	return r.entry(payload), nil
 }
 
-// readFull fills b from off. A file that ends early is an error.
+// readFull fills b from off. A file that ends early is an error, and an unreadable sector is an ErrCorrupt.
 func readFull(f io.ReaderAt, b []byte, off int64) error {
 	n, err := f.ReadAt(b, off)
 	if n == len(b) {
@@ -72,6 +74,9 @@ func readFull(f io.ReaderAt, b []byte, off int64) error {
 	}
 	if err == nil || err == io.EOF {
 		return io.ErrUnexpectedEOF
+	}
+	if errors.Is(err, reread.ErrUnreadable) {
+		return fmt.Errorf("%w: %w", err, ErrCorrupt)
 	}
 	return err
 }

@@ -61,7 +61,7 @@ func (l *Log) verifySegment(s *segment, pace reread.Pace) (damage, err error) {
 	sealed := s.sealed.Load()
 	end := s.durable.Load()
 	file := &reread.Reader{
-		FS: l.options.FS, Path: s.path, Bytes: end, Witness: l.votes.path, Pace: pace,
+		FS: l.options.FS, Path: s.path, Bytes: end, Pace: pace,
 		Hold: func() (func(), error) { return l.holdSegment(s) },
 	}
 	if sealed {

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/quorate/quorate/internal/storage/reread"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/test/seeds"
 )
@@ -38,6 +39,7 @@ func newRunning(t *testing.T) *running {
 		}
 		return nil
 	})))
+	o.FS = reread.Classify(o.FS, dir+"/vote")
 	o.OnDamage = func(err error) { r.reports = append(r.reports, err) }
 	r.Log = mustOpen(t, o)
 	t.Cleanup(func() { must(t, r.Close()) })

@@ -239,7 +239,7 @@ func (f *voteFile) recover(group uint64) error {
 }
 
 // readCopy reads a copy. The first error says what is wrong with the copy, the second one that the
-// disk could not be read. If the file is too short, the copy is damaged.
+// disk could not be read. If the file is too short, or the copy is unreadable, the copy is damaged.
 func (f *voteFile) readCopy(offset int64) (voteBlock, error, error) {
 	info, err := f.file.Stat()
 	if err != nil {
@@ -249,7 +249,9 @@ func (f *voteFile) readCopy(offset int64) (voteBlock, error, error) {
 	if info.Size() < offset+voteBlockBytes {
 		b = nil
 	}
-	if err := readFull(f.file, b, offset); len(b) > 0 && err != nil {
+	if err := readFull(f.file, b, offset); errors.Is(err, ErrCorrupt) {
+		return voteBlock{}, err, nil
+	} else if err != nil {
 		return voteBlock{}, nil, fmt.Errorf("read %s at offset %d: %w", f.path, offset, err)
 	}
 	block, broken := parseVoteBlock(b)

@@ -291,8 +291,6 @@ func (l *Log) Entry(index uint64) (Entry, error) {
 	case errors.Is(err, ErrCorrupt):
 		l.noteDamage(s.segment, err)
 		return Entry{}, err
-	case l.segments.isDamaged(s.segment): // Verify has found that the disk works otherwise
-		return Entry{}, fmt.Errorf("%v: %w", err, ErrCorrupt)
 	}
 	return Entry{}, l.fail(err)
 }

@@ -2,6 +2,9 @@ package wal
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 )
 
@@ -16,13 +19,15 @@ type window struct {
 	// held is the bytes from the offset start on.
 	held  []byte
 	start int64
-	// err is the first error of a read. From then on the file appears empty, and no result may be used.
+	// unreadable is the damage of the first page that could not be read. Such pages appear to hold wrong bytes.
+	unreadable error
+	// err is the first other error of a read. From then on the file appears empty, and no result may be used.
 	err error
 }
 
 // open moves the window to a segment.
 func (w *window) open(s *segment) {
-	w.segment, w.held, w.start = s, w.held[:0], 0
+	w.segment, w.held, w.start, w.unreadable = s, w.held[:0], 0, nil
 	w.size, w.err = fileSize(s.file)
 }
 
@@ -35,11 +40,32 @@ func (w *window) from(offset, length int64) []byte {
 	if offset < w.start || offset+length > w.start+int64(len(w.held)) {
 		n := int(min(max(length, windowBytes), w.size-offset))
 		w.held, w.start = slices.Grow(w.held[:0], n)[:n], offset
-		if w.err = readFull(w.segment.file, w.held, offset); w.err != nil {
+		if w.err = readFull(w.segment.file, w.held, offset); errors.Is(w.err, ErrCorrupt) {
+			w.err = w.readPages()
+		}
+		if w.err != nil {
 			return nil
 		}
 	}
 	return w.held[offset-w.start:]
+}
+
+// pageBytes is the unit in which systems fail to read a file.
+const pageBytes = 4 << 10
+
+// readPages fills held page by page. Unreadable pages get bytes that are neither a record nor a mark.
+func (w *window) readPages() error {
+	for offset, rest := w.start, w.held; len(rest) > 0; {
+		page := rest[:min(int64(len(rest)), pageBytes-offset%pageBytes)]
+		if err := readFull(w.segment.file, page, offset); errors.Is(err, ErrCorrupt) {
+			copy(page, bytes.Repeat([]byte{0xff}, len(page)))
+			w.unreadable = cmp.Or(w.unreadable, fmt.Errorf("%s at offset %d: %w", w.segment.path, offset, err))
+		} else if err != nil {
+			return err
+		}
+		offset, rest = offset+int64(len(page)), rest[len(page):]
+	}
+	return nil
 }
 
 // header returns the record at an offset if its header is valid.

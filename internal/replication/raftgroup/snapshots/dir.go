@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/storage/reread"
 )
 
 // Options configures a Store.
@@ -75,7 +76,9 @@ func (d snapshotDir) readMeta() (*snapshotMeta, error) {
 		return nil, err
 	}
 	data, err := io.ReadAll(io.LimitReader(file, metaBytesMax))
-	if err = errors.Join(err, file.Close()); err != nil {
+	if err = errors.Join(err, file.Close()); errors.Is(err, reread.ErrUnreadable) {
+		return nil, fmt.Errorf("%w: %w", storage.ErrDamaged, err)
+	} else if err != nil {
 		return nil, err
 	}
 	m, err := decodeMeta(data, d.Group)
