@@ -32,6 +32,7 @@ import (
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
+	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -137,7 +138,6 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	if err := dir.Open(); err != nil {
 		return nil, err
 	}
-	config.oldData().MakeRoom(0) // under the lock, and before the first write
 	if err := config.identify(dir, service); err != nil {
 		return nil, err
 	}
@@ -160,6 +160,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	data := dir.DataConfig(service, config.CallTimeout)
 	data.Log, data.Failed, data.Cluster, data.TimeNote = config.Log, n.fail, n.Cluster, dir.LoadTimeNote()
 	data.HasOthers = dir.Identity().Cluster != "" && len(config.knownAddrs()) > 0
+	data.Check, data.MakeRoom = n.checkData, func() { config.oldData().MakeRoom(0) }
 	n.replica = replica.New(n.ctx, replica.Config{
 		Data: data, Waiting: func() string { return n.peers.WhyWaiting() },
 		Integrity: config.integrityConfig(dir), DeleteOldData: config.oldData().DeleteAll,
@@ -180,15 +181,20 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	return n, nil
 }
 
+// checkData returns why the node cannot start on its log and its state. No file has changed yet.
+func (n *Node) checkData(preview *localdata.Data) error {
+	if err := (datadir.History{Dir: n.dir, Data: preview}).CheckLogEnd(); err != nil {
+		return err
+	}
+	if n.dir.Journal.Record().Damage != nil {
+		return nil // the shapes are checked once the state is repaired
+	}
+	return shapeguard.Check(preview.Machine, true)
+}
+
 // open opens everything that does not need a cluster.
 func (n *Node) open() error {
 	if err := n.replica.Open(); err != nil {
-		return err
-	}
-	if err := n.history().CheckLogEnd(); err != nil {
-		return err
-	}
-	if err := shapeguard.Check(n.replica.Data().Machine, true); err != nil {
 		return err
 	}
 	listener, err := n.config.Listen(n.config.Peer)

@@ -49,6 +49,7 @@ func (c Config) planRejoin(damage error, service string) error {
 	rejoin := &integrity.Rejoin{Damage: record.NewDamage(kind, damage.Error(), now), Addrs: addrs, Aside: cmp.Or(id.Node, transport.NewNodeID())}
 	rejoin.Damage.Next = "the node joins its cluster as a new member"
 	d.Journal.Change(func(r *integrity.Record) { r.Rejoin, r.Damage = rejoin, nil })
+	c.oldData().MakeRoom(0)
 	if err := d.Journal.Save(); err != nil {
 		return c.explain(fmt.Errorf("prepare the repair (%v): %w", damage, err))
 	}

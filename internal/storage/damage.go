@@ -60,11 +60,10 @@ func (s *Store) Damage() error {
 
 // Placeholder returns an unusable store that stands for a directory which Open has found damaged. It changes no file.
 func Placeholder(o Options, damage error) (*Store, error) {
-	s, err := Open(Options{FS: vfs.NewMem(), Dir: "placeholder", Log: o.Log})
+	s, err := openEmpty(o)
 	if err != nil {
 		return nil, err
 	}
-	s.fs, s.dir = o.FS, o.Dir
 	s.Condemn(damage)
 	return s, s.Close()
 }
@@ -72,7 +71,7 @@ func Placeholder(o Options, damage error) (*Store, error) {
 // releaseMax bounds the wait for a Pebble that has failed, which may never close.
 const releaseMax = 5 * time.Second
 
-// Release closes an unusable store and waits for its files, which Windows cannot rename or delete while they are open.
+// Release closes a store that may be unusable, and waits for its files, which Windows cannot rename or delete while they are open.
 func (s *Store) Release() {
 	_ = s.Close() // a store that has failed closes in the background
 	select {

@@ -24,8 +24,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -163,6 +165,9 @@ type Options struct {
 	CacheBytes int64
 	// AlwaysCold makes a ReadAhead treat each lookup as cold. It is for simulated disks, whose reads take no time.
 	AlwaysCold bool
+	// ReadOnly changes no file but Pebble's empty LOCK. Open then also checks the footer and the properties of each table, which
+	// a writable store reads in the background. Nothing may be committed.
+	ReadOnly bool
 }
 
 // Options of Pebble.
@@ -257,6 +262,13 @@ func (s *Store) acquire() error {
 
 // Open opens the state in a directory, or creates an empty one.
 func Open(o Options) (*Store, error) {
+	if o.ReadOnly {
+		if exists, err := hasManifest(o); err != nil {
+			return nil, openError(o.Dir, err)
+		} else if !exists {
+			return openEmpty(o)
+		}
+	}
 	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: chanmutex.New(), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
 	s.tracked, s.alwaysCold = newTrackedFS(o.FS), o.AlwaysCold
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
@@ -273,7 +285,9 @@ func Open(o Options) (*Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		scheduler.start()
+		if !o.ReadOnly {
+			scheduler.start()
+		}
 		return dbAdapter{db}, nil
 	})
 	if err != nil {
@@ -286,10 +300,32 @@ func Open(o Options) (*Store, error) {
 	if err == nil && m == (Meta{}) {
 		err = s.checkEmpty()
 	}
+	if err == nil && o.ReadOnly {
+		_, err = s.db.SSTables(pebble.WithProperties())
+	}
 	if err != nil {
 		return nil, errors.Join(openError(o.Dir, err), s.Close())
 	}
 	s.current.Store(&state{meta: m, memtables: []*flushable{newFlushable(s.seed)}, pebble: newPebbleSnapshot(s, 0)})
+	return s, nil
+}
+
+// hasManifest reports whether Pebble would open a state in the directory, and not create one.
+func hasManifest(o Options) (bool, error) {
+	names, err := o.FS.List(o.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, markerPrefix+"manifest.") }), err
+}
+
+// openEmpty returns an empty store in memory that stands for the directory.
+func openEmpty(o Options) (*Store, error) {
+	s, err := Open(Options{FS: vfs.NewMem(), Dir: "empty", Log: o.Log})
+	if err != nil {
+		return nil, err
+	}
+	s.fs, s.dir = o.FS, o.Dir
 	return s, nil
 }
 
@@ -369,6 +405,7 @@ func pebbleOptions(o Options, s *Store, cache *pebble.Cache) *pebble.Options {
 	options := &pebble.Options{
 		FS:                          guardedFS{s.tracked, fail, s.urgent},
 		DisableWAL:                  true,
+		ReadOnly:                    o.ReadOnly,
 		MemTableSize:                uint64(min(pebbleMemtableBytes, cache.MaxSize()/4)),
 		MemTableStopWritesThreshold: pebbleMemtablesMax,
 		Cache:                       cache,

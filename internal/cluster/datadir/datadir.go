@@ -226,6 +226,7 @@ func (d *Dir) prepare(o Owner) (Identity, error) {
 			}
 		}
 	}
+	OldData{Dir: d.path, Platform: d.platform, Log: d.log}.MakeRoom(0)
 	if d.Journal.Record().Damage != nil { // it belongs to the data that is gone
 		d.Journal.Change(func(r *integrity.Record) { r.Damage = nil })
 		if err := d.Journal.Save(); err != nil {

@@ -109,7 +109,13 @@ func (h History) BeginRecovered() error {
 // restore, a recovery or a migration, a crash may leave the state ahead of a sound log.
 func (h History) CheckLogEnd() error {
 	id := h.Dir.Identity()
-	if id.Cluster == "" || id.Starts.Count == 0 || id.Legacy != nil {
+	if id.Cluster == "" {
+		return nil
+	}
+	if id.Starts.Count == 0 || id.Legacy != nil { // a restore and a migration leave a snapshot
+		if h.Data.Snapshots.Index() == 0 && h.Data.Machine.Meta().Index > 0 {
+			return h.Data.Snapshots.MissingNote()
+		}
 		return nil
 	}
 	if len(id.InitialMembers) > 0 && id.Since > 1 {

@@ -33,7 +33,7 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		return found, errors.New("the node of this data directory has not joined a cluster yet")
 	}
 	d.SetIdentity(&id)
-	err = localdata.Use(localdata.Config{Group: datadir.Group, Service: service, Dir: dir, Platform: p, CallTimeout: time.Second}, func(data *localdata.Data) error {
+	err = localdata.Inspect(d.DataConfig(service, time.Second), func(data *localdata.Data) error {
 		own := ProfileOf(Config{}, &id)
 		end := data.LogEnd()
 		found = RecoveryReport{Cluster: id.Cluster, Newest: own.Title(), Complete: end.Complete}

@@ -3,9 +3,9 @@
 package localdata
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -52,6 +52,11 @@ type Config struct {
 	LevelRecord statemachine.LevelRecord
 	// HasOthers is true if the directory knows other members, from which a state that cannot be opened can be refilled.
 	HasOthers bool
+	// Check, if it is set, may refuse the data before Open has changed a file. It gets a preview that can only be read, has no
+	// Clock, and is closed afterwards.
+	Check func(preview *Data) error
+	// MakeRoom, if it is set, is called after the checks and before the first change.
+	MakeRoom func()
 
 	// A replica sets the fields below. Without Integrity, damage is an error.
 	Integrity *integrity.Monitor
@@ -80,6 +85,12 @@ func New(config Config) *Data {
 	if config.Failed == nil {
 		config.Failed = func(error) {}
 	}
+	if config.Check == nil {
+		config.Check = func(*Data) error { return nil }
+	}
+	if config.MakeRoom == nil {
+		config.MakeRoom = func() {}
+	}
 	return &Data{config: config}
 }
 
@@ -93,21 +104,27 @@ func Use(config Config, fn func(*Data) error) error {
 	return errors.Join(err, d.Close())
 }
 
-// Open opens the log and the state. After an error, Close must be called.
+// errInspected ends the Open of Inspect.
+var errInspected = errors.New("the data was inspected")
+
+// Inspect is like Use, but changes no file. fn gets what Config.Check gets.
+func Inspect(config Config, fn func(*Data) error) error {
+	config.Check = func(preview *Data) error { return cmp.Or(fn(preview), preview.Unusable(), errInspected) }
+	if err := Use(config, nil); !errors.Is(err, errInspected) {
+		return err
+	}
+	return nil
+}
+
+// Open opens the log and the state. It changes no file until it has read both, and has checked them against each other.
+// After an error, Close must be called.
 func (d *Data) Open() (err error) {
 	d.Platform = d.config.Platform.FitDisk(d.config.Dir)
-	c := d.config
-	disk := d.Stall.Watch(d.Platform.FS)
-	d.WAL, err = d.openLog(wal.Options{
-		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: d.Platform.SegmentBytes, Log: c.Log,
-		CacheBytes: d.Platform.Memory.LogCache(), Syncs: c.Syncs, OnDamage: d.noteLogDamage,
-	})
-	if err != nil {
-		return fmt.Errorf("open log: %w", err)
-	}
+	c, disk := d.config, d.Stall.Watch(d.Platform.FS)
 	d.Snapshots, err = snapshots.Open(snapshots.Options{
 		FS: disk, Dir: c.Dir, Group: c.Group, Log: c.Log, Failed: d.stateFailed, MemtableBytes: d.Platform.MemtableBytes,
 		CacheBytes: d.Platform.Memory.BlockCache(), AlwaysCold: d.Platform.AlwaysCold, AcceptDamaged: c.HasOthers, AsideFolder: d.asideFolder,
+		Check: d.openCheckedLog,
 	})
 	if err != nil {
 		return err
@@ -123,6 +140,36 @@ func (d *Data) Open() (err error) {
 		d.config.Integrity.Restore(d.Machine.Store(), d.Snapshots.Generation())
 	}
 	return d.Machine.RecordLevel(d.Machine.Meta())
+}
+
+// openCheckedLog opens the log, unless the checks refuse it together with the read-only state.
+func (d *Data) openCheckedLog(readOnly *snapshots.Store) (err error) {
+	c, disk := d.config, d.Stall.Watch(d.Platform.FS)
+	machine := statemachine.New(statemachine.Config{Service: c.Service, Store: readOnly.State(), Limits: statemachine.DefaultLimits, Log: c.Log})
+	defer machine.Close() // it has written nothing
+	var refusal error
+	d.WAL, err = d.openLog(wal.Options{
+		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: d.Platform.SegmentBytes, Log: c.Log,
+		CacheBytes: d.Platform.Memory.LogCache(), Syncs: c.Syncs, OnDamage: d.noteLogDamage,
+		Check: func(log *wal.Log) error {
+			preview := &Data{config: c, Platform: d.Platform, WAL: log, Snapshots: readOnly, Machine: machine}
+			refusal = preview.accept()
+			return refusal
+		},
+	})
+	return cmp.Or(refusal, err) // a refusal need not be about the log
+}
+
+// accept returns why the data in a preview is refused, or makes room for the first change.
+func (d *Data) accept() error {
+	if err := cmp.Or(d.Snapshots.CheckNote(d.WAL), d.config.Check(d)); err != nil {
+		return err
+	}
+	if err := d.Unusable(); err != nil && !d.config.HasOthers { // a check has met a damaged block
+		return err
+	}
+	d.config.MakeRoom()
+	return nil
 }
 
 // merged is called with each entry that is about to change the state.

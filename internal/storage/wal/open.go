@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -47,30 +48,35 @@ func Open(o Options) (*Log, error) {
 // open does the work of Open. The files that it opens are in l.segments and l.votes, even if it
 // fails.
 func (l *Log) open() error {
-	if err := l.dir.create(); err != nil {
-		return err
-	}
-	// If the process was killed between a rename and its sync, a power failure could still undo the
-	// rename.
-	if err := l.dir.sync(); err != nil {
-		return err
-	}
 	found, err := l.dir.list()
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := l.openVotes(found); err != nil {
 		return err
 	}
-	if l.segments.spares, err = l.dir.trimSpares(found, l.options.SegmentBytes); err != nil {
+	var p *replay
+	if len(found.segments) > 0 {
+		p, err = l.replay(found.segments)
+		if errors.Is(err, ErrCorrupt) && l.options.Covered > 0 {
+			p, err = l.salvage(found.segments, err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if l.options.Check != nil {
+		if err := l.options.Check(l); err != nil {
+			return err
+		}
+	}
+	if err := l.prepareFiles(found); err != nil {
 		return err
 	}
-	p, err := l.replay(found.segments)
-	if errors.Is(err, ErrCorrupt) && l.options.Covered > 0 {
-		p, err = l.salvage(found.segments, err)
-	}
-	if err != nil {
-		return err
+	if p == nil {
+		if p, err = l.replay(nil); err != nil {
+			return err
+		}
 	}
 	if !l.votes.block.hasSegments {
 		block := l.votes.block
@@ -81,6 +87,31 @@ func (l *Log) open() error {
 		}
 	}
 	return l.beginSession(p)
+}
+
+// prepareFiles makes the first changes: it creates what a new log needs, makes the vote durable, and trims the spares.
+func (l *Log) prepareFiles(found dirFiles) (err error) {
+	if err := l.dir.create(); err != nil {
+		return err
+	}
+	// If the process was killed between a rename and its sync, a power failure could still undo the
+	// rename.
+	if err := l.dir.sync(); err != nil {
+		return err
+	}
+	if l.votes == nil {
+		if err := l.dir.createVote(l.options.Group); err != nil {
+			return err
+		}
+		if l.votes, err = l.dir.openVote(l.options.Group); err != nil {
+			return err
+		}
+	}
+	if err := l.votes.rewrite(); err != nil {
+		return err
+	}
+	l.segments.spares, err = l.dir.trimSpares(found, l.options.SegmentBytes)
+	return err
 }
 
 // dirFiles are the files in the directory of a log.
@@ -149,15 +180,13 @@ func (d directory) isUsableSpare(path string, size int64) (bool, error) {
 	return string(magic) == segmentMagic, err
 }
 
-// openVotes opens the vote file, or creates it if the directory is empty.
+// openVotes opens the vote file, unless the directory is empty.
 func (l *Log) openVotes(found dirFiles) (err error) {
 	if !found.vote {
 		if n := len(found.segments); n > 0 {
 			return fmt.Errorf("%w: there are %d segments, but no file %q: this node could vote twice in a term", ErrCorrupt, n, voteName)
 		}
-		if err := l.dir.createVote(l.options.Group); err != nil {
-			return err
-		}
+		return nil
 	}
 	if l.votes, err = l.dir.openVote(l.options.Group); err != nil {
 		return err

@@ -151,6 +151,8 @@ type voteFile struct {
 	path string
 	// block is the content of both copies on disk.
 	block voteBlock
+	// newestAt is the offset of the copy that counted when the file was opened.
+	newestAt int64
 }
 
 // write replaces both copies, one after the other.
@@ -196,7 +198,7 @@ func (d directory) createVote(group uint64) error {
 	return d.rename(draft, d.fs.PathJoin(d.dir, voteName))
 }
 
-// openVote opens the vote file and writes both copies again, which repairs an outdated or damaged one.
+// openVote opens and reads the vote file.
 func (d directory) openVote(group uint64) (*voteFile, error) {
 	path := d.fs.PathJoin(d.dir, voteName)
 	file, err := d.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
@@ -204,13 +206,13 @@ func (d directory) openVote(group uint64) (*voteFile, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	f := &voteFile{file: file, path: path}
-	if err := f.recover(group); err != nil {
+	if err := f.read(group); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return f, nil
 }
 
-func (f *voteFile) recover(group uint64) error {
+func (f *voteFile) read(group uint64) error {
 	first, firstErr, err := f.readCopy(0)
 	if err != nil {
 		return err
@@ -229,13 +231,18 @@ func (f *voteFile) recover(group uint64) error {
 	if newest.group != group {
 		return fmt.Errorf("%s belongs to group %d, not %d", f.path, newest.group, group)
 	}
-	f.block = newest
+	f.block, f.newestAt = newest, offset
+	return nil
+}
+
+// rewrite writes both copies of a file that was just read again, which repairs an outdated or damaged one.
+func (f *voteFile) rewrite() error {
 	// Either copy may be in the page cache alone, and a sync is not enough (package resync). The newest
 	// one must be durable before the other one is overwritten.
-	if err := f.writeCopy(newest, offset); err != nil {
+	if err := f.writeCopy(f.block, f.newestAt); err != nil {
 		return err
 	}
-	return f.writeCopy(newest, voteBlockBytes-offset)
+	return f.writeCopy(f.block, voteBlockBytes-f.newestAt)
 }
 
 // readCopy reads a copy. The first error says what is wrong with the copy, the second one that the

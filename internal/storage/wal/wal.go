@@ -92,6 +92,8 @@ type Options struct {
 	// Covered and CoveredTerm are the index and the term of the last entry in a durable snapshot of
 	// the owner. Open accepts damage that costs no later entry. If Covered is 0, it accepts none.
 	Covered, CoveredTerm uint64
+	// Check, if it is set, is called by Open with a log that can only be read, before any file has changed. Open returns its error.
+	Check func(*Log) error
 }
 
 // withDefaults sets the defaults and checks the options.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,6 +34,8 @@ type Options struct {
 	// AsideFolder returns the name under which a damaged state stays in Dir when it is replaced. If it is nil or
 	// returns "", the state is deleted.
 	AsideFolder func() string
+	// Check, if it is set, gets the store while its state is read-only and no file has changed. Open returns its error.
+	Check func(*Store) error
 }
 
 // snapshotDir is the directory of a Store.
@@ -119,18 +122,24 @@ func (d snapshotDir) sync() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
+// otherStates returns the names of the directories of all generations but one.
+func (d snapshotDir) otherStates(generation uint64) ([]string, error) {
+	names, err := d.FS.List(d.Dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	current := d.FS.PathBase(d.statePath(generation))
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, statePrefix) || name == current }), err
+}
+
 // removeOldStates removes the states of all other generations: those that were replaced, and those
 // that were being received when the node stopped.
 func (d snapshotDir) removeOldStates(generation uint64) error {
-	names, err := d.FS.List(d.Dir)
+	names, err := d.otherStates(generation)
 	if err != nil {
 		return err
 	}
-	current := statePrefix + strconv.FormatUint(generation, 10)
 	for _, name := range names {
-		if !strings.HasPrefix(name, statePrefix) || name == current {
-			continue
-		}
 		if err := d.FS.RemoveAll(d.path(name)); err != nil {
 			return fmt.Errorf("remove an old state: %w", err)
 		}

@@ -43,6 +43,9 @@ type snapshotMeta struct {
 	configuration      []byte
 }
 
+// needsFile reports whether m differs from what a directory without the file stands for.
+func (m *snapshotMeta) needsFile() bool { return m.index > 0 || m.generation > 1 }
+
 func (m *snapshotMeta) append(dst []byte, group uint64) []byte {
 	dst = append(append(dst, metaMagic...), NoteVersion)
 	for _, u := range [...]uint64{group, m.index, m.term, m.flushed, m.generation, m.configurationIndex} {

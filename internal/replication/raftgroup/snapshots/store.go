@@ -41,47 +41,6 @@ type Store struct {
 	readers map[*snapshotReader]struct{}
 }
 
-// Open opens the state that the newest snapshot names, or a new one.
-func Open(o Options) (*Store, error) {
-	s := &Store{dir: snapshotDir{o}, disk: chanmutex.New(), readers: make(map[*snapshotReader]struct{})}
-	var err error
-	if s.newest, err = s.dir.readMeta(); err != nil {
-		return nil, fmt.Errorf("read %s: %w", s.dir.path(metaFile), err)
-	}
-	// The metadata may have been renamed without a successful sync. Nothing that the previous metadata needs may
-	// be removed until the new one is durable.
-	if s.newest.index > 0 || s.newest.generation > 1 {
-		if err := s.dir.sync(); err != nil {
-			return nil, fmt.Errorf("sync %s: %w", o.Dir, err)
-		}
-	}
-	if err := s.dir.removeOldStates(s.newest.generation); err != nil {
-		return nil, err
-	}
-	options := s.dir.stateOptions(s.newest.generation)
-	s.store, err = openStore(options, s.newest.flushed)
-	if errors.Is(err, storage.ErrDamaged) && o.AcceptDamaged {
-		s.store, err = storage.Placeholder(options, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s, nil
-}
-
-// openStore opens a state that was flushed at an index.
-func openStore(o storage.Options, flushed uint64) (*storage.Store, error) {
-	store, err := storage.Open(o)
-	if err != nil {
-		return nil, err
-	}
-	if index := store.Meta().Index; index < flushed {
-		return nil, errors.Join(fmt.Errorf("%w: it reflects the log up to entry %d, but its snapshot was taken at %d: files are missing",
-			storage.ErrDamaged, index, flushed), store.Close())
-	}
-	return store, nil
-}
-
 // State returns the state as it was opened, for the state machine.
 func (s *Store) State() *storage.Store { return s.store }
 

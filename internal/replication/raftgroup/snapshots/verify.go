@@ -8,9 +8,8 @@ import (
 	"github.com/quorate/quorate/internal/storage/reread"
 )
 
-// VerifyNote reads the file "snapshot" from the disk again. If it differs, VerifyNote writes it from memory and
-// returns true. A missing file is no error: there is none before the first snapshot, and Missing notices a directory
-// that was removed. A failed write stops the node.
+// VerifyNote reads the file "snapshot" from the disk again. If it differs or is missing, VerifyNote writes it from
+// memory and returns true. It leaves a directory that was removed to Missing. A failed write stops the node.
 func (s *Store) VerifyNote() (rewritten bool, err error) {
 	s.disk.Lock()
 	defer s.disk.Unlock()
@@ -19,8 +18,12 @@ func (s *Store) VerifyNote() (rewritten bool, err error) {
 	s.mu.Unlock()
 	path := s.dir.path(metaFile)
 	switch same, err := reread.Matches(s.dir.FS, path, newest.append(nil, s.dir.Group)); {
-	case same, errors.Is(err, fs.ErrNotExist):
+	case same:
 		return false, nil
+	case errors.Is(err, fs.ErrNotExist):
+		if _, err := s.dir.FS.Stat(s.dir.statePath(newest.generation)); err != nil || !newest.needsFile() {
+			return false, nil
+		}
 	case err != nil:
 		return false, fmt.Errorf("verify %s: %w", path, err)
 	}

@@ -34,4 +34,9 @@ func TestSnapshotStore_VerifyNote(t *testing.T) {
 			}
 		}
 	}
+	mustSucceed(t, disk.Remove("data/"+metaFile))
+	mustRewrite("a missing file", true)
+	mustRewrite("a sound file", false)
+	mustSucceed(t, disk.RemoveAll("data"))
+	mustRewrite("a missing directory", false)
 }
