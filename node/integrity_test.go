@@ -185,6 +185,7 @@ func TestIntegrity_Verify_NamesTheDamage(t *testing.T) {
 		c.flip(3, "101")
 		c.ready()
 		c.rot(4, 5)
+		c.delayLinks()
 		found, err := c.nodes[1].Verify(c.t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -206,7 +207,7 @@ var damagedFiles = map[string]struct {
 	running, stopped string // the methods of repair
 }{
 	"table":    {func(c *cluster, i int) { c.rot(i, 5) }, "refilled", "refilled"},
-	"manifest": {func(c *cluster, i int) { c.overwrite(i, c.fileIn(i, c.folders(i, "state-")[0], "MANIFEST"), 20) }, "rewritten", "refilled"},
+	"manifest": {func(c *cluster, i int) { c.overwrite(i, c.fileIn(i, c.folders(i, "state-")[0], "MANIFEST"), 20) }, "refilled", "refilled"},
 	"log": {func(c *cluster, i int) {
 		for _, name := range must(c.disks[i].List("data/wal")) {
 			if path := "data/wal/" + name; strings.HasSuffix(name, ".wal") && strings.Contains(readFile(c.t, c.disks[i], path), "marker") {
@@ -238,6 +239,7 @@ func TestIntegrity_DamagedFileOfARunningNode(t *testing.T) {
 					stop := c.keepCounting(1)
 					defer stop()
 					time.Sleep(100 * time.Millisecond)
+					c.delayLinks()
 					tt.damage(c, i)
 					found, err := c.nodes[1].Verify(c.t.Context())
 					if err != nil || found.Err() == nil {

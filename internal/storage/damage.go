@@ -13,7 +13,7 @@ import (
 // A store knows whether it is damaged, so that every reader follows one rule, and so that the damage ends with the store.
 //
 //	suspect     it may be damaged; otherwise as distrusted
-//	distrusted  it still merges and can be read, but is the source of no snapshot
+//	distrusted  it still merges and can be read, but is the source of no snapshot, unless only its manifest is damaged
 //	unusable    it has failed with ErrDamaged: all its views are invalid
 
 // Suspect marks the store as suspect, or takes that back if reason is nil.
@@ -46,12 +46,17 @@ func (s *Store) failInBackground(err error) {
 }
 
 // Damage returns why the store is unusable, distrusted or suspect, or nil. Only a suspicion is no ErrDamaged.
-func (s *Store) Damage() error {
+func (s *Store) Damage() error { return s.damageExcept(nil) }
+
+// RowDamage is like Damage, but ignores a damaged manifest. The only node of a cluster can still save its rows then.
+func (s *Store) RowDamage() error { return s.damageExcept(errRowsIntact) }
+
+func (s *Store) damageExcept(ignored error) error {
 	if err := s.Unusable(); err != nil {
 		return err
 	}
 	for _, reason := range [...]*error{s.distrust.Load(), s.suspicion.Load()} {
-		if reason != nil && *reason != nil {
+		if reason != nil && *reason != nil && !errors.Is(*reason, ignored) {
 			return *reason
 		}
 	}

@@ -82,10 +82,10 @@ type checksumWriter struct {
 }
 
 // Snapshot returns the state of the view as a stream for a raft group. The stream releases the
-// view. It fails once the store is known to be damaged.
+// view. It fails once the store has RowDamage.
 func (v *View) Snapshot(group uint64) (*Snapshot, error) {
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(blockBytes))
-	if err = cmp.Or(err, v.store.Damage()); err == nil {
+	if err = cmp.Or(err, v.store.RowDamage()); err == nil {
 		err = v.acquire()
 	}
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *Snapshot) Read(p []byte) (int, error) {
 // nextBlock encodes the next block or the trailer.
 func (s *Snapshot) nextBlock() error {
 	raw, err := s.blocks.next()
-	if err = cmp.Or(err, s.view.store.Damage()); err != nil {
+	if err = cmp.Or(err, s.view.store.RowDamage()); err != nil {
 		return err
 	}
 	if len(raw) == 0 {

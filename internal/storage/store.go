@@ -13,7 +13,7 @@
 // checksums over all its files but OPTIONS, which it only compares with the options of this
 // program. A snapshot has checksums of its own, and its sender is not trusted.
 // Damage that a call or a compaction meets fails the store with ErrDamaged (damage.go). VerifyTables finds it
-// earlier, and VerifyMetadata repairs the files that Pebble reads only when it opens.
+// earlier, and VerifyMetadata checks the files that Pebble reads only when it opens.
 //
 // Commands, sessions and log entries are the business of internal/state/statemachine.
 package storage

@@ -11,11 +11,11 @@ import (
 	"github.com/quorate/quorate/internal/storage/reread"
 )
 
-// VerifyMetadata compares Pebble's current MANIFEST and OPTIONS files with their copies in memory, and writes a
-// file again if it differs. It returns the paths of the files that it has repaired.
-//
-// A manifest that is missing cannot be repaired, because Pebble appends to the removed file: the error wraps
-// ErrDamaged. A failed write of the manifest fails the store.
+// errRowsIntact is wrapped by the damage of a manifest, which Pebble reads only when it opens.
+var errRowsIntact = errors.New("the rows are intact until this node stops")
+
+// VerifyMetadata compares Pebble's current MANIFEST and OPTIONS files with their copies in memory. It writes the options
+// again if they differ, and returns their path then. The error for a manifest that differs wraps ErrDamaged.
 func (s *Store) VerifyMetadata() (rewritten []string, err error) {
 	release, err := s.holdFiles()
 	if err != nil {
@@ -36,18 +36,14 @@ func (s *Store) VerifyMetadata() (rewritten []string, err error) {
 	}
 
 	manifest := s.tracked.manifestFile()
-	switch same, err := reread.MatchesAt(s.fs, manifest.path, 0, manifest.content); {
-	case errors.Is(err, fs.ErrNotExist):
-		return rewritten, fmt.Errorf("%w: %s is missing", ErrDamaged, manifest.path)
-	case err != nil:
+	same, err = reread.MatchesAt(s.fs, manifest.path, 0, manifest.content)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return rewritten, fmt.Errorf("verify %s: %w", manifest.path, err)
-	case same:
-		return rewritten, nil
 	}
-	if err := s.overwriteFile(manifest); err != nil {
-		return rewritten, fmt.Errorf("repair %s: %w", manifest.path, err)
+	if !same {
+		return rewritten, fmt.Errorf("%w: %s is missing or not what was written; %w", ErrDamaged, manifest.path, errRowsIntact)
 	}
-	return append(rewritten, manifest.path), nil
+	return rewritten, nil
 }
 
 // checkSequence returns an error if Pebble, which has just opened, would reuse the sequence numbers of its tables.
@@ -89,19 +85,4 @@ func (s *Store) replaceFile(c fileCopy) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// overwriteFile writes the beginning of a file in place, while Pebble may append to it. A sector that is intact
-// gets the bytes that it has, so a crash meanwhile adds no damage.
-func (s *Store) overwriteFile(c fileCopy) error {
-	file, err := s.fs.OpenReadWrite(c.path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteAt(slices.Clone(c.content), 0)
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
-		// The kernel may have dropped pages that Pebble has written too.
-		s.fail.set(fmt.Errorf("write state: %s: %w", c.path, err))
-	}
-	return err
 }

@@ -185,21 +185,20 @@ func TestStore_VerifyMetadata(t *testing.T) {
 			}
 			synctest.Wait()
 			mustRewrite()
-			for _, kind := range []string{"/MANIFEST-", "/OPTIONS-"} {
-				path, content := newestFile(t, mem, kind)
-				mustFlip(t, mem, path, rng.IntN(len(content)), 1)
-				mustRewrite(path)
-				if _, got := newestFile(t, mem.CrashClone(vfs.CrashCloneCfg{}), kind); !bytes.Equal(got, content) {
-					t.Errorf("%s was not durably repaired", path)
-				}
+			path, content := newestFile(t, mem, "/OPTIONS-")
+			mustFlip(t, mem, path, rng.IntN(len(content)), 1)
+			mustRewrite(path)
+			if _, got := newestFile(t, mem.CrashClone(vfs.CrashCloneCfg{}), "/OPTIONS-"); !bytes.Equal(got, content) {
+				t.Errorf("%s was not durably repaired", path)
 			}
+
+			path, content = newestFile(t, mem, "/MANIFEST-")
+			offset := rng.IntN(len(content))
+			mustFlip(t, mem, path, offset, 1)
+			_, err := s.VerifyMetadata()
+			mustNameDamage(t, "flipped", err, path)
+			mustFlip(t, mem, path, offset, 1)
 		}
-		mustFlushKeys(t, s, 10)
-		after := mustOpen(t, mem.CrashClone(vfs.CrashCloneCfg{}))
-		if mustHash(t, after) != mustHash(t, s) {
-			t.Error("the repaired files describe another state")
-		}
-		mustClose(t, after)
 
 		path, _ := newestFile(t, mem, "/OPTIONS-")
 		must(t, mem.Remove(path))
@@ -208,6 +207,11 @@ func TestStore_VerifyMetadata(t *testing.T) {
 		must(t, mem.Remove(path))
 		_, err := s.VerifyMetadata()
 		mustNameDamage(t, "missing", err, path)
+		s.Distrust(err)
+		mustSnapshot(t, s, 1)
+		if s.Suspect(errors.New("a patch does not fit")); s.RowDamage() == nil {
+			t.Error("the damaged manifest hides a suspicion")
+		}
 		mustClose(t, s)
 	})
 }

@@ -99,7 +99,11 @@ func (m *Monitor) repair(known knownDamage) bool {
 	group, kind, unusable := m.parts.Group, known.state.Kind, known.store.Unusable()
 	members := group.Members()
 	if len(members) == 1 && members[0].ID == m.parts.Self {
-		m.setNext(kind, "there is no other member: restore a backup into an empty data directory, and keep this one until that has worked")
+		step := "restore a backup"
+		if known.store.RowDamage() == nil {
+			step = "before this node stops, end all writes and run `quorate backup FILE`; restore that backup"
+		}
+		m.setNext(kind, "there is no other member: "+step+" into an empty data directory, and keep this one until that has worked")
 		if unusable != nil {
 			m.parts.Stop(&StopError{Damage: unusable})
 		}

@@ -86,7 +86,7 @@ func (r *Replica) Snapshot(ctx context.Context) (*storage.Snapshot, error) {
 		return nil, inflight.Closing()
 	}
 	defer r.calls.Done()
-	if err := r.data.Damage(); err != nil {
+	if err := r.data.Machine.Store().RowDamage(); err != nil {
 		return nil, quorate.Errorf(quorate.CodeUnavailable, "this node makes no backup, because its state is damaged or suspect: %v", err)
 	}
 	if err := r.awaitFresh(ctx, 0); err != nil {

@@ -36,9 +36,9 @@ var (
 	tableFile    = fileKind{name: ".sst", pattern: "state-*/*.sst", text: coldValue(coldKeys / 2)[2000:2032]}
 	manifestFile = fileKind{name: "MANIFEST", pattern: "state-*/MANIFEST-*", offset: 20}
 	identityFile = fileKind{name: "node.json", pattern: "node.json", offset: 40}
-	// smallFiles has the files whose content a running node has in memory.
+	// smallFiles has the files that a running node writes again from memory.
 	smallFiles = []fileKind{
-		manifestFile, identityFile,
+		identityFile,
 		{name: "OPTIONS", pattern: "state-*/OPTIONS-*", offset: 20},
 		{name: "vote", pattern: "wal/vote", offset: 32},
 		{name: "snapshot", pattern: "snapshot", offset: 20},
