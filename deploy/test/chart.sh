@@ -36,10 +36,21 @@ renders 'extraArgs={--resp,:6379,--resp-max-clients,5}' '{name: QUORATE_ADDR, va
 renders 'extraArgs={--resp=}' '- --resp=127.0.0.1:7301'
 renders 'extraEnv[0].name=QUORATE_ADDR,extraEnv[0].value=quorate:7301' '"--addr=127.0.0.1:7301"]'
 
+echo '-- fullnameOverride replaces the name of the release everywhere'
+renamed=$(helm template shop "$deploy/helm/quorate" --set fullnameOverride=store,serviceAccount.create=true)
+[[ $renamed == "$(helm template store "$deploy/helm/quorate" --set serviceAccount.create=true)" ]] || fail 'the name of the release remains'
+
+echo '-- numbers in extraArgs reach the node as they were written'
+numbers=$(helm template quorate "$deploy/helm/quorate" --values - <<<'extraArgs: [1000000, 0.00001, 0, true]')
+[[ $(tr -d ' \n' <<<"$numbers") == *'-"1000000"-"0.00001"-"0"-"true"'* ]] || fail 'a number is changed'
+if helm template quorate "$deploy/helm/quorate" --values - <<<'extraArgs: [9007199254740993]' &>/dev/null; then
+  fail 'a number that loses digits is accepted'
+fi
+
 echo '-- the schema refuses mistakes'
 for mistake in replicaCount=5 image.tag=1.0 replicas=3.5 stopWaitSeconds=1h stopWaitSeconds=true imagePullPolicy=always \
   storage.class=fast storage.size=10GB resources.limit.memory=2Gi serviceAccount.create=no extraArgs=--insecure \
-  extraArgs.log-level=debug extraEnv.NAME=value 'imagePullSecrets={registry}' nodeSelector=ssd; do
+  extraArgs.log-level=debug extraEnv.NAME=value 'imagePullSecrets={registry}' nodeSelector=ssd fullnameOverride=My_Store; do
   refusal=$(helm template quorate "$deploy/helm/quorate" --set "$mistake" 2>&1) && fail "$mistake is accepted"
   [[ $refusal == *schema*"${mistake%%[.=]*}"* ]] || fail "$mistake: $refusal"
 done

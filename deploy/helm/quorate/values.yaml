@@ -1,3 +1,6 @@
+# The name of the objects. Default: the name of the release. Never change it after the installation: new pods get new volumes.
+fullnameOverride: ""
+
 # The image that you have pushed, including its tag.
 image: quorate:latest
 imagePullPolicy: IfNotPresent
@@ -9,7 +12,7 @@ replicas: 3
 # How long a voter that is told to stop keeps running while another voter is down or catching up; 0 for no wait.
 stopWaitSeconds: 3600
 
-# A Secret with the key "secret", which you create: see docs/operate/install.md. Default: the name of the release.
+# A Secret with the key "secret", which you create: see docs/operate/install.md. Default: the name of the objects.
 secretName: ""
 
 storage:
@@ -23,7 +26,7 @@ resources:
 
 # The pods' service account, for a role that may write backups to S3. Without an account, the pods get no token.
 serviceAccount:
-  name: "" # an existing account; with create, the default is the name of the release
+  name: "" # an existing account; with create, the default is the name of the objects
   create: false
   annotations: {} # for the created account, such as eks.amazonaws.com/role-arn
 

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "quorate.fullname" . }}
   labels:
     {{- include "quorate.labels" . | nindent 4 }}
 spec:
@@ -16,7 +16,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-peers
+  name: {{ include "quorate.fullname" . }}-peers
   labels:
     {{- include "quorate.labels" . | nindent 4 }}
 spec:

@@ -1,5 +1,5 @@
 {{- if lt (int .Values.replicas) 3 }}{{ fail "replicas must be at least 3: a smaller cluster survives no failure" }}{{ end }}
-{{- $name := .Release.Name }}
+{{- $name := include "quorate.fullname" . }}
 {{- /* After helm upgrade --reuse-values, the key may be missing. */}}
 {{- $stopWait := hasKey .Values "stopWaitSeconds" | ternary .Values.stopWaitSeconds 3600 | int }}
 {{- /* The hook must reach the Redis port of its own node, whatever extraArgs and extraEnv say. */}}
@@ -87,7 +87,7 @@ spec:
             - --join={{ $name }}-0.{{ $peers }},{{ $name }}-1.{{ $peers }},{{ $name }}-2.{{ $peers }}
             - --http-host={{ $name }},{{ $name }}.$(POD_NAMESPACE),{{ $name }}.$(POD_NAMESPACE).svc,{{ $name }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
             {{- range .Values.extraArgs }}
-            - {{ quote . }}
+            - {{ include "quorate.argument" . | quote }}
             {{- end }}
             {{- if and (eq $resp "") (gt $stopWait 0) }}
             - --resp=127.0.0.1:7301 # for the preStop hook only
