@@ -54,6 +54,12 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 		return
 	}
 	switch given.op.Name() {
+	case "CAS":
+		if p.has("CAS", kv.Cas{Key: "k", Value: values.Int(1)}) {
+			given.flag("ttl").flagOnly = true // a fourth word is a mistake
+			given.flag("until").flagOnly = true
+			given.flag("until").convert = timeAsMilliseconds
+		}
 	case "PUT", "GETPUT", "EXPIRE", "GETEX":
 		if f := given.flag("until"); f != nil && f.Type() == "int" {
 			f.convert = timeAsMilliseconds

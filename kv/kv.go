@@ -62,7 +62,7 @@ var Service = quorate.Define("kv", allTables(), collection.Under(stored), collec
 	quorate.Read[Get]("GET", "Return the value under a key, or the error not_found."),
 	quorate.Write[Delete]("DELETE", "Delete a key and return whether it existed."),
 	quorate.Write[Inc]("INC", "Add to the integer under a key and return the new value. A missing key starts at 0."),
-	quorate.Write[Cas]("CAS", "Store a value if the key has the expected value. Otherwise the conflict error contains its current value."),
+	quorate.Write[Cas]("CAS", "Store a value if the key has the expected value. Otherwise the conflict error contains its current value. Without ttl, until or keepttl, the key no longer expires."),
 	quorate.Write[GetPut]("GETPUT", "Store a value and return the old one."),
 	quorate.Write[MPut]("MPUT", "Store values under several keys, all or none, and return how many."),
 	quorate.Read[MGet]("MGET", "Return the values under several keys at one revision. The value of a missing key is null."),

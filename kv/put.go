@@ -161,14 +161,25 @@ type Cas struct {
 	Value quorate.Value
 	// Expect is of the same kind as the current value.
 	Expect *quorate.Value `doc:"current value; without it, the key must not exist"`
+	// TTL, Until and KeepTTL are as in Put. If none of them is set, the key no longer expires.
+	TTL     *int64 `json:"ttl" unit:"ms" doc:"time to live"`
+	Until   *int64 `doc:"expiry in milliseconds since 1970, instead of ttl"`
+	KeepTTL *bool  `json:"keepttl" doc:"keep the current expiry"`
 }
 
-// Validate returns an error if the key or a value is invalid.
+// Validate returns an error if the key or a value is invalid or options contradict each other.
 func (c Cas) Validate() error {
 	if c.Expect != nil {
-		return checkRecord(c.Key, c.Value, *c.Expect)
+		if err := checkRecord(c.Key, c.Value, *c.Expect); err != nil {
+			return err
+		}
 	}
-	return checkRecord(c.Key, c.Value)
+	return c.put().Validate()
+}
+
+// put returns the command that stores the value once the comparison has succeeded.
+func (c Cas) put() Put {
+	return Put{Key: c.Key, Value: c.Value, TTL: c.TTL, Until: c.Until, KeepTTL: c.KeepTTL}
 }
 
 // Apply implements quorate.Command.
@@ -176,11 +187,16 @@ func (c Cas) Apply(tx *quorate.Tx) (quorate.Value, error) {
 	if err := bridge.Refusal(tx, c.Validate()); err != nil {
 		return quorate.Value{}, err
 	}
+	put := c.put()
+	end, err := put.expiry(tx)
+	if err != nil {
+		return quorate.Value{}, err
+	}
 	value, found := read(tx, c.Key)
 	if found != (c.Expect != nil) || found && !value.Equal(*c.Expect) {
 		return quorate.Value{}, conflict(tx, value, "key %.64q does not have the expected value", string(c.Key))
 	}
-	store(tx, c.Key, c.Value)
+	put.store(tx, end)
 	return c.Value, nil
 }
 

@@ -36,7 +36,7 @@ function editor(changed) {
   const actions = {
     save() {
       const stored = { ...args(), value: read && value.value === text(read.value) ? read.value : fromText(value.value) };
-      // CAS would make a lease permanent.
+      // CAS has no keepttl up to release v0.4.0.
       if (read?.expires) return ['TXN', { if: [{ get: args(), equals: read.value }], then: [{ put: { ...stored, keepttl: true } }] }];
       return ['CAS', { ...stored, expect: read?.value }];
     },
