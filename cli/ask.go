@@ -52,7 +52,6 @@ func (r *clientFlags) askValue(ctx context.Context, timeout time.Duration, comma
 
 // askEach is askValue that also reports whether any of the failed attempts may have had an effect.
 func (r *clientFlags) askEach(ctx context.Context, timeout time.Duration, command question) (_ resp.Value, unknown bool, _ error) {
-	user, password := r.login()
 	d := newDialer(r, func() {})
 	timed, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -67,7 +66,7 @@ func (r *clientFlags) askEach(ctx context.Context, timeout time.Duration, comman
 		}
 		left := time.Until(end) / shares
 		share, cancel := context.WithTimeout(timed, left)
-		answer, err := d.ask(share, addrs[0], resp.AppendAuth(nil, user, password), command(left))
+		answer, err := d.ask(share, addrs[0], r.identifyRESP, command(left))
 		cancel()
 		if err == nil {
 			return answer, unknown, nil
@@ -87,24 +86,39 @@ func (r *clientFlags) askEach(ctx context.Context, timeout time.Duration, comman
 	return resp.Value{}, unknown, last
 }
 
-// ask sends a command over a new connection.
-func (d *dialer) ask(ctx context.Context, addr string, login, command []byte) (resp.Value, error) {
+// ask sends a command over a new connection, after greet unless that is nil.
+func (d *dialer) ask(ctx context.Context, addr string, greet func(wire net.Conn, addr string) error, command []byte) (resp.Value, error) {
 	wire, err := d.dial(ctx, addr)
 	if err != nil {
 		return resp.Value{}, unsentError{err}
 	}
 	defer wire.Close()
 	defer context.AfterFunc(ctx, func() { _ = wire.Close() })()
-	answer, err := exchange(wire, login, command)
+	if greet != nil {
+		if err := greet(wire, addr); err != nil {
+			return resp.Value{}, unsentError{exchangeError(ctx, addr, err)}
+		}
+	}
+	answer, err := exchange(wire, nil, command)
 	switch {
-	case err != nil && ctx.Err() != nil:
-		return resp.Value{}, fmt.Errorf("%s did not answer in time", addr)
 	case err != nil:
-		return resp.Value{}, fmt.Errorf("ask %s: %w", addr, err)
+		return resp.Value{}, exchangeError(ctx, addr, err)
 	case answer.IsError():
 		return resp.Value{}, &refusal{addr, answer}
 	}
 	return answer, nil
+}
+
+// exchangeError adds the address to an error that lacks it.
+func exchangeError(ctx context.Context, addr string, err error) error {
+	switch err.(type) {
+	case *refusal, strangerError:
+		return err
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("%s did not answer in time", addr)
+	}
+	return fmt.Errorf("ask %s: %w", addr, err)
 }
 
 // exchange sends AUTH, if there is one in login, and a command, and returns the reply.

@@ -64,6 +64,7 @@ output is complete only if the exit code is 0.`,
 		},
 	}
 	nodes.addTo(cmd)
+	nodes.httpFlag(cmd)
 	output := choice{outputTable, []string{outputTable, outputJSON}}
 	verify := &cobra.Command{
 		Use:   "verify FILE",
@@ -137,7 +138,7 @@ func (r *clientFlags) backup(ctx context.Context, w io.Writer) (info node.Backup
 	if err != nil {
 		return info, err
 	}
-	members := slices.DeleteFunc(status.Members, func(m node.Member) bool { return !m.Reached || m.HTTP == "" })
+	members := r.httpMembers(status)
 	slices.SortStableFunc(members, func(a, b node.Member) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Lag, b.Lag))
 	})
@@ -166,12 +167,12 @@ func rank(m node.Member) int {
 
 // requestBackup returns the backup that a member sends. The timeout is for its beginning.
 func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme(r.tls)+"://"+m.HTTP+"/v1/backup", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.memberURL(m, "/v1/backup"), nil)
 	if err != nil {
 		return nil, failed("%v", err)
 	}
 	request.Header.Set(level.Header, strconv.Itoa(level.Max))
-	response, err := r.sendHTTP(request, r.timeout)
+	response, err := r.sendHTTP(m, request, r.timeout)
 	if err != nil {
 		return nil, unavailable(false, "%s did not send a backup: %v", m.Name, err)
 	}

@@ -50,6 +50,7 @@ the others still change, and the exit code is 1.`,
 		},
 	}
 	nodes.addTo(cmd)
+	nodes.httpFlag(cmd)
 	return cmd
 }
 
@@ -76,7 +77,7 @@ func (p *program) exchangeLogLevels(ctx context.Context, nodes *clientFlags, mem
 	levels := make(map[string]string)
 	var problems []string
 	for _, m := range members {
-		if current, err := nodes.exchangeLogLevel(ctx, m, level); err != nil {
+		if current, err := nodes.findAndExchange(ctx, m, level); err != nil {
 			problems = append(problems, escape(m.Name)+": "+err.Error())
 		} else {
 			levels[m.Name] = current
@@ -95,6 +96,20 @@ func (p *program) exchangeLogLevels(ctx context.Context, nodes *clientFlags, mem
 		return failed("%s", strings.Join(problems, "; "))
 	}
 	return printed(err)
+}
+
+// findAndExchange is exchangeLogLevel at the address of --http-addr that belongs to the member, if that flag is set.
+func (r *clientFlags) findAndExchange(ctx context.Context, m node.Member, level string) (current string, err error) {
+	if len(r.httpAddrs) == 0 {
+		return r.exchangeLogLevel(ctx, m, level)
+	}
+	for _, m.HTTP = range r.httpAddrs {
+		current, err = r.exchangeLogLevel(ctx, m, level)
+		if _, unsent := errors.AsType[unsentError](err); !unsent {
+			break
+		}
+	}
+	return current, err
 }
 
 func (r *clientFlags) exchangeLogLevel(ctx context.Context, m node.Member, level string) (string, error) {

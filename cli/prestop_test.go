@@ -66,7 +66,7 @@ func TestPrestop_NoErrorEndsTheWait(t *testing.T) {
 		waits("has 2 addresses", stranger+","+stranger)
 		waits("does not answer", listen(t).Addr().String())
 		waits("max number of clients", mustStart(t, &wire{greeting: "-ERR max number of clients reached\r\n"}).addr)
-		waits("not a valid status", mustStart(t, &wire{greeting: "+OK\r\n"}).addr)
+		waits("not a valid status", mustServe(t, &fake{}, withStatus(`"OK"`)))
 		if got := run(t, "", "prestop", "--timeout", "1h", "--addr", nobody(t)); !strings.Contains(got.out, "nothing has listened") {
 			t.Errorf("without a node: %+v", got)
 		}

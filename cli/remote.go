@@ -34,11 +34,15 @@ type clientFlags struct {
 	output  choice
 	// database is that of package kv.
 	database int
+	// httpAddrs replaces the HTTP addresses that the members advertise.
+	httpAddrs []string
+	// cluster is shared by the copies of the flags.
+	cluster *knownCluster
 	credentials
 }
 
 func (p *program) newClientFlags() *clientFlags {
-	return &clientFlags{program: p.name, service: p.service, connect: p.connect}
+	return &clientFlags{program: p.name, service: p.service, connect: p.connect, cluster: new(knownCluster)}
 }
 
 // addTo adds the flags that all these commands have.
@@ -118,6 +122,9 @@ func (r *clientFlags) check() (err error) {
 			return usage("%v", err)
 		}
 	}
+	if err := r.checkHTTPAddrs(); err != nil {
+		return err
+	}
 	if r.timeout <= 0 {
 		return usage("--timeout is %v: must be positive", r.timeout)
 	}
@@ -168,7 +175,7 @@ func (r *clientFlags) open(ctx context.Context) (*session, error) {
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.dialer = newDialer(r, l.cancel)
 	var err error
-	l.client, err = client.Open(r.service, client.Config{Addrs: r.addrs, Login: r.login, Dial: l.dialer.dial})
+	l.client, err = client.Open(r.service, client.Config{Addrs: r.addrs, Login: r.login, Dial: r.keepCluster(l.dialer.dial)})
 	if err != nil {
 		l.cancel()
 		return nil, usage("--addr: %v", err)

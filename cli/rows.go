@@ -66,6 +66,7 @@ func markAsArguments(flags *pflag.FlagSet) {
 func (p *program) rowCommand(change *repair.Change, cmd *cobra.Command) *cobra.Command {
 	nodes, names := p.newClientFlags(), strings.Fields(cmd.Use)[1:]
 	nodes.addTo(cmd)
+	nodes.httpFlag(cmd)
 	if cmd.Name() != "get" {
 		nodes.idFlag(cmd)
 	}
@@ -165,6 +166,7 @@ has begun, --timeout does not end the command.`,
 	overwrite := cmd.Flags().Bool("overwrite", false, "replace rows that exist, although they may be newer")
 	markAsArguments(cmd.Flags())
 	nodes.addTo(cmd)
+	nodes.httpFlag(cmd)
 	nodes.idFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, words []string) error {
 		if len(words) == 0 {

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -39,7 +38,7 @@ func (r *clientFlags) postRows(ctx context.Context, route string, body []byte) (
 	if err != nil {
 		return nil, err
 	}
-	members := slices.DeleteFunc(status.Members, func(m node.Member) bool { return !m.Reached || m.HTTP == "" })
+	members := r.httpMembers(status)
 	if len(members) == 0 {
 		return nil, unavailable(false, "no member has an HTTP API")
 	}
@@ -54,6 +53,9 @@ func (r *clientFlags) postRows(ctx context.Context, route string, body []byte) (
 		last.OutcomeUnknown = unknown
 		if last.Code == quorate.CodeUnknownOperation {
 			last.Message = "rows needs a release after v0.3.0: upgrade " + members[0].Name
+			continue
+		}
+		if _, stranger := errors.AsType[strangerError](last); stranger {
 			continue
 		}
 		if !isTemporary(last.Code) || !pause(ctx, post.end) {
@@ -73,10 +75,12 @@ func (r *clientFlags) postRows(ctx context.Context, route string, body []byte) (
 // postTo makes one attempt.
 func (r *clientFlags) postTo(ctx context.Context, m node.Member, post rowsPost) ([]byte, *quorate.Error) {
 	lost := func(err error) *quorate.Error {
-		op, ok := errors.AsType[*net.OpError](err)
-		return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: !ok || op.Op != "dial", Message: fmt.Sprintf("%s did not answer: %v", m.Name, err)}
+		if _, stranger := errors.AsType[strangerError](err); stranger {
+			return quorate.Errorf(quorate.CodeUnavailable, "%w", err)
+		}
+		return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: mayHaveArrived(err), Message: fmt.Sprintf("%s did not answer: %v", m.Name, err)}
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme(r.tls)+"://"+m.HTTP+"/v1/rows/"+post.route, bytes.NewReader(post.body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.memberURL(m, "/v1/rows/"+post.route), bytes.NewReader(post.body))
 	if err != nil {
 		return nil, quorate.Errorf(quorate.CodeFailed, "%v", err)
 	}
@@ -88,7 +92,7 @@ func (r *clientFlags) postTo(ctx context.Context, m node.Member, post rowsPost) 
 	if strings.HasPrefix(post.route, "restore") {
 		within = 0
 	}
-	response, err := r.sendHTTP(request, within)
+	response, err := r.sendHTTP(m, request, within)
 	if err != nil {
 		return nil, lost(err)
 	}

@@ -56,6 +56,7 @@ or that a member has not taken part.`,
 		},
 	}
 	nodes.addTo(cmd)
+	nodes.httpFlag(cmd)
 	return cmd
 }
 
@@ -67,10 +68,7 @@ func (r *clientFlags) verify(ctx context.Context) ([]byte, error) {
 	}
 	var last *failure
 	var outdated []string
-	for _, m := range status.Members {
-		if !m.Reached || m.HTTP == "" {
-			continue
-		}
+	for _, m := range r.httpMembers(status) {
 		code, answer, err := r.askMember(ctx, m, http.MethodPost, "/v1/integrity/verify", "")
 		switch {
 		case ctx.Err() != nil:

@@ -8,6 +8,7 @@
 //	     Quorate-Timeout: 500ms              1ms to 60s, or plain milliseconds; default 5s
 //	     Quorate-Wait: 30s                   wait while the operation is blocked, up to 20m; see quorate.Wait
 //	     Idempotency-Key: 7f3a…              retries under this id take effect once
+//	     Quorate-Cluster: 5c1f…              a node of another cluster refuses the request with 421
 //	     Traceparent: 00-4bf9…-00f0…-01      reaches the operation: see quorate.View.Context
 //	     ?stale=500ms                        for queries: the state may be this old, up to 1h
 //

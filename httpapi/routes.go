@@ -98,6 +98,9 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
+	if s.refuseOtherCluster(w, r) {
+		return
+	}
 	if s.config.isPage(r) {
 		s.page(w, r)
 		return

@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"context"
+	"net"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
@@ -11,7 +12,10 @@ import (
 // DeleteKeys deletes all keys that begin with KeyPrefix. It starts over until there are none, since
 // a call that was given up may still be applied.
 func (l *Load) DeleteKeys(ctx context.Context) error {
-	c, err := client.Open(l.Service, client.Config{Addrs: l.reached, Login: l.Login, Timeout: l.Timeout, Dial: l.Dial})
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		return l.dialMember(ctx, respProtocol{l}, addr)
+	}
+	c, err := client.Open(l.Service, client.Config{Addrs: l.reached, Login: l.Login, Timeout: l.Timeout, Dial: dial})
 	if err != nil {
 		return err
 	}

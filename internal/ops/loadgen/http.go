@@ -78,7 +78,22 @@ func (p httpProtocol) probe(ctx context.Context, addr string) (cluster string, e
 	case status != 200:
 		return "", quorate.Errorf(quorate.CodeFailed, "%s speaks HTTP, but is not a node", addr)
 	}
-	return "", nil
+	return p.identify(ctx, conn, addr), nil
+}
+
+// identify implements protocol.
+func (p httpProtocol) identify(ctx context.Context, conn net.Conn, addr string) (cluster string) {
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	_, _ = fmt.Fprintf(conn, "GET /v1/status HTTP/1.1\r\nQuorate-Timeout: 100ms\r\n%sHost: %s\r\n\r\n", *p.login.Load(), addr) // the read fails too
+	r := bufio.NewReader(conn)
+	code, length, _, _ := readHead(r) // after an error, the length is 0
+	if code == 401 {
+		p.readLogin()
+	}
+	var status struct{ Cluster string }
+	body, _ := io.ReadAll(io.LimitReader(r, int64(length))) // a part is not valid JSON
+	_ = json.Unmarshal(body, &status)                       // a server without a status names no cluster
+	return status.Cluster
 }
 
 // dial implements protocol.

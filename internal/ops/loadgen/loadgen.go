@@ -96,6 +96,8 @@ type Load struct {
 	objectives []objective
 	// reached are the addresses at which a node answers, and missing the others.
 	reached, missing []string
+	// cluster is the id of the cluster at the reached addresses, if they name one.
+	cluster string
 }
 
 // New returns the load that c describes, or which flag is wrong.
@@ -203,6 +205,7 @@ func (l *Load) reach(ctx context.Context, p protocol) error {
 		case clusters[i] == "":
 		case known < 0:
 			known = i
+			l.cluster = clusters[i]
 		case clusters[i] != clusters[known]:
 			return quorate.Errorf(quorate.CodeFailed, "the addresses belong to two clusters: %s is in cluster %s, and %s in cluster %s; remove one cluster's addresses",
 				addrs[known], clusters[known], addr, clusters[i])

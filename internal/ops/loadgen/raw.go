@@ -17,6 +17,8 @@ import (
 type protocol interface {
 	// probe returns the cluster of the node at addr, if it names one, or why there is no node.
 	probe(ctx context.Context, addr string) (cluster string, err error)
+	// identify returns the cluster of the node on a result of dial, if it names one.
+	identify(ctx context.Context, conn net.Conn, addr string) (cluster string)
 	// dial returns a connection that is ready for calls.
 	dial(ctx context.Context, addr string) (net.Conn, error)
 	// appendCall appends a call with a number, for the node at addr.
@@ -63,13 +65,23 @@ func (c *rawClient) addr() string { return c.reached[c.node%len(c.reached)] }
 func (c *rawClient) dial(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if c.conn, err = c.protocol.dial(ctx, c.addr()); err != nil {
+	if c.conn, err = c.dialMember(ctx, c.protocol, c.addr()); err != nil {
 		c.conn = nil
 		c.node++
 		return err
 	}
 	c.read = c.protocol.replies(c.conn)
 	return nil
+}
+
+// dialMember connects to an address that must still belong to the cluster of the run.
+func (l *Load) dialMember(ctx context.Context, p protocol, addr string) (net.Conn, error) {
+	conn, err := p.dial(ctx, addr)
+	if err == nil && l.cluster != "" && p.identify(ctx, conn, addr) != l.cluster {
+		_ = conn.Close() // the error says more
+		return nil, errors.New(addr + " no longer answers as a node of cluster " + l.cluster)
+	}
+	return conn, err
 }
 
 // Close implements worker.

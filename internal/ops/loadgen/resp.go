@@ -23,11 +23,16 @@ func (p respProtocol) probe(ctx context.Context, addr string) (cluster string, e
 		return "", err
 	}
 	defer conn.Close()
+	return p.identify(ctx, conn, addr), nil
+}
+
+// identify implements protocol.
+func (p respProtocol) identify(ctx context.Context, conn net.Conn, _ string) (cluster string) {
 	reply, _ := ask(ctx, conn, resp.AppendCall(nil, "QUORATE", []byte("CLUSTER")), 1)
 	if len(reply.List()) > 0 {
 		cluster = reply.List()[0].Text()
 	}
-	return cluster, nil
+	return cluster
 }
 
 // dial implements protocol. It waits for the reply to a first command, since a node refuses a wrong
