@@ -24,6 +24,9 @@ import (
 // valueBytesMax bounds a value that is read from standard input. It is above the limit of a call, whose error has the size.
 const valueBytesMax = 2 * quorate.SizeLimitMax
 
+// jsonInputBytesMax is valueBytesMax for JSON.
+const jsonInputBytesMax = callargs.JSONBytesMax * (quorate.SizeLimitMax / quorate.ArgsBytesMax)
+
 // argumentFlags is the arguments of one operation as they are typed: as words in the order of the
 // fields, or each by its flag.
 type argumentFlags struct {
@@ -286,7 +289,7 @@ func asText(content string, err error) (string, error) {
 func (g *argumentFlags) inputBytesMax() int {
 	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
 	if g.isTransaction() || slices.ContainsFunc(g.flags, isJSON) {
-		return callargs.JSONBytesMax * quorate.SizeLimitMax / quorate.ArgsBytesMax
+		return jsonInputBytesMax
 	}
 	return valueBytesMax
 }
@@ -296,16 +299,21 @@ func (g *argumentFlags) readInput() (string, error) {
 	if g.in == nil {
 		return "", usage("only one argument can be read from standard input")
 	}
-	limit := g.inputBytesMax()
-	text, err := io.ReadAll(io.LimitReader(g.in, int64(limit)+1))
+	text, err := readLimited(g.in, "standard input", g.inputBytesMax())
 	g.in = nil
+	return string(text), err
+}
+
+// readLimited returns the input for one call.
+func readLimited(in io.Reader, name string, limit int) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(in, int64(limit)+1))
 	switch {
 	case err != nil:
-		return "", failed("read standard input: %v", err)
+		return nil, failed("read %s: %v", name, err)
 	case len(text) > limit:
-		return "", usage("standard input has more than %d bytes, the limit of one call", limit)
+		return nil, usage("%s has more than %d bytes, the limit of one call", name, limit)
 	}
-	return string(text), nil
+	return text, nil
 }
 
 // args returns the arguments of the call.

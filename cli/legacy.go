@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -522,15 +521,8 @@ func (c *oldCommand) content(word string) (string, error) {
 		return "", usage("%v; give a text that begins with @ through standard input, with - in its place", err)
 	}
 	defer file.Close()
-	limit := c.inputBytesMax()
-	text, err := io.ReadAll(io.LimitReader(file, int64(limit)+1))
-	switch {
-	case err != nil:
-		return "", failed("%v", err)
-	case len(text) > limit:
-		return "", usage("%s has more than %d bytes, the limit of one call", name, limit)
-	}
-	return string(text), nil
+	text, err := readLimited(file, name, c.inputBytesMax())
+	return string(text), err
 }
 
 // fileWarning returns a warning if the first release would have read one of the values from a file.

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/text/textfile"
 	repair "github.com/quorate/quorate/rows"
 	"github.com/quorate/quorate/values"
 )
@@ -81,7 +82,7 @@ func (p *program) rowCommand(change *repair.Change, cmd *cobra.Command) *cobra.C
 		if err != nil {
 			return err
 		}
-		answer, err := nodes.postRows(cmd.Context(), cmd.Name(), body)
+		answer, err := nodes.postRows(cmd.Context(), cmd.Name(), func() (io.Reader, int64) { return bytes.NewReader(body), int64(len(body)) })
 		if err != nil {
 			return err
 		}
@@ -106,23 +107,29 @@ func (p *program) rowRequest(words []string, change *repair.Change) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	if change != nil {
-		row := words[2]
-		if row == stdio {
-			var input boundedInput
-			_, err = io.Copy(&input, p.in)
-			if row, err = asText(input.buffer.String(), err); err != nil {
-				return nil, asFailure(err)
-			}
-		}
-		if err := json.Unmarshal([]byte(row), &change.Row); err != nil {
-			return nil, usage("ROW is not JSON: %v", err)
-		}
-	}
-	return json.Marshal(struct {
+	head, err := json.Marshal(struct {
 		repair.Key
 		*repair.Change
 	}{repair.Key{Table: words[0], Key: key}, change})
+	if change == nil || err != nil {
+		return head, err
+	}
+	row := []byte(words[2])
+	if words[2] == stdio {
+		if row, err = readLimited(p.in, "standard input", jsonInputBytesMax); err != nil {
+			return nil, err
+		}
+		if row, err = textfile.Decode(row); err != nil {
+			return nil, usage("%v", err)
+		}
+	}
+	// The row may be large, so it is copied only once.
+	body := bytes.NewBuffer(make([]byte, 0, len(head)+len(`,"row":`)+len(row)))
+	fmt.Fprintf(body, `%s,"row":`, head[:len(head)-1])
+	if err := json.Compact(body, row); err != nil {
+		return nil, usage("ROW is not JSON: %v", err)
+	}
+	return append(body.Bytes(), '}'), nil
 }
 
 // keyJSON returns the JSON of a typed key.
@@ -134,17 +141,6 @@ func keyJSON(word string) (json.RawMessage, error) {
 		return json.RawMessage(word), nil
 	}
 	return jsonOf(values.Bytes(word)), nil
-}
-
-// boundedInput collects the body of a request.
-type boundedInput struct{ buffer bytes.Buffer }
-
-// Write implements io.Writer.
-func (b *boundedInput) Write(p []byte) (int, error) {
-	if b.buffer.Len()+len(p) > repair.RestoreBytesMax {
-		return 0, usage("the input is over the limit of %d bytes: select fewer rows", repair.RestoreBytesMax)
-	}
-	return b.buffer.Write(p)
 }
 
 func (p *program) restoreRowsCommand() *cobra.Command {
@@ -175,14 +171,16 @@ has begun, --timeout does not end the command.`,
 		if err := oneFile(cmd, words); err != nil {
 			return err
 		}
-		lines, err := p.selectLines(cmd.Context(), words[0], cmd.Flag("table"), cmd.Flag("key"))
+		var lines spool
+		defer lines.close()
+		err := p.selectLines(cmd.Context(), &lines, words[0], cmd.Flag("table"), cmd.Flag("key"))
 		if e, ok := errors.AsType[*quorate.Error](err); ok {
 			return callFailure(e, true)
 		}
 		if err != nil {
 			return asFailure(err)
 		}
-		answer, err := nodes.postRows(cmd.Context(), fmt.Sprint("restore?overwrite=", *overwrite), lines)
+		answer, err := nodes.postRows(cmd.Context(), fmt.Sprint("restore?overwrite=", *overwrite), lines.open)
 		if err != nil {
 			return err
 		}
@@ -191,29 +189,27 @@ has begun, --timeout does not end the command.`,
 	return cmd
 }
 
-// selectLines reads the lines that the flags select. An empty flag, as from an unset variable, never selects everything.
-func (p *program) selectLines(ctx context.Context, name string, table, key *pflag.Flag) (lines []byte, err error) {
+// selectLines copies the lines that the flags select. An empty flag, as from an unset variable, never selects everything.
+func (p *program) selectLines(ctx context.Context, to io.Writer, name string, table, key *pflag.Flag) (err error) {
 	only := repair.Key{Table: table.Value.String()}
 	if only.Table == "" && (table.Changed || key.Changed) {
-		return nil, usage("--table is empty or missing")
+		return usage("--table is empty or missing")
 	}
 	if key.Changed {
 		if only.Key, err = keyJSON(key.Value.String()); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	file, err := p.openFile(ctx, name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer file.Close()
-	var input boundedInput
 	if table.Changed {
-		err = repair.Select(p.service, only, file, &input)
-	} else {
-		_, err = io.Copy(&input, file)
+		return repair.Select(p.service, only, file, to)
 	}
-	return input.buffer.Bytes(), err
+	_, err = io.Copy(to, file)
+	return err
 }
 
 // reportRestoredRows prints the report of a restore, and returns a failure if a row was kept or none is in place.

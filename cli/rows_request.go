@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -22,15 +21,18 @@ import (
 // rowAnswerBytesMax bounds a response with one row, which takes up to six times its size with escapes.
 const rowAnswerBytesMax = 8 * quorate.SizeLimitMax
 
+// openBody returns a new reader of the body of a request, and its size.
+type openBody func() (io.Reader, int64)
+
 // rowsPost is a request to a route below /v1/rows/. All attempts have the same id.
 type rowsPost struct {
 	route, id string
-	body      []byte
+	body      openBody
 	end       time.Time
 }
 
 // postRows sends a request to one member after another, until one answers it or the time is over.
-func (r *clientFlags) postRows(ctx context.Context, route string, body []byte) (answer []byte, err error) {
+func (r *clientFlags) postRows(ctx context.Context, route string, body openBody) (answer []byte, err error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -80,10 +82,12 @@ func (r *clientFlags) postTo(ctx context.Context, m node.Member, post rowsPost) 
 		}
 		return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: mayHaveArrived(err), Message: fmt.Sprintf("%s did not answer: %v", m.Name, err)}
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.memberURL(m, "/v1/rows/"+post.route), bytes.NewReader(post.body))
+	content, size := post.body()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.memberURL(m, "/v1/rows/"+post.route), content)
 	if err != nil {
 		return nil, quorate.Errorf(quorate.CodeFailed, "%v", err)
 	}
+	request.ContentLength = size
 	left := min(max(time.Until(post.end), pollInterval), changeTimeoutMax).Round(time.Millisecond)
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("Idempotency-Key", post.id)

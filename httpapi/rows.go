@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/rows"
@@ -116,20 +118,42 @@ func (s *Server) restoreRows(w http.ResponseWriter, r rowsRequest) (any, error) 
 	if !options.Overwrite && r.URL.RawQuery != "" && r.URL.RawQuery != "overwrite=false" {
 		return nil, quorate.Errorf(quorate.CodeInvalid, "the only parameter of %s is overwrite, true or false", restorePath)
 	}
+	if err := checkRestoreSize(r.ContentLength, r.memory); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.closing, cancel)()
 	control := http.NewResponseController(w)
 	defer func() { _ = control.SetWriteDeadline(time.Now().Add(responseTimeout)) }() // a server of the user's own may have no deadlines
-	return s.config.Rows.Restore(ctx, r.id, restoreBody{accountedReader{r.Body, r.memory}}, options)
+	return s.config.Rows.Restore(ctx, r.id, &restoreBody{body: r.Body, memory: r.memory}, options)
 }
 
-// restoreBody gives the errors of a body their codes.
-type restoreBody struct{ io.Reader }
+// checkRestoreSize refuses a body for which no retry would help.
+func checkRestoreSize(size int64, memory *share.Account) error {
+	switch {
+	case size > rows.RestoreBytesMax:
+		return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes: restore the rows in parts", rows.RestoreBytesMax)
+	case size > 0 && !memory.CouldHold(size):
+		return quorate.Errorf(quorate.CodeTooLarge, "this node has too little memory to restore %d bytes at once: restore the rows in parts", size)
+	}
+	return nil
+}
+
+// restoreBody takes the memory of a body as it arrives, and gives its errors their codes.
+type restoreBody struct {
+	body   io.Reader
+	memory *share.Account
+	size   int64 // so far
+}
 
 // Read implements io.Reader.
-func (b restoreBody) Read(p []byte) (int, error) {
-	n, err := b.Reader.Read(p)
+func (b *restoreBody) Read(p []byte) (int, error) {
+	n, err := b.body.Read(p)
+	b.size += int64(n)
+	if !b.memory.Grow(n) {
+		return 0, cmp.Or[error](checkRestoreSize(b.size, b.memory), callreply.ErrNoMemory)
+	}
 	if err != nil && err != io.EOF {
 		err = bodyError(err)
 	}

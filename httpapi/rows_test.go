@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/quoratetest"
@@ -37,6 +38,26 @@ func TestRows(t *testing.T) {
 			handler.ServeHTTP(response, request)
 			if !strings.Contains(response.Body.String(), c.want) {
 				t.Errorf("%s %s: %s, want %s", c.route, c.body, response.Body, c.want)
+			}
+		}
+	})
+}
+
+// smallNode is a node with the least memory.
+type smallNode struct{ quorate.Executor }
+
+func (smallNode) MemoryBytes() int64 { return 32 << 20 }
+
+func TestRows_RestoreThatCanNeverFit_IsTooLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := quoratetest.NewCluster(t, kv.Service, 1).Leader().Node()
+		handler := httpapi.New(httpapi.Config{Executor: smallNode{n}, Rows: rows.New(n, nil)}).Handler()
+		for _, declared := range []int64{rows.RestoreBytesMax + 1, 9 << 20, -1} {
+			request, response := httptest.NewRequest(http.MethodPost, "/v1/rows/restore", strings.NewReader(strings.Repeat(" ", 9<<20))), httptest.NewRecorder()
+			request.ContentLength = declared
+			handler.ServeHTTP(response, request)
+			if !strings.Contains(response.Body.String(), `"code":"too_large"`) {
+				t.Errorf("a length of %d: %s", declared, response.Body)
 			}
 		}
 	})

@@ -49,6 +49,15 @@ func (a *Account) Grow(n int) bool {
 	return a.hold(a.held + int64(n))
 }
 
+// CouldHold reports whether the account could hold n bytes if the rest of the pool were free.
+func (a *Account) CouldHold(n int64) bool {
+	taken := takenFor(n)
+	return Fair(taken, a.pool.limit-taken)
+}
+
+// takenFor returns what an account that holds n bytes takes from its pool: 0 for few bytes.
+func takenFor(n int64) int64 { return (n - accountFree + accountStep - 1) / accountStep * accountStep }
+
 // optionalShare is the part of a pool that GrowOptional leaves to the caller, one in so many bytes.
 const optionalShare = 6
 
@@ -146,7 +155,7 @@ func (a *Account) clear() {
 
 // hold changes how many bytes the account holds, if the pool has them.
 func (a *Account) hold(n int64) bool {
-	taken := (n - accountFree + accountStep - 1) / accountStep * accountStep // 0 for few bytes
+	taken := takenFor(n)
 	switch more := taken - a.taken; {
 	case more > 0 && (a.closed || !a.pool.Take(a.caller, more)):
 		return false
