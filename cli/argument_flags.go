@@ -36,6 +36,8 @@ type argumentFlags struct {
 	// object is the arguments of a transaction, which are typed as one JSON object.
 	object string
 	in     io.Reader // nil once it has been read
+	// asStrings and asJSON are the flags --string and --json.
+	asStrings, asJSON bool
 }
 
 // argumentFlag is the flag of one argument.
@@ -326,6 +328,9 @@ func (g *argumentFlags) args() (args [][]byte, err error) {
 			return nil, err
 		}
 		args, err = callargs.FromText(g.op, text)
+		if err == nil && (g.asStrings || g.asJSON) {
+			args, err = g.typedArgs()
+		}
 	}
 	if err != nil {
 		return nil, invalidArguments(err)
@@ -355,21 +360,29 @@ func (g *argumentFlags) text() (text [][]byte, err error) {
 			return nil, failure
 		}
 		for _, value := range f.texts {
-			if f.convert != nil {
-				value = f.convert(value)
-			}
-			if f.argument.Unit == milliseconds {
-				d, err := notation.Duration(value)
-				if err != nil {
-					return nil, misfit(f.argument.Name, "argument %s is %.40q, not a duration such as 1m30s", f.argument.Name, value)
-				}
-				value = strconv.FormatInt(d.Milliseconds(), 10)
-			}
-			if on, err := notation.Bool(value); err == nil && f.Type() == "bool" {
-				value = strconv.FormatBool(on)
+			if value, err = f.usualForm(value); err != nil {
+				return nil, err
 			}
 			text = append(text, []byte(value))
 		}
+	}
+	return text, nil
+}
+
+// usualForm returns a text of the argument as callargs reads it.
+func (f *argumentFlag) usualForm(text string) (string, error) {
+	if f.convert != nil {
+		text = f.convert(text)
+	}
+	if f.argument.Unit == milliseconds {
+		d, err := notation.Duration(text)
+		if err != nil {
+			return "", misfit(f.argument.Name, "argument %s is %.40q, not a duration such as 1m30s", f.argument.Name, text)
+		}
+		return strconv.FormatInt(d.Milliseconds(), 10), nil
+	}
+	if on, err := notation.Bool(text); err == nil && f.Type() == "bool" {
+		return strconv.FormatBool(on), nil
 	}
 	return text, nil
 }

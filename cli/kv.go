@@ -53,6 +53,9 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 	if !p.hasKV {
 		return
 	}
+	if slices.Contains([]string{"PUT", "GETPUT", "MPUT", "CAS"}, given.op.Name()) {
+		given.addTypeFlags()
+	}
 	switch given.op.Name() {
 	case "CAS":
 		if p.has("CAS", kv.Cas{Key: "k", Value: values.Int(1)}) {

@@ -150,8 +150,8 @@ type oldCommand struct {
 	nodes   *clientFlags
 	// current runs the command in its current form.
 	current func(words []string) error
-	// asStrings and absent are the hidden flags --string and --absent.
-	asStrings, absent bool
+	// absent is the hidden flag --absent.
+	absent bool
 }
 
 // acceptOldForms lets the command of an operation accept its forms of the first release too.
@@ -186,7 +186,12 @@ func (p *program) acceptOldForms(given *argumentFlags, nodes *clientFlags) {
 	case given.isTransaction():
 		run = c.txn
 	}
-	cmd.RunE = func(_ *cobra.Command, words []string) error { return run(slices.Clone(words)) }
+	cmd.RunE = func(_ *cobra.Command, words []string) error {
+		if given.asJSON { // no old form has it
+			return c.current(words)
+		}
+		return run(slices.Clone(words))
+	}
 }
 
 // fits reports whether an operation accepts the fields of a JSON object, and needs no others.
@@ -197,20 +202,22 @@ func fits(op *quorate.Operation, object string) bool {
 
 // addHidden adds a hidden flag, unless a field of the operation has its name.
 func (c *oldCommand) addHidden(name string, value *bool) {
-	flags := c.cmd.Flags()
-	if flags.Lookup(name) != nil {
-		return
+	if flags := c.cmd.Flags(); flags.Lookup(name) == nil {
+		c.addSwitch(value, name, "deprecated") // readVariables decides whether its variable applies
+		flags.Lookup(name).Hidden = true
 	}
-	flags.BoolVar(value, name, false, "deprecated")
-	f := flags.Lookup(name)
-	f.Hidden = true
-	f.Annotations = map[string][]string{argumentMark: nil} // readVariables decides whether its variable applies
 }
 
-// typedHidden reports whether a flag of addHidden is on the command line.
-func (c *oldCommand) typedHidden(name string) bool {
+// typedSwitch reports whether a flag of addSwitch is on the command line.
+func (c *oldCommand) typedSwitch(name string) bool {
 	f := c.cmd.Flags().Lookup(name)
-	return f != nil && f.Hidden && f.Changed
+	return f != nil && !isField(f) && f.Changed
+}
+
+// isField reports whether a flag sets a field of the operation.
+func isField(f *pflag.Flag) bool {
+	_, ok := f.Value.(*argumentFlag)
+	return ok
 }
 
 // acceptTTL lets ttl be a duration although its field has no unit.
@@ -279,7 +286,7 @@ func (c *oldCommand) readVariables(names ...string) error {
 	opposite := map[string]string{"nx": "xx", "xx": "nx"}
 	for _, name := range names {
 		f, text := flags.Lookup(name), os.Getenv(c.program.variable(name))
-		if f == nil || f.Changed || text == "" || name == "string" && !f.Hidden {
+		if f == nil || f.Changed || text == "" || name == "string" && isField(f) {
 			continue
 		}
 		set, err := checkVariableOf(name, text)
@@ -328,7 +335,7 @@ func (c *oldCommand) put(words []string) error {
 	if err := c.readVariables("string", "ttl", "nx", "xx"); err != nil {
 		return err
 	}
-	if !c.asStrings && !c.typedHidden("string") {
+	if !c.asStrings && !c.typedSwitch("string") {
 		return c.program.warn(c.nodes, fileWarning(words[1]), func() error { return c.current(words) })
 	}
 	return c.store(words, "key", "value")
@@ -343,7 +350,7 @@ func (c *oldCommand) mput(words []string) error {
 		return err
 	}
 	var pairs []quorate.Value
-	if !c.asStrings && !c.typedHidden("string") {
+	if !c.asStrings && !c.typedSwitch("string") {
 		var stored []string
 		for pair := range slices.Chunk(words, 2) {
 			stored = append(stored, pair[1])
@@ -360,13 +367,16 @@ func (c *oldCommand) mput(words []string) error {
 	return c.callWith(c.op, values.Bytes("pairs"), values.List(pairs...))
 }
 
-// cas accepts cas --absent KEY NEW and cas --string KEY OLD NEW. No later release has these flags, so they
-// decide the order of the words. Three words without them are KEY NEW OLD, with a warning.
+// cas accepts cas --absent KEY NEW and cas --string KEY OLD NEW. These flags decide the order of the words.
+// Three words without them are KEY NEW OLD, with a warning.
 func (c *oldCommand) cas(words []string) error {
-	old := c.typedHidden("string") || c.typedHidden("absent")
+	old := c.typedSwitch("string") || c.typedSwitch("absent")
 	count := 3
 	if c.absent || !old && len(words) == 2 {
 		count = 2
+	}
+	if c.typedSwitch("string") && len(words) == 3 && !c.hasOnly() {
+		return usage("with --string, write cas KEY NEW --expect OLD")
 	}
 	if len(words) != count || !c.hasOnly() {
 		return c.refuseHidden(words, "cas KEY OLD NEW and cas --absent KEY NEW")
@@ -394,7 +404,7 @@ func (c *oldCommand) cas(words []string) error {
 // refuseHidden runs a command line that the first release does not accept, unless it has a flag of that release.
 func (c *oldCommand) refuseHidden(words []string, form string) error {
 	for _, name := range []string{"string", "absent"} {
-		if c.typedHidden(name) {
+		if c.typedSwitch(name) && c.cmd.Flags().Lookup(name).Hidden {
 			return usage("--%s is deprecated, and only for %s", name, form)
 		}
 	}

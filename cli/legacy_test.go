@@ -139,13 +139,16 @@ func TestFirstRelease_InvalidCommandLines(t *testing.T) {
 		"QUORATE_TTL=90 put k v":      `environment variable QUORATE_TTL is "90": must be a positive duration`,
 		"QUORATE_NX=perhaps put k v":  `environment variable QUORATE_NX is "perhaps": must be true or false`,
 		"QUORATE_LIMIT=-1 scan":       `environment variable QUORATE_LIMIT is "-1": must be a non-negative integer`,
-		"put k v --string --keepttl":  "--string is deprecated, and only for put KEY VALUE",
 		"put k v --string --nx --xx":  "nx and xx cannot be combined",
 		"put k v --string --ttl soon": `--ttl is "soon"`,
 		"put k @nowhere --string":     "nowhere",
 		"cas --absent k 1 2":          "--absent is deprecated",
 		"cas --absent k 1 --expect 2": "--absent is deprecated",
-		"cas --string k 1":            "--string is deprecated",
+		"cas --string k 1 2 --ttl 1s": "write cas KEY NEW --expect OLD",
+		"cas k 1 2 1s":                `unexpected argument "1s"`,
+		"put k 7 --string --json":     "either --string or --json",
+		"put k seven --json":          "must be an integer, a string in double quotes",
+		"put k null --json":           "must be an integer, a string in double quotes",
 		"cas --string k - -":          "only one argument can be read from standard input",
 		"copy a b c":                  `unexpected argument "c"`,
 		"copy a b true --replace":     `unexpected argument "true"`,
@@ -193,7 +196,7 @@ func TestFirstRelease_IsNotInHelp(t *testing.T) {
 	for _, line := range []string{"--help", "man", "put --help", "cas --help", "serve --help", "__complete ex", "__complete cas --", "exek"} {
 		got := run(t, "", strings.Fields(line)...)
 		text := strings.ReplaceAll(got.out+got.log, `\-`, "-")
-		for _, old := range []string{"exec ", "exec\t", "exec?", "--string", "--absent", "resp-cert", "RESP_CERT", "QUORATE_TTL", "eprecated"} {
+		for _, old := range []string{"exec ", "exec\t", "exec?", "--absent", "resp-cert", "RESP_CERT", "QUORATE_TTL", "eprecated"} {
 			if text == "" || strings.Contains(text, old) {
 				t.Errorf("%s shows %s:\n%s", line, old, text)
 			}
