@@ -36,8 +36,8 @@ type argumentFlags struct {
 	// object is the arguments of a transaction, which are typed as one JSON object.
 	object string
 	in     io.Reader // nil once it has been read
-	// asStrings and asJSON are the flags --string and --json.
-	asStrings, asJSON bool
+	// asStrings, asJSON and escaped are the flags --string, --json and --escaped.
+	asStrings, asJSON, escaped bool
 }
 
 // argumentFlag is the flag of one argument.
@@ -229,7 +229,7 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 			return missing(g.cmd, "JSON")
 		}
 		g.object, words = words[0], words[1:]
-		if g.object == "-" {
+		if g.object == "-" && !g.escaped {
 			g.object, err = asText(g.readInput())
 		}
 	}
@@ -257,7 +257,7 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 
 // replaceDashes reads standard input for a - among the texts of an argument.
 func (g *argumentFlags) replaceDashes(f *argumentFlag) (err error) {
-	if !slices.Contains(f.texts, "-") || !f.readsInput() || f.keepsDash != nil && f.keepsDash(f.texts) {
+	if g.escaped || !slices.Contains(f.texts, "-") || !f.readsInput() || f.keepsDash != nil && f.keepsDash(f.texts) {
 		return nil
 	}
 	for i, text := range f.texts {

@@ -33,14 +33,14 @@ func (p *program) benchCommand() *cobra.Command {
 	hasMix := loadgen.HasMix(p.service)
 	example := p.exampleLoad()
 
-	atRate := " --rate 5000 --duration 1m --slo " + p.shell.quote("p99<10ms,errors<0.1%")
-	mix, examples := "", "  "+p.name+" bench --call "+p.shell.quote(example)+atRate
+	atRate := ` --rate 5000 --duration 1m --slo "p99<10ms,errors<0.1%"`
+	mix, examples := "", "  "+typedExample(p.name+" bench --call", example)+atRate
 	if hasMix {
 		mix = `
 --mix writes only keys that begin with ` + loadgen.KeyPrefix + ` They remain after the run, unless
 --clean deletes them, together with those of earlier runs.
 `
-		examples = "  " + p.name + " bench --mix " + p.shell.quote("put=50,get=50") + " --proto resp --pipeline 16\n" +
+		examples = "  " + p.name + ` bench --mix "put=50,get=50"` + " --proto resp --pipeline 16\n" +
 			"  " + p.name + " bench" + atRate
 	}
 	cmd := &cobra.Command{
@@ -76,7 +76,7 @@ are printed first).`,
 				return usage("use either --call or --mix")
 			}
 			if len(load.Calls) == 0 && !hasMix {
-				return usage("--call is missing: say what to call, such as --call %s", p.shell.quote(example))
+				return usage("--call is missing: say what to call, such as %s", typedExample("--call", example))
 			}
 			if load.Proto == loadgen.HTTP {
 				if err := checkHTTPLoad(cmd, nodes, load); err != nil {

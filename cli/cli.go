@@ -112,8 +112,6 @@ type program struct {
 	out  io.Writer // data only
 	log  io.Writer // errors and logs
 
-	// shell is the one for which commands are printed.
-	shell shell
 	// hangup gets SIGHUP, or what a Windows service gets instead.
 	hangup chan os.Signal
 	// ownsSignals is set by Main. Under Run, the signals of the process belong to the calling program.
@@ -132,7 +130,7 @@ type program struct {
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
 	p := &program{
 		service: service, name: name, in: in, out: out, log: log,
-		shell: parentShell(), hangup: make(chan os.Signal, 1), connect: connectTCP,
+		hangup: make(chan os.Signal, 1), connect: connectTCP,
 	}
 	if isTerminal(out) {
 		p.out = &terminal{file: out}

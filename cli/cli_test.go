@@ -56,6 +56,8 @@ func TestOperation_ArgumentsOfKV(t *testing.T) {
 		{`{"value":"7","revision":3,"index":3}` + "\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: text("7")}},
 		{`{"value":7,"revision":3,"index":3}` + "\r\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: number(7)}},
 		{`{"base64":"/w=="}`, []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: text("\xff")}},
+		{"piped", []string{"put", "a+20+2B+FF", "--value", "+2D", "--escaped"}, kv.Put{Key: "a +\xff", Value: text("-")}},
+		{"", []string{"put", "k", "+40ann", "--string", "--escaped"}, kv.Put{Key: "k", Value: text("@ann")}},
 		{"", []string{"get", "color"}, kv.Get{Key: "color"}},
 		{"", []string{"get", "-5"}, kv.Get{Key: "-5"}},
 		{"", []string{"delete", "color"}, kv.Delete{Key: "color"}},

@@ -39,8 +39,5 @@ func terminalSize(w io.Writer) screenSize {
 	return screenSize{int(size.Col), int(size.Row)}
 }
 
-// parentShell returns the shell that has started this program.
-func parentShell() shell { return posixShell }
-
 // programPath returns the program as the user typed it.
 func programPath() string { return os.Args[0] }

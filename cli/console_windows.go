@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"unsafe"
 
 	"golang.org/x/sys/windows"
 )
@@ -46,43 +45,6 @@ func terminalSize(w io.Writer) screenSize {
 		return screenSize{}
 	}
 	return screenSize{int(info.Window.Right-info.Window.Left) + 1, int(info.Window.Bottom-info.Window.Top) + 1}
-}
-
-// ancestorsMax bounds the search for a shell. Between it and this program may be go run, or the shim
-// of a package manager.
-const ancestorsMax = 4
-
-// parentShell returns the shell that has started this program, or else cmd. The environment does not
-// tell: each shell passes on the variables of the others.
-var parentShell = sync.OnceValue(func() shell {
-	id := uint32(os.Getpid())
-	for range 1 + ancestorsMax {
-		path, parent, err := describeProcess(id)
-		if err != nil {
-			break
-		}
-		if s, ok := shellOf(filepath.Base(path)); ok {
-			return s
-		}
-		id = parent
-	}
-	return cmdShell
-})
-
-// describeProcess returns the path of the program that a process runs, and the id of its parent.
-func describeProcess(id uint32) (path string, parent uint32, err error) {
-	process, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, id)
-	if err != nil {
-		return "", 0, err
-	}
-	defer windows.CloseHandle(process)
-	var info windows.PROCESS_BASIC_INFORMATION
-	if err := windows.NtQueryInformationProcess(process, windows.ProcessBasicInformation, unsafe.Pointer(&info), uint32(unsafe.Sizeof(info)), nil); err != nil {
-		return "", 0, err
-	}
-	name, size := make([]uint16, windows.MAX_LONG_PATH), uint32(windows.MAX_LONG_PATH)
-	err = windows.QueryFullProcessImageName(process, 0, &name[0], &size)
-	return windows.UTF16ToString(name), uint32(info.InheritedFromUniqueProcessId), err
 }
 
 // programPath returns the program as the user may have typed it. PowerShell and bash pass the whole path.

@@ -54,10 +54,10 @@ func (s *serverFlags) greet(addrs map[string]string) {
 	fmt.Fprintf(&text, "peer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n", s.config.Peer, absolute(s.config.Dir))
 	command, path := p.firstCall()
 	if resp != "" {
-		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, p.typedAddrs(resp)+security.typed(p.shell))
+		fmt.Fprintf(&text, "  %s %s%s\n", p.typed(), command, p.typedAddrs(resp)+security.typed())
 	}
-	if security.typed(p.shell) == "" {
-		fmt.Fprintf(&text, "  %s http://%s/v1/%s\n", p.shell.curl(), http, path)
+	if security.typed() == "" {
+		fmt.Fprintf(&text, "  curl http://%s/v1/%s\n", http, path)
 	}
 	io.WriteString(p.out, text.String())
 }
@@ -65,14 +65,14 @@ func (s *serverFlags) greet(addrs map[string]string) {
 // firstCall returns a call to try: what is typed after the program, and after /v1/ in a URL.
 func (p *program) firstCall() (command, path string) {
 	if p.hasKV {
-		return p.commandOf["INC"] + " hits", p.shell.call("INC -d", `{"key":"hits"}`)
+		return p.commandOf["INC"] + " hits", typedExample("INC -d", `{"key":"hits"}`)
 	}
 	op := p.exampleOperation()
 	if bridge.Signature(op).Arguments() == nil {
 		return "status", "status"
 	}
 	words := exampleOf(op)
-	return p.shell.call(commandName(op.Name()), words...), p.shell.call(op.Name()+" -d", string(callargs.JSONFromText(op, words)))
+	return typedExample(commandName(op.Name()), words...), typedExample(op.Name()+" -d", string(callargs.JSONFromText(op, words)))
 }
 
 // dirName returns the name of the service for file names. It does not depend on the file name of the program.
@@ -94,5 +94,5 @@ func (p *program) typed() string {
 	if ok && strings.Contains(os.Args[0], "go-build") {
 		return "go run " + build.Path
 	}
-	return p.shell.command(programPath())
+	return typedProgram(programPath())
 }

@@ -31,7 +31,7 @@ func (p *program) example(op *quorate.Operation, given *argumentFlags, command s
 	if given.isTransaction() {
 		call := p.exampleOperation()
 		body := callargs.JSONFromText(call, exampleOf(call))
-		return "  " + p.shell.call(command, `{"then":[{"`+strings.ToLower(call.Name())+`":`+string(body)+"}]}")
+		return "  " + typedExample(command, `{"then":[{"`+strings.ToLower(call.Name())+`":`+string(body)+"}]}")
 	}
 	words := exampleOf(op)
 	if len(words) == 0 {
@@ -40,10 +40,10 @@ func (p *program) example(op *quorate.Operation, given *argumentFlags, command s
 	byName := "  " + command
 	for i, word := range words {
 		if byName += " --" + given.flags[i].name; given.flags[i].Type() != "bool" {
-			byName += " " + p.shell.quote(word)
+			byName = typedExample(byName, word)
 		}
 	}
-	return "  " + p.shell.call(command, words...) + "\n" + byName
+	return "  " + typedExample(command, words...) + "\n" + byName
 }
 
 // exampleOf returns arguments that an operation takes: the required ones, a string being the name

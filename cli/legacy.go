@@ -516,6 +516,9 @@ func (c *oldCommand) value(word string) (quorate.Value, error) {
 
 // content returns standard input for -, the content of the file for @FILE, and otherwise the word.
 func (c *oldCommand) content(word string) (string, error) {
+	if c.escaped {
+		return word, nil
+	}
 	if word == "-" {
 		return c.readInput()
 	}

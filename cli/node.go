@@ -124,11 +124,11 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 		RESP: s.resp.addr, Redis: p.table, RESPMaxClients: int(s.resp.maxClients),
 		Tasks: p.tasks, Listeners: s.listeners, Wrap: p.wrap,
 		CommandLine: func(resp string) *web.CommandLine {
-			return p.commandLine(p.typedAddrs(resp) + s.security.typed(p.shell))
+			return p.commandLine(p.typedAddrs(resp) + s.security.typed())
 		},
 	}
 	// Without a Redis port, only a stopped node can be recovered.
-	config.Node.RecoverCommand = p.shell.call(p.typed(), "recover", "--data-dir", absolute(s.config.Dir))
+	config.Node.RecoverCommand = p.typed() + " recover" + typedFlag("data-dir", absolute(s.config.Dir))
 	if config.Backups, err = s.backups.schedule(s.config.Log); err != nil {
 		return config, err
 	}

@@ -85,6 +85,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		p.acceptOldForms(given, nodes)
 	}
 	p.confirmSlips(given, nodes)
+	given.acceptEscapes()
 	return cmd
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/text/notation"
+	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/node"
 )
 
@@ -37,7 +38,7 @@ writes that it acknowledged in the meantime are lost.
 
 With --data-dir, the command prepares a stopped node. When restarted, that node
 continues from its own log, regardless of what other members have.`,
-		Example: "  " + p.name + " recover --lost " + p.shell.quote("n2,n3") + " --yes",
+		Example: "  " + p.name + " recover --lost n2 --lost n3 --yes",
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -48,13 +49,13 @@ continues from its own log, regardless of what other members have.`,
 			var found node.Recovery
 			var err error
 			if dir != "" {
-				again = p.shell.call("", "--data-dir", dir)
+				again = typedFlag("data-dir", dir)
 				if found, err = node.RecoverDirectory(p.service, dir, yes); err != nil {
 					err = failed("%v", err)
 				}
 			} else {
 				found, err = nodes.recover(cmd.Context(), yes, lost)
-				again = p.typedAddrs(nodes.addrs...) + p.typedLogin(cmd.Flags()) + p.shell.call("", "--lost", lostList(found))
+				again = p.typedAddrs(nodes.addrs...) + p.typedLogin(cmd.Flags()) + typedFlag("lost", lostList(found)...)
 			}
 			if err != nil {
 				return err
@@ -85,8 +86,8 @@ continues from its own log, regardless of what other members have.`,
 
 // typedAddrs returns --addr as it has to be typed again, with a space before it.
 func (p *program) typedAddrs(addrs ...string) string {
-	if joined := notation.FormatList(addrs); joined != defaultRESP {
-		return p.shell.call("", "--addr", joined)
+	if !slices.Equal(addrs, []string{defaultRESP}) {
+		return typedFlag("addr", addrs...)
 	}
 	return ""
 }
@@ -95,25 +96,24 @@ func (p *program) typedAddrs(addrs ...string) string {
 func (p *program) typedLogin(flags *pflag.FlagSet) (typed string) {
 	flags.Visit(func(f *pflag.Flag) {
 		if !slices.Contains([]string{"addr", "lost", "data-dir", "yes", "output"}, f.Name) {
-			typed = p.shell.call(typed, "--"+f.Name, f.Value.String())
+			typed += typedFlag(f.Name, f.Value.String())
 		}
 	})
 	return typed
 }
 
-// lostList returns the value of --lost that confirms what was found. It has the id of a member whose name cannot be pasted.
-func lostList(found node.Recovery) string {
-	var members []string
+// lostList returns the values of --lost that confirm what was found. It has the id of a member whose name cannot be pasted.
+func lostList(found node.Recovery) (members []string) {
 	for _, m := range found.Members {
 		switch {
 		case !m.Lost:
-		case m.Name != escape(m.Name) || notation.FormatList([]string{m.Name}) != m.Name:
+		case !shellword.IsPlain(m.Name):
 			members = append(members, m.ID)
 		default:
 			members = append(members, m.Name)
 		}
 	}
-	return notation.FormatList(members)
+	return members
 }
 
 // recover asks a node for a recovery. If it is confirmed, it waits until the new cluster has a leader.

@@ -28,20 +28,20 @@ func TestDescribeLoss(t *testing.T) {
 
 func TestLostList_HasIDsForNamesThatCannotBePasted(t *testing.T) {
 	found := node.Recovery{Members: []node.Survivor{
-		{ID: "1", Name: "left"}, {ID: "2", Name: "my node", Lost: true}, {ID: "3", Name: "a,b", Lost: true}, {ID: "4", Name: "a\x1b", Lost: true},
+		{ID: "1", Name: "left"}, {ID: "2", Name: "n2", Lost: true}, {ID: "3", Name: "a,b", Lost: true}, {ID: "4", Name: "a\x1b", Lost: true},
 	}}
-	if got := lostList(found); got != "my node,3,4" {
+	if got := strings.Join(lostList(found), ","); got != "n2,3,4" {
 		t.Errorf("--lost is %q", got)
 	}
 }
 
 func TestTypedLogin_RepeatsTheFlags(t *testing.T) {
-	p := &program{shell: posixShell}
+	p := new(program)
 	flags := p.recoverCommand().Flags()
 	if err := flags.Parse([]string{"--secret-file", "my secret", "--lost=a", "--timeout=1m", "--addr=[::1]:1"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := p.typedAddrs("[::1]:1") + p.typedLogin(flags); got != " --addr '[::1]:1' --secret-file 'my secret' --timeout 1m0s" {
+	if got := p.typedAddrs("[::1]:1") + p.typedLogin(flags); got != ` --addr "[::1]:1" --secret-file "my secret" --timeout 1m0s` {
 		t.Errorf("the flags are %q", got)
 	}
 }

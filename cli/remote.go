@@ -87,6 +87,9 @@ func addYieldingFlag(cmd *cobra.Command, value pflag.Value, own, usage string) {
 		}
 		f := flags.VarPF(value, name, "", usage)
 		f.Hidden = shown
+		if value.Type() == "bool" {
+			f.NoOptDefVal = "true"
+		}
 		// No variable sets it: the name may be in use already, and it would change every call.
 		f.Annotations = map[string][]string{argumentMark: nil}
 		shown = true
@@ -216,7 +219,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	}
 	f := l.outcome(writes, reply.Err)
 	if f.mayHaveBeenApplied() {
-		f.Message += fmt.Sprintf("; it may have been applied: repeat the command with --id %s, under which it takes effect once", parentShell().quote(string(call.ID)))
+		f.Message += fmt.Sprintf("; it may have been applied: repeat the command with %s, under which it takes effect once", sameID(string(call.ID)))
 		f.ID = string(call.ID)
 	}
 	return reply, f

@@ -48,7 +48,7 @@ func (p *program) putRowCommand() *cobra.Command {
 		Short: "Create or replace a row, and print the previous row",
 		Long: `Create or replace a row, and print the previous row. ROW is the field "row" of
 rows get; use - for standard input. Omitted fields become zero.`,
-		Example: "  " + p.shell.call(p.name+" rows put", "accounts", "ann", `{"owner":"Ann","balance":300}`),
+		Example: "  " + typedExample(p.name+" rows put", "accounts", "ann", `{"owner":"Ann","balance":300}`),
 	}
 	change, flags := new(repair.Change), cmd.Flags()
 	flags.IntVar(&change.Version, "version", 0, "version of the table whose type ROW has (default: as rows get shows it, or else the newest)")

@@ -68,7 +68,7 @@ func (r *clientFlags) postRows(ctx context.Context, route string, body openBody)
 	f := callFailure(last, route != "get")
 	f.Value = nil // a conflict has no current value here
 	if f.mayHaveBeenApplied() && isTemporary(last.Code) {
-		f.Message += "; repeat the command with --id " + parentShell().quote(post.id) + ", under which it takes effect once"
+		f.Message += "; repeat the command with " + sameID(post.id) + ", under which it takes effect once"
 		f.ID = post.id
 	}
 	return nil, f

@@ -91,15 +91,15 @@ func (f *securityFlags) reloadPassword(srv *server.Server, log *slog.Logger) {
 }
 
 // typed returns the flags with which a command on this machine logs in to the node.
-func (f *securityFlags) typed(s shell) (flags string) {
+func (f *securityFlags) typed() (flags string) {
 	switch {
 	case f.secretFile != "":
-		flags = " --secret-file " + s.quote(f.secretFile)
+		flags = typedFlag("secret-file", f.secretFile)
 	case f.passwordFile != "":
-		flags = " --password-file " + s.quote(f.passwordFile)
+		flags = typedFlag("password-file", f.passwordFile)
 	}
 	if f.cert != "" {
-		flags += " --tls-ca " + s.quote(f.cert) // the node does not know its CA, and the certificate itself will do
+		flags += typedFlag("tls-ca", f.cert) // the node does not know its CA, and the certificate itself will do
 	}
 	return flags
 }

@@ -74,8 +74,8 @@ reloads --resp-password-file. Exit code 9 means that a restart will not help: th
 node was removed from its cluster, or its data directory is outdated, a copy, damaged
 and not repaired, or belongs to another service or cluster. The last line of the log
 says what to do.`,
-		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301" + p.shell.nextLine() +
-			"      --peer 10.0.0.1:7302 --join " + p.shell.quote("10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302") + p.shell.nextLine() +
+		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301 \\\n" +
+			`      --peer 10.0.0.1:7302 --join "10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302" \` + "\n" +
 			"      --secret-file cluster.secret",
 		GroupID: groupServer,
 		Args:    noWords,

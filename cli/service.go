@@ -37,8 +37,8 @@ single node, run serve --alone once in a terminal, then install the command with
 
 Windows restarts a node that fails, unless its exit code is 2 or 9. The node logs to
 the Application log in Event Viewer, or to --log-file.`,
-		Example: "  " + p.name + ` service install serve --data-dir C:\ProgramData\` + p.dirName() + " --http :7300 --peer :7302" + p.shell.nextLine() +
-			"      --join " + p.shell.quote("a:7302,b:7302,c:7302") + " --secret-file cluster.secret",
+		Example: "  " + p.name + ` service install serve --data-dir C:\ProgramData\` + p.dirName() + " --http :7300 --peer :7302" +
+			` --join "a:7302,b:7302,c:7302" --secret-file cluster.secret`,
 		Args: func(_ *cobra.Command, words []string) error { return p.checkServe(words) },
 		RunE: func(_ *cobra.Command, words []string) error { return s.install(p, words) },
 	}

@@ -1,110 +1,77 @@
 package cli
 
 import (
-	"regexp"
+	"path/filepath"
 	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate/internal/text/shellword"
 )
 
-// shell is the command interpreter into which the user types the commands that this program prints.
-type shell string
-
-const (
-	posixShell shell = "posix"
-	cmdShell   shell = "cmd"
-	// windowsPowerShell is version 5.1, which is part of Windows. It does not escape the double
-	// quotes in the arguments of a program, as powerShell does since 7.3.
-	windowsPowerShell shell = "powershell"
-	powerShell        shell = "pwsh"
-)
-
-// shellOf returns the shell that has the name of a Windows program, such as pwsh.exe.
-func shellOf(program string) (s shell, ok bool) {
-	switch name := strings.TrimSuffix(strings.ToLower(program), ".exe"); name {
-	case "cmd", "powershell", "pwsh":
-		return shell(name), true
-	case "bash", "sh", "zsh", "fish":
-		return posixShell, true
+// typedFlag returns a flag for a suggested command, once for each value and with a space before it. A value that cannot be
+// pasted into every shell is replaced by the name of the flag in capitals.
+func typedFlag(name string, values ...string) (typed string) {
+	for _, value := range values {
+		typed += " --" + name + " " + shellword.Or(value, strings.ToUpper(name))
 	}
-	return "", false
+	return typed
 }
 
-var (
-	// posixWord and windowsWord match the words that need no quotes. zsh expands a leading =. PowerShell expands a
-	// leading ~, and splits a word such as -a.b.
-	posixWord   = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./#-]*$`)
-	windowsWord = regexp.MustCompile(`^([\w+=:./\\][\w+=:./\\~#-]*|-[\w-]*)$`)
-	// beforeQuote matches a double quote, and the backslashes that a Windows program takes for escapes there.
-	beforeQuote = regexp.MustCompile(`(\\*)"`)
-	cmdSpecial  = regexp.MustCompile(`[&|<>^%"]`)
-	// singleQuote matches what ends a string in PowerShell.
-	singleQuote = regexp.MustCompile(`['‘’‚‛]`)
-)
-
-// quote returns what is typed so that a program gets the word as one argument. The dashboard does the
-// same in web/ui/shell.js.
-func (s shell) quote(word string) string {
-	switch {
-	case s == posixShell && posixWord.MatchString(word), s != posixShell && windowsWord.MatchString(word):
-		return word
-	case s == posixShell:
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	case s == cmdShell:
-		quoted := `"` + escapeEnd(escapeQuotes(word)) + `"`
-		if strings.ContainsAny(word, "&|<>^%") { // quotes do not protect %, and cmd takes \" for their end
-			return cmdSpecial.ReplaceAllString(quoted, "^$0")
-		}
-		return quoted
-	case s == windowsPowerShell && word == "":
-		word = `""` // it drops an empty argument
-	case s == windowsPowerShell:
-		if word = escapeQuotes(word); strings.Contains(word, " ") { // it adds double quotes then
-			word = escapeEnd(word)
-		}
+// typedProgram returns the first word of a suggested command.
+func typedProgram(path string) string {
+	if shellword.IsPlain(filepath.ToSlash(path)) {
+		return path
 	}
-	return "'" + singleQuote.ReplaceAllString(word, "$0$0") + "'"
+	return shellword.Or(path, shellword.Or(filepath.Base(path), "PROGRAM"))
 }
 
-// escapeQuotes escapes the double quotes in an argument of a Windows program.
-func escapeQuotes(word string) string { return beforeQuote.ReplaceAllString(word, `$1$1\"`) }
-
-// escapeEnd doubles the backslashes at the end of such an argument, which would escape the quote after it.
-func escapeEnd(word string) string { return word + word[len(strings.TrimRight(word, `\`)):] }
-
-// command returns what is typed to run the program at a path.
-func (s shell) command(path string) string {
-	quoted := s.quote(path)
-	switch {
-	case quoted == path || s == posixShell:
-		return quoted
-	case s == cmdShell:
-		return `"` + path + `"`
-	}
-	return "& " + quoted // otherwise it is a string
-}
-
-// nextLine returns the end of a line after which a command continues.
-func (s shell) nextLine() string {
-	switch s {
-	case posixShell:
-		return " \\\n"
-	case cmdShell:
-		return " ^\n"
-	}
-	return " `\n"
-}
-
-// curl returns the command of curl. In Windows PowerShell, curl alone is Invoke-WebRequest.
-func (s shell) curl() string {
-	if s == windowsPowerShell {
-		return "curl.exe"
-	}
-	return "curl"
-}
-
-// call returns a command and its arguments as they are typed.
-func (s shell) call(command string, words ...string) string {
+// typedExample returns a command for a help text. The words are the program's own, never a user's. Double quotes work in
+// every shell, but JSON needs single quotes.
+func typedExample(command string, words ...string) string {
 	for _, word := range words {
-		command += " " + s.quote(word)
+		switch {
+		case shellword.IsPlain(word):
+		case strings.ContainsAny(word, "\"\\$`!"):
+			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		default:
+			word = `"` + word + `"`
+		}
+		command += " " + word
 	}
 	return command
+}
+
+// sameID says how to repeat a call with an id, which the user may have chosen.
+func sameID(id string) string {
+	if shellword.IsPlain(id) {
+		return "--id " + id
+	}
+	return "the same --id"
+}
+
+// acceptEscapes adds the flag --escaped, with which a suggested command can pass any text in any shell.
+func (g *argumentFlags) acceptEscapes() {
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	own.BoolVar(&g.escaped, "escaped", false, "")
+	addYieldingFlag(g.cmd, own.Lookup("escaped").Value, "escaped", "in the arguments, +XX is the byte with this hexadecimal code, and - is not standard input")
+	run := g.cmd.RunE
+	g.cmd.RunE = func(cmd *cobra.Command, words []string) (err error) {
+		if !g.escaped {
+			return run(cmd, words)
+		}
+		lists := [][]string{words}
+		for _, f := range g.flags {
+			lists = append(lists, f.texts)
+		}
+		for _, list := range lists {
+			for i := range list {
+				if list[i], err = shellword.Unescape(list[i]); err != nil {
+					return usage("%v", err)
+				}
+			}
+		}
+		return run(cmd, words)
+	}
 }

@@ -11,48 +11,17 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/internal/text/shellword"
 )
 
-var quotings = []struct {
-	Shell      shell
-	Word, Want string
-}{
-	{posixShell, "127.0.0.1:7301", "127.0.0.1:7301"},
-	{posixShell, `{"k":"it's"}`, `'{"k":"it'\''s"}'`},
-	{posixShell, `C:\data`, `'C:\data'`},
-	{posixShell, "", "''"},
-	{posixShell, "a#1", "a#1"},
-	{powerShell, "#1", "'#1'"},
-	{posixShell, "=a", "'=a'"},
-	{posixShell, "[::1]:7301", "'[::1]:7301'"},
-	{cmdShell, "", `""`},
-	{windowsPowerShell, "", `'""'`},
-	{powerShell, "", "''"},
-	{powerShell, "~", "'~'"},
-	{powerShell, "~/x", "'~/x'"},
-	{powerShell, "-a.b", "'-a.b'"},
-	{powerShell, "-a:b", "'-a:b'"},
-	{powerShell, "--data-dir", "--data-dir"},
-	{cmdShell, `C:\PROGRA~1\data`, `C:\PROGRA~1\data`},
-	{cmdShell, `C:\my data\`, `"C:\my data\\"`},
-	{cmdShell, `{"k":"\""}`, `"{\"k\":\"\\\"\"}"`},
-	{cmdShell, `{"k":"a&%b%"}`, `^"{\^"k\^":\^"a^&^%b^%\^"}^"`},
-	{windowsPowerShell, `{"k":"it's"}`, `'{\"k\":\"it''s\"}'`},
-	{windowsPowerShell, `C:\my data\`, `'C:\my data\\'`},
-	{powerShell, `{"k":"it’s $1"}`, `'{"k":"it’’s $1"}'`},
-	{powerShell, `C:\my data\`, `'C:\my data\'`},
-}
-
-func TestShell_Quote(t *testing.T) {
-	for _, tt := range quotings {
-		if got := tt.Shell.quote(tt.Word); got != tt.Want {
-			t.Errorf("%s: %s is typed as %s, want %s", tt.Shell, tt.Word, got, tt.Want)
-		}
+func TestTypedFlag_LeavesOutWhatAShellCouldRun(t *testing.T) {
+	got := typedFlag("tls-ca", "ca.pem", `C:\my data\ca.pem`, `\'; touch ran; #`, "$(touch ran)", `a\`)
+	if want := ` --tls-ca ca.pem --tls-ca "C:\my data\ca.pem" --tls-ca TLS-CA --tls-ca TLS-CA --tls-ca TLS-CA`; got != want {
+		t.Errorf("the flags are %s", got)
 	}
 }
 
-func TestShell_Quote_InTheDashboard(t *testing.T) {
+func TestEscape_InTheDashboard(t *testing.T) {
 	testkit.Long(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("the script of the dashboard is the same on every system, and Wine has no Node.js")
@@ -62,37 +31,21 @@ func TestShell_Quote_InTheDashboard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cases, _ := json.Marshal(quotings)
+	var cases [][]any
+	for _, char := range "界😀’" + string(rune(0x202e)) + "\x00\n a7!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~" {
+		for _, text := range []string{string(char), "a" + string(char), string(char) + "a"} {
+			cases = append(cases, []any{text, shellword.IsPlain(text), shellword.Escape(text)})
+		}
+	}
+	list, _ := json.Marshal(cases)
 	node := exec.Command("node", "--input-type=module")
-	node.Stdin = strings.NewReader(fmt.Sprintf("%s\nfor (const c of %s) if (quoteFor(c.Shell, c.Word) !== c.Want) throw JSON.stringify(c);", source, cases))
+	node.Stdin = strings.NewReader(fmt.Sprintf(`%s
+for (const [text, plain, word] of %s) {
+  const json = inertJSON(JSON.stringify(text));
+  if (isPlain(text) !== plain || escapeWord(text) !== word || JSON.parse(json) !== text || !/^"([\w .:,{}[\]/+=-]|\\[un])*"$/.test(json)) throw text;
+}`, source, list))
 	if out, err := node.CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
-	}
-}
-
-func TestShell_Command(t *testing.T) {
-	const path = `C:\Program Files\quorate`
-	for s, want := range map[shell]string{posixShell: "'" + path + "'", cmdShell: `"` + path + `"`, powerShell: "& '" + path + "'"} {
-		if got := s.command(path); got != want {
-			t.Errorf("%s: %s, want %s", s, got, want)
-		}
-	}
-}
-
-func TestGreet_IsForTheShell(t *testing.T) {
-	for program, want := range map[string]string{
-		"bash.exe":       `  curl http://a:1/v1/INC -d '{"key":"hits"}'`,
-		"CMD.EXE":        `  curl http://a:1/v1/INC -d "{\"key\":\"hits\"}"`,
-		"powershell.exe": `  curl.exe http://a:1/v1/INC -d '{\"key\":\"hits\"}'`,
-		"pwsh.exe":       `  curl http://a:1/v1/INC -d '{"key":"hits"}'`,
-	} {
-		var out strings.Builder
-		p := newProgram(kv.Service, "quorate", nil, &out, nil)
-		p.shell, _ = shellOf(program)
-		(&serverFlags{program: p}).greet(map[string]string{"http": "a:1"})
-		if !strings.HasSuffix(out.String(), want+"\n") {
-			t.Errorf("in %s the greeting is %s", program, &out)
-		}
 	}
 }
 

@@ -93,7 +93,7 @@ func (p *program) typedAccess(nodes *clientFlags, flags *pflag.FlagSet) string {
 	typed := p.typedAddrs(nodes.addrs...)
 	for _, name := range []string{"secret-file", "tls-ca", "username", "password-file"} {
 		if f := flags.Lookup(name); f.Changed {
-			typed = p.shell.call(typed, "--"+name, f.Value.String())
+			typed += typedFlag(name, f.Value.String())
 		}
 	}
 	return typed

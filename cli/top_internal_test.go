@@ -3,14 +3,11 @@ package cli
 import (
 	"errors"
 	"math/rand/v2"
-	"os/exec"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate/internal/ops/monitor"
-	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 )
@@ -27,7 +24,6 @@ func troubledScreen(text string) *topScreen {
 	}}
 	p := newProgram(programService, "quorate", nil, nil, nil)
 	p.rootCommand()
-	p.shell = posixShell
 	claims := []lease.Claim{{Name: text, State: lease.StateHeld, Host: text, Token: 42}}
 	locks := lease.Summary{Held: 10_000, Contended: 1, Queued: 2, Locks: []lease.LockSummary{{Name: text, Held: 1, Queued: 2, Holders: claims, Queue: claims}}}
 	return &topScreen{program: p, flags: " --addr a:1", view: new(monitor.Monitor).Observe(time.Now(), status), locks: lockPanel{summary: &locks}}
@@ -58,7 +54,7 @@ func TestStatusAndTop_ListJobs(t *testing.T) {
 func TestTopScreen_KeepsTheUrgentLines(t *testing.T) {
 	for size, wanted := range map[screenSize][]string{
 		{}:       {"upgrade finish --addr a:1`", "level    1", "election my job"},
-		{80, 24}: {"upgrade is unfinished", "5.0 MB", "7.0 GB", "2 blocked calls", " lease.break --name 'my job' --token 42 --addr a:1\n"},
+		{80, 24}: {"upgrade is unfinished", "5.0 MB", "7.0 GB", "2 blocked calls", " lease.break --name my+20job --escaped --token 42 --addr a:1\n"},
 		{40, 99}: {"job trigger reaper has been failing since 1970-01-01T00:01:00Z\n"},
 		{40, 6}:  {"2 of 3 voters", "n3 does not answer", "1 contended", "more lines"},
 	} {
@@ -103,23 +99,5 @@ func TestTopScreen_FitsAnyTerminal(t *testing.T) {
 				t.Fatalf("%v: the cursor is in row %d after %q", size, row, text)
 			}
 		}
-	}
-}
-
-func TestQuoteVisibly_InBash(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows quotes the arguments of bash differently")
-	}
-	testkit.Program(t, "bash")
-	random := rand.New(rand.NewPCG(1, 1))
-	command, want := "printf %s,", ""
-	for range 100 {
-		word := awkwardText(random)
-		quoted, _ := posixShell.quoteVisibly(word)
-		command += " " + quoted
-		want += word + ","
-	}
-	if got, err := exec.Command("bash", "-c", command).Output(); err != nil || string(got) != want || command != escape(command) {
-		t.Errorf("%q prints %q, %v", command, got, err)
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/lease"
 )
 
@@ -97,28 +97,9 @@ func describeClaim(c lease.Claim) string {
 // breakCommand returns the command that takes a lock away. It has the token, so that it cannot hit a later holder.
 func (t *topScreen) breakCommand(holder lease.Claim) string {
 	p := t.program
-	name, ok := p.shell.quoteVisibly(holder.Name)
-	if !ok {
-		return "press Break in the dashboard, because this shell cannot pass the name"
+	name := holder.Name
+	if !shellword.IsPlain(name) {
+		name = shellword.Escape(name) + " --escaped"
 	}
 	return fmt.Sprintf("%s %s --name %s --token %d%s", p.typed(), p.commandOf["LEASE.BREAK"], name, holder.Token, t.flags)
-}
-
-// quoteVisibly is quote without control characters in the result. It reports whether the shell has such a notation.
-func (s shell) quoteVisibly(word string) (quoted string, ok bool) {
-	if word == escape(word) {
-		return s.quote(word), true
-	}
-	if s != posixShell || strings.Contains(word, "\x00") {
-		return "", false
-	}
-	var escaped strings.Builder
-	for _, b := range []byte(word) {
-		if b < ' ' || b > '~' || strings.IndexByte(`'\!`, b) >= 0 {
-			fmt.Fprintf(&escaped, `\%03o`, b)
-		} else {
-			escaped.WriteByte(b)
-		}
-	}
-	return "$'" + escaped.String() + "'", true
 }

@@ -67,7 +67,7 @@ has no rights. Quote the rules, and put -- before them if they begin with a minu
   lock=report, lock=jobs:*  allow only these locks, and only the user's own sessions
   rate=1000/s, bytes=1GiB   limit the call rate per node, and the stored bytes
   reset, resetkeys, resetchannels, resetlocks, resetpass`,
-		Example: "  " + p.name + " users set shop " + p.shell.quote("on ~* +@read +@write") + " --generate-password > shop.password",
+		Example: "  " + p.name + ` users set shop "on ~* +@read +@write" --generate-password > shop.password`,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if len(words) == 0 {
 				return missing(cmd, "NAME")

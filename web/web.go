@@ -48,7 +48,9 @@ type CommandLine struct {
 	// Program is the beginning of each command, and Flags its end, such as " --addr a:7301".
 	Program string `json:"program"`
 	Flags   string `json:"flags"`
-	// Shell is the shell for which words are quoted: posix, which is the default, cmd, powershell (5.1) or pwsh.
+	// Shell is ignored.
+	//
+	// Deprecated: The page writes each command so that it is safe in every shell.
 	Shell string `json:"shell,omitempty"`
 	// Commands has the command of each operation, by the name of the operation.
 	Commands map[string]Command `json:"commands"`

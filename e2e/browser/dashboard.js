@@ -126,7 +126,7 @@ async function cluster(page, folder, backups) {
   await page.keyboard.type('2');
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
   await press(editor, 'Copy');
-  shell(`${await page.evaluate(() => navigator.clipboard.readText())} --silent`, folder);
+  shell(await page.evaluate(() => navigator.clipboard.readText()), folder);
   assert.equal(JSON.parse(await call('get', { key: awkward })).value, 'x\u200f\ny12');
   await pictures(page, 'invisible');
 

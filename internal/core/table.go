@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/core/rowjson"
+	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -122,11 +123,13 @@ func (t *Table) rowName(rowKey []byte) string {
 // keyTextBytesMax is the size above which the JSON of a key is replaced by its base64, which is then shorter.
 const keyTextBytesMax = KeyBytesMax * 3 / 2
 
-// keyText returns the key of a row as JSON, from which parseKey returns exactly that key.
+// keyText returns the key of a row as JSON, from which parseKey returns exactly that key. People paste it into a shell.
 func (t *Table) keyText(rowKey []byte) string {
 	key := rowKey[len(t.prefix):]
-	if text, exact := bytes.CutPrefix(t.json.AppendKey(nil, key, rowjson.ForExport), []byte(`,"key":`)); exact && len(text) <= keyTextBytesMax {
-		return string(text)
+	if text, exact := bytes.CutPrefix(t.json.AppendKey(nil, key, rowjson.ForExport), []byte(`,"key":`)); exact {
+		if inert := shellword.JSON(string(text)); len(inert) <= keyTextBytesMax {
+			return inert
+		}
 	}
 	return "{" + string(rowjson.Untyped{}.AppendKey(nil, key, rowjson.ForExport)[1:]) + "}"
 }

@@ -1,16 +1,14 @@
-// Quotes a word for a shell, as cli/shell.go does, which has the reasons.
+// Keeps text harmless in every shell, as internal/text/shellword does, which has the reasons.
 
-const escapeQuotes = (word) => word.replace(/(\\*)"/g, '$1$1\\"');
-const escapeEnd = (word) => word.replace(/\\+$/, '$&$&');
+export const isPlain = (word) => /^[\w+./][\w+./:=#-]*$/.test(word);
 
-export function quoteFor(shell, word) {
-  if (shell === 'posix') return /^[\w@%+:,./-][\w@%+=:,./#-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-  if (/^([\w+=:./\\][\w+=:./\\~#-]*|-[\w-]*)$/.test(word)) return word;
-  if (shell === 'cmd') {
-    const quoted = `"${escapeEnd(escapeQuotes(word))}"`;
-    return /[&|<>^%]/.test(word) ? quoted.replace(/[&|<>^%"]/g, '^$&') : quoted;
-  }
-  if (shell === 'powershell' && word === '') return `'""'`;
-  if (shell === 'powershell') word = word.includes(' ') ? escapeEnd(escapeQuotes(word)) : escapeQuotes(word);
-  return `'${word.replace(/['‘’‚‛]/g, '$&$&')}'`;
-}
+const hex = (prefix) => (char) => [...new TextEncoder().encode(char)].map((byte) => prefix + byte.toString(16).toUpperCase().padStart(2, '0')).join('');
+
+export const escapeWord = (word) => word.replace(/^[:-]|[^\w./:-]/gu, hex('+'));
+
+export const inertURL = (url) => (isPlain(url) ? url : `"${url.replace(/[^\w./:=&?%+[\]-]/gu, hex('%'))}"`);
+
+export const inertJSON = (json) => json.replace(/\\?[^]/g, (part) => {
+  if (/^[\w ".:,{}[\]/+=-]$|^\\\w$/.test(part)) return part;
+  return `\\u${part.charCodeAt(part.length - 1).toString(16).padStart(4, '0')}`;
+});

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/text/shellword"
 )
 
 // checkMigrated returns an error for the node.json of a directory that package migrate has to convert
@@ -40,13 +40,7 @@ func migrateCommand(dir string) string {
 	if len(os.Args) > 0 {
 		program = filepath.Base(os.Args[0])
 	}
-	switch {
-	case strings.ContainsAny(dir, "$`!\""): // bash and PowerShell read these within double quotes
-		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
-	case strings.ContainsAny(dir, " \t&|<>^;,'()[]{}*?#"):
-		dir = `"` + dir + `"`
-	}
-	return program + " migrate --data-dir " + dir + " (in Go: migrate.Directory)"
+	return shellword.Or(program, "PROGRAM") + " migrate --data-dir " + shellword.Or(dir, "DIR") + " (in Go: migrate.Directory)"
 }
 
 // LegacyChoice is the part of a member in the choice of a state after a migration from v0.1.0; see peers/legacy_election.go.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/text/shellword"
 )
 
 // newAlone returns a cluster of one node, which is not started.
@@ -68,8 +69,8 @@ func TestConsoleEvents_StopTheNodeGracefully(t *testing.T) {
 	}
 }
 
-// The program finds its shell among its ancestors, and cmd runs the example that it prints there.
-func TestExamples_AreForTheShell(t *testing.T) {
+// cmd passes the words of a suggested command as they are meant.
+func TestSuggestedWords_InCmd(t *testing.T) {
 	c := newAlone(t, t.TempDir())
 	c.start(0)
 	c.count(0, 1)
@@ -87,22 +88,11 @@ func TestExamples_AreForTheShell(t *testing.T) {
 		}
 		return string(out)
 	}
-	example := func(shell string) string {
-		_, rest, _ := strings.Cut(typeInto(shell, `.\quorate txn --help`), "Examples:\n")
-		line, _, _ := strings.Cut(rest, "\n")
-		return strings.TrimSpace(line)
-	}
-	line := example(cmdPath)
-	if !strings.HasPrefix(line, `.\quorate txn "{\"then\":`) {
-		t.Fatalf("the example for cmd is %q", line)
-	}
-	typeInto(cmdPath, line+" --timeout 1m --addr "+c.nodes[0].config.RESP)
-
-	// A copy of cmd stands in for PowerShell.
-	program, err = os.ReadFile(cmdPath)
-	c.must(err)
-	c.must(os.WriteFile(filepath.Join(c.dir, "pwsh.exe"), program, 0o700))
-	if line := example(filepath.Join(c.dir, "pwsh.exe")); !strings.HasPrefix(line, `.\quorate txn '{"then":`) {
-		t.Errorf("the example for PowerShell is %q", line)
+	const hostile, path = `"&echo %PATH% ^ '!`, `C:\my data (old)\x`
+	access := " --timeout 1m --addr " + c.nodes[0].config.RESP
+	typeInto(cmdPath, `.\quorate put --escaped key `+shellword.Escape(hostile)+access)
+	typeInto(cmdPath, `.\quorate append key `+shellword.Or(path, "PATH")+access)
+	if got := typeInto(cmdPath, `.\quorate get key -o raw`+access); !strings.HasSuffix(got, hostile+path) {
+		t.Errorf("the value is %q", got)
 	}
 }
