@@ -230,7 +230,7 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 		}
 		g.object, words = words[0], words[1:]
 		if g.object == "-" && !g.escaped {
-			g.object, err = asText(g.readInput())
+			g.object, err = g.readText()
 		}
 	}
 	for _, f := range g.flags {
@@ -263,8 +263,8 @@ func (g *argumentFlags) replaceDashes(f *argumentFlag) (err error) {
 	for i, text := range f.texts {
 		switch {
 		case text != "-":
-		case typeWord(f.argument.Type) == "json":
-			f.texts[i], err = asText(g.readInput())
+		case g.asJSON || typeWord(f.argument.Type) == "json":
+			f.texts[i], err = g.readText()
 		default:
 			f.texts[i], err = g.readInput()
 		}
@@ -290,7 +290,7 @@ func asText(content string, err error) (string, error) {
 // inputBytesMax returns the limit of an argument from standard input or from a file.
 func (g *argumentFlags) inputBytesMax() int {
 	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
-	if g.isTransaction() || slices.ContainsFunc(g.flags, isJSON) {
+	if g.isTransaction() || g.asJSON || slices.ContainsFunc(g.flags, isJSON) {
 		return jsonInputBytesMax
 	}
 	return valueBytesMax
@@ -298,12 +298,29 @@ func (g *argumentFlags) inputBytesMax() int {
 
 // readInput returns the bytes of standard input, including a newline at the end.
 func (g *argumentFlags) readInput() (string, error) {
-	if g.in == nil {
-		return "", usage("only one argument can be read from standard input")
+	content, err := g.takeInput()
+	return string(content), err
+}
+
+// readText is readInput with asText, without their copies.
+func (g *argumentFlags) readText() (string, error) {
+	content, err := g.takeInput()
+	if err != nil {
+		return "", err
 	}
-	text, err := readLimited(g.in, "standard input", g.inputBytesMax())
+	if content, err = textfile.Decode(content); err != nil {
+		return "", usage("%v", err)
+	}
+	return string(content), nil
+}
+
+func (g *argumentFlags) takeInput() ([]byte, error) {
+	in := g.in
+	if in == nil {
+		return nil, usage("only one argument can be read from standard input")
+	}
 	g.in = nil
-	return string(text), err
+	return readLimited(in, "standard input", g.inputBytesMax())
 }
 
 // readLimited returns the input for one call.

@@ -508,6 +508,9 @@ func (c *oldCommand) callWith(op *quorate.Operation, fields ...quorate.Value) er
 // value returns the value that a word stands for. Without --string, an integer in its canonical form is one.
 func (c *oldCommand) value(word string) (quorate.Value, error) {
 	text, err := c.content(word)
+	if err == nil {
+		err = checkValueSize(text)
+	}
 	if n, bad := strconv.ParseInt(text, 10, 64); bad == nil && strconv.FormatInt(n, 10) == text && !c.asStrings {
 		return values.Int(n), err
 	}

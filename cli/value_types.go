@@ -3,10 +3,10 @@ package cli
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/values"
 )
 
@@ -30,48 +30,62 @@ func (g *argumentFlags) addSwitch(on *bool, name, usage string) {
 }
 
 // typedArgs returns the arguments of a call with --string or --json. Their text must be valid.
-func (g *argumentFlags) typedArgs() ([][]byte, error) {
+func (g *argumentFlags) typedArgs() (_ [][]byte, err error) {
 	if g.asStrings && g.asJSON {
 		return nil, errors.New("use either --string or --json")
 	}
-	object := make(map[string]any)
+	body := []byte{'{'}
 	for _, f := range g.flags {
-		var list []json.RawMessage
+		if len(f.texts) == 0 {
+			continue
+		}
+		body = append(append(body, jsonOf(values.Bytes(f.argument.Name))...), ':')
+		if f.argument.List {
+			body = append(body, '[')
+		}
 		for i, text := range f.texts {
 			isKey := f.argument.List && i%2 == 0 // of mput
-			switch {
-			case typeWord(f.argument.Type) != "int|string":
-				text, _ = f.usualForm(text) // it is valid
-				list = append(list, callargs.AppendTextJSON(nil, f.argument.Type, text))
-			case g.asStrings || isKey:
-				list = append(list, jsonOf(values.Bytes(text)))
-			default:
-				value, err := valueOfJSON(text)
-				if err != nil {
-					return nil, quorate.Errorf(quorate.CodeInvalid, `with --json, %s must be an integer, a string in double quotes, or the output of get -o json, but is %.40q`, f.argument.Name, text)
-				}
-				list = append(list, jsonOf(value))
+			if body, err = appendTyped(body, f, text, g.asStrings || isKey); err != nil {
+				return nil, err
 			}
+			body = append(body, ',')
 		}
 		if f.argument.List {
-			object[f.argument.Name] = list
-		} else if list != nil {
-			object[f.argument.Name] = list[0]
+			body = append(body[:len(body)-1], "],"...)
 		}
 	}
-	body, err := json.Marshal(object)
-	if err != nil {
+	return callargs.FromJSON(g.op, append(body[:len(body)-1], '}'))
+}
+
+// appendTyped appends one text of an argument as JSON.
+func appendTyped(dst []byte, f *argumentFlag, text string, asString bool) (_ []byte, err error) {
+	if typeWord(f.argument.Type) != "int|string" {
+		text, err = f.usualForm(text)
+		return callargs.AppendTextJSON(dst, f.argument.Type, text), err
+	}
+	value := values.Bytes(text)
+	if !asString {
+		if value, err = valueOfJSON(text); err != nil {
+			return nil, fmt.Errorf("with --json, %s must be an integer, a string in double quotes, or the output of get -o json, but is %.40q", f.argument.Name, text)
+		}
+	}
+	if err := checkValueSize(content(value)); err != nil {
 		return nil, err
 	}
-	return callargs.FromJSON(g.op, body)
+	return value.AppendJSON(dst)
+}
+
+// checkValueSize refuses a value that no node accepts, before its JSON takes up to six times as much memory.
+func checkValueSize(value string) error {
+	if len(value) > quorate.SizeLimitMax {
+		return usage("a value of %d bytes is over the limit of %d: store it in chunks", len(value), quorate.SizeLimitMax)
+	}
+	return nil
 }
 
 // valueOfJSON returns the value that a text is, or that a reply in JSON contains.
 func valueOfJSON(text string) (value quorate.Value, err error) {
-	raw, err := textfile.Decode([]byte(text))
-	if err != nil {
-		return value, err
-	}
+	raw := []byte(text)
 	var reply struct{ Value, Revision json.RawMessage }
 	if json.Unmarshal(raw, &reply) == nil && reply.Revision != nil { // an error has a value too, but no revision
 		raw = reply.Value
