@@ -30,7 +30,7 @@ func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
 // checkTerm checks the term of any RPC or response.
 func (t *raftTransport) checkTerm(term uint64) error {
 	if own := t.stable.term.Load(); !t.terms.admits(own, term) {
-		return wire.Impossible("term %d after term %d: too many elections to be plausible", term, own)
+		return wire.Impossible("term %d after term %d: too many elections to be plausible; if this lasts, give the member with that term an empty data directory", term, own)
 	}
 	return nil
 }

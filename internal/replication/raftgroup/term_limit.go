@@ -11,7 +11,8 @@ import (
 // and recoveries, and at 2^64 elections. So a node refuses a term that is implausibly high.
 //
 // But one member may adopt a term just below the limit, and go on from there. A fixed limit would then separate it from
-// the others forever. So the limit rises while a node keeps refusing.
+// the others forever. So the limit rises while a node keeps refusing. It rises only as far as elections can have
+// taken such a member, and never reaches a term that prevents restores.
 
 const (
 	// plausibleTermMax is above the term of a history that begins before the year 2100: see snapshots/history.go.
@@ -22,6 +23,8 @@ const (
 	timePerTerm = time.Millisecond
 	// refusalGapMax is the most that the time between two refusals counts, since they may be unrelated.
 	refusalGapMax = time.Minute
+	// refusalMax ends the rise after 3.6 million terms, of the 133 million between plausibleTermMax and such a term.
+	refusalMax = time.Hour
 )
 
 // termLimit decides which terms of other members a node believes. The zero value is ready to use.
@@ -54,7 +57,7 @@ func (l *termLimit) wait(own uint64) time.Duration {
 	if l.refused.IsZero() || l.own != own {
 		l.own, l.waited, l.refused = own, 0, now
 	}
-	l.waited += min(now.Sub(l.refused), refusalGapMax)
+	l.waited = min(l.waited+min(now.Sub(l.refused), refusalGapMax), refusalMax)
 	l.refused = now
 	return l.waited
 }

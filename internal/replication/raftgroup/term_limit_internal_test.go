@@ -83,3 +83,15 @@ func TestTermLimit_NoMemberIsLeftBehind(t *testing.T) {
 		}
 	})
 }
+
+func TestTermLimit_NeverAdmitsATermThatPreventsRestores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l termLimit
+		for minutes := range 7 * 24 * 60 {
+			if l.admits(7, 7+1<<32) || l.admits(7, snapshots.TermMax-1<<20) {
+				t.Fatalf("the term is admitted after %d minutes", minutes)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
