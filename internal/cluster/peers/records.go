@@ -1,10 +1,13 @@
 package peers
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"maps"
 	"os"
@@ -47,6 +50,9 @@ type memberRecord struct {
 	ID    transport.StartID `json:"id,omitzero"`
 	// Index is a committed entry that the member has stored.
 	Index uint64 `json:"index"`
+	// Checksum is the last field in the file: the CRC-32 of the compact JSON of the record without it, in hex. Releases
+	// up to v0.4.0 ignore it, and write records without one.
+	Checksum string `json:"checksum,omitempty"`
 
 	// newer is such an entry at the last save, and newest now.
 	newer, newest uint64
@@ -97,20 +103,24 @@ type memberRecords struct {
 	members map[transport.NodeID]*memberRecord
 }
 
-// openRecords reads the records. Without them no member is refused, so a damaged file is no reason
+// openRecords reads the records. Without its record no member is refused, so a damaged file is no reason
 // to stop.
 func openRecords(id transport.NodeID, dir *datadir.Dir, log *slog.Logger, self func() transport.Starts, current func() []raftgroup.Member, fail func(error)) *memberRecords {
 	m := &memberRecords{id: id, dir: dir, log: log, self: self, current: current, fail: fail, unsaved: make(chan struct{}, 1), members: make(map[transport.NodeID]*memberRecord)}
 	members, err := loadMembers(dir)
 	if err != nil {
-		log.Warn(datadir.MembersFile+" cannot be read and is written again; until then members with older data are not noticed", "error", err)
+		log.Warn(datadir.MembersFile+" cannot be read and is written again; until then members with older data may not be noticed", "error", err)
 	}
 	for _, a := range members {
 		m.members[a.Node] = &a
 	}
+	if err != nil || slices.ContainsFunc(members, func(a memberRecord) bool { return a.Checksum == "" }) {
+		m.saveSoon()
+	}
 	return m
 }
 
+// loadMembers returns the intact records, also if there is an error.
 func loadMembers(d *datadir.Dir) (members []memberRecord, err error) {
 	data, err := d.Read(datadir.MembersFile, membersBytesMax)
 	if errors.Is(err, os.ErrNotExist) {
@@ -119,8 +129,47 @@ func loadMembers(d *datadir.Dir) (members []memberRecord, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return members, json.Unmarshal(data, &members)
+	return decodeMembers(data)
 }
+
+func decodeMembers(data []byte) (members []memberRecord, err error) {
+	var compact bytes.Buffer
+	var texts []json.RawMessage
+	if err := cmp.Or(json.Compact(&compact, data), json.Unmarshal(compact.Bytes(), &texts)); err != nil {
+		return nil, err
+	}
+	for i, text := range texts {
+		var a memberRecord
+		intact := json.Unmarshal(text, &a) == nil
+		if body, ok := bytes.CutSuffix(text, []byte(`,"checksum":"`+a.Checksum+`"}`)); ok {
+			intact = intact && a.Checksum == checksumOf(append(body, '}'))
+		} else { // an older release has written it, unless the name of the checksum is damaged
+			strict := json.NewDecoder(bytes.NewReader(text))
+			strict.DisallowUnknownFields()
+			intact = intact && a.Checksum == "" && strict.Decode(&a) == nil
+		}
+		if intact {
+			members = append(members, a)
+		} else {
+			err = fmt.Errorf("record %d is damaged", i+1)
+		}
+	}
+	return members, err
+}
+
+func encodeMembers(members []memberRecord) ([]byte, error) {
+	for i := range members {
+		members[i].Checksum = ""
+		text, err := json.Marshal(members[i])
+		if err != nil {
+			return nil, err
+		}
+		members[i].Checksum = checksumOf(text)
+	}
+	return json.MarshalIndent(members, "", "  ")
+}
+
+func checksumOf(text []byte) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text)) }
 
 // Starts implements transport.RollbackDetector.
 func (m *memberRecords) Starts() transport.Starts { return m.self() }
@@ -263,7 +312,7 @@ func (m *memberRecords) save() error {
 	}
 	m.mu.Unlock()
 	slices.SortFunc(members, func(a, b memberRecord) int { return strings.Compare(string(a.Node), string(b.Node)) })
-	data, err := json.MarshalIndent(members, "", "  ")
+	data, err := encodeMembers(members)
 	if err != nil {
 		return err
 	}
