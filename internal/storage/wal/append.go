@@ -16,6 +16,8 @@ type stream struct {
 	limit int64
 	// batch is the number of the last batch, and before that of the last one in an earlier segment; 0 if unknown.
 	batch, before uint64
+	// needed is the last batch that Open must find. Later ones only begin or end a session.
+	needed uint64
 	// buffer holds the batch that is being written. The file system may modify it.
 	buffer []byte
 }
@@ -128,7 +130,7 @@ func (l *Log) writeBatch(entries []Entry, gap bool) (count int, start int64, err
 		}
 		b = appendRecord(b, r, e.Data, e.Extensions, s.segment.seed)
 	}
-	start = s.offset + before
+	start, s.needed = s.offset+before, s.batch+1
 	return n, start, l.write(b)
 }
 
@@ -259,11 +261,12 @@ func (l *Log) sync() error {
 		return l.fail(fmt.Errorf("sync %s: %w", s.path, err))
 	}
 	s.durable.Store(l.stream.offset)
+	l.advanceMarker()
 	return nil
 }
 
-// writeMarker writes a record without payload as a batch of its own, and syncs it.
-func (l *Log) writeMarker(r record) error {
+// writeRecord writes a record without payload as a batch of its own, and syncs it.
+func (l *Log) writeRecord(r record) error {
 	if err := l.leaveDamaged(); err != nil {
 		return err
 	}
@@ -274,6 +277,9 @@ func (l *Log) writeMarker(r record) error {
 		}
 	}
 	r.batch, r.final = s.batch+1, true
+	if r.kind != recordOpen && r.kind != recordClose {
+		s.needed = r.batch
+	}
 	if err := l.write(appendRecord(s.buffer[:0], r, nil, nil, s.segment.seed)); err != nil {
 		return err
 	}
@@ -290,7 +296,7 @@ func (l *Log) TruncateBack(last uint64) error {
 	if last >= newest {
 		return nil
 	}
-	if err := l.writeMarker(record{kind: recordTruncateBack, index: last, term: first}); err != nil {
+	if err := l.writeRecord(record{kind: recordTruncateBack, index: last, term: first}); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -320,7 +326,7 @@ func (l *Log) TruncateFront(first uint64) error {
 // truncateFront removes every entry before first from a log that ends at newest. The caller holds
 // writeMu.
 func (l *Log) truncateFront(first, newest uint64) error {
-	if err := l.writeMarker(record{kind: recordTruncateFront, index: first, term: newest}); err != nil {
+	if err := l.writeRecord(record{kind: recordTruncateFront, index: first, term: newest}); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -88,7 +88,7 @@ func (l *Log) leaveDamaged() error {
 			return err
 		}
 	}
-	return l.writeMarker(record{kind: recordOpen})
+	return l.writeRecord(record{kind: recordOpen})
 }
 
 // DamagedIndex returns the index up to which entries must be removed to drop all damaged segments. It is 0 if there

@@ -15,7 +15,7 @@ import (
 
 const (
 	segmentSuffix = ".wal"
-	// spareSuffix is the suffix of files that can become a segment. Their content is meaningless.
+	// spareSuffix is the suffix of files that can become a segment. Their content is meaningless. See also markerName.
 	spareSuffix = ".spare"
 )
 

@@ -30,6 +30,8 @@ func Open(o Options) (*Log, error) {
 		closed:  make(chan struct{}),
 		failed:  make(chan struct{}),
 		cache:   cache{bytesMax: o.CacheBytes},
+
+		markerDue: make(chan struct{}, 1),
 	}
 	l.segments = newSegmentPool(l.dir, o, l.fail)
 	if err := l.open(); err != nil {
@@ -39,6 +41,9 @@ func Open(o Options) (*Log, error) {
 		}
 		if l.votes != nil {
 			err = errors.Join(err, l.votes.file.Close())
+		}
+		if l.markerFile != nil {
+			err = errors.Join(err, l.markerFile.Close())
 		}
 		return nil, fmt.Errorf("open log %s: %w", o.Dir, err)
 	}
@@ -53,6 +58,9 @@ func (l *Log) open() error {
 		return err
 	}
 	if err := l.openVotes(found); err != nil {
+		return err
+	}
+	if l.marker, err = l.dir.readMarker(); err != nil {
 		return err
 	}
 	var p *replay
@@ -132,7 +140,7 @@ func (d directory) list() (dirFiles, error) {
 	for _, name := range names {
 		if sequence, ok := parseName(name, segmentSuffix); ok {
 			c.segments = append(c.segments, sequence)
-		} else if _, ok := parseName(name, spareSuffix); ok {
+		} else if _, ok := parseName(name, spareSuffix); ok && name != markerName {
 			c.spares = append(c.spares, d.fs.PathJoin(d.dir, name))
 		} else if name == voteName {
 			c.vote = true
@@ -253,7 +261,10 @@ func (l *Log) replay(sequences []uint64) (*replay, error) {
 	}
 	oldest := l.segments.live[0]
 	p := &replay{index: &l.index, complete: oldest.sequence == 1, anchor: oldest}
-	return p, p.run(l.segments.live)
+	if err := p.run(l.segments.live); err != nil {
+		return nil, err
+	}
+	return p, l.marker.checkEnd(p)
 }
 
 // beginSession begins a session at the end of a replayed stream.
@@ -272,7 +283,7 @@ func (l *Log) beginSession(p *replay) error {
 	if err := resync.Range(tail.file, p.start, p.offset+markBytes); err != nil {
 		return fmt.Errorf("sync %s: %w", tail.path, err)
 	}
-	l.stream = stream{segment: tail, offset: p.offset, limit: tail.limit, batch: p.last}
+	l.stream = stream{segment: tail, offset: p.offset, limit: tail.limit, batch: p.last, needed: p.last}
 	if t := p.torn; t.bytes > 0 {
 		l.options.Log.Warn("cut off an incomplete batch at the end of the log; "+
 			"it was never acknowledged, unless it was damaged later",
@@ -286,7 +297,11 @@ func (l *Log) beginSession(p *replay) error {
 	}
 	// The open record takes the number and the position of the torn batch. All later batches have
 	// higher numbers, so what is left of the torn one can never become part of the stream again.
-	if err := l.writeMarker(record{kind: recordOpen}); err != nil {
+	if err := l.writeRecord(record{kind: recordOpen}); err != nil {
+		l.segments.stop()
+		return err
+	}
+	if err := l.startMarker(); err != nil {
 		l.segments.stop()
 		return err
 	}

@@ -2,7 +2,10 @@ package wal
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/base/level"
 )
@@ -10,18 +13,46 @@ import (
 // Open salvages a damaged log if the owner's snapshot covers all that is lost. It forgets everything up to the last
 // damage, because a lost record may have truncated it, and replays only the intact suffix of the stream. An entry that
 // is left after that is in the true log, and no entry follows the last one. The suffix must prove that nothing else is
-// needed (replay.losesOnlyCovered); otherwise Open refuses the log.
+// needed (replay.losesOnlyCovered); otherwise Open refuses the log. After a clean stop the marker knows the last entry,
+// so no suffix is needed if the snapshot covers that.
 //
 // Open records nothing about the damage, so after a crash the next Open finds it again. The log continues like a running
 // log that has found the damage, and the owner removes the files with TruncateDamaged (damage.go).
 //
 // One loss remains unnoticed. A running log does not seal a segment that it leaves because of damage. If all later files
-// vanish before that segment is removed, the stream appears to end in it.
+// vanish within TornWindow, the stream appears to end in it.
 
-// salvage replays the intact suffix of a stream that replay has refused. It returns refusal if that is not enough.
+// salvage opens a stream that replay has refused. It returns refusal if that would cost an entry after Options.Covered.
 func (l *Log) salvage(sequences []uint64, refusal error) (*replay, error) {
+	p, err := l.replaySuffix(sequences, refusal)
+	if !errors.Is(err, ErrCorrupt) || !l.marker.Closed || l.marker.Last > l.options.Covered {
+		return p, err
+	}
+	l.headerless = 0
+	// No entry is needed, so the stream begins again. The gap before the new segment separates it from the old ones.
+	sequence := sequences[len(sequences)-1] + 2
+	s, err := l.dir.makeSegment(l.segments.takeSpare(), l.options, sequence, false)
+	if err != nil {
+		return nil, err
+	}
+	l.stream = stream{segment: s, offset: headerBytes, limit: s.limit, batch: l.marker.Batch}
+	if err := errors.Join(l.writeRecord(record{kind: recordTruncateBack, index: l.options.Covered}), s.close()); err != nil {
+		return nil, err
+	}
+	if p, err = l.replaySuffix(append(sequences, sequence), refusal); err != nil {
+		return nil, err
+	}
+	for s := range p.skipped {
+		p.skipped[s] = fmt.Errorf("%w, but the snapshot covers them", refusal)
+	}
+	return p, nil
+}
+
+// replaySuffix replays the intact suffix of a stream. It returns refusal if that is not enough.
+func (l *Log) replaySuffix(sequences []uint64, refusal error) (*replay, error) {
 	pool := l.segments
-	switch err := pool.openNewest(sequences); {
+	skipped, err := pool.openNewest(sequences, l.marker)
+	switch {
 	case errors.Is(err, level.ErrNewer): // other damage has been found, so this may be damage too
 		return nil, refusal
 	case err != nil:
@@ -29,12 +60,15 @@ func (l *Log) salvage(sequences []uint64, refusal error) (*replay, error) {
 	case len(pool.live) == 0:
 		return nil, refusal
 	}
+	if len(skipped) > 0 {
+		l.headerless = l.marker.Segment
+	}
 	oldest := pool.live[0]
 	l.index = index{}
-	p := &replay{index: &l.index, complete: oldest.sequence == 1, anchor: oldest, skipped: map[*segment]error{}}
+	p := &replay{index: &l.index, complete: oldest.sequence == 1, anchor: oldest, skipped: skipped}
 	if err := p.run(pool.live); err != nil && !errors.Is(err, ErrCorrupt) {
 		return nil, err
-	} else if err != nil || !p.losesOnlyCovered(l.options.Covered, l.options.CoveredTerm) {
+	} else if err != nil || !p.losesOnlyCovered(l.options.Covered, l.options.CoveredTerm, l.marker) {
 		return nil, refusal
 	}
 
@@ -55,35 +89,53 @@ func (l *Log) salvage(sequences []uint64, refusal error) (*replay, error) {
 }
 
 // openNewest replaces the open segments by those after the last one that is missing or cannot be opened because of
-// damage.
-func (p *segmentPool) openNewest(sequences []uint64) (err error) {
+// damage. It returns the damage of a segment whose header the marker has replaced.
+func (p *segmentPool) openNewest(sequences []uint64, m marker) (skipped map[*segment]error, err error) {
 	for _, s := range p.live {
 		err = errors.Join(err, s.close())
 	}
-	p.live = nil
+	p.live, skipped = nil, map[*segment]error{}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, sequence := range slices.Backward(sequences) {
 		if len(p.live) > 0 && sequence+1 != p.live[0].sequence {
-			return nil
+			break
 		}
 		s, err := p.dir.openSegment(sequence, p.options.Group)
 		if errors.Is(err, ErrCorrupt) {
-			return nil
-		}
-		if err != nil {
-			return err
+			if s = p.dir.openWithoutHeader(sequence, m); s == nil {
+				break
+			}
+			skipped[s] = damagedInUse(s.path, 0, "the segment header is not what was written")
+		} else if err != nil {
+			return nil, err
 		}
 		p.live = slices.Insert(p.live, 0, s)
 	}
-	return nil
+	return skipped, nil
+}
+
+// openWithoutHeader opens a segment that the marker describes, and that is not cut short. Otherwise it returns nil.
+func (d directory) openWithoutHeader(sequence uint64, m marker) *segment {
+	s := &segment{sequence: sequence, path: d.path(sequence, segmentSuffix), seed: m.Seed, limit: m.Limit, hasMarks: true}
+	info, err := d.fs.Stat(s.path)
+	if err != nil || sequence != m.Segment || info.Size() < m.Limit+markBytes {
+		return nil
+	}
+	if s.file, err = d.fs.OpenReadWrite(s.path, vfs.WriteCategoryUnspecified); err != nil {
+		return nil
+	}
+	s.durable.Store(headerBytes)
+	return s
 }
 
 // losesOnlyCovered reports whether the replayed suffix gives the end of the log, and all its entries after a snapshot.
-func (p *replay) losesOnlyCovered(covered, term uint64) bool {
+func (p *replay) losesOnlyCovered(covered, term uint64, m marker) bool {
 	switch first := p.index.firstIndex(); {
-	case p.torn.bytes > 0:
+	case p.last < m.Batch:
+		return false
+	case p.torn.bytes > 0 && !m.Closed:
 		return false // on a disk with other damage, the last batch may well have been acknowledged
 	case p.complete:
 		return first <= covered+1
@@ -92,7 +144,7 @@ func (p *replay) losesOnlyCovered(covered, term uint64) bool {
 	case first == covered+1:
 		// The lost entries may conflict with a snapshot from another node, and the owner cannot check that any more.
 		// They do not if the leader that made the last entry of the snapshot made the next one too.
-		return p.index.runs[p.index.runsUpTo(first)-1].term == term
+		return m.Agreed == covered || p.index.runs[p.index.runsUpTo(first)-1].term == term
 	default:
 		return first <= covered
 	}

@@ -223,6 +223,7 @@ func TestOpen_SalvageIgnoresATornBatch(t *testing.T) {
 	fs := m.fs(t)
 	mustClose(t, mustOpen(t, small(fs)))
 	m = imageOf(t, fs)
+	delete(m, markerName) // it knows that no entry is needed
 	_, from := lastSegment(t, m, []byte("entry 3 of"))
 	clear(m[name][from : torn+recordBytes])
 	if _, err := wal.Open(covering(m.fs(t), 8, 1)); !errors.Is(err, wal.ErrCorrupt) {

@@ -18,12 +18,9 @@
 //   - Damage that a running log finds does not stop it. The stream continues in a new segment, and
 //     the owner truncates the log past the damaged one (damage.go).
 //
-// There is one case that it cannot tell apart. If the log was not closed and its last batch has a
-// wrong checksum, either a crash tore that batch, or it was acknowledged and damaged later: the
-// bytes are the same. Open cuts it off and logs a warning. That affects at most one batch: every
-// earlier one is followed by a later one, Close writes a record at the end, and a newest file that
-// is missing or too short is refused. If not even the first eight bytes of the batch or one of its
-// record headers are left, Open does not notice it.
+// There is one case that it cannot tell apart. If a batch was synced less than TornWindow before a crash, and no later
+// batch is left, either the crash tore it, or it was acknowledged and damaged later: the bytes are the same. Open cuts
+// it off, and logs a warning unless only zeros are left. For all older batches, the marker decides (marker.go).
 //
 // The package does not interpret entries and takes no snapshots. The owner of the data directory
 // must keep a second process out of it.
@@ -151,6 +148,13 @@ type Log struct {
 
 	segments *segmentPool
 
+	// markerDue has an element when marker is not saved yet. marking is the goroutine that saves it to markerFile.
+	markerDue  chan struct{}
+	marking    sync.WaitGroup
+	markerFile vfs.File
+	// headerless is the sequence of the segment whose header Open has taken from the marker, or 0.
+	headerless uint64
+
 	// closed is closed when Close begins, failed when an error stops the log.
 	closed, failed chan struct{}
 
@@ -160,6 +164,7 @@ type Log struct {
 	cache   cache
 	pending *pending // nil while the whole log is durable
 	vote    Vote
+	marker  marker
 	err     error
 	closing bool
 }
@@ -308,10 +313,14 @@ func (l *Log) Close() error {
 	}
 	close(l.closed)
 	l.voteMu <- struct{}{}
+	l.marking.Wait()
 
 	err := l.stopped()
 	if err == nil {
-		err = l.writeMarker(record{kind: recordClose})
+		err = l.writeRecord(record{kind: recordClose})
+	}
+	if err == nil {
+		err = l.saveMarker(true)
 	}
 	l.mu.Lock()
 	l.closing = true
@@ -323,5 +332,5 @@ func (l *Log) Close() error {
 	for _, s := range open {
 		err = errors.Join(err, s.close())
 	}
-	return errors.Join(err, l.votes.file.Close())
+	return errors.Join(err, l.markerFile.Close(), l.votes.file.Close())
 }
