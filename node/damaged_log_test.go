@@ -3,7 +3,9 @@ package node_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -111,17 +113,152 @@ func TestStart_RepairsDamageToCoveredLogEntries(t *testing.T) {
 	}
 }
 
+// crashIdle replaces the disk of a node, which must be crashable, by what a power failure leaves.
+func (c *cluster) crashIdle(i int) {
+	time.Sleep(2 * wal.TornWindow)
+	left := c.disks[i].(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{})
+	c.stop(i)
+	c.disks[i] = left
+}
+
+// stopUncovered stops a node that has a snapshot, and undoes the snapshot that the stop takes.
+func (c *cluster) stopUncovered(i int) {
+	c.t.Helper()
+	before := readFile(c.t, c.disks[i], "data/snapshot")
+	c.stop(i)
+	writeFile(c.t, c.disks[i], "data/snapshot", before)
+}
+
+func TestStart_AfterACleanStop_DamageToTheNewestEntriesCostsNothing(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		for _, text := range []string{"first", "newest", "quorwal"} {
+			t.Run(fmt.Sprint(size, " ", text), func(t *testing.T) {
+				inBubble(t, func(t *testing.T) {
+					c := startCluster(t, size)
+					defer c.close()
+					c.inc(0, "first")
+					if size > 1 {
+						c.stop(2)
+					}
+					c.inc(0, "newest")
+					time.Sleep(time.Second)
+					c.close()
+					for i := range min(size, 2) {
+						c.damageLogEntry(i, text)
+						c.start(i)
+					}
+					c.ready()
+					if first, newest := c.inc(0, "first"), c.inc(0, "newest"); first != 2 || newest != 2 {
+						t.Errorf("the counters are %d and %d, want 2", first, newest)
+					}
+					c.repaired(0, 1)
+					if size > 1 {
+						c.start(2)
+						c.ready()
+						c.converged()
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestNode_FrequentRestarts_TheLogIsTruncated(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.close()
+		c.change = func(_ int, config *node.Config) {
+			config.SnapshotEntries, config.TrailingEntries, config.LogRetention = 20, 5, time.Nanosecond
+		}
+		for range 12 {
+			c.close()
+			c.start(0)
+			c.ready()
+			for range 8 {
+				c.inc(0, "hits")
+			}
+			time.Sleep(time.Second)
+		}
+		if s := c.nodes[0].Status(t.Context()); s.LastIndex-s.FirstIndex > 40 {
+			t.Errorf("the log has the entries %d to %d", s.FirstIndex, s.LastIndex)
+		}
+	})
+}
+
+// withWaitingNode runs f while node 0 runs, node 1 has an acknowledged entry damaged, and node 2 is down.
+func withWaitingNode(t *testing.T, f func(c *cluster)) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		c.disks[1] = vfs.NewCrashableMem()
+		c.change = func(i int, config *node.Config) { config.Name = host(i) }
+		for i := range 3 {
+			c.start(i)
+		}
+		c.ready()
+		c.makeLeader(0)
+		c.stop(2)
+		c.inc(0, "newest")
+		c.crashIdle(1)
+		c.damageLogEntry(1, "newest")
+		if _, err := node.Start(c.service, c.config(1)); !errors.Is(err, node.ErrRestart) {
+			t.Fatalf("Start = %v, want it to wait", err)
+		}
+		f(c)
+	})
+}
+
+func TestStart_DamagedNodeIsReportedAndJoinsARecoveredCluster(t *testing.T) {
+	withWaitingNode(t, func(c *cluster) {
+		items := c.nodes[0].Status(c.t.Context()).Attention
+		if !slices.ContainsFunc(items, func(c node.Concern) bool {
+			return c.Member == "n1" && strings.Contains(c.Cause, "runs, but") && strings.Contains(c.Next, "quorate recover")
+		}) {
+			c.t.Errorf("the status has %+v", items)
+		}
+		if _, err := c.nodes[0].Recover(c.t.Context()); err != nil {
+			c.t.Fatal(err)
+		}
+		<-c.nodes[0].Done()
+		c.start(0)
+		c.ready()
+		c.start(1)
+		c.ready()
+		if got := c.read(1, "newest"); got != 1 {
+			c.t.Errorf("the counter is %d", got)
+		}
+	})
+}
+
+func TestStart_PendingRejoinUsesNewAddresses(t *testing.T) {
+	withWaitingNode(t, func(c *cluster) {
+		c.start(2)
+		c.ready()
+		c.start(1)
+		c.close() // before it has joined
+		c.change = func(i int, config *node.Config) {
+			config.Name, config.Peer, config.Join = host(i), addrOf(i, 8000), []string{addrOf(0, 8000), addrOf(1, 8000), addrOf(2, 8000)}
+		}
+		for i := range 3 {
+			c.start(i)
+		}
+		c.ready()
+	})
+}
+
 func TestStart_RefusesDamageAfterTheSnapshot(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := startWithCoveredEntry(t, 1)
+		c := newCluster(t, 1)
 		defer c.close()
+		c.disks[0] = vfs.NewCrashableMem()
+		c.start(0)
+		c.ready()
 		c.inc(0, "uncovered")
-		c.inc(0, "hits")
-		c.stop(0)
+		c.crashIdle(0)
 		c.damageLogEntry(0, "uncovered")
 		var err error
 		c.nodes[0], err = node.Start(c.service, c.config(0))
-		if !errors.Is(err, wal.ErrCorrupt) || !errors.Is(err, node.ErrPermanent) {
+		if !errors.Is(err, wal.ErrCorrupt) || !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "recover --data-dir") {
 			t.Errorf("Start = %v, want permanent damage to the log", err)
 		}
 	})

@@ -135,6 +135,7 @@ func TestDataDir_Damaged_SaysWhatToDo(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				c := used(t)
 				writeFile(t, c.disks[0], "data/"+name, "something else")
+				writeFile(t, c.disks[0], "data/wal/0000000000000000.spare", "") // the marker would show that no entry is needed
 				_, err := node.Start(kv.Service, c.config(0))
 				if !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "restore a backup into an empty data directory, and keep data") {
 					t.Errorf("Start returned %v", err)

@@ -288,7 +288,7 @@ func TestRecover_StateAheadOfTheLog(t *testing.T) {
 			c.net.Delay(host(leader), host(ahead), func() time.Duration { return 10 * time.Millisecond })
 			c.net.Delay(host(ahead), host(leader), func() time.Duration { return 10 * time.Millisecond })
 			c.start(ahead)
-			for c.nodes[ahead].Status(ended()).SnapshotIndex == 0 {
+			for c.nodes[ahead].Status(ended()).SnapshotIndex < 10 { // its own is from its stop
 				time.Sleep(time.Millisecond)
 			}
 			c.isolate(ahead)

@@ -267,7 +267,7 @@ func TestIntegrity_DamagedFileOfAStoppedNode(t *testing.T) {
 				c.inc(0, "marker")
 				c.converged()
 				id := c.nodes[2].Self().ID
-				c.stop(2)
+				c.stopUncovered(2)
 				tt.damage(c, 2)
 				stop := c.keepCounting(1)
 				defer stop()
@@ -414,7 +414,7 @@ func TestIntegrity_DamagedLogWithoutAMajority_ChangesNothing(t *testing.T) {
 	inFilledCluster(t, 3, nil, func(c *cluster) {
 		c.inc(0, "marker")
 		c.converged()
-		c.stop(2)
+		c.stopUncovered(2)
 		c.stop(1)
 		damagedFiles["log"].damage(c, 2)
 		before := c.folders(2, "")
@@ -581,7 +581,7 @@ func TestIntegrity_FilesThatVanish(t *testing.T) {
 				}
 			}
 			c.start(2)
-			if repair := c.repaired(2, 1); repair.Method != "rejoined" {
+			if repair := c.repaired(2, 1); repair.Method != "truncated" {
 				t.Errorf("the repair is %+v", repair)
 			}
 		})

@@ -33,11 +33,11 @@ func (d *Data) stateFailed(err error) {
 	d.config.Failed(err)
 }
 
-// openLog opens the log. A node that can repair it accepts damage that its newest snapshot covers. That removes no
+// openLog opens the log. It accepts damage that its newest snapshot covers. That removes no
 // entry from the disk yet: the repair begins after snapshots.Open has checked the state against the snapshot.
 func (d *Data) openLog(o wal.Options) (*wal.Log, error) {
 	log, damage := wal.Open(o)
-	if d.config.Integrity == nil || !errors.Is(damage, wal.ErrCorrupt) {
+	if !errors.Is(damage, wal.ErrCorrupt) {
 		return log, damage
 	}
 	var err error

@@ -24,6 +24,7 @@ const (
 // snapshotLoop takes snapshots, so that the log does not grow forever, and repairs a damaged log.
 func (g *Group) snapshotLoop() {
 	var quiet quietLog
+	resumed := g.config.Snapshots.Index()
 	for {
 		select {
 		case <-g.ctx.Done():
@@ -45,7 +46,7 @@ func (g *Group) snapshotLoop() {
 		keptBytes := logBytes / 2
 		if quiet.shouldShrink(&g.config) {
 			keptBytes = logBytes / quietKeptShare
-		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex(), logBytes) {
+		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex(), logBytes) && !g.truncationDue(resumed, logBytes) {
 			continue
 		}
 		g.countSnapshot(g.takeSnapshot(i, keptBytes))
@@ -70,6 +71,29 @@ func (g *Group) snapshotDue(applied uint64, logBytes int64) bool {
 	delay := snapshotDelay(g.config.Self, newest, g.config.SnapshotEntries/4)
 	return since >= g.config.SnapshotEntries+delay ||
 		since > 0 && g.config.WAL.Bytes() > logBytes && g.config.WAL.BytesAfter(newest) > logBytes/2
+}
+
+// truncationDue reports whether the log is too long, and the newest snapshot is still the one from which the node has
+// resumed. SnapshotAfterClose does not truncate the log, which would otherwise grow forever on a node that restarts often.
+func (g *Group) truncationDue(resumed uint64, logBytes int64) bool {
+	log := g.config.WAL
+	return resumed > 0 && g.config.Snapshots.Index() == resumed && g.applied.Index() > resumed &&
+		(log.LastIndex()-log.FirstIndex() > g.config.SnapshotEntries+g.config.TrailingEntries || log.Bytes() > logBytes)
+}
+
+// SnapshotAfterClose makes the snapshot cover all entries that the state has, so that damage to them costs nothing at the
+// next start. It needs no leader, and its flush replaces the flush with which the state closes.
+func (g *Group) SnapshotAfterClose() {
+	if g.Err() != nil || !g.maySnapshot() {
+		return
+	}
+	index := g.applied.Index()
+	if state := g.config.Machine.Meta().Index; state > g.config.Snapshots.FlushedIndex() { // it was merged from this log
+		index = max(index, state)
+	}
+	if err := g.config.Snapshots.TakeLast(g.config.WAL, index); err != nil {
+		g.config.Log.Warn("cannot take a snapshot", "error", err)
+	}
 }
 
 // snapshotDelay returns after how many additional entries, at most delayMax, a node takes the

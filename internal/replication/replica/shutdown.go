@@ -43,6 +43,9 @@ func (r *Replica) Stop(ctx context.Context) {
 	r.calls.Force()
 	if run != nil {
 		run.close()
+		if !r.data.Aborted() {
+			run.group.SnapshotAfterClose()
+		}
 	}
 }
 

@@ -1,6 +1,10 @@
 package snapshots
 
-import "github.com/hashicorp/raft"
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/storage/wal"
+)
 
 // Begin begins a snapshot of this node. It only notes the applied index.
 func (s *Store) Begin() raft.FSMSnapshot { return snapshot{s, s.machine.Meta().Index} }
@@ -23,3 +27,40 @@ func (s snapshot) Persist(to raft.SnapshotSink) error {
 
 // Release implements raft.FSMSnapshot.
 func (s snapshot) Release() {}
+
+// TakeLast takes a snapshot at an applied index after raft has stopped, and does not truncate the log. So nothing depends on
+// its success: after an error, either this snapshot or the previous one is the newest.
+func (s *Store) TakeLast(log *wal.Log, index uint64) error {
+	s.disk.Lock()
+	defer s.disk.Unlock()
+	m := *s.newest // only holders of disk replace it
+	for m.index < index {
+		m.index++
+		e, ok := log.Summary(m.index)
+		if !ok {
+			return wal.ErrNotFound
+		}
+		m.term = e.Term
+		if raft.LogType(e.Kind) == raft.LogConfiguration {
+			configuration, err := log.Entry(m.index)
+			if err != nil {
+				return err
+			}
+			m.configuration, m.configurationIndex = configuration.Data, m.index
+		}
+	}
+	if m.index > s.newest.index {
+		m.flushed = s.machine.Meta().Index
+		if err := s.machine.Flush(); err != nil {
+			return err
+		}
+		if err := s.dir.writeMeta(&m); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.newest = &m
+	}
+	log.SetAgreed(m.index)
+	return nil
+}
