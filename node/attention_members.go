@@ -49,6 +49,9 @@ func noMajority(s *Status) []Concern {
 	} else if s.IfLostForGood != "" {
 		next = "Start them again. If they are permanently lost: " + s.IfLostForGood
 	}
+	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Unstartable }) {
+		next = unstartableAdvice
+	}
 	return []Concern{{Cause: s.Describe(), Next: next}}
 }
 
@@ -72,6 +75,9 @@ func noneServes(s *Status) []Concern {
 func unreached(s *Status, m *Member) []Concern {
 	if m.Reached {
 		return nil
+	}
+	if m.Unstartable {
+		return []Concern{{Cause: m.Error, Next: unstartableAdvice}}
 	}
 	c := Concern{Cause: m.Error, Next: "Start it, or check the network."}
 	if c.Cause == "" {

@@ -349,6 +349,15 @@ var conditions = map[string]func(*watched){
 			w.t.Fatal(err)
 		}
 	},
+	"size_limits_differ": func(w *watched) {
+		limits := []int{2 << 20, 2 << 20, 2 << 20}
+		w.startWith(func(i int, config *node.Config) { config.ArgsBytesMax = limits[i] })
+		limits[2] = 0
+		w.startAgain(2)
+		w.shows("n2", "--size-limit 2097152")
+		limits[2] = 2 << 20
+		w.startAgain(2)
+	},
 	"upgrade_due": func(w *watched) {
 		supported := 1
 		w.startWith(func(_ int, config *node.Config) { platform.Of(config).LevelMax = supported })

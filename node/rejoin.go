@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peers"
@@ -22,6 +23,9 @@ func (c Config) knownAddrs() []string { return peers.KnownAddrs(c.peers(), c.dir
 // otherwise the error for the operator.
 func (c Config) planRejoin(damage error, service string) error {
 	addrs := c.knownAddrs()
+	if len(addrs) == 0 && errors.Is(damage, wal.ErrCorrupt) {
+		return fmt.Errorf("%w; or run `quorate recover --data-dir %s`, which shows what the state and the rest of the log can save", c.adviseRestore(damage), c.Dir)
+	}
 	if len(addrs) == 0 {
 		return c.adviseRestore(damage)
 	}
@@ -60,7 +64,13 @@ func (c Config) planRejoin(damage error, service string) error {
 // forRejoin returns the configuration of a node that may be joining as a new member. It must not form a cluster then.
 func (c Config) forRejoin(d *datadir.Dir) Config {
 	if rejoin := d.Journal.Record().Rejoin; rejoin != nil {
-		c.Join, c.Alone, c.AloneAfter, c.Restore = rejoin.Addrs, false, 0, nil
+		known := slices.DeleteFunc(slices.Clone(rejoin.Addrs), func(addr string) bool { return slices.Contains(c.Join, addr) })
+		join := slices.Concat(c.Join, known) // Join is first, because the members may have moved since
+		c.Join, c.Alone, c.AloneAfter, c.Restore = join[:min(len(join), peers.JoinMax)], false, 0, nil
 	}
 	return c
 }
+
+// unstartableAdvice is the next step for a cluster with a Member.Unstartable.
+const unstartableAdvice = "Leave the damaged member running, and start the members that are down: it joins anew once the others have a sound majority. " +
+	"If they cannot have one, run `quorate recover` on a sound member."

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
@@ -28,4 +29,17 @@ func (c Config) checkSizeLimit(limit int) error {
 			limit, needed, c.platform.Memory)
 	}
 	return nil
+}
+
+// lowerSizeLimit is the rule of concernRules for a member whose size limit is below the limit of another member.
+func lowerSizeLimit(s *Status, m *Member) []Concern {
+	highest := slices.MaxFunc(s.Members, func(a, b Member) int { return cmp.Compare(a.SizeLimit, b.SizeLimit) })
+	if m.SizeLimit == 0 || m.SizeLimit == highest.SizeLimit {
+		return nil
+	}
+	return []Concern{{
+		Cause: fmt.Sprintf("%s has a size limit of %d bytes, and %s of %d: larger calls, and changes to larger rows, fail through %[1]s or while it leads",
+			m.Name, m.SizeLimit, highest.Name, highest.SizeLimit),
+		Next: fmt.Sprintf("Restart it with --size-limit %d (Config.ArgsBytesMax), or give all members another common limit.", highest.SizeLimit),
+	}}
 }

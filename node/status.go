@@ -174,6 +174,8 @@ type Member struct {
 	Calls Calls `json:"calls,omitzero"`
 	// Integrity is what the member knows about the soundness of its data. It is empty for release v0.3.0 and older ones.
 	Integrity Integrity `json:"integrity,omitzero"`
+	// SizeLimit is the member's limit on arguments and rows, in bytes. It is 0 for release v0.4.0 and older ones.
+	SizeLimit int `json:"size_limit,omitempty"`
 	// Usage is empty for release v0.3.0 and older ones.
 	Usage Usage `json:"usage,omitzero"`
 	// WaitingTables names tables whose migration waits on the member. A node with an older release of the service does not
@@ -183,6 +185,9 @@ type Member struct {
 	Certificates map[string]time.Time `json:"certificates,omitempty"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
+	// Unstartable is true for a member that was not reached although it runs: its data is damaged, and it waits for a sound
+	// majority of the others.
+	Unstartable bool `json:"unstartable,omitempty"`
 }
 
 // Status returns the status of the node and its cluster. It asks the other members, and waits for them
@@ -330,6 +335,9 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	if err != nil {
 		refused, _ := errors.AsType[*transport.RefusedError](err)
 		m.Error = cmp.Or(peers.DescribeOther(to, refused), m.silence(err))
+		if m.Unstartable = refused == nil && n.peers.IsUnstartable(to.ID); m.Unstartable {
+			m.Error = m.Name + " runs, but cannot start because its data is damaged"
+		}
 		return statusReply{}
 	}
 	m.Reached, m.SilentMS = true, 0
@@ -338,6 +346,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
 	m.Usage, m.Certificates, m.WaitingTables = status.Usage, status.Certificates, status.WaitingTables
+	m.SizeLimit = status.SizeLimit
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
@@ -382,6 +391,8 @@ type statusReply struct {
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
+	// SizeLimit is as in Member.
+	SizeLimit int `json:"size_limit,omitempty"`
 	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups. It is not in
 	// Status.Backups, which release v0.2.0 takes for the status of the cluster's backups.
 	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
@@ -394,6 +405,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	}
 	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli()}
 	reply.Usage = Usage(n.replica.Usage())
+	reply.SizeLimit = n.service.SizeLimit()
 	reply.WaitingTables = n.waiting.recent()
 	reply.Certificates = make(map[string]time.Time)
 	for use, expiry := range n.config.Certificates {

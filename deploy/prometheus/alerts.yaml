@@ -204,6 +204,14 @@ groups:
           summary: A row is stored under the empty key. `quorate status` shows how to delete it.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#rows-that-do-not-fit-the-release
 
+      - alert: SizeLimitsDiffer
+        expr: max by (job) (quorate_attention{kind="size_limits_differ"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The members have different size limits, so large calls fail on some of them. See `quorate status`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#different-size-limits
+
       - alert: UpgradeDue
         expr: max by (job) (quorate_attention{kind="upgrade_due"}) > 0
         for: 1d

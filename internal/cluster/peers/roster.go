@@ -3,6 +3,7 @@ package peers
 import (
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
@@ -21,6 +22,8 @@ type Roster struct {
 	frozen atomic.Bool
 	// namesakeLogged is true once this node has logged that another member has its name.
 	namesakeLogged atomic.Bool
+	// unstartable has, for the transport.NodeID of a member, the time.Time at which it last said that it cannot start.
+	unstartable sync.Map
 }
 
 // StoredIndex returns the last index that a member surely has in its log.

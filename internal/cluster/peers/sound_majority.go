@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -18,13 +19,13 @@ const majorityWait = 3 * time.Second
 // KnownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
 func KnownAddrs(c Config, d *datadir.Dir) []string {
 	id, _ := d.Load()
-	members, _ := loadMembers(d)
+	members, err := loadMembers(d)
 	addrs := slices.Clone(c.Join)
 	for _, m := range members {
 		addrs = append(addrs, m.Profile.Peer)
 	}
-	if len(members) == 0 {
-		for _, m := range id.InitialMembers {
+	for _, m := range id.InitialMembers {
+		if m.Node != id.Node && (len(members) == 0 || err != nil) {
 			addrs = append(addrs, m.Peer)
 		}
 	}
@@ -50,10 +51,19 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 	body, _ := json.Marshal(memberInfo{Profile: stranger, Service: service, LevelMax: c.Platform.LevelMax, Damaged: true}) // it has only texts
 	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
 	defer cancel()
+	ends := make(map[string]raftgroup.LogEnd) // by cluster: where the log of a leader ended when it first answered
 	for {
 		infos := askForInfos(ctx, port, addrs, body)
-		if hasSoundMajority(infos, service, own) {
-			return true
+		for _, leader := range infos {
+			if !leader.leadsClusterOf(own, service) {
+				continue
+			}
+			if _, known := ends[leader.Cluster]; !known {
+				ends[leader.Cluster] = leader.End
+			}
+			if hasSoundMajority(leader, infos, own.Node, ends[leader.Cluster]) {
+				return true
+			}
 		}
 		for _, info := range infos { // the list may name only some of the members
 			for _, p := range info.Profiles {
@@ -85,28 +95,42 @@ func askForInfos(ctx context.Context, port *transport.Transport, addrs []string,
 	return slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Node == "" })
 }
 
-// hasSoundMajority reports whether one of some nodes leads the cluster of an identity, and a majority of its voters is among
-// them and knows no damage of its own.
-func hasSoundMajority(infos []memberInfo, service string, own datadir.Identity) bool {
-	return slices.ContainsFunc(infos, func(leader memberInfo) bool {
-		if leader.Leader != leader.Node || leader.Service != service || own.Cluster != "" && leader.Cluster != own.Cluster {
-			return false
-		}
-		voters := leader.Voters
-		if len(voters) == 0 { // release v0.3.0
-			voters = leader.Configuration.Members
-		}
-		sound := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool {
-			return id == own.Node || !slices.ContainsFunc(infos, func(info memberInfo) bool { return info.Node == id && !info.Damaged })
+// leadsClusterOf reports whether a node leads the cluster of an identity, or a cluster that was recovered from it.
+func (info memberInfo) leadsClusterOf(own datadir.Identity, service string) bool {
+	return info.Leader == info.Node && info.Service == service &&
+		(own.Cluster == "" || info.Cluster == own.Cluster || datadir.RecoveredFrom(info.Lineage, own.Cluster) != nil)
+}
+
+// hasSoundMajority reports whether a majority of the voters of a leader is among some nodes, knows no damage of its own, and
+// has the log up to an end. Until then, the damaged node may have one of the only two copies of an entry.
+func hasSoundMajority(leader memberInfo, infos []memberInfo, damaged transport.NodeID, end raftgroup.LogEnd) bool {
+	voters := leader.Voters
+	if len(voters) == 0 { // release v0.3.0
+		voters = leader.Configuration.Members
+	}
+	sound := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool {
+		return id == damaged || !slices.ContainsFunc(infos, func(info memberInfo) bool {
+			return info.Node == id && info.Cluster == leader.Cluster && !info.Damaged && info.End.Compare(end) >= 0
 		})
-		return len(sound) > len(voters)/2
 	})
+	return len(sound) > len(voters)/2
+}
+
+// unstartableTime is for how long the question of a damaged node counts. It asks several times a second, except while
+// it reads its log again.
+const unstartableTime = 10 * time.Second
+
+// IsUnstartable reports whether a member runs, but cannot start because its data is damaged.
+func (r *Roster) IsUnstartable(id transport.NodeID) bool {
+	asked, ok := r.unstartable.Load(id)
+	return ok && time.Since(asked.(time.Time)) < unstartableTime
 }
 
 // noteUnstartable takes the question of AwaitSoundMajority, which shows that the data of a member is damaged.
 func (e *exchange) noteUnstartable(info memberInfo) {
-	for _, m := range e.replica.Members() {
+	for _, m := range e.Members() {
 		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer {
+			e.unstartable.Store(m.ID, time.Now())
 			e.replica.Integrity().NoteUnstartable(m.ID)
 		}
 	}
