@@ -67,6 +67,8 @@ continues from its own log, regardless of what other members have.`,
 				return printed(err)
 			}
 			switch {
+			case !yes && dir != "" && len(found.Members) == 1:
+				_, err = fmt.Fprintf(p.out, "\nNothing was changed. To continue from there:\n\n  %s recover%s --yes\n", p.typed(), again)
 			case !yes:
 				_, err = fmt.Fprintf(p.out, "\nNothing was changed. If the lost members cannot come back:\n\n  %s recover%s --yes\n", p.typed(), again)
 			case dir != "":
@@ -149,6 +151,15 @@ func (r *clientFlags) recover(ctx context.Context, confirmed bool, lost []string
 	return found, nil
 }
 
+const damagedLogLoss = `
+%s
+
+%s continues from its state and the intact entries that follow it.
+It has every write that was acknowledged before
+%s. Later ones are lost, however many.
+The recovery keeps the damaged log in wal/kept-TIME, until you delete it.
+`
+
 // printRecovery prints what is left. Offline, no other member was asked.
 func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -161,6 +172,10 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\n", escape(m.Name), m.Peer, end)
 	}
 	if err := table.Flush(); err != nil {
+		return err
+	}
+	if len(found.Members) == 1 && found.Members[0].Error != "" {
+		_, err := fmt.Fprintf(w, damagedLogLoss, escape(found.Members[0].Error), escape(found.Newest), notation.FormatTime(found.Complete.Truncate(time.Millisecond)))
 		return err
 	}
 	why := "has the newest surviving log."

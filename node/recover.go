@@ -34,7 +34,8 @@ type Survivor struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Peer string `json:"peer"`
-	// Lost is true if the member does not answer, and Error says why.
+	// Lost is true if the member does not answer, and Error says why. For a member that is not lost, Error is the damage
+	// because of which RecoverDirectory drops its log after Index.
 	Lost  bool   `json:"lost"`
 	Error string `json:"error,omitempty"`
 	// Term and Index identify the member's last log entry, in its log or in its state.
@@ -73,7 +74,8 @@ func publicRecovery(found peers.RecoveryReport) Recovery {
 
 // RecoverDirectory is like Recover, for the data directory of a stopped node. That node becomes the only
 // survivor: it recovers the cluster at its next start, unless the cluster has a leader by then. This also
-// works for a node that was removed. Unless confirmed is true, nothing is changed.
+// works for a node that was removed. Unless confirmed is true, nothing is changed. If the node is the only member and
+// its log is damaged, it continues from its state and the intact entries that follow it; see Survivor.Error.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found Recovery, err error) {
 	report, err := peers.RecoverDirectory(service, dir, confirmed)
 	return publicRecovery(report), err

@@ -8,11 +8,14 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // RecoverDirectory plans a recovery whose only survivor is a stopped node. It saves the plan if confirmed is true.
+// The only member of a cluster is recovered even if its log is damaged, with a loss: see localdata.Rescue.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found RecoveryReport, err error) {
 	p := platform.Platform{}.WithDefaults()
 	d := datadir.At(dir, p, nil)
@@ -33,25 +36,45 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		return found, errors.New("the node of this data directory has not joined a cluster yet")
 	}
 	d.SetIdentity(&id)
-	err = localdata.Inspect(d.DataConfig(service, time.Second), func(data *localdata.Data) error {
-		own := ProfileOf(Config{}, &id)
-		end := data.LogEnd()
-		found = RecoveryReport{Cluster: id.Cluster, Newest: own.Title(), Complete: end.Complete}
-		found.Members = []Survivor{{ID: string(id.Node), Name: own.Title(), Peer: own.Peer, Term: end.Term, Index: end.Index}}
-		return nil
+	config := d.DataConfig(service, time.Second)
+	var end raftgroup.LogEnd
+	err = localdata.Inspect(config, func(data *localdata.Data) error {
+		end = data.LogEnd()
+		return datadir.History{Dir: d, Data: data}.CheckLogEnd()
 	})
-	if err != nil {
+	if err == nil {
+		return planAlone(d, end, confirmed)
+	}
+	// A member must not get an empty log: it continues under its id if its cluster has a leader.
+	if !errors.Is(err, wal.ErrCorrupt) || len(KnownAddrs(Config{}, d)) > 0 {
 		return found, err
 	}
-	others, err := loadMembers(d)
+	damage, folder := err, "kept-"+p.Now().UTC().Format("20060102T150405.000Z")
+	err = localdata.Rescue(config, folder, func(end raftgroup.LogEnd) (_ bool, err error) {
+		if end.Index == 0 {
+			return false, fmt.Errorf("%w; the state is empty, so nothing can be saved: restore a backup", damage)
+		}
+		found, err = planAlone(d, end, confirmed)
+		found.Members[0].Error = damage.Error()
+		return confirmed, err
+	})
+	return found, err
+}
+
+// planAlone reports on a recovery from the log of a stopped node, and saves the plan if confirmed is true.
+func planAlone(d *datadir.Dir, end raftgroup.LogEnd, confirmed bool) (RecoveryReport, error) {
+	own := ProfileOf(Config{}, d.Identity())
+	found := RecoveryReport{Cluster: d.Identity().Cluster, Newest: own.Title(), Complete: end.Complete}
+	found.Members = []Survivor{{ID: string(own.Node), Name: own.Title(), Peer: own.Peer, Term: end.Term, Index: end.Index}}
+	others, _ := loadMembers(d) // they are only shown
 	for _, other := range others {
 		if other.Profile.Node != "" {
 			found.Members = append(found.Members, Survivor{ID: string(other.Node), Name: other.Profile.Title(), Peer: other.Profile.Peer, Lost: true, Error: "not asked"})
 		}
 	}
 	found.sort()
-	if err != nil || !confirmed {
-		return found, err
+	if !confirmed {
+		return found, nil
 	}
 	return found, d.Update(func(id *datadir.Identity) {
 		plan := datadir.RecoveryPlan{Attempt: 1, Survivors: []transport.NodeID{id.Node}}

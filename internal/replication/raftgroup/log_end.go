@@ -45,6 +45,20 @@ func EndOf(log *wal.Log, store *snapshots.Store, state storage.Meta) LogEnd {
 	return endOf(log, store, state, LogEnd{})
 }
 
+// EndOfRemains is EndOf for the only member of a group, whose log is too damaged to open. See wal.ReadRemains.
+func EndOfRemains(log wal.Options, store *snapshots.Store, state storage.Meta) (LogEnd, error) {
+	index, term := store.Last()
+	end := LogEnd{Term: max(term, state.Term), Index: max(index, state.Index)}
+	if state.Index > 0 {
+		end.Complete = state.Clock.Time.Date(state.Clock.Offset)
+	}
+	err := wal.ReadRemains(log, end.Index, func(e wal.Entry) error {
+		end = LogEnd{Term: e.Term, Index: e.Index, Complete: wire.FromNanos(e.Time)}
+		return nil
+	})
+	return end, err
+}
+
 // endOf is EndOf, given an earlier result. It reads no entry if the log still ends there.
 func endOf(log *wal.Log, store *snapshots.Store, state storage.Meta, earlier LogEnd) LogEnd {
 	if store.IsAheadOf(log, state) {

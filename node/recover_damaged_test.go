@@ -1,0 +1,87 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/node"
+)
+
+func TestRecoverDirectory_SavesASingleNodeWithADamagedLog(t *testing.T) {
+	flip := func(text string) func(string) error {
+		return func(dir string) error {
+			path := filepath.Join(dir, "wal", "0000000000000001.wal")
+			data, err := os.ReadFile(path)
+			data[bytes.Index(data, []byte(text))] ^= 1
+			return errors.Join(err, os.WriteFile(path, data, 0o600))
+		}
+	}
+	keys := []kv.Key{"in-the-state", "early", "middle", "latest"}
+	for name, c := range map[string]struct {
+		damage func(dir string) error
+		saved  int
+	}{
+		"an entry":     {flip("middle"), 2},
+		"the vote":     {func(dir string) error { return os.Remove(filepath.Join(dir, "wal", "vote")) }, 4},
+		"all segments": {func(dir string) error { return os.Remove(filepath.Join(dir, "wal", "0000000000000001.wal")) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			open := func(dir string) (*node.Node, error) {
+				net := memnet.New()
+				config := node.Config{Dir: dir, Peer: addr(0), Alone: true, Listen: net.Listen, Dial: net.Host(host(0)).Dial}
+				return node.Open(t.Context(), kv.Service, platform.With(config, platform.Platform{SegmentBytes: 128 << 10}))
+			}
+			// The copy has the state of the first session and the log of the second one, as after a crash.
+			live, dir := t.TempDir(), t.TempDir()
+			for session, written := range [][]kv.Key{keys[:1], keys[1:]} {
+				n, err := open(live)
+				must(err)
+				for _, key := range written {
+					_, err := quorate.Do(t.Context(), n, kv.Inc{Key: key})
+					must(err)
+				}
+				must(n.Close(t.Context()))
+				if session == 0 {
+					must(os.CopyFS(dir, os.DirFS(live)))
+				}
+			}
+			must(os.RemoveAll(filepath.Join(dir, "wal")))
+			must(os.CopyFS(filepath.Join(dir, "wal"), os.DirFS(filepath.Join(live, "wal"))))
+			must(c.damage(dir))
+
+			for _, confirmed := range []bool{false, true} {
+				if _, err := open(dir); !errors.Is(err, node.ErrPermanent) {
+					t.Fatalf("Open = %v, want a refusal", err)
+				}
+				found, err := node.RecoverDirectory(kv.Service, dir, confirmed)
+				if err != nil || found.Members[0].Error == "" || found.Complete.IsZero() {
+					t.Fatalf("RecoverDirectory = %+v, %v", found, err)
+				}
+			}
+			n, err := open(dir)
+			must(err)
+			defer func() { must(n.Close(t.Context())) }()
+			for i, key := range keys {
+				if got, err := quorate.Do(t.Context(), n, kv.Inc{Key: key}); err != nil || (got == 2) != (i < c.saved) {
+					t.Errorf("%s is %d after an increment (%v)", key, got, err)
+				}
+			}
+			if kept, _ := filepath.Glob(filepath.Join(dir, "wal", "kept-*", "*")); len(kept) == 0 {
+				t.Error("the damaged log is not kept")
+			}
+		})
+	}
+}
