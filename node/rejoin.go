@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/wal"
+	"github.com/quorate/quorate/internal/text/shellword"
 )
 
 // A node that finds its log, its vote or its identity damaged when it starts does not know what it has promised. It must
@@ -24,7 +25,8 @@ func (c Config) knownAddrs() []string { return peers.KnownAddrs(c.peers(), c.dir
 func (c Config) planRejoin(damage error, service string) error {
 	addrs := c.knownAddrs()
 	if len(addrs) == 0 && errors.Is(damage, wal.ErrCorrupt) {
-		return fmt.Errorf("%w; or run `quorate recover --data-dir %s`, which shows what the state and the rest of the log can save", c.adviseRestore(damage), c.Dir)
+		return fmt.Errorf("%w; or run `quorate recover --data-dir %s`, which shows what the state and the rest of the log can save",
+			c.adviseRestore(damage), shellword.Or(c.Dir, "DIR"))
 	}
 	if len(addrs) == 0 {
 		return c.adviseRestore(damage)

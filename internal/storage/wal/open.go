@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -63,22 +64,18 @@ func (l *Log) open() error {
 	if l.marker, err = l.dir.readMarker(); err != nil {
 		return err
 	}
+	prepare := sync.OnceValue(func() error { return l.prepareFiles(found) })
 	var p *replay
 	if len(found.segments) > 0 {
 		p, err = l.replay(found.segments)
 		if errors.Is(err, ErrCorrupt) && l.options.Covered > 0 {
-			p, err = l.salvage(found.segments, err)
+			p, err = l.salvage(found.segments, err, prepare)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if l.options.Check != nil {
-		if err := l.options.Check(l); err != nil {
-			return err
-		}
-	}
-	if err := l.prepareFiles(found); err != nil {
+	if err := prepare(); err != nil {
 		return err
 	}
 	if p == nil {
@@ -97,8 +94,14 @@ func (l *Log) open() error {
 	return l.beginSession(p)
 }
 
-// prepareFiles makes the first changes: it creates what a new log needs, makes the vote durable, and trims the spares.
+// prepareFiles makes the first changes, unless Options.Check refuses the log: it creates what a new log needs, makes the vote
+// durable, and trims the spares.
 func (l *Log) prepareFiles(found dirFiles) (err error) {
+	if l.options.Check != nil {
+		if err := l.options.Check(l); err != nil {
+			return err
+		}
+	}
 	if err := l.dir.create(); err != nil {
 		return err
 	}

@@ -23,12 +23,16 @@ import (
 // vanish within TornWindow, the stream appears to end in it.
 
 // salvage opens a stream that replay has refused. It returns refusal if that would cost an entry after Options.Covered.
-func (l *Log) salvage(sequences []uint64, refusal error) (*replay, error) {
+// It calls prepare before it changes a file.
+func (l *Log) salvage(sequences []uint64, refusal error, prepare func() error) (*replay, error) {
 	p, err := l.replaySuffix(sequences, refusal)
 	if !errors.Is(err, ErrCorrupt) || !l.marker.Closed || l.marker.Last > l.options.Covered {
 		return p, err
 	}
-	l.headerless = 0
+	l.headerless, l.index = 0, index{}
+	if err := prepare(); err != nil {
+		return nil, err
+	}
 	// No entry is needed, so the stream begins again. The gap before the new segment separates it from the old ones.
 	sequence := sequences[len(sequences)-1] + 2
 	s, err := l.dir.makeSegment(l.segments.takeSpare(), l.options, sequence, false)
