@@ -7,6 +7,7 @@ trap '[[ -e /passed ]] || journalctl --no-pager --unit quorate --lines 40' EXIT
 
 unit() { systemctl show --value --property "$1" quorate; }
 status_has() { unit StatusText | grep -F "$1"; }
+logged() { journalctl --no-pager --unit quorate | grep -F "$1"; }
 files() { find / -xdev \( -path /var/log -o -path /var/lib/dpkg -o -path /var/tmp -o -path /tmp \) -prune -o -print | sort; }
 client() { quorate "$@" --secret-file /etc/quorate/cluster.secret --timeout 1m; }
 
@@ -24,8 +25,15 @@ systemctl start quorate 2>/dev/null && fail 'it has started'
 prints 9 unit ExecMainStatus
 prints failed unit ActiveState # and not activating
 
-echo '-- it starts without a leader, and says whom it waits for'
+echo '-- with invalid settings it ends with 2, and is not restarted'
 cp /etc/quorate/quorate.yaml /tmp/quorate.yaml
+echo 'election-timeout: soon' >>/etc/quorate/quorate.yaml
+systemctl start quorate 2>/dev/null && fail 'it has started'
+prints 2 unit ExecMainStatus
+prints failed unit ActiveState
+
+echo '-- it starts without a leader, and says whom it waits for'
+cp /tmp/quorate.yaml /etc/quorate/quorate.yaml
 echo 'join: [127.0.0.1:7312]' >>/etc/quorate/quorate.yaml
 systemctl start quorate
 prints ready quorate health --local
@@ -49,6 +57,16 @@ prints "$pid" unit MainPID
 kill -KILL "$pid"
 eventually client get color
 prints 1 unit NRestarts
+prints green client get color
+
+echo '-- after a fatal error of the Go runtime it returns, and dumps no memory'
+pid=$(unit MainPID)
+prints 00000000 cat "/proc/$pid/coredump_filter"
+grep -Eq '^Max core file size +0 +0 ' "/proc/$pid/limits" || fail 'it may dump core'
+kill -SEGV "$pid"
+eventually logged 'SIGSEGV: segmentation violation' # the runtime has handled the signal
+eventually prints 2 unit NRestarts
+eventually client get color
 prints green client get color
 
 echo '-- a purge leaves the data and the secret'
