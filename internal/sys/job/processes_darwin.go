@@ -17,6 +17,7 @@ func listProcesses() ([]process, error) {
 		entry := &table[i]
 		id := identity{pid: int(entry.Proc.P_pid), started: entry.Proc.P_starttime.Nano()}
 		p := process{identity: id, parent: int(entry.Eproc.Ppid), group: int(entry.Eproc.Pgid)}
+		p.name = unix.ByteSliceToString(entry.Proc.P_comm[:])
 		p.ignoresInterrupt = entry.Proc.P_sigignore&interruptBit != 0
 		all = append(all, p)
 	}

@@ -10,7 +10,7 @@ import (
 
 // listProcesses asks ps, whose output POSIX specifies.
 func listProcesses() ([]process, error) {
-	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=")
+	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "comm=")
 	table, err := ps.Output()
 	if err != nil {
 		return nil, err
@@ -18,7 +18,7 @@ func listProcesses() ([]process, error) {
 	var all []process
 	for line := range strings.Lines(string(table)) {
 		var p process
-		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.group); err == nil && p.pid != ps.Process.Pid {
+		if found, _ := fmt.Sscan(line, &p.pid, &p.parent, &p.group, &p.name); found >= 3 && p.pid != ps.Process.Pid {
 			all = append(all, p)
 		}
 	}

@@ -72,6 +72,7 @@ func (l launch) relay(job *tree, witnessed <-chan os.Signal, fromCaller, fromGua
 	}
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()
+	var outlived <-chan time.Time // fires once, noticeDelay after the command's exit
 	for {
 		select {
 		case event, open := <-fromGuard:
@@ -100,7 +101,12 @@ func (l launch) relay(job *tree, witnessed <-chan os.Signal, fromCaller, fromGua
 			if job.childExited && job.ended() {
 				return true
 			}
+			if job.childExited && outlived == nil {
+				outlived = time.After(noticeDelay)
+			}
 			sender.sendOwed()
+		case <-outlived:
+			job.notify(noticeOutlived)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 	"unsafe"
@@ -37,7 +38,7 @@ func (c Command) run(_ context.Context, hold Hold) (int, error) {
 	}
 	defer command.close()
 	streams.startCopying()
-	return runGuarded(hold, command)
+	return runGuarded(hold, command, streams.files[2])
 }
 
 // newJobObject returns a job object whose processes are killed when its last handle is closed.
@@ -56,7 +57,7 @@ func newJobObject() (windows.Handle, error) {
 }
 
 // runGuarded resumes a suspended command once it has a guard, and waits until its job is empty. The end of the hold kills the job.
-func runGuarded(hold Hold, command *process) (code int, err error) {
+func runGuarded(hold Hold, command *process, stderr *os.File) (code int, err error) {
 	stopGuard, err := startGuard(command.job, hold)
 	if err != nil {
 		return 0, fmt.Errorf("start the guard: %v", err) // unwrapped: it is not the command that is missing
@@ -82,13 +83,49 @@ func runGuarded(hold Hold, command *process) (code int, err error) {
 	case <-exited:
 	case <-held.Done():
 	}
+	notify := func(format string) *time.Timer {
+		return time.AfterFunc(noticeDelay, func() { _, _ = stderr.Write(notice(format, describeProcesses(command.job))) })
+	}
+	outlived := notify(noticeOutlived)
+	for held.Err() == nil && hasProcesses(command.job) {
+		time.Sleep(pollInterval)
+	}
+	outlived.Stop()
+	defer notify(noticeUnkilled).Stop()
 	for ; hasProcesses(command.job); time.Sleep(pollInterval) {
-		if held.Err() != nil {
-			_ = windows.TerminateJobObject(command.job, 1) // it is repeated until the job is empty
-		}
+		_ = windows.TerminateJobObject(command.job, 1) // it is repeated until the job is empty
 	}
 	<-exited
 	return code, err
+}
+
+// describeProcesses returns describeProcess of up to 1,024 processes of a job.
+func describeProcesses(job windows.Handle) (names []string) {
+	var list struct { // JOBOBJECT_BASIC_PROCESS_ID_LIST
+		_, Count uint32
+		IDs      [1024]uintptr
+	}
+	// The list is filled also if it is too short, and stays empty after any other error.
+	_ = windows.QueryInformationJobObject(job, windows.JobObjectBasicProcessIdList, uintptr(unsafe.Pointer(&list)), uint32(unsafe.Sizeof(list)), nil)
+	for _, pid := range list.IDs[:list.Count] {
+		names = append(names, describeProcess(int(pid), programOf(uint32(pid))))
+	}
+	return names
+}
+
+// programOf returns the file name of a process's program; "" if it cannot be read.
+func programOf(pid uint32) string {
+	handle, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, pid)
+	if err != nil {
+		return ""
+	}
+	defer closeHandles(handle)
+	path := make([]uint16, windows.MAX_LONG_PATH)
+	size := uint32(len(path))
+	if windows.QueryFullProcessImageName(handle, 0, &path[0], &size) != nil {
+		return ""
+	}
+	return filepath.Base(windows.UTF16ToString(path[:size]))
 }
 
 // hasProcesses reports whether a process of the job runs. If the query fails, closing the job kills what is left.

@@ -59,12 +59,13 @@ func listProcesses() ([]process, error) {
 		}
 		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // empty if the process has exited
 		// The name is in parentheses and may contain anything. The fields after it begin with number 3 of proc_pid_stat(5).
-		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+		nameEnd := bytes.LastIndexByte(stat, ')')
+		fields := strings.Fields(string(stat[nameEnd+1:]))
 		const parent, group, started, ignored = 4 - 3, 5 - 3, 22 - 3, 33 - 3
 		if len(fields) <= ignored {
 			continue
 		}
-		p := process{identity: identity{pid: pid}}
+		p := process{identity: identity{pid: pid}, name: string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd])}
 		p.parent, _ = strconv.Atoi(fields[parent])
 		p.group, _ = strconv.Atoi(fields[group])
 		p.started, _ = strconv.ParseInt(fields[started], 10, 64)
@@ -73,4 +74,19 @@ func listProcesses() ([]process, error) {
 		all = append(all, p)
 	}
 	return all, nil
+}
+
+// childrenOf returns the children of a process that is not hidden, including its hidden ones.
+func childrenOf(pid int) (children []int) {
+	tasks := "/proc/" + strconv.Itoa(pid) + "/task/"
+	threads, _ := os.ReadDir(tasks)
+	for _, thread := range threads {
+		list, _ := os.ReadFile(tasks + thread.Name() + "/children") // empty if the thread has exited
+		for field := range strings.FieldsSeq(string(list)) {
+			if child, err := strconv.Atoi(field); err == nil && child > 0 {
+				children = append(children, child)
+			}
+		}
+	}
+	return children
 }

@@ -29,3 +29,6 @@ func commandAttributes(mark string) *syscall.ProcAttr {
 func markVariable(mark string) string { return "_JOB_" + mark + "=1" }
 
 func systemSignals() []os.Signal { return nil }
+
+// childrenOf returns nothing: only the table of all processes has the parents.
+func childrenOf(int) []int { return nil }

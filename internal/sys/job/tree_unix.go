@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // interruptBit is SIGINT in a set of signals.
@@ -22,6 +24,8 @@ type identity struct {
 type process struct {
 	identity
 	parent, group int
+	// name is chosen by the process, and is empty if the system hides it.
+	name string
 	// ignoresInterrupt is whether the process ignores SIGINT, on Linux and macOS.
 	ignoresInterrupt bool
 	// root is set for a member of a tree whose parent is not a member: the helper's child, or an orphan.
@@ -53,24 +57,33 @@ func newTree(name, mark string) (*tree, error) {
 	return t, becomeHelper(name)
 }
 
-// members lists the processes of the tree, each after its parent. If the system's table cannot be read, it returns
-// only the helper's child.
+// members lists the processes of the tree, each after its parent.
+//
+// The system's table may omit processes, as with the mount option hidepid of /proc, so each parent is asked for its
+// children too. A hidden child of a hidden process is found only when it has become an orphan.
 func (t *tree) members() []process {
-	all, err := listProcesses()
-	if err != nil && !t.childExited && t.child != 0 {
-		return []process{{identity: identity{pid: t.child}, group: processGroup(), root: true}}
-	}
-	if err != nil {
-		return nil
-	}
+	all, _ := listProcesses() // without a table, all processes are hidden
 	self := os.Getpid()
-	children, isKnown := make(map[int][]process), make(map[int]bool)
+	children, isKnown, isListed := make(map[int][]process), make(map[int]bool), make(map[int]bool)
 	for _, p := range all {
 		children[p.parent] = append(children[p.parent], p)
-		isKnown[p.pid] = t.known[p.identity]
+		isKnown[p.pid], isListed[p.pid] = t.known[p.identity], true
+	}
+	hiddenAmong := func(pids []int, parent int) (hidden []process) {
+		for _, pid := range pids {
+			if group, err := unix.Getpgid(pid); !isListed[pid] && err != syscall.ESRCH {
+				isListed[pid] = true
+				hidden = append(hidden, process{identity: identity{pid: pid}, parent: parent, group: group})
+			}
+		}
+		return hidden
+	}
+	own := childrenOf(self)
+	if t.child != 0 && !t.childExited {
+		own = append(own, t.child)
 	}
 	var members []process
-	for _, p := range all {
+	for _, p := range append(all, hiddenAmong(own, self)...) {
 		if p.parent == self || !adoptsOrphans && !isKnown[p.parent] && (isKnown[p.pid] || isMarked(p, t.mark)) {
 			p.root = true
 			members = append(members, p)
@@ -81,6 +94,7 @@ func (t *tree) members() []process {
 		p := members[i]
 		t.known[p.identity] = true
 		members = append(members, children[p.pid]...)
+		members = append(members, hiddenAmong(childrenOf(p.pid), p.pid)...)
 		delete(children, p.pid) // the table is not read atomically, so it may have a cycle
 	}
 	return members
@@ -116,14 +130,31 @@ func (t *tree) reap() (reaped bool) {
 func (t *tree) ended() bool { return t.childless && (adoptsOrphans || len(t.members()) == 0) }
 
 // kill kills all processes, including those that are started meanwhile, and waits until they are gone. It can only wait
-// for a process that it has no permission to signal.
+// for a process that it has no permission to signal, and says so.
 func (t *tree) kill() {
 	t.reap()
+	late := time.After(noticeDelay)
 	for pause := time.Millisecond; !t.ended(); pause = min(2*pause, pollInterval) {
 		for _, p := range t.members() {
 			_ = syscall.Kill(p.pid, syscall.SIGKILL)
 		}
-		time.Sleep(pause)
-		t.reap()
+		select {
+		case <-late:
+			t.notify(noticeUnkilled)
+		case <-time.After(pause):
+		}
+		if t.reap() {
+			pause = time.Millisecond // hidden processes appear one generation at a time
+		}
 	}
+}
+
+// notify names the processes of the tree on standard error. A reader that is slow or gone must not delay or end the
+// helper, and an os.File would raise SIGPIPE.
+func (t *tree) notify(format string) {
+	var names []string
+	for _, p := range t.members() {
+		names = append(names, describeProcess(p.pid, p.name))
+	}
+	go func() { _, _ = syscall.Write(syscall.Stderr, notice(format, names)) }()
 }
