@@ -55,6 +55,7 @@ var (
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
 var Service = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries, events, auditSource,
+	quorate.OnRestore("lease.record_gap", recordGap),
 	bridge.UpkeepTrigger(extension.SessionTrigger, expire),
 	bridge.UpkeepTrigger("lease.on_end", expireWithFuncs),
 	bridge.UpkeepTrigger("lease.expire_overdue", expireOverdue),
@@ -76,7 +77,7 @@ var Service = quorate.Define("lease",
 	quorate.Watch(Entries, "LEASE.WATCH", "Follow the entries."),
 )
 
-// numbers has one row: the newest result of nextNumber.
+// numbers has the newest result of nextNumber under the empty key, and the gaps of lost.go.
 var numbers = quorate.NewTable[string, uint64]("lease.numbers")
 
 // nextNumber returns an id, a ticket or a token. It is the revision if it can be, since that also rises across a restore.

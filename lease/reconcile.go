@@ -38,7 +38,8 @@ func (r Reconcile) Apply(tx *quorate.Tx) (lost []uint64, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Token < r.Token {
+	// A caller that tracks its claims learns from the result which holds it has lost.
+	if tracksClaims := r.Through > 0 || len(r.Held) > 0; s.Token < r.Token || !tracksClaims && s.hasLost(tx, r.Token) {
 		return nil, ErrEnded
 	}
 	// A settled session needs no scan of its claims. A caller that has exchanged a hold since has another Token.

@@ -76,6 +76,10 @@ func (o Open) Apply(tx *quorate.Tx) (ID, error) {
 
 // Renew renews a session and returns its TTL, or fails with ErrEnded. Unlike Reconcile, it cannot name a lock that
 // Break has taken from the session, so it fails with ErrEnded then too.
+//
+// It also fails if a restore has lost the grant of Token, whatever the session was granted since. A token from after the
+// restore says nothing of earlier grants. So a caller that holds a lock and is granted another renews once more with the
+// previous token, and then continues with the new token.
 type Renew struct {
 	Session ID     `doc:"id of the session"`
 	Token   uint64 `doc:"newest token of the session; if a restore has lost that grant, the session counts as ended" default:"0"`
@@ -89,7 +93,7 @@ func (r Renew) Apply(tx *quorate.Tx) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	if s.Token < r.Token || s.Broken {
+	if s.hasLost(tx, r.Token) || s.Broken {
 		return 0, ErrEnded
 	}
 	extend(tx, r.Session, s)
