@@ -19,18 +19,26 @@ func (c Config) oldData() datadir.OldData {
 }
 
 // openDirectory locks the data directory of a node, or prepares a new one.
-func (c Config) openDirectory(service *quorate.Service) (*datadir.Dir, error) {
+func (c Config) openDirectory(service *quorate.Service, restore datadir.Intent) (*datadir.Dir, error) {
 	dir := c.directory()
 	if err := dir.Open(); err != nil {
 		return nil, err
 	}
-	return dir, c.identify(dir, service)
+	return dir, c.identify(dir, service, restore)
 }
 
 // identify reads or creates the identity in an open directory. After an error, the directory is closed.
-func (c Config) identify(dir *datadir.Dir, service *quorate.Service) error {
+func (c Config) identify(dir *datadir.Dir, service *quorate.Service, restore datadir.Intent) error {
 	dir.LevelWanted = min(dir.LevelMax, level.Wanted(service.SizeLimit()))
-	return dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers()})
+	return dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers(), Restore: restore})
+}
+
+// restoreIntent returns the intent of a start.
+func (c Config) restoreIntent() datadir.Intent {
+	if c.Restore == nil {
+		return datadir.NoRestore
+	}
+	return datadir.MayRestore
 }
 
 // CheckDir returns an error with which Start would refuse the data directory, as far as can be determined
@@ -49,9 +57,12 @@ func (c Config) CheckDir(service *quorate.Service) error {
 		return fmt.Errorf("the data directory %s is a file", c.Dir)
 	}
 	id, err := d.Load()
+	unfinished := d.CheckRestoreFinished()
 	switch {
 	case errors.Is(err, os.ErrPermission): // the node may run as another user
 		return nil
+	case unfinished != nil && c.Restore == nil && id.Cluster == "":
+		err = unfinished
 	case errors.Is(err, os.ErrNotExist):
 		return cmp.Or(c.mayBootstrap(), c.checkRestore())
 	case err != nil:

@@ -138,7 +138,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	if err := dir.Open(); err != nil {
 		return nil, err
 	}
-	if err := config.identify(dir, service); err != nil {
+	if err := config.identify(dir, service, config.restoreIntent()); err != nil {
 		return nil, err
 	}
 	config = config.forRejoin(dir)

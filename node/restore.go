@@ -37,10 +37,13 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 // Instead of a backup, Restore also accepts rows from ExportRows, which include no cached replies or
 // sessions. Such a cluster has the level of a new one.
 //
+// After a restore that has failed or was interrupted, Start refuses the directory with ErrPermanent, unless it has
+// Config.Restore. Repeat the restore, or empty the directory.
+//
 // Restore returns ErrShape if Open would refuse the restored data. It keeps duplicates under a unique index, rows of package kv
 // that a write would refuse and the tables that the service omits, and reports them in Config.Log.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
-	err = inNewDirectory(service, config, func(h datadir.History) error {
+	err = inNewDirectory(service, config, datadir.WillRestore, func(h datadir.History) error {
 		restored, err := backupfile.Restore(h, backup)
 		info = BackupInfo(restored)
 		if err == nil {
@@ -74,7 +77,7 @@ func (n *Node) history() datadir.History {
 }
 
 // inNewDirectory calls fn with the data directory and the open data of a node that does not run, and is new.
-func inNewDirectory(service *quorate.Service, config Config, fn func(datadir.History) error) error {
+func inNewDirectory(service *quorate.Service, config Config, restore datadir.Intent, fn func(datadir.History) error) error {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
@@ -84,7 +87,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(datadir.His
 	if err != nil {
 		return err
 	}
-	dir, err := config.openDirectory(service)
+	dir, err := config.openDirectory(service, restore)
 	if err != nil {
 		return config.explain(err)
 	}
@@ -113,7 +116,7 @@ func inNewDirectory(service *quorate.Service, config Config, fn func(datadir.His
 //
 // The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
-	return inNewDirectory(service, config, func(h datadir.History) error {
+	return inNewDirectory(service, config, datadir.NoRestore, func(h datadir.History) error {
 		return backupfile.ExportRows(h.Dir, h.Data, backup, w)
 	})
 }
@@ -128,7 +131,7 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 // Only Dir, Log, ArgsBytesMax and CallTimeout of the configuration are used. The directory must be empty. It holds the whole state
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
-	err = inNewDirectory(service, config, func(h datadir.History) error {
+	err = inNewDirectory(service, config, datadir.NoRestore, func(h datadir.History) error {
 		info, _, err := backupfile.RestoreState(h.Dir, h.Data, backup)
 		if err != nil {
 			return err

@@ -274,7 +274,7 @@ func TestRestore_Refused(t *testing.T) {
 			t.Errorf("to another service: %v", err)
 		}
 		blames := func(err error) bool { return err != nil && strings.Contains(err.Error(), "move it away") }
-		// After any failure the same directory can be used again, for a backup or for a new node.
+		// After any failure the same directory can be used for another restore.
 		disk := vfs.NewMem()
 		for _, at := range []int{0, 100, len(backup) / 2, len(backup) - 1} {
 			damaged := slices.Clone(backup)

@@ -18,9 +18,9 @@ import (
 )
 
 // Restore makes this node, which is in no cluster, the only member of a new one with the state in a
-// backup. If it does not get to the end, the next start begins with an empty directory.
+// backup. If it does not get to the end, only another restore can use the directory.
 func Restore(h datadir.History, backup io.Reader) (Info, error) {
-	if err := h.Dir.MarkIncomplete(); err != nil {
+	if err := h.Dir.MarkRestore(); err != nil {
 		return Info{}, err
 	}
 	info, lineage, err := RestoreState(h.Dir, h.Data, backup)

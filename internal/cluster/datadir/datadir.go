@@ -28,6 +28,7 @@ import (
 // A data directory holds
 //
 //	LOCK          held while a node runs
+//	INCOMPLETE    while the directory is being made or restored; see incomplete.go
 //	node.json     the identity of the node, and its starts
 //	members.json  addresses, newest start and stored log of each member; see package peers
 //	wal/          the log, with the term and the vote
@@ -110,6 +111,8 @@ type Owner struct {
 	Service, Name, Advertise string
 	// CanJoin is true if the node has the address of another node.
 	CanJoin bool
+	// Restore says whether the directory is filled from a backup.
+	Restore Intent
 }
 
 // Identify reads the identity of the node, or prepares the directory for a new node. After an error, the directory is closed.
@@ -219,6 +222,10 @@ func (d *Dir) has(prefix string) bool {
 // prepare makes an empty directory for a new node. An incomplete directory is made again: its node has
 // not voted or acknowledged anything yet.
 func (d *Dir) prepare(o Owner) (Identity, error) {
+	unfinished := d.CheckRestoreFinished()
+	if unfinished != nil && (o.Restore == NoRestore || unfinished != errUnfinishedRestore) {
+		return Identity{}, unfinished
+	}
 	if !d.has(incompleteFile) {
 		for _, name := range []string{localdata.LogDir, "state-", "snapshot"} {
 			if d.has(name) {
@@ -236,7 +243,11 @@ func (d *Dir) prepare(o Owner) (Identity, error) {
 	if err := d.syncParents(); err != nil {
 		return Identity{}, err
 	}
-	if err := d.MarkIncomplete(); err != nil {
+	var mark []byte
+	if unfinished != nil || o.Restore == WillRestore {
+		mark = []byte(restoreMark)
+	}
+	if err := d.Write(incompleteFile, mark); err != nil {
 		return Identity{}, err
 	}
 	names, err := d.fs.List(d.path)
@@ -254,27 +265,17 @@ func (d *Dir) prepare(o Owner) (Identity, error) {
 	return Identity{Version: level.First, Service: o.Service, Node: transport.NewNodeID(), Peer: o.Advertise, Name: o.Name}, nil
 }
 
-// Begin saves a new start, and completes a new directory.
+// Begin saves a new start, and completes a new directory unless it awaits a restore.
 func (d *Dir) Begin() error {
 	if err := d.Update(func(id *Identity) { id.Starts = id.Starts.next() }); err != nil {
 		return err
 	}
-	return d.MarkComplete()
-}
-
-// MarkIncomplete makes the next start empty the directory, unless the node is in a cluster by then.
-func (d *Dir) MarkIncomplete() error { return d.Write(incompleteFile, nil) }
-
-// MarkComplete removes the mark of an incomplete directory. If it survived a crash, a directory that
-// loses node.json later would be taken for a new one.
-func (d *Dir) MarkComplete() error {
-	if !d.has(incompleteFile) {
+	if err := d.CheckRestoreFinished(); err == errUnfinishedRestore {
 		return nil
-	}
-	if err := d.fs.Remove(d.join(incompleteFile)); err != nil {
+	} else if err != nil {
 		return err
 	}
-	return d.sync(d.path)
+	return d.MarkComplete()
 }
 
 // Group is the id of the only raft group of a cluster.

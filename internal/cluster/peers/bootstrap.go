@@ -141,7 +141,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 	if in != nil {
 		b.sees.Store(nil)
 		done, err := b.join(ctx, *in)
-		if errors.Is(err, fatal.ErrOutdated) || errors.Is(err, statemachine.ErrShape) {
+		if done && err != nil || errors.Is(err, fatal.ErrOutdated) || errors.Is(err, statemachine.ErrShape) {
 			return false, nil, err
 		}
 		if err != nil {
@@ -275,11 +275,17 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 
 // enter saves that this node is in a cluster.
 func (b *bootstrap) enter(cluster string, initial []datadir.InitialMember, admitted admission) error {
+	if err := b.dir.CheckRestoreFinished(); err != nil && initial != nil {
+		return fmt.Errorf("no backup was found, and this node's data directory must not begin an empty cluster: %w", err)
+	}
 	b.records.learn(admitted.Profiles, "")
 	err := b.dir.Update(func(id *datadir.Identity) {
 		id.Cluster, id.Since, id.InitialMembers, id.Lineage = cluster, admitted.Since, initial, admitted.Lineage
 		id.RaiseLevel(admitted.Level)
 	})
+	if err == nil {
+		err = b.dir.MarkComplete() // the cluster replaces an unfinished restore
+	}
 	if err != nil {
 		return err
 	}
