@@ -94,6 +94,9 @@ func (m *migration) run(ctx context.Context) (converted bool, err error) {
 	if err != nil || id.isCurrent() && !m.dir.has(stagingDir) {
 		return false, err
 	}
+	if err := platform.CheckOwner(m.dir.path); err != nil {
+		return false, err
+	}
 	lock, err := m.dir.fs.Lock(m.dir.join(lockFile))
 	if err != nil {
 		return false, fmt.Errorf("lock the directory: %w; if a node or another migration uses it, stop that first", err)

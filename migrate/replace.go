@@ -59,9 +59,6 @@ func prepareCommit(dir directory, id identity) error {
 	if err := errors.Join(kept.write(identityFile, old), staging.write(markerFile, marker)); err != nil {
 		return err
 	}
-	if err := keepOwner(dir); err != nil {
-		return err
-	}
 	return errors.Join(kept.sync(), staging.sync(), dir.sync())
 }
 

@@ -69,6 +69,14 @@ eventually prints 2 unit NRestarts
 eventually client get color
 prints green client get color
 
+echo '-- a recovery as root leaves the files to the service'
+systemctl stop quorate
+quorate recover --data-dir /var/lib/quorate --yes >/dev/null
+prints '' find /var/lib/private/quorate -user root
+systemctl start quorate
+eventually client get color
+prints green client get color
+
 echo '-- a purge leaves the data and the secret'
 dpkg --purge quorate
 prints inactive unit ActiveState

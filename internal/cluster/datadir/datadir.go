@@ -88,6 +88,11 @@ func (d *Dir) Lock() (err error) {
 	if platform.IsLocked(err) {
 		return fmt.Errorf("data directory %s is %w", d.path, ErrInUse)
 	}
+	if errors.Is(err, os.ErrPermission) {
+		if other := platform.OtherOwner(d.path); other != nil {
+			err = fmt.Errorf("%w; %w", err, other)
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("lock data directory %s: %w", d.path, err)
 	}

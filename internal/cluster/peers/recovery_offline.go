@@ -17,6 +17,9 @@ import (
 // RecoverDirectory plans a recovery whose only survivor is a stopped node. It saves the plan if confirmed is true.
 // The only member of a cluster is recovered even if its log is damaged, with a loss: see localdata.Rescue.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found RecoveryReport, err error) {
+	if err := platform.CheckOwner(dir); err != nil {
+		return found, fmt.Errorf("data directory %s: %w", dir, err)
+	}
 	p := platform.Platform{}.WithDefaults()
 	d := datadir.At(dir, p, nil)
 	id, err := d.Load()

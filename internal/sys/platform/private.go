@@ -3,12 +3,14 @@ package platform
 import (
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// privateFS makes files and directories that only the user of this process can read, also in a directory that others
-// can open. On Windows, the accounts that the directory names keep their rights: see restrictedACL.
+// privateFS makes files and directories that only their owner can read, also in a directory that others can open. On Unix,
+// root does not stay the owner: see giveToOwner. On Windows, the accounts that the directory names keep their rights: see restrictedACL.
 type privateFS struct{ vfs.FS }
 
 // Create implements vfs.FS.
@@ -34,12 +36,21 @@ func (p privateFS) Lock(name string) (io.Closer, error) {
 
 // MkdirAll implements vfs.FS.
 func (p privateFS) MkdirAll(dir string, perm os.FileMode) error {
-	_, missing := os.Stat(dir)
-	err := p.FS.MkdirAll(dir, perm&0o700)
-	if err == nil && missing != nil {
-		restrict(dir, true)
+	var missing []string
+	for path := filepath.Clean(dir); path != filepath.Dir(path); path = filepath.Dir(path) {
+		if _, err := os.Stat(path); err == nil {
+			break
+		}
+		missing = append(missing, path)
 	}
-	return err
+	if err := p.FS.MkdirAll(dir, perm&0o700); err != nil || len(missing) == 0 {
+		return err
+	}
+	restrict(dir, true)
+	for _, path := range slices.Backward(missing) {
+		giveToOwner(path, true)
+	}
+	return nil
 }
 
 // Unwrap implements vfs.FS.
@@ -49,5 +60,6 @@ func (p privateFS) Unwrap() vfs.FS { return p.FS }
 func hide(name string, err error) {
 	if err == nil {
 		restrict(name, false)
+		giveToOwner(name, false)
 	}
 }
