@@ -38,7 +38,8 @@ func (t Table[K, V]) Put(tx *Tx, key K, row V) {
 }
 
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
-// never expires.
+// never expires. While View.ClockAhead is positive, an expiry that is not derived from View.Now,
+// View.ClockAhead or Expiry fails with CodeInvalid, since the row would expire early.
 func (t Table[K, V]) PutWithExpiry(tx *Tx, key K, row V, expiry time.Time) {
 	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Put, expiry)
 }

@@ -24,6 +24,11 @@ func (v *View) Caller() string { return v.handle().Caller() }
 // goes back, even if the leader changes or its clock is set. In a query it is approximate.
 func (v *View) Now() time.Time { return v.handle().Now() }
 
+// ClockAhead returns by how much Now is ahead of the wall clocks of the members, and is 0 below 2 s. After those clocks were set
+// back, Now runs at half speed until they have caught up. Add ClockAhead to a date from outside the cluster before you use the
+// date as an expiry or compare it with Now. In a query and in Update it may be negative.
+func (v *View) ClockAhead() time.Duration { return v.handle().ClockAhead() }
+
 // Revision returns the number of the last transaction in the snapshot. Each transaction increases
 // it.
 func (v *View) Revision() uint64 { return v.handle().At().Revision }

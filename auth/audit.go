@@ -121,7 +121,7 @@ func (u *Users) Record(ctx context.Context, tx *quorate.Tx, action string) error
 		return err
 	}
 	origin := acl.OriginOf(ctx)
-	return appendEvent(state, Event{Time: tx.Now().UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
+	return appendEvent(state, Event{Time: tx.Now().Add(-tx.ClockAhead()).UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
 }
 
 // LogAction logs an action of the user of ctx.
@@ -142,7 +142,7 @@ func (u *Users) change(ctx context.Context, fn func(core.State, *acl.List) (acti
 		if action, err = fn(state, users); err != nil {
 			return err
 		}
-		return appendEvent(state, Event{Time: tx.Now().UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
+		return appendEvent(state, Event{Time: tx.Now().Add(-tx.ClockAhead()).UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
 	})
 	if err == nil {
 		u.LogAction(ctx, action)

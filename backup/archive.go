@@ -23,6 +23,9 @@ func (d *duty) archiveIfDue(ctx context.Context, r round) {
 	if !d.mayArchive.due() {
 		return
 	}
+	if r.wallOffset.Ahead(d.own.record.checkpoint().Offset) != 0 { // the checkpoint must not outlive its clocks
+		d.segment = timer{}
+	}
 	if r.confirmed && !d.segment.due() && r.status.AppliedIndex >= d.nextEntry() {
 		d.archives = true
 		return
@@ -67,7 +70,7 @@ func (d *duty) archive(ctx context.Context, r round) error {
 		}
 	}
 	if r.confirmed && r.status.AppliedIndex <= d.own.lastIndex() {
-		d.addCheckpoint(checkpoint{r.status.AppliedIndex, r.now})
+		d.addCheckpoint(checkpoint{r.status.AppliedIndex, r.now, r.wallOffset})
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/quorate/quorate/internal/cluster/backupfile"
 	"github.com/quorate/quorate/node"
 )
 
@@ -165,8 +166,11 @@ func (r *catalogReader) addBackups(ctx context.Context, c *catalog, backups []st
 		readers.Go(func() {
 			defer func() { <-slots }()
 			errs[i] = read(ctx, c.store, b.name.String(), func(file io.Reader) (err error) {
-				b.BackupInfo, b.lineage, err = node.ReadBackupLineage(file)
-				return err
+				if b.BackupInfo, b.lineage, err = node.ReadBackupLineage(file); err != nil {
+					return err
+				}
+				b.clock, _ = backupfile.ReadClock(file) // whoever reads the state reports its damage
+				return file.(*sourceReader).err
 			})
 		})
 	}
@@ -198,7 +202,8 @@ func (c *catalog) complete(ctx context.Context, h *history) {
 	h.established = admitted && (len(h.backups) > 0 || hadBackup && (len(c.unreadable) > 0 || c.partial))
 	if h.archived > h.record.checkpoint().Index {
 		last := slices.MaxFunc(h.segments, func(a, b segment) int { return cmp.Compare(a.last, b.last) })
-		h.lastWrite, _ = lastWrite(ctx, c.store, last, h.segments...) // a restore that needs the segment reports the error
+		written, _ := lastWrite(ctx, c.store, last, h.segments...) // a restore that needs the segment reports the error
+		h.lastWrite = h.measuredClocks().date(written)
 	}
 }
 

@@ -29,8 +29,6 @@ type hold struct {
 
 // noteDamage brings the holds up to date with a status that a majority has confirmed.
 func (r *record) noteDamage(status node.Status, now time.Time) {
-	hasExpired := func(ended time.Time) bool { return !ended.IsZero() && now.Sub(ended) > damageKept }
-	maps.DeleteFunc(r.Holds, func(_ string, h hold) bool { return hasExpired(h.Ended) })
 	for id, h := range r.Holds {
 		// A member that does not answer is still damaged. One that answers renews its hold below if it is.
 		isSilent := slices.ContainsFunc(status.Members, func(m node.Member) bool { return m.ID == id && !m.Reached })
@@ -41,7 +39,7 @@ func (r *record) noteDamage(status node.Status, now time.Time) {
 	}
 	for _, m := range status.Members {
 		for _, repair := range m.Integrity.Repairs {
-			if repair.Damage.ConcernsState() && !hasExpired(repair.At) {
+			if repair.Damage.ConcernsState() && now.Sub(repair.At) <= damageKept {
 				r.addHold(m.ID, hold{repair.Damage.SoundAt, repair.At, ifContents(repair.Damage, repair.At)}, now)
 			}
 		}
@@ -56,6 +54,11 @@ func (r *record) noteDamage(status node.Status, now time.Time) {
 			r.addHold(m.ID, hold{SoundAt: soundAt}, now)
 		}
 	}
+}
+
+// releaseHolds removes the holds that have expired.
+func (r *record) releaseHolds(now time.Time) {
+	maps.DeleteFunc(r.Holds, func(_ string, h hold) bool { return !h.Ended.IsZero() && now.Sub(h.Ended) > damageKept })
 }
 
 // ifContents returns t for damage of the kind contents, and otherwise the zero time.

@@ -73,6 +73,7 @@ func TestHolds(t *testing.T) {
 		h := hourly()
 		for _, s := range steps {
 			h.record.noteDamage(node.Status{Members: s.members}, hour(s.hour))
+			h.record.releaseHolds(hour(s.hour))
 			text, err := h.record.encode() // as for another member on duty
 			if err == nil {
 				h.record, err = decodeRecord(text)

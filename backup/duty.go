@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
@@ -99,6 +101,7 @@ func (d *duty) step(ctx context.Context) {
 		return
 	}
 	d.own.record.noteDamage(r.status, r.now)
+	d.own.record.releaseHolds(d.retentionTime(r, damageKept))
 	// A first backup makes the cluster a current history, so the record must already say what it replaces.
 	if recorded := d.writeRecord(ctx, r); admitted && damage == nil && (recorded || d.own.established) {
 		d.startJob(ctx, r, refused == nil && recorded)
@@ -111,6 +114,10 @@ type round struct {
 	status node.Status
 	// confirmed is true if a majority answered, so that status has all writes that were acknowledged before now.
 	confirmed bool
+	// wallOffset is the offset of the voters' wall clocks; 0 if it is unknown. clock is log time, with that offset or else
+	// the offset of the state. Both follow a step of the clocks up to a second later than now does.
+	wallOffset logtime.Offset
+	clock      logtime.State
 	// last is true if the cluster stops, and its whole log is archived.
 	last bool
 }
@@ -123,8 +130,10 @@ func (d *duty) beginRound(ctx context.Context) (r round) {
 	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()
 	err := d.node.View(ctx, func(view *quorate.View) error {
-		if bridge.Context(view).Time != 0 { // the clock begins with the first write
+		if at := bridge.Context(view); at.Time != 0 { // the clock begins with the first write
 			d.clusterOffset = new(view.Now().Sub(platform.Of(d.node).Now()))
+			r.wallOffset = at.WallOffset
+			r.clock = logtime.State{Time: max(at.Clock, at.Time), Offset: cmp.Or(at.WallOffset, at.Offset)}
 		}
 		return nil
 	})
@@ -206,6 +215,9 @@ func (d *duty) refresh(ctx context.Context, r round) error {
 		own.record = d.own.record
 	case own.record == nil:
 		own.record = c.firstRecord(own, r.now)
+	}
+	if d.own == nil && own.established && r.now.Sub(own.alive()) > d.schedule.Keep {
+		d.mayDelete.set(d.atMost(longOutagePause))
 	}
 	d.noteUnverified(own, r.status)
 	d.catalog = c

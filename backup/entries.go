@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
@@ -67,8 +68,8 @@ func Entries(ctx context.Context, store Store, service string, since Point) iter
 // yieldEntries yields the entries of a history from a point on, and reports whether the sequence continues.
 func (h *history) yieldEntries(ctx context.Context, store Store, since Point, yield func(Entry, error) bool) bool {
 	all := since.Index == 0 && since.Time.IsZero()
-	from := since.Index
-	if base, ok := h.backupBefore(since); ok && !all {
+	from, clocks := since.Index, h.readClocks(ctx, store)
+	if base, ok := h.backupBefore(since, clocks); ok && !all {
 		from = max(from, base.Index+1)
 	}
 	log := replay{store: store, segments: h.segments}
@@ -76,7 +77,8 @@ func (h *history) yieldEntries(ctx context.Context, store Store, since Point, yi
 		if segment.last < from || segment.last <= log.last {
 			continue
 		}
-		more, err := log.read(ctx, segment, func(e entry.Archived, written time.Time) bool {
+		more, err := log.read(ctx, segment, func(e entry.Archived, stamp logtime.State) bool {
+			written := clocks.date(stamp)
 			if written.IsZero() || !all && !since.reachedBy(e.Index, written) {
 				return true
 			}

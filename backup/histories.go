@@ -97,19 +97,20 @@ func (c *catalog) stateOf(h *history) State {
 // windows returns the windows of a history. Each begins with a backup that the log before it does not reach.
 func (c *catalog) windows(ctx context.Context, h *history) (windows []Window, err error) {
 	windows = []Window{}
+	clocks := h.readClocks(ctx, c.store)
 	for rest := h.backups; len(rest) > 0; {
 		first, log := rest[0], h.spanAfter(rest[0])
-		w := Window{From: h.windowStart(first), FromIndex: first.Index + 1, ToIndex: log.last + 1}
+		w := Window{From: h.windowStart(first, clocks), FromIndex: first.Index + 1, ToIndex: log.last + 1}
 		for ; len(rest) > 0 && rest[0].Index <= log.last; rest = rest[1:] {
-			w.To = latest(w.To, h.completeUntil(rest[0], log))
+			w.To = h.completeUntil(rest[0], log)
 		}
 		for _, s := range slices.Backward(log.segments) {
 			written, err := lastWrite(ctx, c.store, s, h.segments...)
 			if err != nil {
 				return windows, err
 			}
-			if !written.IsZero() {
-				w.To = latest(w.To, written)
+			if written.Time != 0 {
+				w.To = latest(w.To, clocks.date(written))
 				break
 			}
 		}
@@ -120,8 +121,13 @@ func (c *catalog) windows(ctx context.Context, h *history) (windows []Window, er
 }
 
 // windowStart returns the start of the window that begins with a backup.
-func (h *history) windowStart(first storedBackup) time.Time {
-	from := latest(first.written(), h.parent().Forked)
+func (h *history) windowStart(first storedBackup, clocks wallClocks) time.Time {
+	from := latest(first.written(clocks), h.parent().Forked)
+	if first.clock.Time == 0 && len(h.lineage) == 0 && h.beganAhead() { // an empty backup has only the wrong clock's date
+		if next := slices.IndexFunc(h.backups, func(b storedBackup) bool { return b.clock.Time != 0 }); next >= 0 && h.backups[next].written(clocks).Before(from) {
+			from = h.backups[next].written(clocks)
+		}
+	}
 	if len(h.lineage) > 0 && h.parent().Forked.IsZero() {
 		from = latest(from, h.start())
 	}
@@ -149,7 +155,7 @@ func (h *history) lastWindowStart() (from time.Time, only bool) {
 	var reached uint64
 	for i, b := range h.backups {
 		if i == 0 || b.Index > reached {
-			from, only, reached = h.windowStart(b), i == 0, h.spanAfter(b).last
+			from, only, reached = h.windowStart(b, h.measuredClocks()), i == 0, h.spanAfter(b).last
 		}
 	}
 	return from, only

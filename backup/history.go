@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/node"
 )
 
@@ -29,14 +30,21 @@ type storedBackup struct {
 	name    backupName
 	size    int64
 	lineage []node.Ancestor
+	// clock is the log time of its state; zero if there was no write.
+	clock logtime.State
+}
+
+// lastWrite returns LastWrite, corrected by the newest wall clocks.
+func (b storedBackup) lastWrite(clocks wallClocks) time.Time {
+	return b.LastWrite.Add(-max(clocks.ahead(b.clock), 0))
 }
 
 // written returns the time of the last write in the backup, or the time of the backup if there was no write.
-func (b storedBackup) written() time.Time {
+func (b storedBackup) written(clocks wallClocks) time.Time {
 	if b.LastWrite.Year() <= 1970 {
 		return b.name.made
 	}
-	return b.LastWrite
+	return b.lastWrite(clocks)
 }
 
 // newest returns the newest backup, or the zero value.
@@ -68,7 +76,7 @@ func (h *history) start() (start time.Time) {
 	}
 	first := h.backups[0].MadeAt
 	if len(h.lineage) == 0 {
-		first = h.backups[0].written() // it cannot be the write of an ancestor
+		first = h.backups[0].written(h.measuredClocks()) // it cannot be the write of an ancestor
 	}
 	if start.IsZero() || first.Before(start) {
 		return first
@@ -171,14 +179,14 @@ func (h *history) spanAfter(b storedBackup) span {
 
 // completeUntil returns a time before which no write after a span was acknowledged.
 func (h *history) completeUntil(b storedBackup, s span) time.Time {
-	until := b.name.made
 	if h.record == nil {
-		return until
+		return b.name.made
 	}
-	for _, c := range h.record.Checkpoints {
-		if c.Index <= s.last {
-			until = latest(until, c.Time)
+	// The last one counts, and not the latest: the clocks may have been set back since the others.
+	for _, c := range slices.Backward(h.record.Checkpoints) {
+		if b.Index <= c.Index && c.Index <= s.last {
+			return c.Time
 		}
 	}
-	return until
+	return b.name.made
 }

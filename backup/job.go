@@ -44,7 +44,7 @@ func (d *duty) startJob(ctx context.Context, r round, sole bool) {
 	}
 	if len(d.own.backups) > 0 {
 		d.noteBackup(r, newest)
-		if sole && d.mayDelete.due() && d.startDeletion(ctx, r.now.Add(-d.schedule.Keep)) {
+		if sole && d.mayDelete.due() && d.startDeletion(ctx, d.retentionTime(r, d.schedule.Keep).Add(-d.schedule.Keep)) {
 			return
 		}
 		if sole && d.prune.due() {

@@ -33,8 +33,8 @@ import (
 type site struct {
 	t      *testing.T
 	bucket *bucket
-	// skipped is how far the wall clock is ahead of the time of the bubble.
-	skipped atomic.Int64
+	// skipped is how far all clocks are ahead of the time of the bubble, and stepped is the error of the wall clock.
+	skipped, stepped atomic.Int64
 	// crashed counts the members that have lost power and are still being closed.
 	crashed sync.WaitGroup
 }
@@ -48,14 +48,20 @@ func newSite(t *testing.T) *site {
 
 // now is the wall clock of all nodes and schedulers.
 func (s *site) now() time.Time {
-	return time.Now().Add(time.Duration(s.skipped.Load())).UTC()
+	return time.Now().Add(time.Duration(s.skipped.Load() + s.stepped.Load())).UTC()
 }
 
-// skip sets the wall clock ahead, which stands for a quiet time: raft would take minutes of CPU time to
+// skip sets all clocks ahead, which stands for a quiet time: raft would take minutes of CPU time to
 // idle through a week. It returns when the leaders stamp their entries with the new time.
 func (s *site) skip(d time.Duration) {
 	s.skipped.Add(int64(d))
 	time.Sleep(2 * time.Second) // a leader reads the clocks of its voters each second
+}
+
+// step sets the wall clock of all nodes, as a time server does. It returns when the leaders have noticed.
+func (s *site) step(d time.Duration) {
+	s.stepped.Add(int64(d))
+	time.Sleep(2 * time.Second)
 }
 
 // rows is the keys of kv.Service with their values.
@@ -213,7 +219,9 @@ func (c *cluster) launch(m *member) {
 	}
 	config.Listen, config.Dial = p.host.Listen, p.host.Dial
 	now := func() time.Time { return c.now().Add(time.Duration(m.ahead.Load())) }
-	p.node, err = node.Start(cmp.Or(c.service, kv.Service), platform.With(config, platform.Platform{FS: m.disk, Now: now, SegmentBytes: segmentBytes}))
+	booted := time.Now()
+	sinceBoot := func() time.Duration { return time.Since(booted) + time.Duration(c.skipped.Load()) }
+	p.node, err = node.Start(cmp.Or(c.service, kv.Service), platform.With(config, platform.Platform{FS: m.disk, Now: now, SinceBoot: sinceBoot, SegmentBytes: segmentBytes}))
 	c.must("start "+m.name, err)
 	if p.scheduler != nil {
 		ctx, cancel := context.WithCancel(context.Background())

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -186,7 +187,7 @@ func (d *duty) recordStop(ctx context.Context, r round) {
 	// The last leader has every write that was acknowledged, even if its majority has gone. A later leader that
 	// stopped has archived its own. Any other member comes from recordStopAgain, which sets r.now to the time of
 	// the newest checkpoint.
-	d.addCheckpoint(checkpoint{max(r.status.AppliedIndex, d.own.lastIndex()), r.now})
+	d.addCheckpoint(checkpoint{max(r.status.AppliedIndex, d.own.lastIndex()), r.now, cmp.Or(r.wallOffset, d.own.record.checkpoint().Offset)})
 	d.writeRecord(ctx, r)
 }
 

@@ -67,6 +67,13 @@ func (c *catalog) choose(at Point) (*history, error) {
 	default:
 		found = append(c.current(), filter(c.histories, c.mayBeSuccessor)...)
 	}
+	misdated := len(found) == 0 && !at.Time.IsZero() && slices.ContainsFunc(established, (*history).beganAhead)
+	switch {
+	case misdated && len(established) == 1 && len(established[0].lineage) == 0: // no other history can have been live
+		return established[0], nil
+	case misdated:
+		return nil, fmt.Errorf("no cluster is known to have run at %s, but the clocks of one were ahead when it began; choose one with --history:%s", at, describeAll(established))
+	}
 	switch len(found) {
 	case 0:
 		return nil, fmt.Errorf("there is no backup from before %s; clusters with backups:%s", at, describeAll(established))

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -71,10 +72,10 @@ type replay struct {
 }
 
 // read calls visit with the new entries of a segment until it returns false, and reports whether it never did.
-// The time is zero for an entry without effect.
+// The log time is zero for an entry without effect.
 //
 // Segments may overlap, so damage is an error only from the first entry that no sound segment has.
-func (r *replay) read(ctx context.Context, name segment, visit func(e entry.Archived, written time.Time) bool) (more bool, err error) {
+func (r *replay) read(ctx context.Context, name segment, visit func(e entry.Archived, written logtime.State) bool) (more bool, err error) {
 	more, err = r.readFile(ctx, name, visit)
 	if !isDamage(err) {
 		return more, err
@@ -99,7 +100,7 @@ func (r *replay) read(ctx context.Context, name segment, visit func(e entry.Arch
 }
 
 // readFile is read without the other segments.
-func (r *replay) readFile(ctx context.Context, name segment, visit func(e entry.Archived, written time.Time) bool) (more bool, err error) {
+func (r *replay) readFile(ctx context.Context, name segment, visit func(e entry.Archived, written logtime.State) bool) (more bool, err error) {
 	more = true
 	err = read(ctx, r.store, name.String(), func(file io.Reader) error {
 		unpacked, err := zstd.NewReader(file, zstd.WithDecoderConcurrency(1))
@@ -116,7 +117,7 @@ func (r *replay) readFile(ctx context.Context, name segment, visit func(e entry.
 			if err == nil && index <= r.last {
 				continue
 			}
-			var written time.Time
+			var written logtime.State
 			if err == nil {
 				written, err = r.advance(e)
 			}
@@ -131,7 +132,7 @@ func (r *replay) readFile(ctx context.Context, name segment, visit func(e entry.
 }
 
 // advance moves past an entry, and returns when it was written; zero if it has no effect.
-func (r *replay) advance(e entry.Archived) (written time.Time, err error) {
+func (r *replay) advance(e entry.Archived) (written logtime.State, err error) {
 	if len(e.Data) > 0 {
 		h, _, err := entry.Read(e.Data)
 		if err != nil {
@@ -147,19 +148,21 @@ func (r *replay) advance(e entry.Archived) (written time.Time, err error) {
 		}
 		r.revision = after
 		if r.revision != before && !h.NoOp {
-			written = h.Time.Date(h.Offset)
+			written = logtime.State{Time: h.Time, Term: h.Term, Offset: h.Offset}
 		}
 	}
 	r.last = e.Index
 	return written, nil
 }
 
-// lastWrite returns the time of the last write in a segment; zero if it has none. If the segment is damaged, lastWrite
+// lastWrite returns the log time of the last write in a segment; zero if it has none. If the segment is damaged, lastWrite
 // looks for its entries in others.
-func lastWrite(ctx context.Context, store Store, name segment, others ...segment) (last time.Time, err error) {
+func lastWrite(ctx context.Context, store Store, name segment, others ...segment) (last logtime.State, err error) {
 	log := replay{store: store, segments: others}
-	_, err = log.read(ctx, name, func(_ entry.Archived, written time.Time) bool {
-		last = latest(last, written)
+	_, err = log.read(ctx, name, func(_ entry.Archived, written logtime.State) bool {
+		if written.Time != 0 {
+			last = written
+		}
 		return true
 	})
 	return last, err

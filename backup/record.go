@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/node"
 )
 
@@ -62,6 +63,8 @@ type record struct {
 type checkpoint struct {
 	Index uint64    `json:"index"`
 	Time  time.Time `json:"time"`
+	// Offset is that of the voters' wall clocks then; 0 if it is unknown. Releases up to v0.4.0 omit it.
+	Offset logtime.Offset `json:"offset,omitempty"`
 }
 
 // checkpoint returns the newest checkpoint, or the zero value.

@@ -17,7 +17,7 @@ func TestRecord_Format(t *testing.T) {
 	want := &record{
 		Cluster: "bb", Lineage: []node.Ancestor{{Cluster: "aa", Term: 2, Index: 9, When: at, Forked: at.Add(1), Recovered: true}},
 		State: Current, Arrived: at.Add(2), Start: at.Add(3), Alive: at.Add(4), Term: 3, IntervalMS: 15000, Stopped: true,
-		Checkpoints: []checkpoint{{20, at.Add(5)}}, Verified: backupName{"kv", 11, at}.String(),
+		Checkpoints: []checkpoint{{Index: 20, Time: at.Add(5)}}, Verified: backupName{"kv", 11, at}.String(),
 		Found: map[string]mark{"aa": {Index: 8}}, Replaces: map[string]mark{"aa": {at, 9}},
 	}
 	golden, err := os.ReadFile("testdata/history-1.json")

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
 )
 
@@ -82,8 +84,9 @@ type restorePlan struct {
 	at     Point
 	backup storedBackup
 	log    span
-	// segments has all segments of the history, also those that log does not need unless a file is damaged.
-	segments []segment
+	// history has all segments, also those that log does not need unless a file is damaged.
+	history *history
+	clocks  wallClocks
 	// short is the error if no entry in the log reaches the point; nil if the point is the end of the log then.
 	short error
 	// option is the flag that a user needs beside --until to stay in the history; empty if it is the only one.
@@ -101,7 +104,7 @@ func planRestore(ctx context.Context, store Store, service string, at Point) (*r
 	if len(c.damaged) > 0 && len(c.histories) > 1 && at.History == "" {
 		return nil, fmt.Errorf("%w; choose a cluster with --history (serve --restore-history, Point.History):%s", c.damaged[0], describeAll(c.histories))
 	}
-	plan, err := c.plan(at)
+	plan, err := c.plan(ctx, at)
 	if missing := c.checkMissing(time.Time{}, 1); missing != nil && errors.Is(err, ErrNoBackups) {
 		return nil, missing // the cluster must not start empty
 	}
@@ -130,7 +133,7 @@ func planRestore(ctx context.Context, store Store, service string, at Point) (*r
 }
 
 // plan returns the newest backup before a point and the log after it.
-func (c *catalog) plan(at Point) (*restorePlan, error) {
+func (c *catalog) plan(ctx context.Context, at Point) (*restorePlan, error) {
 	h, err := c.choose(at)
 	if err != nil {
 		return nil, err
@@ -138,23 +141,32 @@ func (c *catalog) plan(at Point) (*restorePlan, error) {
 	if len(h.backups) == 0 {
 		return nil, fmt.Errorf("cluster %s was live then, and has no backup; choose another cluster with --history", h.cluster)
 	}
-	base, ok := h.backupBefore(at)
+	var clocks wallClocks
+	if !at.Time.IsZero() {
+		clocks = h.readClocks(ctx, c.store)
+	}
+	base, ok := h.backupBefore(at, clocks)
 	if !ok {
 		oldest := h.backups[0]
-		return nil, fmt.Errorf("there is no backup from before %s: the oldest one is of entry %d, written at %s, in cluster %s", at, oldest.Index, formatTime(oldest.written()), h.cluster)
+		return nil, fmt.Errorf("there is no backup from before %s: the oldest one is of entry %d, written at %s, in cluster %s", at, oldest.Index, formatTime(oldest.written(clocks)), h.cluster)
 	}
-	p := &restorePlan{at: at, backup: base, log: h.spanAfter(base), segments: h.segments}
+	p := &restorePlan{at: at, backup: base, log: h.spanAfter(base), history: h, clocks: clocks}
 	if len(c.histories) > 1 {
 		p.option = " --history " + h.cluster
 	}
-	complete := h.completeUntil(base, p.log)
+	complete, now := h.completeUntil(base, p.log), time.Now()
+	// Clocks that were ahead must not vouch for the past. A point in the future shows that this machine's clock is no judge.
+	misdated := !at.Time.After(now) && complete.Sub(now) > clockLeadMax
 	switch {
 	case at.Index > 0 && at.Index <= p.log.last+1:
-	case !at.Time.IsZero() && !at.Time.After(complete):
+	case !at.Time.IsZero() && !at.Time.After(complete) && !misdated:
 	case p.log.resumes > 0:
 		p.short = p.missing(p.log.resumes - 1)
 	case at.Index > 0:
 		p.short = p.missing(at.Index - 1)
+	case !at.Time.IsZero() && misdated:
+		p.short = fmt.Errorf("the log ends with entry %d and may lack writes before %s, because the clocks of the cluster were ahead of this machine's, at %s: "+
+			"if the cluster runs, correct its clocks and wait a minute; otherwise use --until %d%s for the state after that entry", p.log.last, at, formatTime(complete), p.log.last+1, p.option)
 	case !at.Time.IsZero():
 		p.short = fmt.Errorf("the log ends with entry %d, and has nothing at or after %s: if the cluster runs, wait a minute; otherwise use --until %d%s for the state after that entry",
 			p.log.last, at, p.log.last+1, p.option)
@@ -163,9 +175,9 @@ func (c *catalog) plan(at Point) (*restorePlan, error) {
 }
 
 // backupBefore returns the newest backup that has no write at or after a point.
-func (h *history) backupBefore(at Point) (storedBackup, bool) {
+func (h *history) backupBefore(at Point, clocks wallClocks) (storedBackup, bool) {
 	for _, b := range slices.Backward(h.backups) {
-		if !at.reachedBy(b.Index, b.LastWrite) {
+		if !at.reachedBy(b.Index, b.lastWrite(clocks)) {
 			return b, true
 		}
 	}
@@ -179,27 +191,34 @@ func (p *restorePlan) missing(last uint64) error {
 
 // writeLog writes the entries between the backup and the point.
 func (p *restorePlan) writeLog(ctx context.Context, store Store, to io.Writer) error {
-	log := replay{store: store, last: p.backup.Index, revision: p.backup.Revision, segments: p.segments}
+	log := replay{store: store, last: p.backup.Index, revision: p.backup.Revision, segments: p.history.segments}
+	last := p.history.datedBackup(p.clocks, p.backup)
 	var encoded []byte
-	var writeErr error
+	var stopErr error
 	for _, segment := range p.log.segments {
 		if p.at.Index > 0 && log.last+1 >= p.at.Index {
 			return nil
 		}
-		more, err := log.read(ctx, segment, func(e entry.Archived, written time.Time) bool {
-			if p.at.reachedBy(e.Index, written) {
+		more, err := log.read(ctx, segment, func(e entry.Archived, written logtime.State) bool {
+			next := last
+			if written.Time != 0 {
+				next = p.clocks.after(last, e.Index, written)
+			}
+			if p.at.reachedBy(e.Index, p.clocks.date(written)) {
+				stopErr = p.checkCut(last, next)
 				return false
 			}
+			last = next
 			encoded = e.Append(encoded[:0])
-			_, writeErr = to.Write(encoded)
-			return writeErr == nil && e.Index+1 != p.at.Index // the next entry may be damaged
+			_, stopErr = to.Write(encoded)
+			return stopErr == nil && e.Index+1 != p.at.Index // the next entry may be damaged
 		})
 		if isDamage(err) {
 			return fmt.Errorf("%w; to restore the state before it, use --until %d%s", err, log.last+1, p.option)
 		}
 		if err != nil || !more {
-			return errors.Join(err, writeErr)
+			return errors.Join(err, stopErr)
 		}
 	}
-	return p.short
+	return cmp.Or(p.short, p.checkCut(last, datedEntry{}))
 }

@@ -4,11 +4,36 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/logtime"
 )
 
 // refusalKept is how long the record of a refused cluster outlasts the window. It keeps a rehearsal refused that is
 // started again while production is down.
 const refusalKept = 30 * 24 * time.Hour
+
+// longOutagePause is how long nothing is deleted after an outage that has outlasted the window. The clocks may have been set
+// ahead instead, which log time cannot tell while all nodes are down.
+const longOutagePause = time.Hour
+
+// retentionTime returns the time by which an age is measured. It omits each step of the wall clocks since the oldest backup that
+// has not reached that age in log time, so that clocks which are set ahead delete nothing early.
+func (d *duty) retentionTime(r round, age time.Duration) time.Time {
+	if r.wallOffset.Ahead(d.own.record.checkpoint().Offset) > 0 {
+		return time.Time{} // the checkpoint would date all backups too early
+	}
+	if r.clock.Time == 0 {
+		return r.now
+	}
+	offset := r.clock.Offset
+	if young := slices.IndexFunc(d.own.backups, func(b storedBackup) bool { return b.clock.Time != 0 && r.clock.Time.Sub(b.clock.Time) <= age }); young >= 0 {
+		offset = min(offset, d.own.backups[young].clock.Offset)
+	}
+	if date := r.clock.Time.Date(offset); r.now.Sub(date) >= logtime.StepMin {
+		return date
+	}
+	return r.now
+}
 
 // expired returns the names of the files that no moment from cutoff on needs and no hold keeps: a list for each history,
 // in the order in which to delete them. own must be the only current history, and its newest backup must have been read back.
@@ -61,7 +86,7 @@ func (c *catalog) straysBefore(base storedBackup) []string {
 // this backup or a newer one, so it stays however old it is.
 func (h *history) baseAt(t time.Time) int {
 	for i, b := range slices.Backward(h.backups) {
-		if latest(b.MadeAt, b.LastWrite).Before(t) { // MadeAt is by the clock of one node, which may have been behind
+		if latest(b.MadeAt, b.lastWrite(h.measuredClocks())).Before(t) { // MadeAt is by the clock of one node, which may have been behind
 			return i
 		}
 	}

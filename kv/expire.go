@@ -45,7 +45,7 @@ func (e Expire) Apply(tx *quorate.Tx) (bool, error) {
 		return false, nil
 	}
 	before := records(tx).Expiry(tx, e.Key)
-	if !e.holds(end, unixMilli(before.UnixMilli()), !before.IsZero()) {
+	if !e.holds(end, unixMilli(before.Add(-tx.ClockAhead()).UnixMilli()), !before.IsZero()) {
 		return false, nil
 	}
 	storeUntil(tx, e.Key, value, end)
@@ -88,8 +88,8 @@ func (t TTL) Read(view *quorate.View) (Lifetime, error) {
 	if expiry.IsZero() {
 		return Lifetime{}, nil
 	}
-	until := expiry.UnixMilli()
-	left := max(until-view.Now().UnixMilli(), 0)
+	until := expiry.Add(-view.ClockAhead()).UnixMilli()
+	left := max(until-wallNow(view).UnixMilli(), 0)
 	return Lifetime{TTL: &left, Until: &until}, nil
 }
 

@@ -51,8 +51,8 @@ func storeUntil(tx *quorate.Tx, key Key, value quorate.Value, end unixMilli) {
 		records(tx).Delete(tx, key)
 		return
 	}
-	part := time.Duration(tx.Now().Nanosecond()) % time.Millisecond
-	records(tx).PutWithExpiry(tx, key, newRecord(tx, value), time.UnixMilli(int64(end)).Add(part))
+	part := time.Duration(wallNow(&tx.View).Nanosecond()) % time.Millisecond
+	records(tx).PutWithExpiry(tx, key, newRecord(tx, value), time.UnixMilli(int64(end)).Add(part).Add(tx.ClockAhead()))
 }
 
 // storeKeepExpiry replaces a value and keeps its expiry.
@@ -76,8 +76,11 @@ type unixMilli int64
 // Later ones are replaced with it.
 const unixMilliMax = math.MaxInt64 / int64(time.Millisecond)
 
-// now returns the log time of the command, which does not change while it runs.
-func now(tx *quorate.Tx) unixMilli { return unixMilli(tx.Now().UnixMilli()) }
+// wallNow returns the time by the wall clocks of the members, to which the dates in arguments and results refer.
+func wallNow(view *quorate.View) time.Time { return view.Now().Add(-view.ClockAhead()) }
+
+// now returns the time of the command, which does not change while it runs.
+func now(tx *quorate.Tx) unixMilli { return unixMilli(wallNow(&tx.View).UnixMilli()) }
 
 // expiryOf returns the expiry that a ttl or an until sets. One of them is not nil.
 func expiryOf(tx *quorate.Tx, ttl, until *int64) (unixMilli, error) {

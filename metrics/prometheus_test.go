@@ -139,7 +139,7 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 
 	// The tests of package node cause these conditions, and TestPrometheus_EachKindOfConcern continues from their metric.
 	provoked := []string{"NoNodeServes", "MembersDiffer", "DiskExhausted", "MigrationBlocked", "MigrationWaiting", "RunawayCalls", "UpgradeDue"}
-	provoked = append(provoked, "DuplicateKeys", "TableOmitted", "InvalidRows", "SizeLimitsDiffer")
+	provoked = append(provoked, "DuplicateKeys", "TableOmitted", "InvalidRows", "SizeLimitsDiffer", "ClockAhead")
 	provoke := func(alert string, fault func()) {
 		t.Helper()
 		p.await(`ALERTS{alertname="`+alert+`", alertstate="firing"}`, fault)

@@ -70,6 +70,7 @@ func concernRules() []concernRule {
 		{"backup_late", Warning, "late-backups", ofBackups(backupLate)},
 		{"certificate_expiring", Warning, "an-expiring-certificate", eachMember(certificatesExpiring)},
 		{"clocks_apart", Warning, "wrong-clocks", eachMember(clockApart)},
+		{"clock_ahead", Warning, "wrong-clocks", clockAhead},
 		{"size_limits_differ", Warning, "different-size-limits", eachMember(lowerSizeLimit)},
 		{"repaired", Warning, "a-damaged-node", eachMember(repaired)},
 		{"migration_waiting", Notice, "a-stuck-migration", migrationsWaiting},

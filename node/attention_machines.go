@@ -80,3 +80,15 @@ func clockApart(s *Status, m *Member) []Concern {
 		Next:  "Check the time synchronization of the machines.",
 	}}
 }
+
+func clockAhead(s *Status) []Concern {
+	if s.ClockAheadMS <= 0 {
+		return nil
+	}
+	ahead := time.Duration(s.ClockAheadMS) * time.Millisecond
+	return []Concern{{
+		Cause: fmt.Sprintf("the clock of the cluster (Tx.Now) is %v ahead of the wall clocks, which were set back", ahead.Round(time.Second)),
+		Next: fmt.Sprintf("If the wall clocks are wrong, correct them. Otherwise wait until %s, when they will have caught up, or move the rows "+
+			"to a new cluster as the manual describes.", toSeconds(s.Time.Add(s.ClockOffset()).Add(ahead).Add(ahead))),
+	}}
+}

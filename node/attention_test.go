@@ -272,6 +272,12 @@ var conditions = map[string]func(*watched){
 		}
 		w.clock.Store(0)
 	},
+	"clock_ahead": func(w *watched) {
+		w.startWith(nil, oldTags)
+		w.misleadClocks(time.Minute)
+		w.shows("", "ahead of the wall clocks")
+		time.Sleep(2 * time.Minute)
+	},
 	"runaway_calls": func(w *watched) {
 		w.startWith(nil, quorate.Read[nap]("NAP", ""))
 		if _, err := quorate.Ask(w.t.Context(), w.nodes[2], nap{}); quorate.CodeOf(err) != quorate.CodeTooSlow {

@@ -76,7 +76,11 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	}
 	id := n.dir.Identity()
 	info := backupfile.Info{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: datadir.ProgramVersion()}
-	err = backupfile.Write(ctx, w, backupfile.Header{Info: info, Lineage: id.Lineage}, snapshot, n.service, n.config.Log)
+	header := backupfile.Header{Info: info, Lineage: id.Lineage}
+	if wall := n.replica.Data().Clock.Target(); snapshot.Meta().Clock.Offset.Ahead(wall) > 0 {
+		header.WallOffset = wall
+	}
+	err = backupfile.Write(ctx, w, header, snapshot, n.service, n.config.Log)
 	return errors.Join(err, snapshot.Close())
 }
 

@@ -79,6 +79,8 @@ type Status struct {
 	// Time is the wall clock of this node, and UptimeMS the milliseconds since its start.
 	Time     time.Time `json:"time,omitzero"`
 	UptimeMS int64     `json:"uptime_ms,omitempty"`
+	// ClockAheadMS is quorate.View.ClockAhead for a command that ran now, in milliseconds.
+	ClockAheadMS int64 `json:"clock_ahead_ms,omitempty"`
 	// Attention lists what needs an operator's attention, the most urgent first.
 	Attention []Concern `json:"attention,omitempty"`
 	// Members lists all members, including this node.
@@ -288,6 +290,7 @@ func (n *Node) own() Status {
 		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(), LeaderReason: r.LeaderReason,
 		Integrity: n.Integrity(), StateBytes: n.replica.Data().Machine.StateBytes(),
 	}
+	s.ClockAheadMS = n.replica.Data().Clock.Ahead(r.State.Clock).Milliseconds()
 	if id.Cluster != "" {
 		s.Level = id.Version
 	}

@@ -259,7 +259,7 @@ func isManaged(service *quorate.Service, row core.Row) bool {
 }
 
 func hasExpired(view *quorate.View, row core.Row) bool {
-	return !row.Expiry.IsZero() && !row.Expiry.After(view.Now())
+	return !row.Expiry.IsZero() && !row.Expiry.Add(view.ClockAhead()).After(view.Now())
 }
 
 // stepID returns the id of one transaction. It includes the request, because UpdateOnce would answer another request

@@ -164,6 +164,14 @@ groups:
           summary: The clock of {{ $labels.member }} differs from the other clocks by more than a second.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#wrong-clocks
 
+      - alert: ClockAhead
+        expr: max by (job) (quorate_attention{kind="clock_ahead"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of the cluster is ahead of the wall clocks. `quorate status` says until when.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#wrong-clocks
+
       - alert: DataRepaired
         expr: quorate_attention{kind="repaired", self="true"} > 0
         for: 0s

@@ -21,6 +21,10 @@ type ApplyContext struct {
 	Time logtime.Time
 	// Offset converts log time to the time of day.
 	Offset logtime.Offset
+	// WallOffset is the offset of the voters' wall clocks; 0 if it is unknown. ReadClock is set once the operation has asked
+	// for a time, if the two offsets differ.
+	WallOffset logtime.Offset
+	ReadClock  bool
 	// NextExpiry is a lower bound of all expiries in the state, 0 if there are none.
 	NextExpiry logtime.Time
 	// Level is the cluster level of the state; 0 without a cluster.

@@ -168,7 +168,7 @@ func importRow(tx *Handle, line []byte) error {
 	if _, found := tx.get(stateKey); found {
 		return fmt.Errorf("table %s has a row with this key already", t.name)
 	}
-	if !expiry.IsZero() && !expiry.After(tx.Now()) {
+	if !expiry.IsZero() && !expiry.After(tx.wallNow()) {
 		return ErrExpired
 	}
 	var old *indexedRow

@@ -63,13 +63,13 @@ func (h *Handle) GetRaw(key []byte) (value []byte, found bool) {
 
 // RawExpiry returns when a raw key expires; zero if it never does, or does not exist.
 func (h *Handle) RawExpiry(key []byte) (expiry time.Time) {
-	h.use(func() { expiry = h.expiry(h.rawKey(key, toRead)) })
+	h.use(func() { expiry = h.fromWall(h.expiry(h.rawKey(key, toRead))) })
 	return expiry
 }
 
 // SetRaw stores a value under a raw key, with an expiry unless that is zero.
 func (h *Handle) SetRaw(key, value []byte, expiry time.Time) {
-	h.use(func() { h.setWithExpiry(h.rawKey(key, toWrite), value, expiry) })
+	h.use(func() { h.setWithExpiry(h.rawKey(key, toWrite), value, h.toWall(expiry)) })
 }
 
 // ReplaceRaw stores a value under a raw key, and keeps its expiry.
@@ -82,7 +82,7 @@ func (h *Handle) SetRawExpiry(key []byte, expiry time.Time) (found bool) {
 	h.use(func() {
 		var value []byte
 		if value, found = h.get(h.rawKey(key, toRead)); found {
-			h.setWithExpiry(h.rawKey(key, toWrite), value, expiry)
+			h.setWithExpiry(h.rawKey(key, toWrite), value, h.toWall(expiry))
 		}
 	})
 	return found

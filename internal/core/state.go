@@ -45,9 +45,6 @@ type State interface {
 // KeyChange is a key with its values before and after some writes; nil if it has none.
 type KeyChange struct{ Key, Old, New []byte }
 
-// Now is quorate.View.Now.
-func (h *Handle) Now() time.Time { return max(h.at.Clock, h.at.Time).Date(h.at.Offset) }
-
 // memory is shared by the handles of consecutive calls. Only the handle of the running call uses it.
 type memory struct {
 	// block is the unused part of the newest block for alloc, which had blockBytes.
@@ -94,14 +91,14 @@ func (h *Handle) get(key []byte) (value []byte, found bool) {
 	return value, found
 }
 
-// expiry returns when a key of the state expires. It is the zero time if it never does or does not
+// expiry returns when a key of the state expires, by the wall clocks. It is the zero time if it never does or does not
 // exist.
 func (h *Handle) expiry(key []byte) time.Time {
 	expires := h.state.Expiry(key)
 	if expires <= h.at.Time { // also if there is none
 		return time.Time{}
 	}
-	return expires.Date(h.at.Offset)
+	return h.wallDate(expires)
 }
 
 // expired reports whether a key has expired: log time has reached its expiry. The state machine
@@ -147,13 +144,13 @@ func (h *Handle) replace(key, value []byte) {
 	h.writable.Replace(key, value)
 }
 
-// setWithExpiry is set with an expiry. It deletes the key if that has passed.
+// setWithExpiry is set with an expiry by the wall clocks. It deletes the key if that has passed.
 func (h *Handle) setWithExpiry(key, value []byte, expiry time.Time) {
 	if expiry.IsZero() {
 		h.set(key, value)
 		return
 	}
-	left := expiry.Sub(h.Now())
+	left := expiry.Sub(h.wallNow())
 	if left <= 0 {
 		h.delete(key)
 		return

@@ -53,6 +53,7 @@ func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 		return
 	}
 	rowKey := t.open(tx).stateKey(tx, s, toWrite)
+	expiry = tx.toWall(expiry)
 	old := tx.beforeWrite(t, rowKey)
 	switch mode {
 	case Put:
@@ -94,7 +95,7 @@ func (t *Table) Expiry(view *Handle, s *Slot) time.Time {
 	if !view.enter() {
 		return time.Time{}
 	}
-	return view.rowExpiry(t, t.open(view).takeKey(view, s, toRead))
+	return view.fromWall(view.rowExpiry(t, t.open(view).takeKey(view, s, toRead)))
 }
 
 // Delete deletes the row under the key in a slot, if it exists.

@@ -149,6 +149,9 @@ func (d *decoder) read(part []byte) error {
 	return err
 }
 
+// ReadMeta reads the header of a snapshot of a group, and no more.
+func ReadMeta(group uint64, r io.Reader) (Meta, error) { return (&decoder{in: r}).header(group) }
+
 func (d *decoder) header(group uint64) (Meta, error) {
 	part := make([]byte, headerBytes)
 	if err := d.read(part[:prefixBytes]); err != nil {

@@ -105,7 +105,7 @@ func callInScript(tx *quorate.Tx, args [][]byte, readOnly bool) respapi.Value {
 	case name == "SELECT":
 		return selectInScript(tx, args[1:])
 	case name == "TIME" && len(args) == 1:
-		now := tx.Now()
+		now := tx.Now().Add(-tx.ClockAhead())
 		return respapi.Array(respapi.Bulk(strconv.FormatInt(now.Unix(), 10)), respapi.Bulk(strconv.Itoa(now.Nanosecond()/1000)))
 	}
 	cmd, ok := inScripts()[name]

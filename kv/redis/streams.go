@@ -187,7 +187,7 @@ func xadd(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 	if err := cmp.Or(checkKey(args[0]), checkStreamLevel(tx)); err != nil {
 		return quorate.Value{}, err
 	}
-	id, err := wanted.after(s.State.Last, uint64(max(tx.Now().UnixMilli(), 0)))
+	id, err := wanted.after(s.State.Last, uint64(max(tx.Now().Add(-tx.ClockAhead()).UnixMilli(), 0)))
 	if err != nil {
 		return quorate.Value{}, refuse(err)
 	}

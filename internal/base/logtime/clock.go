@@ -19,7 +19,7 @@ type Clock struct {
 	// ledTerm is the newest term that this node led. While it is also the term of the estimate, the
 	// node stamps by the estimate's anchor, and nothing moves that.
 	ledTerm uint64
-	// targetOffset is the offset that this node aims at while it leads.
+	// targetOffset is the offset that the leader aims at, by the wall clocks of the voters; 0 if it is unknown.
 	targetOffset Offset
 	// note is the note on disk.
 	note Note
@@ -69,6 +69,28 @@ func (k *Clock) Update(r Reading) {
 		return // reported by an earlier leader
 	}
 	k.set(k.estimate.Update(r, k.now()))
+}
+
+// Target returns the offset of the voters' wall clocks, as the leader has last measured it; 0 if it is unknown.
+func (k *Clock) Target() Offset {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.targetOffset
+}
+
+// UpdateTarget takes in the result of Target on the leader of a term.
+func (k *Clock) UpdateTarget(term uint64, target Offset) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if term >= k.estimate.Term && (term > k.ledTerm || k.ledTerm == 0) {
+		k.targetOffset = target
+	}
+}
+
+// Ahead returns by how much the time of day of an entry that follows a state now would be ahead of the wall clocks.
+func (k *Clock) Ahead(state State) time.Duration {
+	target := k.Target()
+	return state.Advance(max(k.Reading().Time, state.Time+1), 0, target).Offset.Ahead(target)
 }
 
 // leads reports whether the estimate is this node's own anchor. The caller holds mu.

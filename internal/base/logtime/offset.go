@@ -33,6 +33,20 @@ func (o Offset) Toward(target Offset, elapsed time.Duration) Offset {
 	return max(target, Offset(saturatingAdd(int64(o), -int64(elapsed/2))))
 }
 
+// StepMin is the smallest change of the time of day that counts as a step of the wall clocks. Drift, and the time that is lost
+// when the leader changes, stay below it.
+const StepMin = 2 * time.Second
+
+// Ahead returns by how much the time of day at this offset is ahead of the wall clocks, which have the offset target. It is 0 if
+// the difference is below StepMin, or if either offset is unknown.
+func (o Offset) Ahead(target Offset) time.Duration {
+	ahead := time.Duration(saturatingAdd(int64(o), -int64(target)))
+	if o == 0 || target == 0 || ahead.Abs() < StepMin {
+		return 0
+	}
+	return ahead
+}
+
 // Advance returns the state after an entry of term was merged that its leader stamped with t while
 // it aimed at the offset target.
 func (s State) Advance(t Time, term uint64, target Offset) State {

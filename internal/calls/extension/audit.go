@@ -22,5 +22,5 @@ type AuditSource func(*quorate.View) []AuditEvent
 // NewAuditEvent returns the event of an action in a transaction.
 func NewAuditEvent(tx *quorate.Tx, action string) AuditEvent {
 	origin := bridge.OriginOf(&tx.View)
-	return AuditEvent{Time: tx.Now().UTC(), User: cmp.Or(origin.Login.User(), tx.Caller()), Client: origin.Address, Action: action}
+	return AuditEvent{Time: tx.Now().Add(-tx.ClockAhead()).UTC(), User: cmp.Or(origin.Login.User(), tx.Caller()), Client: origin.Address, Action: action}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -59,6 +60,8 @@ type Header struct {
 	// Level is the level of the cluster if the backup has the format of a lower level, and otherwise 0. Releases up
 	// to v0.3.0 ignore it.
 	Level int `json:"level,omitempty"`
+	// WallOffset is the offset of the voters' wall clocks if the clock of the state was ahead of them, and otherwise 0.
+	WallOffset logtime.Offset `json:"wall_offset,omitempty"`
 }
 
 // reflect sets what describes the position of a state.
@@ -101,6 +104,12 @@ func ReadHeader(r io.Reader) (h Header, err error) {
 		return h, errors.New("the header is damaged")
 	}
 	return h, json.Unmarshal(text, &h)
+}
+
+// ReadClock reads the log time of the state that follows a header.
+func ReadClock(r io.Reader) (logtime.State, error) {
+	state, err := storage.ReadMeta(datadir.Group, r)
+	return state.Clock, err
 }
 
 // Write writes the backup of a snapshot of a service. It adds the position of the snapshot to the header.

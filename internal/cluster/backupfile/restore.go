@@ -71,6 +71,9 @@ func RestoreState(dir *datadir.Dir, data *localdata.Data, backup io.Reader) (inf
 	if err != nil {
 		return info, nil, err
 	}
+	if state.Index == header.Index { // exported expiries are dates by the wall clocks
+		data.Clock.UpdateTarget(state.Term, header.WallOffset)
+	}
 	info.reflect(state)
 	if info.Cluster != "" {
 		lineage = datadir.Extend(header.Lineage, datadir.Ancestor{Cluster: info.Cluster, Term: state.Term, Index: state.Index, When: info.MadeAt})

@@ -52,8 +52,9 @@ func (c *Clock) Update(r logtime.Reading) bool {
 }
 
 // Members exchange what they know of log time. The request is a logtime.Reading, whose term is 0 if
-// it comes from a leader that does not know the time yet. The reply is two readings, the estimate and
-// the note of the node, and its wall clock as i64, little-endian.
+// it comes from a leader that does not know the time yet. The sender's target offset follows as i64; releases
+// up to v0.4.0 omit and ignore it. The reply is two readings, the estimate and the note of the node, and its
+// wall clock as i64. Numbers are little-endian.
 
 // Serve registers the handler of the clock.
 func (c *Clock) Serve(port *transport.Transport) {
@@ -62,12 +63,18 @@ func (c *Clock) Serve(port *transport.Transport) {
 
 // serve takes the log time of a leader, and replies with what this node knows.
 func (c *Clock) serve(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	r, _, err := logtime.ReadReading(body)
+	r, rest, err := logtime.ReadReading(body)
 	if err != nil {
 		reply(nil, err)
 		return
 	}
-	c.Update(r)
+	if c.Update(r) && r.Term != 0 {
+		var target logtime.Offset
+		if len(rest) >= 8 {
+			target = logtime.Offset(binary.LittleEndian.Uint64(rest))
+		}
+		c.UpdateTarget(r.Term, target)
+	}
 	a := c.Answer()
 	reply(binary.LittleEndian.AppendUint64(a.Note.Append(a.Estimate.Append(nil)), uint64(a.Wall)), nil)
 }

@@ -24,7 +24,8 @@ type Syncer struct {
 
 // exchange tells another member what this node knows of log time, and returns what that one knows.
 func (c Syncer) exchange(ctx context.Context, member transport.Member, known logtime.Reading) (a logtime.Answer, err error) {
-	body, err := c.Port.Call(ctx, member, transport.Control, transport.MethodTime, known.Append(nil))
+	request := binary.LittleEndian.AppendUint64(known.Append(nil), uint64(c.Target()))
+	body, err := c.Port.Call(ctx, member, transport.Control, transport.MethodTime, request)
 	if err != nil {
 		return a, err
 	}
@@ -53,7 +54,7 @@ func (c Syncer) OpenTerm(ctx context.Context, term uint64, state logtime.State, 
 	c.AdjustOffset(answers, len(others)+1)
 	if choice.Changed >= logtime.ChangedMin {
 		c.log.Warn("the wall clocks do not agree on how long all nodes were down: some were adjusted in the meantime, and keys with a TTL may expire late or early by the difference",
-			"difference", choice.Changed.Round(time.Millisecond))
+			"difference", choice.Changed.Round(time.Millisecond).String())
 	}
 	// Before anything is stamped: if the power fails right after a stamp, this node must not
 	// have forgotten the time.

@@ -132,7 +132,7 @@ func (d *Data) Open() (err error) {
 	term := func() uint64 { return d.WAL.Vote().Term }
 	d.Clock = clocksync.New(logtime.NewClock(d.Platform.SinceBoot, d.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	d.Machine = statemachine.New(statemachine.Config{
-		Service: c.Service, Store: d.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log,
+		Service: c.Service, Store: d.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log, WallOffset: d.Clock.Target,
 		Timeout: c.CallTimeout, OnMerge: d.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: c.OnTrigger, Cluster: c.Cluster,
 		Tolerate: d.tolerate,
 	})

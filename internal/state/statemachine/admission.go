@@ -57,7 +57,7 @@ func (m *Machine) measureRows(user *acl.User) func() (bytes int64, ok bool) {
 		defer state.Release()
 		limited := &limitedView{View: state, timeout: measureTimeMax, work: m.turns.Work()}
 		defer limited.work.Pause()
-		err := m.runView(limited, ContextOf(state, 0), func(view *quorate.View) error {
+		err := m.runView(limited, m.contextOf(state, 0), func(view *quorate.View) error {
 			bytes = (*core.Handle)(view).StoredBytes(user.Writable) + unmerged
 			ok = true
 			return nil

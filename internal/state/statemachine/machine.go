@@ -45,6 +45,7 @@ type Machine struct {
 	collectors []extension.Collector
 	service    *quorate.Service
 	limits     Limits
+	wallOffset func() logtime.Offset
 	log        *slog.Logger
 	timeout    time.Duration
 	onMerge    func(before, after storage.Meta)
@@ -143,6 +144,8 @@ type Config struct {
 	Tolerate func(Mismatch) bool
 	// Cluster returns the id of the cluster. It may be nil.
 	Cluster func() string
+	// WallOffset returns the offset of the voters' wall clocks, or 0 if it is unknown. It may be nil.
+	WallOffset func() logtime.Offset
 	// LevelRecord may be nil.
 	LevelRecord LevelRecord
 	// Triggers runs the triggers of the service. A machine that only builds a state leaves them out.
@@ -170,7 +173,7 @@ func New(c Config) *Machine {
 		triggers, m.collectors = bridge.Triggers(c.Service), extension.Collectors(c.Service)
 	}
 	m.room = waiting.NewRoom(triggers)
-	m.onTrigger = c.OnTrigger
+	m.onTrigger, m.wallOffset = c.OnTrigger, c.WallOffset
 	m.scans = newScanBudgets(m.timeout)
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}

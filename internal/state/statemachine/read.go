@@ -55,7 +55,7 @@ func (m *Machine) read(state *storage.View, calls []quorate.Call, clock logtime.
 		turns = bridge.Raw(&calls[0]).Turns
 	}
 	q := &queries{
-		machine: m, calls: calls, replies: make([]quorate.Reply, 0, len(calls)), at: ContextOf(state, clock), users: m.usersOf(state),
+		machine: m, calls: calls, replies: make([]quorate.Reply, 0, len(calls)), at: m.contextOf(state, clock), users: m.usersOf(state),
 		state: limitedView{View: state, timeout: m.timeout, work: turns.Work()},
 	}
 	for i := range calls {
@@ -184,7 +184,7 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 	if err := m.shapesOf(state).refusal(); err != nil {
 		return err
 	}
-	at := ContextOf(state, clock)
+	at := m.contextOf(state, clock)
 	at.Scans = &m.scans.views
 	if _, err := actor.authorize(&at, m.usersOf(state)); err != nil {
 		return err
@@ -225,12 +225,16 @@ func (m *Machine) runFunction(state *limitedView, call core.CallInfo, handle *qu
 	return cmp.Or(tooSlow, returned, failed)
 }
 
-// ContextOf returns the context of a query on a state. Clock is log time now.
-func ContextOf(state *storage.View, clock logtime.Time) core.ApplyContext {
+// contextOf returns the context of a query on a state. Clock is log time now.
+func (m *Machine) contextOf(state *storage.View, clock logtime.Time) core.ApplyContext {
 	meta := state.Meta()
+	var wall logtime.Offset
+	if m.wallOffset != nil {
+		wall = m.wallOffset()
+	}
 	return core.ApplyContext{
 		Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Level: meta.Level(), Clock: clock,
-		Term: meta.Term,
+		Term: meta.Term, WallOffset: wall,
 	}
 }
 

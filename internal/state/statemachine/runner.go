@@ -209,6 +209,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	at.Scans = &r.machine.scans.commands
 	at.Guard, at.Operation = r.machine.guard, call.Name
 	at.Term = r.stamp.Term
+	at.WallOffset = r.stamp.Offset
 	user, err := actorOf(call).authorize(at, r.users)
 	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
 	if errors.Is(err, bridge.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {

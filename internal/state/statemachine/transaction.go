@@ -74,7 +74,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 
 // beginRecording returns the state and the context for a function whose writes are not applied.
 func (m *Machine) beginRecording(view *storage.View, clock logtime.Time, operation string) (*recorder, core.ApplyContext) {
-	at := ContextOf(view, 0)
+	at := m.contextOf(view, 0)
 	at.Scans = &m.scans.queries
 	at.Revision++
 	at.Optimistic = true
