@@ -48,6 +48,7 @@ func RestoreBackups(w *world.World) {
 	for _, p := range w.Machines {
 		p.Exclusive(func() { p.CloseNode(5 * time.Second) })
 	}
+	checker.CheckMoments(w, a.Random)
 	points = slices.DeleteFunc(points, func(point checker.RestorePoint) bool { return !checker.CheckPoint(w, point) || point.Release == nil })
 	if !w.Plan.Has("restore") || len(points) == 0 {
 		return

@@ -47,6 +47,8 @@ func outlastsFaults(w *world.World, c node.Concern) bool {
 		return true
 	case "clocks_apart", "backup_late", "backup_log_late": // nobody corrects the clocks
 		return true
+	case "clock_ahead": // it lasts twice as long as the error was large
+		return w.Plan.Has("clock-steps") || w.Plan.Has("clocks")
 	case "table_omitted": // after a rollback
 		table := strings.Fields(c.Cause)[1]
 		return slices.ContainsFunc(w.Survivors(), func(m *world.Machine) bool {

@@ -51,7 +51,7 @@ var _ = feature.Register(feature.Feature{
 		scheduled := make(map[string]int64)
 		for a.Think(500 * time.Millisecond) {
 			task := scheduleTask{string(a.NewID()), draw.Pick(a.Random, 0, 300*time.Millisecond, 5*time.Second)}
-			if a.Plan.Has("clocks") {
+			if a.Plan.Has("clocks") || a.Plan.Has("clock-steps") {
 				task.After = -2 * plan.OffsetMax // the time of day follows the wall clocks, so a future time may move away
 			}
 			scheduled[task.Name] = 0

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -16,6 +17,8 @@ type Clocks struct {
 	// the suspension began; it is zero if the machine runs or the clock counts suspension.
 	lost  time.Duration
 	since time.Time
+	// stepped is the error that the wall clock shares with those of all other machines.
+	stepped time.Duration
 }
 
 func newClock(p plan.Clock) *Clocks { return &Clocks{began: time.Now(), plan: p} }
@@ -29,7 +32,7 @@ func after(elapsed time.Duration, drift int) time.Duration {
 func (c *Clocks) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.began.Add(after(time.Since(c.began), c.plan.Drift) + c.plan.Offset)
+	return c.began.Add(after(time.Since(c.began), c.plan.Drift) + c.plan.Offset + c.stepped)
 }
 
 // sinceBoot returns the boot clock.
@@ -48,6 +51,49 @@ func (c *Clocks) Set(offset time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plan.Offset = offset
+}
+
+// Step moves the wall clock, as a time server does. It adds to the offset.
+func (c *Clocks) Step(by time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stepped += by
+}
+
+// ClockErrors records when a time server has misled the machines.
+type ClockErrors struct {
+	mu sync.Mutex
+	// active counts the errors that some machine still has. first is when the first began, and ended when the last ended.
+	active       int
+	first, ended time.Duration
+}
+
+// Begin records an error, and returns a function that records its end.
+func (e *ClockErrors) Begin(w *World) (end func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.active++
+	e.first = cmp.Or(e.first, w.Now())
+	return func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.active--
+		e.ended = w.Now()
+	}
+}
+
+// NoneSince reports whether no machine has had an error from a moment on.
+func (e *ClockErrors) NoneSince(moment time.Duration) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.active == 0 && e.ended <= moment
+}
+
+// NoneUntil reports whether no machine has had an error up to a moment.
+func (e *ClockErrors) NoneUntil(moment time.Duration) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.first == 0 || moment < e.first
 }
 
 // Suspend stops the boot clock until Resume is called, unless it counts suspension. With still it
