@@ -25,6 +25,8 @@ type hold struct {
 	Ended time.Time `json:"ended,omitzero"`
 	// Contents is when the member has last found or repaired wrong contents, by its own clock; zero if it has not.
 	Contents time.Time `json:"contents,omitzero"`
+	// Differed is true if a comparison has cast doubt on the member. Releases up to v0.4.0 omit it.
+	Differed bool `json:"differed,omitempty"`
 }
 
 // noteDamage brings the holds up to date with a status that a majority has confirmed.
@@ -40,7 +42,7 @@ func (r *record) noteDamage(status node.Status, now time.Time) {
 	for _, m := range status.Members {
 		for _, repair := range m.Integrity.Repairs {
 			if repair.Damage.ConcernsState() && now.Sub(repair.At) <= damageKept {
-				r.addHold(m.ID, hold{repair.Damage.SoundAt, repair.At, ifContents(repair.Damage, repair.At)}, now)
+				r.addHold(m.ID, hold{SoundAt: repair.Damage.SoundAt, Ended: repair.At, Contents: ifContents(repair.Damage, repair.At)}, now)
 			}
 		}
 		if damage := m.Integrity.Damage; damage.ConcernsState() {
@@ -51,7 +53,7 @@ func (r *record) noteDamage(status node.Status, now time.Time) {
 			if !m.Reached {
 				soundAt = r.Holds[m.ID].SoundAt
 			}
-			r.addHold(m.ID, hold{SoundAt: soundAt}, now)
+			r.addHold(m.ID, hold{SoundAt: soundAt, Differed: true}, now)
 		}
 	}
 }
@@ -87,6 +89,7 @@ func (r *record) addHold(member string, added hold, now time.Time) {
 	}
 	if held {
 		added.Contents = latest(added.Contents, old.Contents)
+		added.Differed = added.Differed || old.Differed
 		if old.SoundAt.Before(added.SoundAt) {
 			added.SoundAt = old.SoundAt
 		}

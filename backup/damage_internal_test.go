@@ -124,3 +124,19 @@ func TestIsOnDuty_SoundMemberStandsIn(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspects_OutlastTheirHold(t *testing.T) {
+	for kind, want := range map[string][]bool{"contents": {false, false, true, true, false}, "state": make([]bool, 5)} {
+		h := &history{record: new(record)}
+		for i := 1; i <= 5; i++ {
+			h.backups = append(h.backups, storedBackup{BackupInfo: node.BackupInfo{Index: uint64(i), MadeAt: hour(i)}, name: backupName{"kv", uint64(i), hour(i)}})
+		}
+		repair := node.Repair{Damage: node.Damage{Kind: kind, SoundAt: hour(2).Add(time.Minute)}, At: hour(5).Add(time.Millisecond)}
+		h.record.noteDamage(node.Status{Members: []node.Member{{ID: "1", Reached: true, Integrity: node.Integrity{Repairs: []node.Repair{repair}}}}}, repair.At)
+		h.record.Suspect = h.suspectRanges()
+		h.record.releaseHolds(hour(1000))
+		if got := h.suspects(); len(h.record.Holds) > 0 || !slices.Equal(got, want) {
+			t.Errorf("after damage of the kind %s, the suspects are %v, and the holds %v", kind, got, h.record.Holds)
+		}
+	}
+}

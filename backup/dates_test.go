@@ -57,6 +57,11 @@ func (m marks) restore(s *site) string {
 
 // asReleased removes from the records what release v0.4.0 does not write.
 func (s *site) asReleased() {
+	s.editRecords(func(history []byte) []byte { return regexp.MustCompile(`,"offset":-?\d+`).ReplaceAll(history, nil) })
+}
+
+// editRecords changes the JSON of each record.
+func (s *site) editRecords(edit func(history []byte) []byte) {
 	store := s.bucket.client()
 	for _, name := range s.bucket.names(".json") {
 		r, err := store.Get(s.context(), name)
@@ -66,7 +71,7 @@ func (s *site) asReleased() {
 		s.must("decode it", json.NewDecoder(r).Decode(&file))
 		s.must("close it", r.Close())
 		s.must("compact it", json.Compact(&history, file.History))
-		text := regexp.MustCompile(`,"offset":-?\d+`).ReplaceAll(history.Bytes(), nil)
+		text := edit(history.Bytes())
 		s.must("store it", store.Put(s.context(), name, func(w io.Writer) error {
 			_, err := fmt.Fprintf(w, `{"version":1,"crc32c":%d,"history":%s}`, crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli)), text)
 			return err

@@ -101,6 +101,9 @@ func (d *duty) step(ctx context.Context) {
 		return
 	}
 	d.own.record.noteDamage(r.status, r.now)
+	if len(d.catalog.unreadable)+len(d.catalog.missing) == 0 && !d.catalog.partial {
+		d.own.record.Suspect = d.own.suspectRanges()
+	}
 	d.own.record.releaseHolds(d.retentionTime(r, damageKept))
 	// A first backup makes the cluster a current history, so the record must already say what it replaces.
 	if recorded := d.writeRecord(ctx, r); admitted && damage == nil && (recorded || d.own.established) {

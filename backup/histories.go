@@ -23,6 +23,8 @@ type History struct {
 	// Backups is the number of its backups, and Bytes their size together with the log.
 	Backups int   `json:"backups"`
 	Bytes   int64 `json:"bytes"`
+	// Suspect has the file names of the backups that were made while a member may have had wrong contents.
+	Suspect []string `json:"suspect,omitempty"`
 }
 
 // State is the status of a history in its location.
@@ -73,7 +75,7 @@ func Histories(ctx context.Context, store Store, service string) ([]History, err
 		}
 		all = append(all, History{
 			Cluster: h.cluster, Parent: h.parent().Cluster, ForkIndex: h.parent().Index, State: c.stateOf(h),
-			Start: h.start().UTC(), End: h.alive().UTC(), Windows: windows, Backups: len(h.backups), Bytes: h.bytes,
+			Start: h.start().UTC(), End: h.alive().UTC(), Windows: windows, Backups: len(h.backups), Bytes: h.bytes, Suspect: h.suspectNames(),
 		})
 	}
 	if len(errs) > 0 {

@@ -52,6 +52,8 @@ type record struct {
 	Replaces map[string]mark `json:"replaces,omitempty"`
 	// Holds has the damage for which retention keeps older files, by the id of the member.
 	Holds map[string]hold `json:"holds,omitempty"`
+	// Suspect has the ranges of log entries whose backups may have wrong contents. It outlasts the holds. Releases up to v0.4.0 omit it.
+	Suspect [][2]uint64 `json:"suspect,omitempty"`
 	// BackupDue is when wrong contents of a member, or a segment beyond repair, have last become known. A backup from before must
 	// not stay the newest.
 	BackupDue time.Time `json:"backup_due,omitzero"`

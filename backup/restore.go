@@ -17,12 +17,13 @@ import (
 
 // Reader is a backup and the archived log after it, as node.Restore reads them. It must be closed.
 type Reader struct {
-	pipe   *io.PipeReader
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   chan struct{} // closed when the writer of the pipe has ended
-	name   string
-	size   int64
+	pipe    *io.PipeReader
+	ctx     context.Context
+	cancel  context.CancelFunc
+	done    chan struct{} // closed when the writer of the pipe has ended
+	name    string
+	size    int64
+	warning string
 }
 
 // Read implements io.Reader. It fails at the end if the log does not reach the point.
@@ -47,8 +48,12 @@ func (r *Reader) Name() string { return r.name }
 // Size returns the number of bytes in the backup, without the log.
 func (r *Reader) Size() int64 { return r.size }
 
+// Warning says why the state may have wrong rows, and is usually empty. node.Restore and its relatives log it.
+func (r *Reader) Warning() string { return r.warning }
+
 // OpenAt opens the state of a service at a point, for node.Restore, node.Config.Restore or node.ExportRows. It
 // changes nothing in the store. The Reader gives exactly that state, or an error that says what is missing.
+// It begins with an earlier backup if the newest one before the point is in History.Suspect. If it cannot, the Reader has a Warning.
 func OpenAt(ctx context.Context, store Store, service string, at Point) (*Reader, error) {
 	plan, err := planRestore(ctx, store, service, at)
 	if err != nil {
@@ -62,7 +67,7 @@ func OpenAt(ctx context.Context, store Store, service string, at Point) (*Reader
 	}
 	pipe, w := io.Pipe()
 	name := strings.TrimSuffix(store.String(), "/") + "/" + plan.backup.name.String()
-	r := &Reader{pipe: pipe, ctx: ctx, cancel: cancel, done: make(chan struct{}), name: name, size: plan.backup.size}
+	r := &Reader{pipe: pipe, ctx: ctx, cancel: cancel, done: make(chan struct{}), name: name, size: plan.backup.size, warning: plan.warning}
 	go func() {
 		defer close(r.done)
 		buffer := bufio.NewWriterSize(w, 64<<10)
@@ -89,6 +94,8 @@ type restorePlan struct {
 	clocks  wallClocks
 	// short is the error if no entry in the log reaches the point; nil if the point is the end of the log then.
 	short error
+	// warning is the result of Reader.Warning.
+	warning string
 	// option is the flag that a user needs beside --until to stay in the history; empty if it is the only one.
 	option string
 }
@@ -150,7 +157,11 @@ func (c *catalog) plan(ctx context.Context, at Point) (*restorePlan, error) {
 		oldest := h.backups[0]
 		return nil, fmt.Errorf("there is no backup from before %s: the oldest one is of entry %d, written at %s, in cluster %s", at, oldest.Index, formatTime(oldest.written(clocks)), h.cluster)
 	}
-	p := &restorePlan{at: at, backup: base, log: h.spanAfter(base), history: h, clocks: clocks}
+	sound, warning, err := h.avoidSuspect(ctx, c.store, base)
+	if err != nil {
+		return nil, err
+	}
+	p := &restorePlan{at: at, backup: sound, log: h.spanAfter(sound), history: h, clocks: clocks, warning: warning}
 	if len(c.histories) > 1 {
 		p.option = " --history " + h.cluster
 	}

@@ -51,6 +51,21 @@ cannot be read.`,
 	return cmd
 }
 
+// printWarning says if a state that was opened in a location may have wrong rows, and returns the state without that warning.
+func (p *program) printWarning(state io.ReadCloser) io.ReadCloser {
+	r, ok := state.(*backup.Reader)
+	if !ok || r.Warning() == "" {
+		return state
+	}
+	fmt.Fprintf(p.log, "warning: %s\n", r.Warning())
+	return warnedReader{r}
+}
+
+type warnedReader struct{ *backup.Reader }
+
+// Warning keeps package node from logging the warning again.
+func (warnedReader) Warning() string { return "" }
+
 // describeHistories returns a paragraph for each history.
 func describeHistories(histories []backup.History) string {
 	var text strings.Builder
@@ -65,6 +80,9 @@ func describeHistories(histories []backup.History) string {
 		fmt.Fprintf(&text, "last seen %s\n", h.End.Format(time.RFC3339))
 		if h.Backups > 0 {
 			fmt.Fprintf(&text, "backups   %d, %.1f MB with the log\n", h.Backups, float64(h.Bytes)/1e6)
+		}
+		for _, name := range h.Suspect {
+			fmt.Fprintf(&text, "suspect   %s  may have damaged rows\n", name)
 		}
 		for _, w := range h.Windows {
 			// Both times are rounded inwards, so that --until accepts them.

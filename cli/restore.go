@@ -46,6 +46,7 @@ their existing data. serve --restore performs the same restore on first start.`,
 				return failed("%v", err)
 			}
 			defer file.Close()
+			file = p.printWarning(file)
 			p.shareWithService(dir)
 			meter := p.showProgress(cmd)
 			info, err := node.Restore(p.service, node.Config{Dir: dir, ArgsBytesMax: limit, Log: p.warningLog(meter)}, meter.Reader("restoring", file))

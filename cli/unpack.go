@@ -31,6 +31,7 @@ func (p *program) withBackup(cmd *cobra.Command, source string, flags unpackFlag
 		return failed("%v", err)
 	}
 	defer file.Close()
+	file = p.printWarning(file)
 	dir, err := os.MkdirTemp(flags.tempDir, p.dirName()+"-"+cmd.Name())
 	if err != nil {
 		return failed("create a directory for the unpacked state: %v; name a writable one with --temp-dir", err)

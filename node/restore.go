@@ -44,6 +44,7 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 // that a write would refuse and the tables that the service omits, and reports them in Config.Log.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
 	err = inNewDirectory(service, config, datadir.WillRestore, func(h datadir.History) error {
+		logWarning(h.Log, backup)
 		restored, err := backupfile.Restore(h, backup)
 		info = BackupInfo(restored)
 		if err == nil {
@@ -58,6 +59,7 @@ func Restore(service *quorate.Service, config Config, backup io.Reader) (info Ba
 func (n *Node) restoreCluster() (found bool, err error) {
 	backup, err := n.config.Restore()
 	if err == nil {
+		logWarning(n.config.Log, backup)
 		meter := progress.Log(n.config.Log)
 		_, err = backupfile.Restore(n.history(), meter.Reader("restoring a backup", backup))
 		meter.Stop()
@@ -70,6 +72,13 @@ func (n *Node) restoreCluster() (found bool, err error) {
 		return true, fmt.Errorf("restore a backup: %w", err)
 	}
 	return true, nil
+}
+
+// logWarning logs the warning of a backup.Reader.
+func logWarning(log *slog.Logger, backup io.Reader) {
+	if warning := backupfile.WarningOf(backup); warning != "" {
+		log.Warn("the restored rows may be wrong", "reason", warning)
+	}
 }
 
 func (n *Node) history() datadir.History {
@@ -117,6 +126,7 @@ func inNewDirectory(service *quorate.Service, config Config, restore datadir.Int
 // The directory of the configuration must be empty. It holds the whole state during the call, and can be deleted afterwards.
 func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.Writer) error {
 	return inNewDirectory(service, config, datadir.NoRestore, func(h datadir.History) error {
+		logWarning(h.Log, backup)
 		return backupfile.ExportRows(h.Dir, h.Data, backup, w)
 	})
 }
@@ -132,6 +142,7 @@ func ExportRows(service *quorate.Service, config Config, backup io.Reader, w io.
 // during the call, and can be deleted afterwards.
 func CheckBackup(ctx context.Context, service *quorate.Service, config Config, backup io.Reader) (rows uint64, err error) {
 	err = inNewDirectory(service, config, datadir.NoRestore, func(h datadir.History) error {
+		logWarning(h.Log, backup)
 		info, _, err := backupfile.RestoreState(h.Dir, h.Data, backup)
 		if err != nil {
 			return err

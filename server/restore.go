@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+
+	"github.com/quorate/quorate/internal/cluster/backupfile"
 )
 
 // interruptRestore returns a node.Config.Restore whose backup fails when ctx ends; nil if open is nil.
@@ -54,6 +56,9 @@ func (r interruptible) Name() string {
 	}
 	return "the backup"
 }
+
+// Warning returns the warning of the backup, which the node logs.
+func (r interruptible) Warning() string { return backupfile.WarningOf(r.ReadCloser) }
 
 // Size returns the number of bytes for a meter, or 0 if it is unknown.
 func (r interruptible) Size() int64 {
