@@ -2,9 +2,6 @@ package node
 
 import (
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/text/notation"
@@ -15,9 +12,8 @@ import (
 const (
 	// lowDiskBytes is the free space that a member should have beyond the size of its state, unless that is more than half of
 	// its disk. A snapshot from another member is stored beside the state that it replaces.
-	lowDiskBytes      = 1e9
-	certificateNotice = 7 * 24 * time.Hour
-	clocksApartMax    = time.Second
+	lowDiskBytes   = 1e9
+	clocksApartMax = time.Second
 )
 
 func diskFull(_ *Status, m *Member) []Concern {
@@ -50,24 +46,6 @@ func runawayCalls(_ *Status, m *Member) []Concern {
 		Cause: fmt.Sprintf("runaway calls on %s: %d still running after the time limit", m.Name, m.Usage.Runaways),
 		Next:  `Its log has each operation and its stack under "call abandoned after its timeout". Restart the member to end them, and fix the operation.`,
 	}}
-}
-
-func certificatesExpiring(s *Status, m *Member) (all []Concern) {
-	for _, use := range slices.Sorted(maps.Keys(m.Certificates)) {
-		expiry := m.Certificates[use]
-		if s.since(expiry) < -certificateNotice {
-			continue
-		}
-		verb := "expires"
-		if s.since(expiry) > 0 {
-			verb = "has expired"
-		}
-		all = append(all, Concern{
-			Cause: fmt.Sprintf("the %s certificate of %s %s at %s", strings.Replace(use, "api", "API", 1), m.Name, verb, toSeconds(expiry)),
-			Next:  "Replace the files of the certificate and its key. The node reloads them without a restart.",
-		})
-	}
-	return all
 }
 
 func clockApart(s *Status, m *Member) []Concern {

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -115,6 +116,9 @@ type Config struct {
 	// Certificates returns when each certificate of this node expires, by its use: "api" or "peer". The status warns a
 	// week before. The functions are called like Backups. Package server adds the certificates that it has from files.
 	Certificates map[string]func() time.Time
+	// CertificateChains is like Certificates, but returns each certificate with its issuers, as pki.Files.Chain does. The status
+	// warns of each of them, by its lifetime. The node adds the chain of PeerTLS, and package server the chain of its API.
+	CertificateChains map[string]func() []*x509.Certificate
 	// CallTimeout is the time limit for a command or query. A call that exceeds it is abandoned: it has no effect,
 	// and its error has quorate.CodeTooSlow. All other commands wait while it runs. Default 1 s.
 	CallTimeout time.Duration

@@ -183,8 +183,10 @@ type Member struct {
 	// WaitingTables names tables whose migration waits on the member. A node with an older release of the service does not
 	// know them.
 	WaitingTables []string `json:"waiting_tables,omitempty"`
-	// Certificates has the results of Config.Certificates.
+	// Certificates has the results of Config.Certificates, and the earliest end in each of CertificateChains.
 	Certificates map[string]time.Time `json:"certificates,omitempty"`
+	// CertificateChains has the results of Config.CertificateChains. It is empty for release v0.4.0 and older ones.
+	CertificateChains map[string][]Certificate `json:"certificate_chains,omitempty"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
 	// Unstartable is true for a member that was not reached although it runs: its data is damaged, and it waits for a sound
@@ -349,7 +351,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
 	m.Usage, m.Certificates, m.WaitingTables = status.Usage, status.Certificates, status.WaitingTables
-	m.SizeLimit = status.SizeLimit
+	m.SizeLimit, m.CertificateChains = status.SizeLimit, status.Chains
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
@@ -396,6 +398,8 @@ type statusReply struct {
 	LevelMax int   `json:"level_max"`
 	// SizeLimit is as in Member.
 	SizeLimit int `json:"size_limit,omitempty"`
+	// Chains is Member.CertificateChains.
+	Chains map[string][]Certificate `json:"certificate_chains,omitempty"`
 	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups. It is not in
 	// Status.Backups, which release v0.2.0 takes for the status of the cluster's backups.
 	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
@@ -410,10 +414,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	reply.Usage = Usage(n.replica.Usage())
 	reply.SizeLimit = n.service.SizeLimit()
 	reply.WaitingTables = n.waiting.recent()
-	reply.Certificates = make(map[string]time.Time)
-	for use, expiry := range n.config.Certificates {
-		reply.Certificates[use] = expiry().UTC()
-	}
+	reply.Certificates, reply.Chains = n.ownCertificates()
 	reply.LevelMax = max(n.dir.LevelWanted, reply.Level)
 	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
 		reply.Backups = backups

@@ -17,6 +17,7 @@ type Files struct{ files *reloader[fileContents] }
 type fileContents struct {
 	pair  *tls.Certificate
 	roots *x509.CertPool
+	chain []*x509.Certificate
 }
 
 // OpenFiles reads a certificate and its key. The file ca is needed only for Peers, and is otherwise "":
@@ -35,11 +36,19 @@ func OpenFiles(cert, key, ca string, log *slog.Logger) (*Files, error) {
 			}
 		}
 		pair, err := tls.X509KeyPair(texts[0], texts[1])
-		roots := x509.NewCertPool()
-		if err == nil && ca != "" && !roots.AppendCertsFromPEM(texts[2]) {
-			err = fmt.Errorf("%s has no certificate in PEM format", ca)
+		if err != nil {
+			return fileContents{}, err
 		}
-		return fileContents{&pair, roots}, err
+		roots, trusted := x509.NewCertPool(), []*x509.Certificate(nil)
+		if ca != "" {
+			if !roots.AppendCertsFromPEM(texts[2]) {
+				return fileContents{}, fmt.Errorf("%s has no certificate in PEM format", ca)
+			}
+			trusted = parseCertificates(texts[2])
+		}
+		presented := parseCertificates(texts[0]) // X509KeyPair has parsed the first
+		chain, _ := completeChain(presented[:1:1], presented[1:], trusted)
+		return fileContents{&pair, roots, chain}, nil
 	}, names...)
 	if err != nil {
 		return nil, fmt.Errorf("read the certificate %s: %w", cert, err)
@@ -55,8 +64,12 @@ func (f *Files) ServerTLS() *tls.Config {
 	}
 }
 
-// Expiry returns when the certificate expires.
-func (f *Files) Expiry() time.Time { return f.files.current(time.Second).pair.Leaf.NotAfter }
+// Chain returns the certificate and the issuers that it needs, as far as its file and the file ca have them. Of several chains, it
+// returns the chain that lasts longest. The result must not be modified.
+func (f *Files) Chain() []*x509.Certificate { return f.files.current(time.Second).chain }
+
+// Expiry returns the earliest end of a certificate in Chain.
+func (f *Files) Expiry() time.Time { return earliestEnd(f.Chain()) }
 
 // PeerCertificate implements Peers.
 func (f *Files) PeerCertificate(string) (*tls.Certificate, error) {

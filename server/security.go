@@ -2,6 +2,7 @@ package server
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"maps"
 	"net"
 	"slices"
@@ -31,6 +32,11 @@ func (s *Server) secure() error {
 		c.Node.PeerTLS = c.Secret
 	}
 	c.Node.Certificates = c.expiries()
+	if c.Certificate != nil {
+		chains := map[string]func() []*x509.Certificate{"api": c.Certificate.Chain}
+		maps.Copy(chains, c.Node.CertificateChains)
+		c.Node.CertificateChains = chains
+	}
 	if c.Node.AlsoPlain {
 		c.Log.Warn("the cluster is not private until all nodes run without --tls-also-plain")
 	}

@@ -153,7 +153,7 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations:
-          summary: A certificate of {{ $labels.instance }} expires within a week. `quorate status` says which.
+          summary: A certificate of {{ $labels.instance }}, or its CA, expires soon. `quorate status` says which.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#an-expiring-certificate
 
       - alert: ClocksApart
