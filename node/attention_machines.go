@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
@@ -26,7 +27,20 @@ func diskFull(_ *Status, m *Member) []Concern {
 	}}
 }
 
-func diskLow(_ *Status, m *Member) []Concern {
+func diskLow(_ *Status, m *Member) []Concern { return append(bytesLow(m), inodesLow(m)...) }
+
+func inodesLow(m *Member) []Concern {
+	inodes := platform.Inodes{Free: m.Usage.FreeInodes, Total: m.Usage.Inodes}
+	if !inodes.Low() {
+		return nil
+	}
+	return []Concern{{
+		Cause: fmt.Sprintf("the disk of %s is low on inodes: %d of %d are free, and without any the member stops", m.Name, inodes.Free, inodes.Total),
+		Next:  fmt.Sprintf("Delete other programs' files, or enlarge the file system, until df -i shows %d free inodes.", inodes.Wanted()),
+	}}
+}
+
+func bytesLow(m *Member) []Concern {
 	u := m.Usage
 	wanted := u.StateBytes + min(lowDiskBytes, u.DiskBytes/2)
 	if u.DiskBytes == 0 || u.DiskFull || u.FreeBytes >= wanted {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -11,7 +12,9 @@ import (
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 // ErrPermanent is wrapped by the error of a node that would stop again after each restart, until
@@ -25,12 +28,8 @@ func (c Config) explain(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case vfs.IsNoSpaceError(err):
-		old := ""
-		if folders := c.oldData().Folders(); len(folders) > 0 {
-			old = fmt.Sprintf(" (%s has old data, which the next start deletes)", strings.Join(folders, ", "))
-		}
-		return fmt.Errorf("the disk with the data directory %s is full%s: free some space on it, and start the node again with the same command: %w", c.Dir, old, err)
+	case vfs.IsNoSpaceError(err), errors.Is(err, syscall.EDQUOT):
+		return c.explainFullDisk(err)
 	case errors.Is(err, level.ErrNewer), errors.Is(err, ErrShape):
 		return fatal.Permanent(err)
 	case errors.Is(err, ErrOutdated):
@@ -44,6 +43,26 @@ func (c Config) explain(err error) error {
 		return c.adviseRestore(err)
 	}
 	return err
+}
+
+// explainFullDisk names what the disk lacks.
+func (c Config) explainFullDisk(err error) error {
+	machine := c.platform.WithDefaults()
+	lack := "is full"
+	if folders := c.oldData().Folders(); len(folders) > 0 {
+		lack += fmt.Sprintf(" (%s has old data, which the next start deletes)", strings.Join(folders, ", "))
+	}
+	lack += ": free some space on it"
+	disk, unknown := machine.FS.GetDiskUsage(c.Dir)
+	switch {
+	case errors.Is(err, syscall.EDQUOT):
+		lack = "refuses writes beyond a quota: raise the quota of this account or directory, for bytes or inodes, or delete files"
+	case machine.Inodes(c.Dir).Low():
+		lack = "has run out of inodes (df -i): delete other programs' files on it"
+	case unknown == nil && int64(disk.AvailBytes) > storage.DiskReserve(disk):
+		lack += fmt.Sprintf(" (%s are free now, so also check its inodes with df -i, and its quotas)", notation.FormatBytes(int64(disk.AvailBytes)))
+	}
+	return fmt.Errorf("the disk with the data directory %s %s, and start the node again with the same command: %w", c.Dir, lack, err)
 }
 
 // adviseRejoin is for damage to a node without which the other members have a sound majority.

@@ -48,6 +48,9 @@ type Usage struct {
 	FreeBytes  int64 `json:"free_bytes"`
 	// DiskBytes is the size of that disk; 0 if it is unknown.
 	DiskBytes int64 `json:"disk_bytes,omitempty"`
+	// FreeInodes is the number of files that the disk can still hold, and Inodes the total; both are 0 if that is unknown.
+	FreeInodes int64 `json:"free_inodes,omitempty"`
+	Inodes     int64 `json:"inodes,omitempty"`
 	// DiskFull is true if only the reserve is free, so that the state of the member cannot grow.
 	DiskFull bool `json:"disk_full,omitempty"`
 	// Blocked counts the calls that wait for a change, such as BLPOP or a queued lock. They all wait on the leader.

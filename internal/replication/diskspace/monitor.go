@@ -3,6 +3,7 @@
 package diskspace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,6 +84,8 @@ type Monitor struct {
 
 	// own is the newest headroom on this node; nil before Run has measured it.
 	own atomic.Pointer[storage.Headroom]
+	// inodes is the newest count on this node; nil before Run has measured it.
+	inodes atomic.Pointer[platform.Inodes]
 	// terms is what a leader, which may be this node, has last decided about this node.
 	terms atomic.Pointer[spaceTerms]
 	// reportedState is the size of the state in the last report to a leader.
@@ -175,6 +178,9 @@ func (s *Monitor) Free() (free, size int64, full bool) {
 	return max(own.Free, 0), own.Disk, own.Total < spaceStep
 }
 
+// Inodes returns the last count of the inodes on this node's disk.
+func (s *Monitor) Inodes() platform.Inodes { return *cmp.Or(s.inodes.Load(), new(platform.Inodes)) }
+
 // Run measures the free space until ctx ends.
 func (s *Monitor) Run(ctx context.Context) {
 	defer s.tasks.Wait()
@@ -209,6 +215,7 @@ func (s *Monitor) Run(ctx context.Context) {
 
 // measure returns the headroom on this node. If that is short, it first deletes the old data.
 func (s *Monitor) measure() (storage.Headroom, error) {
+	s.inodes.Store(new(s.config.Platform.Inodes(s.config.Dir)))
 	own, err := s.config.Machine.DiskHeadroom()
 	if err != nil || s.config.DeleteOldData == nil || own.Total > own.Reserve/2 && !s.aside {
 		return own, err

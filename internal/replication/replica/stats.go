@@ -108,6 +108,7 @@ func (r *Replica) Measure() stats.Snapshot {
 // Usage is as in package node.
 type Usage struct {
 	StateBytes, LogBytes, FreeBytes, DiskBytes int64
+	FreeInodes, Inodes                         int64
 	DiskFull                                   bool
 	Blocked, Watchers                          int
 	Runaways                                   int64
@@ -123,6 +124,8 @@ func (r *Replica) Usage() Usage {
 	if run, err := r.running(); err == nil {
 		u.Watchers = run.feed.Waiting()
 		u.FreeBytes, u.DiskBytes, u.DiskFull = run.proposer.space.Free()
+		inodes := run.proposer.space.Inodes()
+		u.FreeInodes, u.Inodes = inodes.Free, inodes.Total
 	}
 	return u
 }

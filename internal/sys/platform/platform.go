@@ -21,6 +21,8 @@ import (
 type Platform struct {
 	// FS holds the data directory. Default: the file system of the machine.
 	FS vfs.FS
+	// Inodes measures the file system with a directory. Default: the machine does, unless FS is set.
+	Inodes func(dir string) Inodes
 	// Now is the wall clock. It may be wrong and may be set. Default: time.Now.
 	Now func() time.Time
 	// SinceBoot is a clock that starts at any moment and is never set. It should include the time
@@ -57,6 +59,12 @@ type Platform struct {
 
 // WithDefaults sets the defaults.
 func (p Platform) WithDefaults() Platform {
+	if p.Inodes == nil {
+		p.Inodes = systemInodes
+		if p.FS != nil {
+			p.Inodes = func(string) Inodes { return Inodes{} }
+		}
+	}
 	if p.FS == nil {
 		p.FS = privateFS{systemFS()}
 	}

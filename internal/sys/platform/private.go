@@ -53,6 +53,15 @@ func (p privateFS) MkdirAll(dir string, perm os.FileMode) error {
 	return nil
 }
 
+// GetDiskUsage implements vfs.FS. A file system that reports the size 0, such as ramfs, does not know its size.
+func (p privateFS) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
+	usage, err := p.FS.GetDiskUsage(dir)
+	if err == nil && usage.TotalBytes == 0 {
+		err = vfs.ErrUnsupported
+	}
+	return usage, err
+}
+
 // Unwrap implements vfs.FS.
 func (p privateFS) Unwrap() vfs.FS { return p.FS }
 

@@ -1,0 +1,5 @@
+//go:build !linux && !darwin && !freebsd
+
+package platform
+
+func systemInodes(string) Inodes { return Inodes{} }
