@@ -116,8 +116,8 @@ func (s *Status) since(t time.Time) time.Duration { return s.Time.Add(s.ClockOff
 const withheld = "only a user with +@admin sees this error"
 
 // Redacted returns the status for a user who is no administrator. It lacks the errors of jobs and migrations, Finding.Rows
-// and the causes of damage, which may quote keys and rows, and BackupStatus.Location. It keeps BackupStatus.Error, which monitors
-// without rights rely on, although that may name the location.
+// and the causes of damage, which may quote keys and rows, BackupStatus.Location, and the errors of backups, which may name the
+// location and the account. An error is replaced by a text that is not empty, so that monitors without rights still see a failure.
 func (s Status) Redacted() Status {
 	s.Jobs, s.Migrations, s.Members = slices.Clone(s.Jobs), slices.Clone(s.Migrations), slices.Clone(s.Members)
 	for i := range s.Jobs {
@@ -137,6 +137,9 @@ func (s Status) Redacted() Status {
 	if s.Backups != nil {
 		s.Backups = new(*s.Backups)
 		s.Backups.Location = ""
+		if s.Backups.Member != "" { // otherwise the error only names the members that have a schedule
+			withhold(&s.Backups.Error)
+		}
 	}
 	s.Summary, s.Attention = s.Describe(), s.Concerns()
 	return s

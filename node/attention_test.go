@@ -437,7 +437,8 @@ func TestStatus_Redacted(t *testing.T) {
 	damage := node.Damage{Cause: "secret"}
 	integrity := node.Integrity{Damage: &damage, Repairs: []node.Repair{{Damage: damage, At: time.Now()}}}
 	s := node.Status{
-		Jobs: []node.JobStatus{{Error: "secret"}}, Migrations: []node.MigrationStatus{{Error: "secret"}}, Backups: &node.BackupStatus{Location: "secret"},
+		Jobs: []node.JobStatus{{Error: "secret"}}, Migrations: []node.MigrationStatus{{Error: "secret"}},
+		Backups:   &node.BackupStatus{Location: "secret", Member: "n1", Error: "secret"},
 		Findings:  []node.Finding{{Kind: "duplicate_keys", Rows: "secret"}},
 		Integrity: integrity, NotReady: "secret", Members: []node.Member{{Integrity: integrity, NotReady: "secret"}},
 	}

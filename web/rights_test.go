@@ -20,7 +20,7 @@ func statusWithSecrets(context.Context) node.Status {
 		Members:    []node.Member{{ID: "1", Term: 1, Voter: true, Reached: true, Role: node.Leader, Integrity: integrity}},
 		Jobs:       []node.JobStatus{{Name: "reaper", Error: "secret"}},
 		Migrations: []node.MigrationStatus{{Error: "secret"}},
-		Backups:    &node.BackupStatus{Location: "secret"},
+		Backups:    &node.BackupStatus{Location: "secret", Member: "n1", Error: "secret"},
 	}
 }
 
