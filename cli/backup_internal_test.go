@@ -23,7 +23,7 @@ func TestLifetime(t *testing.T) {
 
 // The entry that finishes an upgrade is listed, since the state before it is the way back.
 func TestDescribeEntry_RaisesTheLevel(t *testing.T) {
-	got := describeEntry(backup.Entry{Index: 7, Time: time.Unix(0, 0).UTC(), Level: 2})
+	got := describeEntry(nil, backup.Entry{Index: 7, Time: time.Unix(0, 0).UTC(), Level: 2})
 	if want := "7  1970-01-01T00:00:00.000000Z  finish the upgrade to level 2"; got != want {
 		t.Errorf("%q; want %q", got, want)
 	}

@@ -4,11 +4,16 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf16"
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // entryTime is the form in which the time of a log entry is printed. It is rounded down, so that --until
@@ -33,13 +38,17 @@ Pass the number or the time to restore --until to restore the state before that 
 			out := bufio.NewWriter(p.out)
 			history := ""
 			for e, err := range backup.Entries(cmd.Context(), store, p.service.Name(), backup.Point(since)) {
+				e.Changes = slices.DeleteFunc(e.Changes, func(c backup.Change) bool { return strings.HasPrefix(c.Table, "lease.") })
+				if err == nil && len(e.Changes) == 0 && e.Level == 0 {
+					continue
+				}
 				if err == nil && history != "" && e.History != history {
 					err = out.Flush()
 					fmt.Fprintf(p.log, "the following entries belong to cluster %s\n", e.History)
 				}
 				history = e.History
 				if err == nil {
-					_, err = fmt.Fprintln(out, describeEntry(e))
+					_, err = fmt.Fprintln(out, describeEntry(p.service, e))
 				}
 				if err != nil {
 					return failed("%v", errors.Join(err, out.Flush()))
@@ -57,7 +66,7 @@ Pass the number or the time to restore --until to restore the state before that 
 const keysShown = 8
 
 // describeEntry returns a line with the keys that an entry has written, and whether it raises the level.
-func describeEntry(e backup.Entry) string {
+func describeEntry(service *quorate.Service, e backup.Entry) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d  %s", e.Index, e.Time.Format(entryTime))
 	if e.Level > 0 {
@@ -69,10 +78,25 @@ func describeEntry(e backup.Entry) string {
 			action = change.Action
 			fmt.Fprintf(&text, "  %s", action)
 		}
-		fmt.Fprintf(&text, " %s %q", change.Table, change.Key)
+		fmt.Fprintf(&text, " %s %s", change.Table, printableJSON(core.KeyText((*core.Service)(service), change.Table, change.Key)))
 	}
 	if len(e.Changes) > keysShown {
 		fmt.Fprintf(&text, " and %d more", len(e.Changes)-keysShown)
+	}
+	return text.String()
+}
+
+// printableJSON escapes the characters in compact JSON that a terminal would not show as text.
+func printableJSON(raw string) string {
+	var text strings.Builder
+	for _, r := range raw {
+		if unicode.IsPrint(r) {
+			text.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&text, `\u%04x`, unit)
+		}
 	}
 	return text.String()
 }

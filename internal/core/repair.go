@@ -88,6 +88,12 @@ func NameRow(s *Service, row Row) string {
 	return t.rowName(row.Key)
 }
 
+// KeyText returns a stored key of a table as JSON, in the form that DecodeLine accepts.
+func KeyText(s *Service, table string, key []byte) string {
+	t, _ := s.storedTable(table)
+	return t.keyText(append([]byte(t.prefix), key...))
+}
+
 // repairedTable returns the table of a row, and checks the rights. A retired table has the rights of its successor.
 func (h *Handle) repairedTable(row Row, to access) (*Table, *route) {
 	t, retired := h.service.storedTable(row.Table)
