@@ -1,0 +1,195 @@
+// Package dial turns the address of a node into a connection, for peers, the Go client and the command line.
+//
+// Rules:
+//   - A lookup and each address have time limits of their own. A lookup outlives the dial that began it, so a caller with
+//     a short deadline gets through at a later attempt.
+//   - Each dial looks the name up again, but waits only headStart for the answer if the name has had one. The last
+//     addresses are used until there are new ones.
+//   - An address that is silent delays the next one by staggerDelay. One that has failed comes last the next time.
+//   - An error of the lookup is a *LookupError.
+//
+// An address is no identity: the caller checks who answers, and calls Avoid if that is the wrong server.
+package dial
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// ConnectTimeout is the limit for one address: several round trips around the world.
+	ConnectTimeout = 2 * time.Second
+	// lookupTimeout lets a resolver wait 5 s for a dead first name server for each of the four names that it tries in
+	// Kubernetes, and for two more.
+	lookupTimeout = 30 * time.Second
+	// headStart lets a nearby name server answer before the last addresses are tried. A failover takes ten times as long.
+	headStart = 10 * time.Millisecond
+	// staggerDelay is the Connection Attempt Delay of RFC 8305.
+	staggerDelay = 250 * time.Millisecond
+)
+
+// Network is what a Dialer uses of its machine. The zero value is the system's resolver and TCP.
+type Network struct {
+	// Lookup returns the addresses of a host name. If only Connect is set, there are no lookups, and Connect gets the names.
+	Lookup  func(ctx context.Context, host string) ([]string, error)
+	Connect func(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// WithDefaults sets the defaults.
+func (n Network) WithDefaults() Network {
+	if n.Connect != nil {
+		return n
+	}
+	if n.Lookup == nil {
+		n.Lookup = lookupSystem
+	}
+	n.Connect = func(ctx context.Context, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	return n
+}
+
+// lookupSystem uses LookupIPAddr because LookupHost does not return when ctx is cancelled.
+func lookupSystem(ctx context.Context, host string) (addrs []string, err error) {
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	for _, ip := range found {
+		addrs = append(addrs, ip.String())
+	}
+	return addrs, err
+}
+
+// Dialer connects to addresses, and remembers the addresses of names. The zero value is ready. It must be closed.
+type Dialer struct {
+	// Network does not change after the first use.
+	Network Network
+	lookups sync.WaitGroup
+
+	// mu guards the fields below, and the fields of each name.
+	mu     sync.Mutex
+	names  map[string]*name
+	closed bool
+}
+
+// SetForClient makes a *client.Config use a Dialer that the caller owns. If Config.Dial is set, that function must call
+// the Dialer, and gets no time limit from the client. Package client sets the variable when it is initialized.
+var SetForClient func(config any, d *Dialer)
+
+type connectTimeoutKey struct{}
+
+// WithConnectTimeout returns a context under which each address has another limit than ConnectTimeout.
+func WithConnectTimeout(ctx context.Context, limit time.Duration) context.Context {
+	return context.WithValue(ctx, connectTimeoutKey{}, limit)
+}
+
+// TimeoutOf returns the limit for each address under a context.
+func TimeoutOf(ctx context.Context) time.Duration {
+	if limit, ok := ctx.Value(connectTimeoutKey{}).(time.Duration); ok {
+		return limit
+	}
+	return ConnectTimeout
+}
+
+// Dial connects to a host and port.
+func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	host, port := d.split(addr)
+	if host == "" {
+		return d.connect(ctx, addr)
+	}
+	began := time.Now()
+	n, answered, err := d.resolve(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	waited := time.Since(began)
+	conn, err := d.connectAny(ctx, n, port, answered)
+	if err == nil {
+		return conn, nil
+	}
+	if failed := d.lookupFailure(n); failed != nil {
+		return nil, &LookupError{Host: host, Err: failed, Last: err}
+	}
+	if ctx.Err() != nil && waited > max(time.Since(began)/2, headStart) { // the lookup has left too little time
+		return nil, &LookupError{Host: host, Err: errLate, Last: err}
+	}
+	return nil, err
+}
+
+// split returns the host name and the port of an address. The name is "" if it needs no lookup.
+func (d *Dialer) split(addr string) (host, port string) {
+	host, port, _ = net.SplitHostPort(addr) // Connect reports an error
+	if _, err := netip.ParseAddr(host); err == nil || d.Network.Lookup == nil && d.Network.Connect != nil {
+		return "", port
+	}
+	return host, port
+}
+
+// connect connects to one address.
+func (d *Dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, TimeoutOf(ctx))
+	defer cancel()
+	return d.Network.WithDefaults().Connect(ctx, addr)
+}
+
+// attempt is the result of connecting to one address of a name.
+type attempt struct {
+	ip   string
+	conn net.Conn
+	err  error
+}
+
+// connectAny returns the first connection to an address of a name. It includes the addresses that a pending lookup
+// returns meanwhile, but does not wait for that lookup.
+func (d *Dialer) connectAny(ctx context.Context, n *name, port string, answered <-chan struct{}) (_ net.Conn, failure error) {
+	ctx, cancel := context.WithCancel(ctx)
+	results, running := make(chan attempt), 0
+	defer func() {
+		cancel()
+		for range running {
+			if late := <-results; late.err == nil {
+				_ = late.conn.Close() // it was never used
+			}
+		}
+	}()
+	var tried []string
+	for {
+		var stagger <-chan time.Time
+		if ip := d.nextAddress(n, tried); ip != "" && (tried == nil || ctx.Err() == nil) {
+			tried, running, stagger = append(tried, ip), running+1, time.After(staggerDelay)
+			go func() {
+				conn, err := d.connect(ctx, net.JoinHostPort(ip, port))
+				results <- attempt{ip, conn, err}
+			}()
+		} else if running == 0 {
+			return nil, failure
+		}
+		select {
+		case result := <-results:
+			running--
+			if result.err == nil {
+				d.moveLast(n, tried[:slices.Index(tried, result.ip)]...)
+				return result.conn, nil
+			}
+			if failure == nil || rank(result.err) > rank(failure) {
+				failure = result.err
+			}
+		case <-stagger:
+		case <-answered:
+			answered = nil
+		}
+	}
+}
+
+// Close ends the pending lookups, and waits for them. Later dials use no name server.
+func (d *Dialer) Close() {
+	d.mu.Lock()
+	d.closed = true
+	for _, n := range d.names {
+		n.cancel()
+	}
+	d.mu.Unlock()
+	d.lookups.Wait()
+}
