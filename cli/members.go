@@ -286,6 +286,8 @@ func unmet(status node.Status, conditions []string) string {
 func unhealthy(status node.Status) string {
 	for _, m := range status.Members {
 		switch {
+		case m.Failure == node.FailureRejected || m.Failure == node.FailureUnresolved:
+			return m.Error
 		case !m.Reached:
 			return m.Name + " does not answer"
 		case m.NotReady != "" && status.Leader != "":

@@ -160,13 +160,22 @@ It has every write that was acknowledged before
 The recovery keeps the damaged log in wal/kept-TIME, until you delete it.
 `
 
+const unresolvedCaveat = `
+A member whose name does not resolve counts as lost, but may still be running.
+Make sure that its machine is gone.
+`
+
 // printRecovery prints what is left. Offline, no other member was asked.
 func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tADDRESS\tLOG ENDS WITH")
+	caveat := ""
 	for _, m := range found.Members {
 		end := fmt.Sprintf("entry %d of term %d", m.Index, m.Term)
-		if m.Lost {
+		switch {
+		case m.Failure == node.FailureUnresolved:
+			end, caveat = "unknown: "+escape(m.Error), unresolvedCaveat
+		case m.Lost:
 			end = "lost: " + escape(m.Error)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", escape(m.Name), m.Peer, end)
@@ -182,7 +191,7 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	if offline {
 		why = "continues from its own log, regardless of other members."
 	}
-	_, err := fmt.Fprintf(w, "\n%s %s\n%s\n", escape(found.Newest), why, describeLoss(found))
+	_, err := fmt.Fprintf(w, "%s\n%s %s\n%s\n", caveat, escape(found.Newest), why, describeLoss(found))
 	return err
 }
 
@@ -192,6 +201,9 @@ func describeLoss(found node.Recovery) string {
 	const wentOn = "If they continued without it, all their later writes are lost, however many."
 	complete := notation.FormatTime(found.Complete.Truncate(time.Millisecond))
 	switch {
+	case found.LostCannotCommit:
+		return `The lost voters are no majority, so they have acknowledged nothing on their own:
+0 acknowledged writes are lost, unless they were recovered or changed the membership.`
 	case found.Complete.IsZero():
 		return "The number of lost writes is unknown."
 	case found.Led:
@@ -204,6 +216,10 @@ If the lost members stopped then, 0 acknowledged writes are lost.
 %s, and lost the leader %v later.
 If the lost members stopped then, 0 to about %d acknowledged writes are lost.
 %s`, complete, found.Contact.Sub(found.Complete).Round(time.Millisecond), found.AtRisk, wentOn)
+	case !found.Contact.IsZero():
+		return fmt.Sprintf(`It has every write that was acknowledged before
+%s, and has heard from no leader since.
+Later writes are lost if only lost members had them. Their number is unknown.`, complete)
 	}
 	return fmt.Sprintf(`It has every write that was acknowledged before
 %s. Later ones are lost if only lost members had them.

@@ -17,12 +17,22 @@ func TestDescribeLoss(t *testing.T) {
 		{node.Recovery{Complete: complete, Led: true}, "If the lost members stopped then, 0 acknowledged writes are lost"},
 		{node.Recovery{Complete: complete, Contact: complete.Add(11 * time.Millisecond), AtRisk: 141}, "If the lost members stopped then, 0 to about 141 acknowledged writes are lost"},
 		{node.Recovery{Complete: complete}, "cannot be determined after a restart"},
+		{node.Recovery{Complete: complete, Contact: complete.Add(-time.Millisecond)}, "has heard from no leader since"},
+		{node.Recovery{LostCannotCommit: true, Led: true}, "they have acknowledged nothing on their own"},
 		{node.Recovery{}, "is unknown"},
 	} {
 		got := describeLoss(tt.found)
 		if !strings.Contains(got, tt.want) || !tt.found.Complete.IsZero() && !strings.Contains(got, "2026-12-21T15:03:52.126Z") {
 			t.Errorf("%+v: %s", tt.found, got)
 		}
+	}
+}
+
+func TestPrintRecovery_UnresolvedMember_IsNotCalledLost(t *testing.T) {
+	var out strings.Builder
+	found := node.Recovery{Members: []node.Survivor{{Name: "n2", Lost: true, Failure: node.FailureUnresolved, Error: "lookup n2: no such host"}}}
+	if err := printRecovery(&out, found, false); err != nil || strings.Contains(out.String(), "lost: ") || !strings.Contains(out.String(), "may still be running") {
+		t.Errorf("%v:\n%s", err, &out)
 	}
 }
 

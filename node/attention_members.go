@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
@@ -12,6 +13,12 @@ import (
 
 // behindEntries is more than the log of a leader usually has since its snapshot.
 const behindEntries = 10_000
+
+// The next steps for members that may well be running.
+const (
+	correctCredentials = "Correct the credentials: " + peers.CredentialsAdvice + ". A node reads changed files without a restart."
+	checkNames         = "Start what is not running; " + peers.NamesAdvice + "."
+)
 
 // eachMember applies a rule to all members.
 func eachMember(find func(*Status, *Member) []Concern) func(*Status) []Concern {
@@ -44,9 +51,17 @@ func noMajority(s *Status) []Concern {
 		return nil
 	}
 	next := "Start the missing voters again, and check the network between them."
-	if voters, _ := s.countVoters(); voters == 0 {
-		next = "Start the other nodes in --join, and check that they reach the peer port of this node."
-	} else if s.IfLostForGood != "" {
+	switch voters, _ := s.countVoters(); {
+	case voters == 0:
+		next = "Start the other nodes in --join, and check that they reach the peer port of this node and have the same credentials."
+	case s.failing(FailureRejected) != nil:
+		next = correctCredentials
+	case s.failing(FailureUnresolved) != nil:
+		next = checkNames
+		if s.IfLostForGood != "" {
+			next += " If the voters are permanently lost: " + s.IfLostForGood
+		}
+	case s.IfLostForGood != "":
 		next = "Start them again. If they are permanently lost: " + s.IfLostForGood
 	}
 	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Unstartable }) {
@@ -83,7 +98,13 @@ func unreached(s *Status, m *Member) []Concern {
 	if c.Cause == "" {
 		c.Cause = m.Name + " does not answer"
 	}
-	if s.Tolerance() >= 0 {
+	switch m.Failure {
+	case FailureRejected:
+		c.Next = correctCredentials
+	case FailureUnresolved:
+		c.Next = checkNames
+	}
+	if s.Tolerance() >= 0 && m.Failure != FailureRejected {
 		c.Next += " If it is permanently lost, add a new node and run `quorate members remove " + m.ID + "`."
 	}
 	return []Concern{c}

@@ -42,7 +42,8 @@ type Config struct {
 	// PeerTLS itself. The default is TCP. See SharePort.
 	Listen func(addr string) (net.Listener, error)
 	// Dial connects to the advertised address of another node. If nothing listens there, its error should wrap
-	// syscall.ECONNREFUSED, or a dead leader is replaced only after ElectionTimeout. The default is TCP.
+	// syscall.ECONNREFUSED, or a dead leader is replaced only after ElectionTimeout. The default is TCP, and remembers the
+	// addresses of host names while the name servers fail. A function of your own gets the name, and 2 s for lookup and connection.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// PeerTLS encrypts and authenticates the connections between nodes. Without it, every process that
 	// reaches Peer can read and destroy all data.

@@ -73,7 +73,7 @@ func TestPresence_LogsWhy(t *testing.T) {
 		replaceSecret()
 		c.start(2)
 		time.Sleep(10 * time.Second)
-		if !regexp.MustCompile(`a member does not answer.*its certificate is not from this secret`).MatchString(log.String()) {
+		if !regexp.MustCompile(`a member answers, but the credentials are rejected.*its certificate is not from this secret`).MatchString(log.String()) {
 			t.Errorf("the nodes log\n%s", log.String())
 		}
 	})

@@ -27,6 +27,9 @@ type Recovery struct {
 	// failed at that time. The other members may have continued without the member.
 	Contact time.Time `json:"contact,omitzero"`
 	AtRisk  uint64    `json:"at_risk,omitempty"`
+	// LostCannotCommit is true if the lost voters are no majority, such as one of two. Each acknowledged write is then on a
+	// survivor, unless the lost members have changed the membership or were recovered themselves.
+	LostCannotCommit bool `json:"lost_cannot_commit,omitempty"`
 }
 
 // Survivor is a member of a cluster without a majority.
@@ -34,10 +37,11 @@ type Survivor struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Peer string `json:"peer"`
-	// Lost is true if the member does not answer, and Error says why. For a member that is not lost, Error is the damage
-	// because of which RecoverDirectory drops its log after Index.
-	Lost  bool   `json:"lost"`
-	Error string `json:"error,omitempty"`
+	// Lost is true if the member does not answer. Error says why, and Failure is the class of that error. In the result of
+	// RecoverDirectory, the Error of the node itself is the damage because of which its log is dropped after Index.
+	Lost    bool    `json:"lost"`
+	Error   string  `json:"error,omitempty"`
+	Failure Failure `json:"failure,omitempty"`
 	// Term and Index identify the member's last log entry, in its log or in its state.
 	Term  uint64 `json:"term,omitempty"`
 	Index uint64 `json:"index,omitempty"`
@@ -57,6 +61,9 @@ func (n *Node) PlanRecovery(ctx context.Context, lost ...string) (Recovery, erro
 // not respond count as lost. To exclude a survivor of a recovery that is in progress, you must list it. The
 // members have 1 s to answer. If ctx ends first, nothing is changed.
 //
+// Recover refuses while a member shows that it runs, for example by rejecting the credentials. A member whose host name no
+// longer exists counts as lost. If the lookup of its name fails in another way, you must list it.
+//
 // All survivors, including this node, stop with ErrRestart right after Recover has returned, and continue
 // the recovery when they restart. The same holds after a crash at any point.
 func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
@@ -66,8 +73,11 @@ func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 
 func publicRecovery(found peers.RecoveryReport) Recovery {
 	r := Recovery{Cluster: found.Cluster, Newest: found.Newest, Complete: found.Complete, Led: found.Led, Contact: found.Contact, AtRisk: found.AtRisk}
+	r.LostCannotCommit = found.LostCannotCommit
 	for _, m := range found.Members {
-		r.Members = append(r.Members, Survivor(m))
+		r.Members = append(r.Members, Survivor{
+			ID: m.ID, Name: m.Name, Peer: m.Peer, Lost: m.Lost, Error: m.Error, Failure: Failure(m.Failure), Term: m.Term, Index: m.Index,
+		})
 	}
 	return r
 }

@@ -29,6 +29,16 @@ const (
 	Stopped   Role = "stopped"   // has stopped
 )
 
+// Failure says why a member was not reached. Later releases may add values.
+type Failure string
+
+// The failures of a contact.
+const (
+	FailureSilent     Failure = "silent"     // nothing answers at its address, or not with the member's status
+	FailureUnresolved Failure = "unresolved" // its host name does not resolve, which shows neither that it runs nor that it is lost
+	FailureRejected   Failure = "rejected"   // a node runs at its address, and one side does not accept the credentials of the other
+)
+
 // Status describes a node and its cluster, as the node sees them. GET /v1/status returns it
 // as JSON.
 type Status struct {
@@ -101,7 +111,8 @@ type Status struct {
 	Findings []Finding `json:"findings,omitempty"`
 	// Integrity is the result of Node.Integrity.
 	Integrity Integrity `json:"integrity,omitzero"`
-	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer.
+	// IfLostForGood is Config.RecoverCommand while the majority of the voters does not answer. It is empty while a member
+	// rejects the credentials.
 	IfLostForGood string `json:"if_lost_for_good,omitempty"`
 }
 
@@ -147,8 +158,8 @@ type Member struct {
 	// SilentMS is, for a member that was not reached, the number of milliseconds since it last
 	// responded to the leader; 0 if it has not responded since the leader was elected.
 	SilentMS int64 `json:"silent_ms,omitempty"`
-	// Reached is true if the member answered. Otherwise the fields below are empty, except Error, and Lag
-	// on the leader.
+	// Reached is true if the member answered. Otherwise the fields below are empty, except Error, Failure,
+	// and Lag on the leader.
 	Reached      bool   `json:"reached"`
 	Role         Role   `json:"role,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
@@ -158,6 +169,8 @@ type Member struct {
 	NotReady string `json:"not_ready,omitempty"`
 	// LeaderPriority is Config.LeaderPriority of the member.
 	LeaderPriority int `json:"leader_priority,omitempty"`
+	// ElectionTimeoutMS is Config.ElectionTimeout of the member, in milliseconds. It is 0 for release v0.4.0 and older ones.
+	ElectionTimeoutMS int64 `json:"election_timeout_ms,omitempty"`
 	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
 	// from the member, because it has no data yet or runs release v0.2.0.
 	FirstIndex uint64 `json:"first_index,omitempty"`
@@ -189,6 +202,8 @@ type Member struct {
 	CertificateChains map[string][]Certificate `json:"certificate_chains,omitempty"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
+	// Failure is the class of Error. It is empty in a status of release v0.4.0 or older.
+	Failure Failure `json:"failure,omitempty"`
 	// Unstartable is true for a member that was not reached although it runs: its data is damaged, and it waits for a sound
 	// majority of the others.
 	Unstartable bool `json:"unstartable,omitempty"`
@@ -339,7 +354,8 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	}
 	if err != nil {
 		refused, _ := errors.AsType[*transport.RefusedError](err)
-		m.Error = cmp.Or(peers.DescribeOther(to, refused), m.silence(err))
+		class, _ := transport.FailureOf(err)
+		m.Failure, m.Error = Failure(class), cmp.Or(peers.DescribeOther(to, refused), m.describeFailure(class, err))
 		if m.Unstartable = refused == nil && n.peers.IsUnstartable(to.ID); m.Unstartable {
 			m.Error = m.Name + " runs, but cannot start because its data is damaged"
 		}
@@ -351,7 +367,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.ClockOffsetMS = max(status.NowMS-n.config.platform.Now().UnixMilli(), 0) + min(status.NowMS-asked.UnixMilli(), 0)
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
 	m.Usage, m.Certificates, m.WaitingTables = status.Usage, status.Certificates, status.WaitingTables
-	m.SizeLimit, m.CertificateChains = status.SizeLimit, status.Chains
+	m.SizeLimit, m.CertificateChains, m.ElectionTimeoutMS = status.SizeLimit, status.Chains, status.ElectionTimeoutMS
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
@@ -360,20 +376,17 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	return status
 }
 
-// silence returns why the member did not answer, in a sentence.
-func (m *Member) silence(err error) string {
-	if e, ok := errors.AsType[*net.OpError](err); ok {
-		err = e.Err // without the address
-	} else if e, ok := errors.AsType[*transport.RemoteError](err); ok {
-		err = errors.New(e.Text)
-	} else if errors.Is(err, context.DeadlineExceeded) {
-		err = context.DeadlineExceeded
+// describeFailure returns why the member was not reached, in a sentence.
+func (m *Member) describeFailure(class transport.Failure, err error) string {
+	cause := peers.Cause(err)
+	if _, dialed := errors.AsType[*net.OpError](err); class == transport.Silent && !dialed && errors.Is(err, context.DeadlineExceeded) {
+		cause = context.DeadlineExceeded // without the address
 	}
 	who := m.Name
 	if who != m.Peer {
 		who += " at " + m.Peer
 	}
-	return fmt.Sprintf("%s does not answer: %v", who, err)
+	return fmt.Sprintf("%s: %v", peers.DescribeFailure(class, who), cause)
 }
 
 // ContentHash reads the whole state. It returns a hash over every key and value, and the index of the last
@@ -396,8 +409,9 @@ type statusReply struct {
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
-	// SizeLimit is as in Member.
-	SizeLimit int `json:"size_limit,omitempty"`
+	// SizeLimit and ElectionTimeoutMS are as in Member.
+	SizeLimit         int   `json:"size_limit,omitempty"`
+	ElectionTimeoutMS int64 `json:"election_timeout_ms,omitempty"`
 	// Chains is Member.CertificateChains.
 	Chains map[string][]Certificate `json:"certificate_chains,omitempty"`
 	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups. It is not in
@@ -412,7 +426,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	}
 	reply := statusReply{Status: n.own(), Calls: callsOf(n.replica.Counters()), NowMS: n.config.platform.Now().UnixMilli()}
 	reply.Usage = Usage(n.replica.Usage())
-	reply.SizeLimit = n.service.SizeLimit()
+	reply.SizeLimit, reply.ElectionTimeoutMS = n.service.SizeLimit(), n.config.ElectionTimeout.Milliseconds()
 	reply.WaitingTables = n.waiting.recent()
 	reply.Certificates, reply.Chains = n.ownCertificates()
 	reply.LevelMax = max(n.dir.LevelWanted, reply.Level)

@@ -4,13 +4,53 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/quorate/quorate/internal/cluster/peers"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // Describe returns the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
-// It names the voters that answer but cannot serve.
+// It names the voters that answer but cannot serve, the members that are rejected or do not resolve, and a voter whose
+// election timeout delays a failover.
 func (s Status) Describe() string {
+	parts := []string{s.describeVoters()}
+	for _, class := range []Failure{FailureUnresolved, FailureRejected} {
+		if names := s.failing(class); names != nil {
+			parts = append(parts, peers.DescribeFailure(transport.Failure(class), names...))
+		}
+	}
+	if slowest := s.slowestVoter(); slowest != nil {
+		timeout := time.Duration(slowest.ElectionTimeoutMS) * time.Millisecond
+		parts = append(parts, fmt.Sprintf("the election timeouts differ, and the longest decides a failover: %v on %s", timeout, cmp.Or(slowest.Name, slowest.ID)))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// failing returns the sorted names of the members whose contact has failed in one way.
+func (s Status) failing(class Failure) (names []string) {
+	for _, m := range s.Members {
+		if m.Failure == class {
+			names = append(names, cmp.Or(m.Name, m.ID))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// slowestVoter returns the voter with the longest election timeout; nil if all known timeouts are equal. A voter refuses
+// to vote until its own timeout has passed.
+func (s Status) slowestVoter() *Member {
+	voters := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Voter || m.ElectionTimeoutMS == 0 })
+	slices.SortStableFunc(voters, func(a, b Member) int { return cmp.Compare(b.ElectionTimeoutMS, a.ElectionTimeoutMS) })
+	if len(voters) == 0 || voters[0].ElectionTimeoutMS == voters[len(voters)-1].ElectionTimeoutMS {
+		return nil
+	}
+	return &voters[0]
+}
+
+func (s Status) describeVoters() string {
 	leader := s.Leader
 	for _, m := range s.Members {
 		switch {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -116,7 +115,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 	for i, info := range infos {
 		addr := b.addrs[i]
 		if errs[i] != nil {
-			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", addr, Cause(errs[i])))
+			missing = append(missing, describeError(addr, errs[i]))
 			continue
 		}
 		switch {
@@ -209,17 +208,6 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 		return false, fmt.Errorf("%w, from before the node joined its cluster: delete it, and the node joins as a new member", fatal.ErrOutdated)
 	}
 	return true, b.enter(in.Cluster, nil, admitted)
-}
-
-// Cause returns the part of an error of a call that does not repeat the address.
-func Cause(err error) error {
-	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
-		return errors.New(remote.Text)
-	}
-	if dialed, ok := errors.AsType[*net.OpError](err); ok {
-		return dialed.Err
-	}
-	return err
 }
 
 // form forms a cluster with nodes that are in none, once all of them see the same ones.

@@ -69,6 +69,9 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 			}
 			if time.Since(led) >= nextReport && !hasLeader {
 				log := d.config.Log.With("missing", strings.Join(d.presence.missing(), ", "), "since", notation.FormatTime(led.Truncate(time.Second)))
+				if cause := d.presence.describeMissing(); cause != "" {
+					log = log.With("error", cause)
+				}
 				if command := d.presence.advice(); command != "" {
 					log = log.With("if_lost_for_good", command)
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 
 // knocker dials the address of each absent member, so that a new node at that address hears of this cluster before it
 // forms its own; see foreign.go. Only the lack of answers counts, never the kind of error. Each knock has a new
-// connection, because an earlier one may be half-open, or wait for a retransmission, a resolver or a proxy.
+// connection, because an earlier one may be half-open, or wait for a retransmission or a proxy.
 type knocker struct {
 	exchange *exchange
 
@@ -133,20 +134,24 @@ func (k *knocker) knock(ctx context.Context, member transport.Member, target *kn
 	target.accepted -= accepted
 }
 
-// onConnectKey is the context key of a function that tracedDial calls when it has a connection.
+// onConnectKey is the context key of a function that tracedNetwork calls when it has a connection.
 type onConnectKey struct{}
 
-// tracedDial is Config.Dial that tells a knock of its connection, before the handshake.
-func (c Config) tracedDial(ctx context.Context, addr string) (conn net.Conn, err error) {
+// tracedNetwork returns the network of the node. It tells a knock of its connection, before the handshake.
+func (c Config) tracedNetwork() dial.Network {
+	network := c.Platform.Network.WithDefaults()
 	if c.Dial != nil {
-		conn, err = c.Dial(ctx, addr)
-	} else {
-		conn, err = new(net.Dialer).DialContext(ctx, "tcp", addr)
+		network = dial.Network{Connect: c.Dial}
 	}
-	if onConnect, ok := ctx.Value(onConnectKey{}).(func()); ok && err == nil {
-		onConnect()
+	connect := network.Connect
+	network.Connect = func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := connect(ctx, addr)
+		if onConnect, ok := ctx.Value(onConnectKey{}).(func()); ok && err == nil {
+			onConnect()
+		}
+		return conn, err
 	}
-	return conn, err
+	return network
 }
 
 // note postpones the knocks at a member if the result of a ping or a knock shows that they are not needed.

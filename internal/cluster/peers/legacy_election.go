@@ -3,7 +3,6 @@ package peers
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -96,7 +95,7 @@ func (s *legacyElection) describeAwaited(own *datadir.LegacyChoice, addrs []stri
 	}
 	for i, err := range errs {
 		if err != nil {
-			missing = append(missing, fmt.Sprintf("%s does not answer (%v)", addrs[i], Cause(err)))
+			missing = append(missing, describeError(addrs[i], err))
 		}
 	}
 	return missing

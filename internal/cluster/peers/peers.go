@@ -8,6 +8,7 @@
 //	foreign*.go, knock.go       another cluster that has a member at this address
 //	changes*.go                 requests of operators to the leader
 //	discovery.go, presence.go   where the members are, and which of them answer
+//	contact.go                  the words for a failed contact
 //	roster.go, records.go       what this node remembers of them; members with outdated data
 //
 // Package membership decides which members vote.
@@ -48,14 +49,16 @@ func New(closing context.Context, config Config, dir *datadir.Dir, r *replica.Re
 	p := &Protocols{Roster: &Roster{config: config, dir: dir, replica: r, records: records}, foreignDials: newForeignDials(config, dir)}
 	p.frozen.Store(dir.Identity().Recovery != nil)
 	p.presence = newPresence(config, p.describe)
+	network := config.tracedNetwork()
 	p.Port = transport.New(transport.Config{
-		Listener: listener, Dial: config.tracedDial, Group: datadir.Group, Self: dir.Self, RollbackDetector: records, Ready: p.ready.Load, Log: config.Log,
+		Listener: listener, Dial: network.Connect, Lookup: network.Lookup,
+		Group: datadir.Group, Self: dir.Self, RollbackDetector: records, Ready: p.ready.Load, Log: config.Log,
 		TLS: config.PeerTLS, AlsoPlain: config.AlsoPlain,
 		OnForeignDial: p.foreignDials.onForeignDial, OnHandshake: p.foreignDials.onHandshake,
 	})
 	p.exchange = &exchange{Roster: p.Roster, port: p.Port, learn: p.learn}
 	p.Changes = &Changes{exchange: p.exchange, closing: closing}
-	p.Recovery = &Recovery{exchange: p.exchange, closing: closing}
+	p.Recovery = &Recovery{exchange: p.exchange, presence: p.presence, closing: closing}
 	p.Foreign = &ForeignGuard{exchange: p.exchange, presence: p.presence, dials: p.foreignDials.dials}
 	p.removal = &removal{exchange: p.exchange, unnotified: make(chan []transport.NodeID, 1)}
 	p.register()
@@ -68,7 +71,8 @@ func (p *Protocols) register() {
 	p.Port.Handle(transport.Probe, transport.MethodJoin, joins.serveJoin)
 	p.Port.Handle(transport.Calls, transport.MethodChangeMembers, p.Changes.serveChange)
 	p.Port.Handle(transport.Calls, transport.MethodRaiseLevel, p.Changes.serveRaiseLevel)
-	p.Port.Handle(transport.Control, transport.MethodPing, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	p.Port.Handle(transport.Control, transport.MethodPing, func(_ context.Context, from transport.Member, _ []byte, reply func([]byte, error)) {
+		p.presence.notePing(from.ID)
 		reply(nil, p.replica.Status().Stalled)
 	})
 }

@@ -3,6 +3,7 @@ package peers
 import (
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,9 @@ import (
 // lostTimeouts is after how many election timeouts without an answer a member is reported as lost. One
 // that restarts takes less.
 const lostTimeouts = 3
+
+// pingMemory is how long a ping shows that its sender runs. A member pings every 2 s at least.
+const pingMemory = 4 * time.Second
 
 // presence knows which members answer this node, and logs when one is lost or is back.
 type presence struct {
@@ -36,7 +40,7 @@ type presence struct {
 	mu sync.Mutex
 	// silent has the members that did not answer the last time.
 	silent map[transport.NodeID]*silence
-	// majorityLost is true if the majority of the voters is reported as lost.
+	// majorityLost is true if the majority of the voters is reported as lost, and no member rejects the credentials.
 	majorityLost bool
 }
 
@@ -46,36 +50,77 @@ func newPresence(c Config, describe func(transport.NodeID) string) *presence {
 
 // silence is the time for which a member has not answered.
 type silence struct {
-	since    time.Time
-	reported bool
+	since time.Time
+	// reported holds the classes of failures that were logged.
+	reported []transport.Failure
+	// class is that of the last call.
+	class transport.Failure
+	// pinged is when the member last pinged this node.
+	pinged time.Time
+}
+
+// notePing notes that a member has pinged this node.
+func (p *presence) notePing(from transport.NodeID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s := p.silent[from]; s != nil {
+		s.pinged = time.Now()
+	}
+}
+
+// isAlive reports whether a member runs, although a call to it has failed.
+func (p *presence) isAlive(id transport.NodeID, err error) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.silent[id].isAlive(id, err)
+}
+
+// isAlive also counts a recent ping if the member's name does not resolve, since this node then has no way to ask. s may be nil.
+func (s *silence) isAlive(id transport.NodeID, err error) bool {
+	class, _ := transport.FailureOf(err)
+	return transport.IsAlive(id, err) || class == transport.Unresolved && s != nil && time.Since(s.pinged) < pingMemory
 }
 
 // note notes the result of a call to each of the other members. All members have this many votes.
 func (p *presence) note(others []raftgroup.Member, errs []error, votes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	silent, lost := make(map[transport.NodeID]*silence), 0
+	silent, lost, rejected := make(map[transport.NodeID]*silence), 0, false
 	for i, m := range others {
 		before := p.silent[m.ID]
+		class, _ := transport.FailureOf(errs[i])
 		switch {
 		case errs[i] == nil:
-			if before != nil && before.reported {
+			if before != nil && before.reported != nil {
 				p.log.Info("a member answers again", "member", p.describe(m.ID), "silent", before.duration())
 			}
 			continue
 		case before == nil:
 			before = &silence{since: time.Now()}
-		case !before.reported && time.Since(before.since) >= p.lostAfter:
-			before.reported = true
-			p.log.Warn("a member does not answer", "member", p.describe(m.ID), "silent", before.duration(), "error", errs[i])
+		case time.Since(before.since) >= p.lostAfter && !slices.Contains(before.reported, class):
+			before.reported = append(before.reported, class)
+			p.report(m.ID, before, class, errs[i])
 		}
-		silent[m.ID] = before
-		if before.reported && m.Voter {
+		silent[m.ID], before.class = before, class
+		rejected = rejected || class == transport.Rejected
+		if before.reported != nil && m.Voter && !before.isAlive(m.ID, errs[i]) {
 			lost++
 		}
 	}
 	p.silent = silent // without members that were removed
-	p.majorityLost = votes-lost <= votes/2
+	p.majorityLost = votes-lost <= votes/2 && !rejected
+}
+
+func (p *presence) report(id transport.NodeID, s *silence, class transport.Failure, err error) {
+	log := p.log.With("member", p.describe(id), "silent", s.duration(), "error", err)
+	switch class {
+	case transport.Rejected:
+		log.Warn("a member answers, but the credentials are rejected; " + CredentialsAdvice)
+	case transport.Unresolved:
+		log.Warn("the name of a member does not resolve; check the name and the name servers")
+	default:
+		log.Warn("a member does not answer")
+	}
 }
 
 func (s *silence) duration() string { return time.Since(s.since).Round(time.Second).String() }
@@ -91,16 +136,28 @@ func (p *presence) missing() (members []string) {
 	return members
 }
 
-// describeMissing says in a sentence which members do not answer; "" if all do.
+// describeMissing says in a sentence which members do not answer, and how their contact fails; "" if all answer.
 func (p *presence) describeMissing() string {
-	switch missing := p.missing(); len(missing) {
-	case 0:
-		return ""
-	case 1:
-		return missing[0] + " does not answer"
-	default:
-		return JoinNames(missing) + " do not answer"
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	byClass := make(map[transport.Failure][]string)
+	for id, s := range p.silent {
+		byClass[s.class] = append(byClass[s.class], p.describe(id))
 	}
+	var parts []string
+	for _, class := range []transport.Failure{transport.Silent, transport.Unresolved, transport.Rejected} {
+		if members := byClass[class]; members != nil {
+			slices.Sort(members)
+			parts = append(parts, DescribeFailure(class, members...))
+		}
+	}
+	switch {
+	case byClass[transport.Rejected] != nil:
+		parts = append(parts, CredentialsAdvice)
+	case byClass[transport.Unresolved] != nil:
+		parts = append(parts, NamesAdvice)
+	}
+	return strings.Join(parts, "; ")
 }
 
 // noteLeader notes a leader that a member has named while this node has had none for a time; "" for no such leader.
@@ -121,8 +178,8 @@ func (p *presence) describeUnheard() string {
 	return ""
 }
 
-// advice returns the command for a cluster that has lost its majority permanently; "" if it has one, or if the
-// missing members may just be starting.
+// advice returns the command for a cluster that has lost its majority permanently; "" if it has one, if the
+// missing members may just be starting, or if they show that they run.
 func (p *presence) advice() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,6 +32,7 @@ import (
 // Recovery plans and carries out the recovery of a cluster without a majority.
 type Recovery struct {
 	*exchange
+	presence *presence
 	// closing ends when the node begins to close.
 	closing context.Context
 }

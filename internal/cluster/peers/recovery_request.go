@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // RecoveryReport has the fields of node.Recovery, which documents them.
@@ -23,17 +24,20 @@ type RecoveryReport struct {
 	Led      bool
 	Contact  time.Time
 	AtRisk   uint64
+
+	LostCannotCommit bool
 }
 
 // Survivor has the fields of node.Survivor.
 type Survivor struct {
-	ID    string
-	Name  string
-	Peer  string
-	Lost  bool
-	Error string
-	Term  uint64
-	Index uint64
+	ID      string
+	Name    string
+	Peer    string
+	Lost    bool
+	Error   string
+	Failure transport.Failure
+	Term    uint64
+	Index   uint64
 }
 
 // Begin saves the plan of a recovery, tells it to the other survivors, and restarts this node.
@@ -89,6 +93,7 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 	}
 	found.Cluster, plan = self.Cluster, &datadir.RecoveryPlan{Attempt: 1}
 	newest, voters, answer := r.info(), 0, 0
+	var doubts []error
 	for i, m := range members {
 		info, err := infos[i], errs[i]
 		switch {
@@ -104,6 +109,9 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 		}
 		if err != nil {
 			member.Error = Cause(err).Error()
+			member.Failure, _ = transport.FailureOf(err)
+			member.Lost = !r.presence.isAlive(m.ID, err)
+			doubts = append(doubts, r.doubt(member, err, lost))
 		} else {
 			plan.Survivors = append(plan.Survivors, m.ID)
 			if m.Voter {
@@ -121,10 +129,13 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 	}
 	found.sort()
 	found.Newest, found.Led, found.Contact, found.AtRisk = newest.Title(), newest.End.Led, newest.End.Contact, newest.End.AtRisk
+	// Without raft's configuration, learners count as voters.
+	found.LostCannotCommit = voters-answer <= voters/2 && len(r.replica.Members()) > 0
 	if newest.Damaged && len(plan.Survivors) > 1 && answer <= voters/2 {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "%s has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost", newest.Title())
 	}
-	if err := r.replica.Data().Unusable(); err != nil && len(plan.Survivors) == 1 {
+	doubt := cmp.Or(doubts...)
+	if err := r.replica.Data().Unusable(); err != nil && len(plan.Survivors) == 1 && doubt == nil {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "the only survivor cannot use its state: keep its data directory, and restore a backup: %v", err)
 	}
 	// After a migration, a majority needs the member whose state was chosen.
@@ -132,7 +143,28 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 	if answer > voters/2 && self.Recovery == nil && !stranded {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "%d of %d voters answer, which is a majority: there is nothing to recover", answer, voters)
 	}
+	if doubt != nil {
+		return found, nil, doubt
+	}
 	return found, plan, found.confirm(plan, self.Recovery, lost)
+}
+
+// doubt returns an error if a member whose call has failed must not count as lost. A name that no longer exists is how
+// a lost machine looks in Kubernetes. A failed lookup says nothing, so a person has to name the member.
+func (r *Recovery) doubt(m Survivor, err error, lost []string) error {
+	who := r.describe(transport.NodeID(m.ID))
+	switch {
+	case m.Failure == transport.Rejected:
+		return quorate.Errorf(quorate.CodeFailed, "%s is not lost: it answers, but the credentials are rejected (%s); %s", who, m.Error, CredentialsAdvice)
+	case !m.Lost && m.Failure == transport.Unresolved:
+		return quorate.Errorf(quorate.CodeFailed, "%s is not lost: it reaches this node, but its name does not resolve here (%s); check the name and the name servers", who, m.Error)
+	case !m.Lost:
+		return quorate.Errorf(quorate.CodeFailed, "%s is not lost: it answers with an error (%s); remove that cause, or stop it", who, m.Error)
+	case m.Failure == transport.Unresolved && !dial.IsNotFound(err) && !slices.ContainsFunc(lost, m.is):
+		return quorate.Errorf(quorate.CodeFailed, "%s may be running: the lookup of its name has failed (%s); repair the name servers and try again, "+
+			"or name it in --lost if you know that it is permanently lost", who, m.Error)
+	}
+	return nil
 }
 
 // sort sorts the members by their names.

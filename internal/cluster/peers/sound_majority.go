@@ -40,8 +40,9 @@ func KnownAddrs(c Config, d *datadir.Dir) []string {
 // is empty if it cannot be read.
 func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Identity) bool {
 	stranger := Profile{Node: transport.NewNodeID(), Peer: c.Advertise}
+	network := c.tracedNetwork()
 	port := transport.New(transport.Config{
-		Dial: c.tracedDial, Group: datadir.Group, TLS: c.PeerTLS, AlsoPlain: c.AlsoPlain,
+		Dial: network.Connect, Lookup: network.Lookup, Group: datadir.Group, TLS: c.PeerTLS, AlsoPlain: c.AlsoPlain,
 		Self: func() (transport.ClusterID, transport.Member) {
 			return transport.ClusterID{}, transport.Member{ID: stranger.Node, Addr: stranger.Peer}
 		},

@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/pki"
 )
 
 // The defaults of Config.
 const (
-	// dialTimeout is several round trips around the world.
-	dialTimeout = 2 * time.Second
 	// handshakeTimeout gives a busy node time to answer. Silent clients hold up to handshakesMax
 	// connections for as long.
 	handshakeTimeout = 5 * time.Second
@@ -30,8 +29,9 @@ type Config struct {
 	// Transport only dials.
 	Listener net.Listener
 
-	// Dial connects to an address. The default is TCP.
-	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Dial and Lookup are the Connect and Lookup of dial.Network. The default is TCP with the system's resolver.
+	Dial   func(ctx context.Context, addr string) (net.Conn, error)
+	Lookup func(ctx context.Context, host string) ([]string, error)
 
 	// TLS, if set, encrypts and authenticates all connections.
 	TLS pki.Peers
@@ -65,7 +65,7 @@ type Config struct {
 	// Log gets connection events. The default discards them.
 	Log *slog.Logger
 
-	// DialTimeout bounds one attempt to connect. The default is 2 s.
+	// DialTimeout bounds the attempt to connect to one address, without the lookup. The default is 2 s.
 	DialTimeout time.Duration
 
 	// HandshakeTimeout bounds the handshake, on either side. The default is 5 s.
@@ -82,10 +82,6 @@ type Config struct {
 // withDefaults checks the configuration and fills in the defaults.
 func (c Config) withDefaults() Config {
 	invariant.Must(c.Self != nil, "Config.Self is set")
-	if c.Dial == nil {
-		var dialer net.Dialer
-		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", addr) }
-	}
 	if c.RollbackDetector == nil {
 		c.RollbackDetector = noDetector{}
 	}
@@ -99,7 +95,7 @@ func (c Config) withDefaults() Config {
 		value    *time.Duration
 		fallback time.Duration
 	}{
-		{&c.DialTimeout, dialTimeout},
+		{&c.DialTimeout, dial.ConnectTimeout},
 		{&c.HandshakeTimeout, handshakeTimeout},
 		{&c.PingInterval, pingInterval},
 		{&c.DeadAfter, deadAfter},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/internal/sys/rawconn"
 )
 
@@ -123,8 +124,11 @@ func (t *Transport) dial(ctx context.Context, to Member, class Class) (net.Conn,
 	if t.config.AlsoPlain && errors.Is(err, errNoTLS) {
 		conn, err = t.connect(ctx, to, class, false)
 	}
-	if (errors.Is(err, errHungUp) || errors.Is(err, errNoTLS)) && t.runsLegacy(ctx, to.Addr) {
-		err = fmt.Errorf("handshake with %s: %w", to.Addr, errLegacy)
+	if errors.Is(err, errHungUp) || errors.Is(err, errNoTLS) {
+		err = t.explainHangUp(ctx, to.Addr, err)
+	}
+	if ctx.Err() == nil {
+		t.rejections.note(to.Addr, err)
 	}
 	if err != nil {
 		t.counters.dialsFailed.Add(1)
@@ -138,9 +142,7 @@ func (t *Transport) connect(ctx context.Context, to Member, class Class, secure 
 	if class != Probe && t.self().cluster.IsZero() {
 		return nil, &RefusedError{Reason: NoCluster, Addr: to.Addr, WantedNode: to.ID, Message: "this node is in no cluster yet and did not dial"}
 	}
-	dialing, cancel := context.WithTimeout(ctx, t.config.DialTimeout)
-	defer cancel()
-	raw, err := t.config.Dial(dialing, to.Addr)
+	raw, err := t.dialer.Dial(dial.WithConnectTimeout(ctx, t.config.DialTimeout), to.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", to.Addr, err)
 	}
@@ -158,8 +160,11 @@ func (t *Transport) connect(ctx context.Context, to Member, class Class, secure 
 	})
 	t.reportHandshake(to, err)
 	if err != nil {
+		if refused, ok := errors.AsType[*RefusedError](err); ctx.Err() == nil && (!ok || refused.Node != to.ID) {
+			t.dialer.Avoid(to.Addr, raw)
+		}
 		t.untrack(raw)
-		return nil, fmt.Errorf("handshake with %s: %w", to.Addr, err)
+		return nil, fmt.Errorf("handshake with %s: %w", to.Addr, explainAlert(err))
 	}
 	return conn, nil
 }

@@ -1,9 +1,9 @@
 package transport
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
+	"net"
 )
 
 // The handshake of release v0.1.0 has version 1 too, but no starts. Such a node finds no checksum where it
@@ -12,27 +12,18 @@ import (
 // errLegacy is the error of a dial to a node of that release.
 var errLegacy = errors.New("it runs the older Quorate release v0.1.0, which cannot be in a cluster with this one; stop it, and convert its data directory with the command migrate")
 
-// runsLegacy reports whether the node at an address answers a hello in the form of release v0.1.0.
-func (t *Transport) runsLegacy(ctx context.Context, addr string) bool {
-	dialing, cancel := context.WithTimeout(ctx, t.config.DialTimeout)
-	defer cancel()
-	conn, err := t.config.Dial(dialing, addr)
-	if err != nil || !t.track(conn) {
-		return false
-	}
-	defer t.untrack(conn)
+// greetLegacy succeeds if a node answers a hello in the form of release v0.1.0.
+func greetLegacy(conn net.Conn) error {
 	// The group is 0, so that node refuses the connection. The padding lets any other node find a wrong checksum
 	// immediately.
 	var request [helloFixedBytes + checksumBytes]byte
 	const end = helloFixedBytes - startsBytes
 	copy(request[:], append([]byte(magic), 1, byte(Probe)))
 	binary.LittleEndian.PutUint32(request[end:], checksum(request[:end]))
-	return t.withHandshakeTimeout(ctx, conn, func() error {
-		if _, err := conn.Write(request[:]); err != nil {
-			return err
-		}
-		var reply [replyFixedBytes + addressBytesMax + checksumBytes]byte
-		_, err := readChecksummed(conn, reply[:], replyFixedBytes-startsBytes, oneVersion)
+	if _, err := conn.Write(request[:]); err != nil {
 		return err
-	}) == nil
+	}
+	var reply [replyFixedBytes + addressBytesMax + checksumBytes]byte
+	_, err := readChecksummed(conn, reply[:], replyFixedBytes-startsBytes, oneVersion)
+	return err
 }

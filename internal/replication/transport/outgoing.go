@@ -231,7 +231,7 @@ func (o *outgoing) keepAlive() error {
 		if o.closeIdle(0) || time.Since(o.retired) >= o.transport.config.DeadAfter {
 			return errRetired
 		}
-	case o.transport.obsolete(o.writer.conn):
+	case o.transport.obsolete(o.writer.conn) || o.hasMoved():
 		if o.route.class == Log {
 			return errRetired // its frames must not overtake each other, and raft sends them again
 		}
@@ -241,6 +241,12 @@ func (o *outgoing) keepAlive() error {
 		return errIdle
 	}
 	return o.writer.ping()
+}
+
+// hasMoved reports whether a connection to whichever node has a name leads to a former address of that name. If a node was
+// dialed by its id, the handshake has shown that it is the right one.
+func (o *outgoing) hasMoved() bool {
+	return o.route.to.ID == "" && o.transport.dialer.HasMoved(o.route.to.Addr, o.writer.conn)
 }
 
 // closeIdle stops accepting calls if there was none for a time.
@@ -379,7 +385,7 @@ func (o *outgoing) wait(ctx context.Context, stop <-chan struct{}) error {
 	case <-o.ready:
 		return nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return o.transport.explainWait(o.route.to.Addr, ctx.Err())
 	case <-stop:
 		return ErrStopped
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"time"
@@ -39,7 +40,7 @@ func (c *secureConn) Close() error { return c.raw.Close() }
 func (t *Transport) newSecureConn(raw net.Conn) (*secureConn, *tls.Config, error) {
 	own, err := t.config.TLS.PeerCertificate(string(t.self().member.ID))
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, credentialsError{err}
 	}
 	c := &secureConn{raw: raw, own: own}
 	return c, &tls.Config{
@@ -49,7 +50,10 @@ func (t *Transport) newSecureConn(raw net.Conn) (*secureConn, *tls.Config, error
 		VerifyConnection: func(state tls.ConnectionState) error {
 			id, err := t.config.TLS.VerifyPeer(state.PeerCertificates)
 			c.chain, c.peer = state.PeerCertificates, NodeID(id)
-			return err
+			if err != nil {
+				return credentialsError{err}
+			}
+			return nil
 		},
 	}, nil
 }
@@ -79,6 +83,10 @@ func (t *Transport) acceptTLS(raw net.Conn) (net.Conn, error) {
 	}
 	either := tlsconn.Server(raw, config)
 	if err := either.Handshake(); err != nil {
+		if c.chain != nil {
+			// As in refuse: the dialer's hello would reset a closed connection, and the alert could be lost.
+			io.CopyN(io.Discard, raw, clientHelloBytesMax)
+		}
 		return nil, err
 	}
 	if c.Conn = either.TLS(); c.Conn != nil {
@@ -93,7 +101,7 @@ func (t *Transport) acceptTLS(raw net.Conn) (net.Conn, error) {
 // checkCertified returns an error if the other side claims another id than the one in its certificate.
 func checkCertified(conn net.Conn, claimed NodeID) error {
 	if c, ok := conn.(*secureConn); ok && c.peer != "" && c.peer != claimed {
-		return fmt.Errorf("it claims to be node %s, with the certificate of node %s", nodeName(claimed), c.peer)
+		return credentialsError{fmt.Errorf("it claims to be node %s, with the certificate of node %s", nodeName(claimed), c.peer)}
 	}
 	return nil
 }

@@ -14,7 +14,7 @@
 //   - Frames of one class arrive in the order in which they were sent, or the connection ends.
 //     Nothing is sent twice. When certificates change, only Log keeps that order.
 //   - A connection lives as long as bytes advance, however slowly, and ends after DeadAfter of silence.
-//   - An error tells "surely not sent" (ErrUnsent) from "may have arrived".
+//   - An error tells "surely not sent" (ErrUnsent) from "may have arrived". FailureOf tells why a contact has failed.
 //   - Memory is allocated for bytes that have arrived, not for a declared length, and every
 //     queue has a named maximum.
 //
@@ -22,7 +22,8 @@
 // not encrypt. It does not choose which member to call.
 //
 // Goroutines: one that accepts; a reader and a writer for each connection; one more for each stream
-// that is received. Close stops and awaits them all. A port that is shared with the host has its own (shared_port.go).
+// that is received, and for each pending lookup. Close stops and awaits them all.
+// A port that is shared with the host has its own (shared_port.go).
 package transport
 
 import (
@@ -37,6 +38,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // Handler serves the calls of one method. It runs on the goroutine that reads the connection, one
@@ -66,6 +68,9 @@ type Transport struct {
 	config   Config
 	counters counters
 	handlers handlers
+
+	dialer     dial.Dialer
+	rejections rejections
 
 	// ctx is cancelled when Close begins.
 	ctx    context.Context
@@ -111,6 +116,8 @@ func New(config Config) *Transport {
 	return &Transport{
 		config:     config.withDefaults(),
 		handlers:   handlers{calls: make(map[Method]callHandler), streams: make(map[Method]StreamHandler)},
+		dialer:     dial.Dialer{Network: dial.Network{Lookup: config.Lookup, Connect: config.Dial}},
+		rejections: rejections{byAddr: make(map[string]rejection)},
 		ctx:        ctx,
 		cancel:     cancel,
 		handshakes: share.NewPool(handshakesMax),
@@ -177,6 +184,7 @@ func (t *Transport) Close() error {
 		err = t.config.Listener.Close()
 	}
 	t.goroutines.Wait()
+	t.dialer.Close()
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/sys/boottime"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // Platform is what a node uses of its machine. The zero value is the real machine.
@@ -31,6 +32,8 @@ type Platform struct {
 	SinceBoot func() time.Duration
 	// ListenForClients opens the ports of package server. Default: net.Listen.
 	ListenForClients func(network, addr string) (net.Listener, error)
+	// Network resolves and dials the addresses of other nodes, unless node.Config.Dial is set.
+	Network dial.Network
 	// SegmentBytes is the size of a segment of the raft log. Default: 16 MiB, less on a small disk.
 	SegmentBytes int64
 	// LogBytes is the size of the raft log at which a snapshot is taken. Default: 128 MiB, less on a
