@@ -25,6 +25,8 @@
 //     responds. It never switches to an unrelated cluster, and never switches back. Watches are reset.
 //   - The client learns the addresses of all members from the node that it uses, and keeps working
 //     when the nodes at the initial addresses have been replaced.
+//   - A host name may stand for several nodes. A dead address delays the next one by a quarter of a second. While the
+//     name servers are slow or down, the client uses the last addresses of a name.
 //   - If a node lacks the operation of a call or refuses its newer arguments, the call is sent to the other members.
 //     The refusal is returned once each member has refused the call or could not be reached within a second. A
 //     refused call is not sent again if a later call of the same Execute was applied.
@@ -60,12 +62,14 @@ import (
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // Client runs calls on the nodes of a cluster. It must be closed.
 type Client struct {
 	service   *quorate.Service
 	config    Config
+	ownDialer dial.Dialer     // config.dialer, unless the caller has one
 	logQueue  *logqueue.Queue // of Config.Log; nil if the caller has one
 	policy    retry.Policy
 	inflight  inflight
@@ -122,6 +126,13 @@ func Open(service *quorate.Service, config Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{service: service, config: config, changed: make(chan struct{})}
+	if config.dialer == nil {
+		c.ownDialer.Network.Connect = config.Dial
+		c.config.dialer, c.config.Dial = &c.ownDialer, nil
+	}
+	if c.config.Dial == nil {
+		c.config.Dial = c.config.dialer.Dial
+	}
 	c.config.Log, c.logQueue = logqueue.Wrap(config.Log)
 	c.reserve.turn = make(chan struct{}, 1)
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
@@ -146,6 +157,7 @@ func (c *Client) Close() error {
 	c.mu.Unlock()
 	c.cancel(errClosed)
 	c.running.Wait()
+	c.ownDialer.Close()
 	c.logQueue.Flush(context.Background())
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // Config configures a Client. Only Addrs is required.
@@ -32,11 +34,19 @@ type Config struct {
 	Login func() (user, password string)
 	// Timeout bounds calls whose context has no deadline. Default 5 s.
 	Timeout time.Duration
-	// Dial connects to an address. Default: TCP.
+	// Dial connects to an address. The default is TCP: it tries all addresses of a host name, and remembers them while
+	// the name servers fail. A function of your own gets the name, and 2 s for lookup and connection.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Log receives a line for each connection opened or lost, and for each failed dial at debug
 	// level. Default: no log.
 	Log *slog.Logger
+
+	// dialer belongs to the caller of dial.SetForClient; nil if the client has its own.
+	dialer *dial.Dialer
+}
+
+func init() {
+	dial.SetForClient = func(config any, d *dial.Dialer) { config.(*Config).dialer = d }
 }
 
 const (
@@ -61,12 +71,6 @@ func (config Config) withDefaults() (Config, error) {
 	}
 	if config.Timeout == 0 {
 		config.Timeout = timeoutDefault
-	}
-	if config.Dial == nil {
-		var dialer net.Dialer
-		config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "tcp", addr)
-		}
 	}
 	if config.Login == nil {
 		config.Login = func() (string, string) { return config.User, config.Password }

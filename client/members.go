@@ -46,14 +46,14 @@ func (c *Client) refreshMembers() {
 
 // askMembers asks the node in use for the members. If it fails, calls will report why.
 func (c *Client) askMembers() {
-	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, handshakeTimeout)
 	defer cancel()
 	cn, err := c.pick(ctx, nil, false)
 	if err != nil {
 		return
 	}
 	a := c.newQuestion(appendClusterCall(nil))
-	a.timeout = dialTimeout
+	a.timeout = handshakeTimeout
 	if cn.enqueue(a) != nil {
 		return
 	}
@@ -134,6 +134,9 @@ func (c *Client) setMembers(addrs []string) {
 		if !known && len(c.nodes) < nodesMax {
 			c.nodes = append(c.nodes, &node{addr: addr, learned: true})
 		}
+	}
+	for _, n := range c.nodes {
+		c.config.dialer.Prepare(n.addr) // the name servers may be down when the node is needed
 	}
 	c.preferred = max(slices.Index(c.nodes, preferred), 0)
 }

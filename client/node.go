@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// dialTimeout bounds a dial with its handshake: several round trips around the world.
-	dialTimeout = 2 * time.Second
+	// handshakeTimeout bounds the handshake: several round trips around the world. Package dial bounds the steps before it.
+	handshakeTimeout = 2 * time.Second
 	// answerBytesMax bounds one answer: 64 values of the largest size.
 	answerBytesMax = 64 << 20
 	// backoffTime is how long a node that did not serve a call is avoided: as long as an election
@@ -92,6 +92,7 @@ func (c *Client) runConn(n *node) {
 	c.follow(n, &wire.cluster)
 	cn := newConn(n, c, wire)
 	if err := c.connected(cn); err != nil {
+		c.config.dialer.Avoid(n.addr, wire)
 		_ = wire.Close() // the error says more
 		c.dialFailed(n, err)
 		return
@@ -125,12 +126,12 @@ func (c *Client) connect(ctx context.Context, n *node) (*greeted, error) {
 
 // connectWith is connect with a preface before the handshake.
 func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*greeted, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
 	plain, err := c.config.Dial(ctx, n.addr)
 	if err != nil {
 		return nil, dialError{err}
 	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = plain.Close() })
 	defer stop()
 	monitor := &monitoredConn{Conn: rawconn.Wrap(plain), opened: time.Now()}
@@ -144,6 +145,9 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 		err = context.Cause(ctx)
 	}
 	if err != nil {
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			c.config.dialer.Avoid(n.addr, plain)
+		}
 		_ = wire.Close() // the error says more
 		return nil, err
 	}

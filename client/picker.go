@@ -188,8 +188,12 @@ func (c *Client) lastErrors() string {
 func (c *Client) lastErrorsLocked() string {
 	var texts []string
 	for _, n := range c.nodes {
-		if n.lastErr != nil && len(texts) < errorsMax {
-			texts = append(texts, fmt.Sprintf("%s: %v", n.addr, n.lastErr))
+		err := n.lastErr
+		if err == nil && n.dialling > 0 {
+			err = c.config.dialer.Unresolved(n.addr)
+		}
+		if err != nil && len(texts) < errorsMax {
+			texts = append(texts, fmt.Sprintf("%s: %v", n.addr, err))
 		}
 	}
 	if len(texts) == 0 {

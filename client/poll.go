@@ -53,7 +53,7 @@ func (c *Client) dialBlocked(ctx context.Context, n *node, cluster string) (*wai
 	due := n.nextWaitingDial
 	early := time.Now().Before(due)
 	if !early && !due.IsZero() {
-		n.nextWaitingDial = time.Now().Add(dialTimeout)
+		n.nextWaitingDial = time.Now().Add(handshakeTimeout)
 	}
 	c.mu.Unlock()
 	if early {
