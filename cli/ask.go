@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // refusal is the error reply of a node.
@@ -64,8 +65,9 @@ func (r *clientFlags) askEach(ctx context.Context, timeout time.Duration, comman
 		if len(addrs) == 0 {
 			break
 		}
+		r.skipSilentNodes(timed, addrs[0], time.Until(end)/shares)
 		left := time.Until(end) / shares
-		share, cancel := context.WithTimeout(timed, left)
+		share, cancel := context.WithTimeout(dial.WithConnectTimeout(timed, left), left)
 		answer, err := d.ask(share, addrs[0], r.identifyRESP, command(left))
 		cancel()
 		if err == nil {
@@ -94,6 +96,11 @@ func (d *dialer) ask(ctx context.Context, addr string, greet func(wire net.Conn,
 	}
 	defer wire.Close()
 	defer context.AfterFunc(ctx, func() { _ = wire.Close() })()
+	defer func() {
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			d.network.Avoid(addr, wire)
+		}
+	}()
 	if greet != nil {
 		if err := greet(wire, addr); err != nil {
 			return resp.Value{}, unsentError{exchangeError(ctx, addr, err)}

@@ -3,9 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
-	"net"
 	"os"
 	"reflect"
 	"slices"
@@ -26,7 +24,7 @@ const codeMissed quorate.Code = "slo_missed"
 // benchCommand returns the command that measures a cluster with package loadgen.
 func (p *program) benchCommand() *cobra.Command {
 	nodes := p.newClientFlags()
-	load := &loadgen.Config{Service: p.service, ValueSize: 1, Dial: p.connect, Sleep: p.sleep}
+	load := &loadgen.Config{Service: p.service, ValueSize: 1, Dial: p.network.Dial, Sleep: p.sleep}
 	load.Redis = slices.ContainsFunc(p.table.Commands, func(c respapi.Command) bool { return c.Name == "SET" })
 	proto := choice{loadgen.Go, []string{loadgen.HTTP, loadgen.RESP, loadgen.Go}}
 	var svg string
@@ -160,12 +158,9 @@ func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen
 	}
 	dialer := newDialer(nodes, func() {})
 	config.Addrs, config.Login, config.Timeout, config.Stale = nodes.addrs, nodes.login, nodes.timeout, time.Duration(nodes.stale)
-	if config.Proto != loadgen.HTTP {
-		config.Dial = dialer.dial
-	} else if nodes.tls != nil {
-		config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			return (&tls.Dialer{Config: nodes.tls}).DialContext(ctx, "tcp", addr)
-		}
+	config.Dial = dialer.dial
+	if config.Proto == loadgen.HTTP {
+		config.Dial = dialer.open
 	}
 	if isTerminal(p.log) {
 		config.Progress = p.log

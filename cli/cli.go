@@ -33,6 +33,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/internal/sys/job"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/server"
@@ -63,6 +64,7 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 	for _, option := range options {
 		option(p)
 	}
+	defer p.network.Close()
 	return p.run(ctx, args)
 }
 
@@ -119,9 +121,9 @@ type program struct {
 	// interrupted is whether the command of lock has died of a SIGINT that this process has received too.
 	interrupted bool
 
-	// connect opens connections to nodes, and sleep is loadgen.Config.Sleep. Tests replace both to
+	// network opens connections to nodes, and sleep is loadgen.Config.Sleep. Tests change both to
 	// run commands on virtual time.
-	connect connectFunc
+	network dial.Dialer
 	sleep   func(time.Duration)
 	// borrowed is the flags with a separate variable that the plain one has set.
 	borrowed []*pflag.Flag
@@ -130,7 +132,7 @@ type program struct {
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
 	p := &program{
 		service: service, name: name, in: in, out: out, log: log,
-		hangup: make(chan os.Signal, 1), connect: connectTCP,
+		hangup: make(chan os.Signal, 1),
 	}
 	if isTerminal(out) {
 		p.out = &terminal{file: out}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -10,13 +11,20 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"github.com/quorate/quorate/internal/sys/dial"
+	"github.com/quorate/quorate/internal/sys/ports"
 )
 
 // connectFunc opens a connection to an address, without TLS.
 type connectFunc func(ctx context.Context, addr string) (net.Conn, error)
 
-func connectTCP(ctx context.Context, addr string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+// dialHTTP returns the DialContext of an http.Transport, with a time limit for each address.
+func dialHTTP(network *dial.Dialer, limit time.Duration) func(ctx context.Context, _, addr string) (net.Conn, error) {
+	return func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return network.Dial(dial.WithConnectTimeout(ctx, limit), addr)
+	}
 }
 
 // dialer connects to nodes and records what each address turned out to be, so that an error can say
@@ -24,6 +32,8 @@ func connectTCP(ctx context.Context, addr string) (net.Conn, error) {
 type dialer struct {
 	addrs   []string
 	connect connectFunc
+	// network is the dialer behind connect.
+	network *dial.Dialer
 	tls     *tls.Config
 	// passwordHint ends the message about a refused password.
 	passwordHint string
@@ -38,7 +48,7 @@ type dialer struct {
 // probe is the result of connecting to an address.
 type probe struct {
 	kind probeKind
-	// text is a message for the user; empty if nothing answers.
+	// text is a message for the user; empty if the address has not been tried.
 	text string
 }
 
@@ -47,6 +57,8 @@ type probeKind int
 
 const (
 	unreachable probeKind = iota // or not tried yet
+	closedPort                   // refuses connections
+	unresolved                   // the lookup has failed
 	silent                       // accepts connections, but has not answered yet
 	noHost                       // the host does not exist
 	hungUp                       // has closed a connection without an answer, as a node that dies or its proxy does
@@ -60,47 +72,60 @@ const greetingBytesMax = 512
 
 func newDialer(nodes *clientFlags, onNoNode func()) *dialer {
 	addrs := slices.Compact(slices.Sorted(slices.Values(nodes.addrs)))
-	return &dialer{addrs: addrs, connect: nodes.connect, tls: nodes.tls, passwordHint: passwordHint(nodes.password.current()), onNoNode: onNoNode, probes: make(map[string]probe)}
+	return &dialer{addrs: addrs, connect: nodes.connect, network: nodes.network, tls: nodes.tls, passwordHint: passwordHint(nodes.password.current()), onNoNode: onNoNode, probes: make(map[string]probe)}
 }
 
-// dial connects to an address. It is the Dial of client.Config.
+// dial connects to the Redis address of a node. It is the Dial of client.Config.
 func (d *dialer) dial(ctx context.Context, addr string) (net.Conn, error) {
-	wire, err := d.connect(ctx, addr)
+	wire, err := d.open(ctx, addr)
 	if err != nil {
-		if !errors.Is(ctx.Err(), context.Canceled) {
-			d.record(addr, dialFailure(addr, err))
-		}
 		return nil, err
-	}
-	d.record(addr, probe{silent, addr + " accepts the connection and does not answer"})
-	if d.tls != nil {
-		if wire, err = d.handshake(ctx, wire, addr); err != nil {
-			return nil, err
-		}
 	}
 	return &greetingConn{Conn: wire, dialer: d, addr: addr}, nil
 }
 
+// open connects to an address, with TLS if the flags ask for it.
+func (d *dialer) open(ctx context.Context, addr string) (net.Conn, error) {
+	wire, err := d.connect(ctx, addr)
+	if err != nil {
+		// A lookup that is cut short continues, and a later dial may get its answer.
+		if f := dialFailure(addr, err); ctx.Err() == nil || f.kind != unresolved && !errors.Is(ctx.Err(), context.Canceled) {
+			d.record(addr, f)
+		}
+		return nil, err
+	}
+	d.record(addr, probe{silent, addr + " accepts the connection and does not answer"})
+	if d.tls == nil {
+		return wire, nil
+	}
+	return d.handshake(ctx, wire, addr)
+}
+
 // dialFailure returns the result for an address that does not accept connections.
 func dialFailure(addr string, err error) probe {
-	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
+	lookup, isLookup := errors.AsType[*dial.LookupError](err)
+	switch {
+	case dial.IsNotFound(err):
 		return probe{noHost, addr + ": the host does not exist"}
+	case isLookup:
+		return probe{unresolved, fmt.Sprintf("%s does not resolve: %v; check the name servers, raise --timeout, or give an IP address", addr, lookup)}
+	case dial.IsRefused(err):
+		return probe{closedPort, "connection refused"}
+	case timedOut(err):
+		return probe{unreachable, "connecting has timed out"}
 	}
-	return probe{kind: unreachable}
+	return probe{unreachable, err.Error()}
 }
 
 // handshake returns the connection with TLS.
 func (d *dialer) handshake(ctx context.Context, wire net.Conn, addr string) (net.Conn, error) {
-	config := d.tls.Clone()
-	config.ServerName, _, _ = net.SplitHostPort(addr) // checked before
-	secured := tls.Client(wire, config)
-	err := secured.HandshakeContext(ctx)
-	if err == nil {
-		return secured, nil
+	secured, err := dial.Secure(ctx, wire, addr, d.tls, dial.TimeoutOf(ctx))
+	if err == nil || errors.Is(err, context.Canceled) {
+		return secured, err
 	}
-	_ = wire.Close() // the error says more
-	if ctx.Err() == nil {
-		d.record(addr, handshakeFailure(addr, config, err))
+	d.network.Avoid(addr, wire)
+	if ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
+		d.record(addr, handshakeFailure(addr, d.tls, err))
 	}
 	return nil, err
 }
@@ -126,7 +151,7 @@ func (d *dialer) record(addr string, f probe) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := d.probes[addr].kind
-	if before == isNode || f.kind == silent && before != unreachable {
+	if before == isNode || f.kind == silent && before > unresolved {
 		return
 	}
 	d.probes[addr] = f
@@ -145,7 +170,11 @@ func (d *dialer) failure(program string) *failure {
 	defer d.mu.Unlock()
 	var most probe
 	for _, addr := range d.addrs {
-		switch f := d.probes[addr]; {
+		f := d.probes[addr]
+		if err := d.network.Unresolved(addr); err != nil && f.kind < unresolved {
+			f = dialFailure(addr, err)
+		}
+		switch {
 		case f.kind == isNode:
 			return nil
 		case f.kind > most.kind:
@@ -153,8 +182,8 @@ func (d *dialer) failure(program string) *failure {
 		}
 	}
 	switch most.kind {
-	case unreachable:
-		return unavailable(false, "nothing answers at %s: start a node with: %s dev", strings.Join(d.addrs, ", "), program)
+	case unreachable, closedPort:
+		return d.nothingAnswers(program)
 	case notANode:
 		if strings.HasSuffix(most.text, wrongPassword) {
 			most.text += d.passwordHint
@@ -162,6 +191,19 @@ func (d *dialer) failure(program string) *failure {
 		return failed("%s", most.text)
 	}
 	return unavailable(false, "%s", most.text)
+}
+
+// nothingAnswers returns the failure for addresses that accept no connection. A new node helps only on this machine.
+// d.mu must be held.
+func (d *dialer) nothingAnswers(program string) *failure {
+	if !slices.ContainsFunc(d.addrs, func(addr string) bool { return !ports.IsLoopback(addr) || d.probes[addr].kind != closedPort }) {
+		return unavailable(false, "nothing answers at %s: start a node with: %s dev", strings.Join(d.addrs, ", "), program)
+	}
+	var causes []string
+	for _, addr := range d.addrs {
+		causes = append(causes, fmt.Sprintf("%s (%s)", addr, cmp.Or(d.probes[addr].text, "no connection in time")))
+	}
+	return unavailable(false, "nothing answers at %s: check the address and the network, and that a node runs there", strings.Join(causes, ", "))
 }
 
 // greetingConn is a connection that records how the other side begins.

@@ -1,12 +1,20 @@
 package cli
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // OnVirtualTime makes a command connect through a network in memory, and wait without the timers of
 // the operating system.
 func OnVirtualTime(connect connectFunc) Option {
 	return func(p *program) {
-		p.connect = connect
+		p.network.Network.Connect = connect
 		p.sleep = time.Sleep
 	}
+}
+
+// WithLookup gives the network of OnVirtualTime a name server.
+func WithLookup(lookup func(ctx context.Context, host string) ([]string, error)) Option {
+	return func(p *program) { p.network.Network.Lookup = lookup }
 }

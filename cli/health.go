@@ -42,7 +42,7 @@ neither helps a cluster to elect a leader.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(timeout))
 			defer cancel()
-			if err := askReady(ctx, addr, local); err != nil {
+			if err := askReady(ctx, dialHTTP(&p.network, time.Duration(timeout)), addr, local); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(p.out, "ready")
@@ -56,7 +56,7 @@ neither helps a cluster to elect a leader.`,
 }
 
 // askReady returns why the node at an HTTP address is not ready.
-func askReady(ctx context.Context, addr string, local bool) error {
+func askReady(ctx context.Context, connect func(ctx context.Context, _, addr string) (net.Conn, error), addr string, local bool) error {
 	addr, prefix, _ := strings.Cut(addr, "/")
 	if host, port, _ := net.SplitHostPort(addr); ports.IsWildcard(host) {
 		addr = net.JoinHostPort("127.0.0.1", port)
@@ -69,7 +69,7 @@ func askReady(ctx context.Context, addr string, local bool) error {
 	if err != nil {
 		return usage("--http: %v", err)
 	}
-	direct := http.Transport{DisableKeepAlives: true} // without the proxy that a container may have in its environment
+	direct := http.Transport{DialContext: connect, DisableKeepAlives: true} // without the proxy that a container may have in its environment
 	response, err := direct.RoundTrip(request)
 	if err != nil {
 		return failed("no node answers HTTP at %s: %v", addr, err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -81,7 +80,7 @@ func (r *clientFlags) connectHTTP(ctx context.Context, m node.Member, within tim
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	transport := http.Transport{
-		DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return r.connect(ctx, addr) },
+		DialContext:     dialHTTP(r.network, r.timeout),
 		TLSClientConfig: r.tls, ResponseHeaderTimeout: within,
 	}
 	conn, err := transport.NewClientConn(ctx, scheme(r.tls), m.HTTP)

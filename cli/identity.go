@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/node"
 )
 
@@ -73,17 +74,20 @@ func (r *clientFlags) identifyRESP(wire net.Conn, addr string) error {
 
 // keepCluster returns the dial function for a Go client. Such a client stays with its first cluster, but does not know
 // which cluster the command has used before.
-func (r *clientFlags) keepCluster(dial connectFunc) connectFunc {
+func (r *clientFlags) keepCluster(connect connectFunc) connectFunc {
 	if r.cluster.get() == "" {
-		return dial
+		return connect
 	}
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		wire, err := dial(ctx, addr)
+		wire, err := connect(ctx, addr)
 		if err != nil {
 			return nil, err
 		}
+		ctx, cancel := context.WithTimeout(ctx, dial.TimeoutOf(ctx))
+		defer cancel()
 		defer context.AfterFunc(ctx, func() { _ = wire.Close() })()
 		if err := r.identifyRESP(wire, addr); err != nil {
+			r.network.Avoid(addr, wire)
 			_ = wire.Close() // the error says more
 			return nil, err
 		}

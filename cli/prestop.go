@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/ops/monitor"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/node"
 )
 
@@ -90,7 +90,7 @@ func newOwnNode(nodes *clientFlags) *ownNode {
 	o, connect := &ownNode{nodes: nodes}, nodes.connect
 	nodes.connect = func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := connect(ctx, addr)
-		o.gone.Store(raftgroup.IsRefused(err) || dialFailure(addr, err).kind == noHost)
+		o.gone.Store(dial.IsRefused(err) || dial.IsNotFound(err))
 		return conn, err
 	}
 	return o

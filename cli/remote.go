@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/redis/multidb"
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -25,7 +26,8 @@ import (
 type clientFlags struct {
 	program string // for advice on how to start a node
 	service *quorate.Service
-	connect connectFunc
+	network *dial.Dialer
+	connect connectFunc // through network
 	addrs   []string
 	timeout time.Duration
 	id      string
@@ -42,7 +44,7 @@ type clientFlags struct {
 }
 
 func (p *program) newClientFlags() *clientFlags {
-	return &clientFlags{program: p.name, service: p.service, connect: p.connect, cluster: new(knownCluster)}
+	return &clientFlags{program: p.name, service: p.service, network: &p.network, connect: p.network.Dial, cluster: new(knownCluster)}
 }
 
 // addTo adds the flags that all these commands have.
@@ -177,8 +179,10 @@ func (r *clientFlags) open(ctx context.Context) (*session, error) {
 	l := &session{flags: r, interrupt: ctx}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.dialer = newDialer(r, l.cancel)
+	config := client.Config{Addrs: r.addrs, Login: r.login, Dial: r.keepCluster(l.dialer.dial)}
+	dial.SetForClient(&config, r.network)
 	var err error
-	l.client, err = client.Open(r.service, client.Config{Addrs: r.addrs, Login: r.login, Dial: r.keepCluster(l.dialer.dial)})
+	l.client, err = client.Open(r.service, config)
 	if err != nil {
 		l.cancel()
 		return nil, usage("--addr: %v", err)

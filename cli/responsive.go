@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 const (
@@ -34,7 +35,7 @@ func (r *clientFlags) nextAddrs(ctx context.Context, addrs []string, share time.
 // responsiveFirst returns the addresses with the first one that responds at the front, or nil if none responds in
 // time. It sends a harmless question, because a command must run on one node at a time.
 func (r *clientFlags) responsiveFirst(ctx context.Context, addrs []string, timeout time.Duration) []string {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(dial.WithConnectTimeout(ctx, timeout), timeout)
 	defer cancel()
 	responded := make(chan int, len(addrs))
 	var asking sync.WaitGroup
@@ -58,6 +59,22 @@ func (r *clientFlags) responsiveFirst(ctx context.Context, addrs []string, timeo
 	}
 	first := <-responded
 	return slices.Concat(addrs[first:first+1], addrs[:first], addrs[first+1:])
+}
+
+// skipSilentNodes makes the next dial of a name with several addresses lead to a node that responds, if there is one. A
+// node that hangs still accepts connections.
+func (r *clientFlags) skipSilentNodes(ctx context.Context, addr string, share time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, share)
+	defer cancel()
+	count := r.network.Count(ctx, addr)
+	for range count - 1 {
+		asking, cancel := context.WithTimeout(ctx, min(share/time.Duration(count), fallbackWait))
+		done := r.responds(asking, addr) || asking.Err() == nil
+		cancel()
+		if done {
+			return
+		}
+	}
 }
 
 // responds reports whether a server at an address sends any reply. It does not log in, so that a wrong password is

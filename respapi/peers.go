@@ -3,13 +3,13 @@ package respapi
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 const (
@@ -49,6 +49,7 @@ func (m peerStatus) serves() bool { return m.Reached && m.NotReady == "" }
 // while this node cannot serve.
 type peers struct {
 	server *Server
+	dialer dial.Dialer
 
 	mu sync.Mutex // guards latest
 	// latest is nil before the first survey.
@@ -188,8 +189,10 @@ func (p *peers) probe(ctx context.Context, addr string) peerState {
 		return peerUnprobed
 	}
 	deadline := time.Now().Add(probeTimeout)
-	nc, err := (&net.Dialer{Deadline: deadline}).DialContext(ctx, "tcp", addr)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	nc, err := p.dialer.Dial(ctx, addr)
+	if dial.IsRefused(err) {
 		return peerFailing
 	} else if err != nil {
 		return peerSilent

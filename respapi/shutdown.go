@@ -39,6 +39,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}).Stop()
 	defer context.AfterFunc(ctx, s.end)()
 	s.serving.Wait()
+	s.peers.dialer.Close()
 	if ctx.Err() != nil {
 		return fmt.Errorf("wait for Redis calls in progress: %w", context.Cause(ctx))
 	}

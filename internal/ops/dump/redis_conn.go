@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // redisTimeout is how long a Redis server may take to answer.
@@ -85,12 +86,7 @@ func dialRedis(ctx context.Context, u redisURL, addr string) (*redisConn, error)
 // connect replaces the connection. It leaves none if it fails.
 func (c *redisConn) connect() error {
 	c.close()
-	dialer := &net.Dialer{Timeout: redisTimeout}
-	dial := dialer.DialContext
-	if c.url.scheme == "rediss" {
-		dial = (&tls.Dialer{NetDialer: dialer}).DialContext
-	}
-	conn, err := dial(c.ctx, "tcp", c.addr)
+	conn, err := c.dial()
 	if err != nil {
 		return err
 	}
@@ -101,6 +97,17 @@ func (c *redisConn) connect() error {
 		return err
 	}
 	return nil
+}
+
+// dial returns a connection, with TLS if the URL asks for that.
+func (c *redisConn) dial() (net.Conn, error) {
+	var dialer dial.Dialer
+	defer dialer.Close()
+	conn, err := dialer.Dial(dial.WithConnectTimeout(c.ctx, redisTimeout), c.addr)
+	if err != nil || c.url.scheme != "rediss" {
+		return conn, err
+	}
+	return dial.Secure(c.ctx, conn, c.addr, new(tls.Config), redisTimeout)
 }
 
 func (c *redisConn) close() {

@@ -41,7 +41,7 @@ type Config struct {
 	Service *quorate.Service
 	Proto   string
 	Addrs   []string // of nodes, each at a port for Proto
-	// Dial connects to an address. Default: TCP.
+	// Dial connects to an address. Run requires it.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Sleep waits until the next call is due. nil is a precise timer of the operating system, which
 	// does not follow virtual time.
@@ -106,11 +106,6 @@ func New(c Config) (*Load, error) {
 	l.Seed = cmp.Or(l.Seed, 1+rand.Uint64N(randomSeedMax))
 	if l.Login == nil {
 		l.Login = func() (string, string) { return "", "" }
-	}
-	if l.Dial == nil {
-		l.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
-		}
 	}
 	for _, flag := range []struct {
 		name            string

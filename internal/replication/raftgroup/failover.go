@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/dial"
 )
 
 // failover replaces a leader whose process has ended, without waiting for an election timeout.
@@ -110,7 +110,7 @@ func (s *failover) isGone(ctx context.Context, leader transport.Member) bool {
 	pauses := backoff.Schedule{Min: time.Millisecond, Max: s.group.config.ElectionTimeout}
 	for failures := 1; ctx.Err() == nil; failures++ {
 		_, err := s.group.config.RPC.transport.Call(ctx, leader, transport.Control, transport.MethodConfirm, wire.EncodeTerm(0))
-		if IsRefused(err) {
+		if dial.IsRefused(err) {
 			return true
 		}
 		_, answered := errors.AsType[*transport.RemoteError](err)
@@ -122,12 +122,6 @@ func (s *failover) isGone(ctx context.Context, leader transport.Member) bool {
 		backoff.Sleep(ctx, pauses.After(failures))
 	}
 	return false
-}
-
-// IsRefused reports whether nothing listens at the address that was dialed.
-func IsRefused(err error) bool {
-	const windows = syscall.Errno(10061) // WSAECONNREFUSED
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, windows)
 }
 
 // isAgreed reports whether this node is the one to succeed the leader of a term: all other voters
