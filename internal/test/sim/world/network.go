@@ -166,6 +166,23 @@ func (w *World) ImpairFor(f plan.Fault, ways []Link, set func(from, to string, o
 	w.AfterFault(f.For, func() { impair(-1) })
 }
 
+// Impair changes the number of faults that make each link useless, and leaves the network as it is.
+func (w *World) Impair(ways []Link, by int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, way := range ways {
+		w.impaired[way] += by
+	}
+}
+
+// LinkFaults counts the faults of the links between two machines, in both directions.
+func (w *World) LinkFaults(a, b int) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	there, back := Link{a, b}, Link{b, a}
+	return w.cutCounts[there] + w.cutCounts[back] + w.impaired[there] + w.impaired[back]
+}
+
 // LargeValues is the progress of the workload.
 type LargeValues struct {
 	// Offered counts the bytes of all calls so far.
