@@ -17,7 +17,7 @@ const behindEntries = 10_000
 // The next steps for members that may well be running.
 const (
 	correctCredentials = "Correct the credentials: " + peers.CredentialsAdvice + ". A node reads changed files without a restart."
-	checkNames         = "Start what is not running; " + peers.NamesAdvice + "."
+	checkNames         = "Check the names and the name servers, and start any node that has stopped. A name that does not resolve is no proof that its node is lost."
 )
 
 // eachMember applies a rule to all members.

@@ -13,8 +13,8 @@ import (
 // CredentialsAdvice is the next step after a contact of the class transport.Rejected. The member runs, so it is never a recovery.
 const CredentialsAdvice = "give all nodes the same secret, or valid peer certificates from the same CA"
 
-// NamesAdvice is the next step after a contact of the class transport.Unresolved.
-const NamesAdvice = "a name that does not resolve is no proof that its node is lost, so check the name and the name servers"
+// namesAdvice is the next step after a contact of the class transport.Unresolved.
+const namesAdvice = "a name that does not resolve is no proof that its node is lost, so check the name and the name servers"
 
 // Cause returns the part of an error of a call that does not repeat the address.
 func Cause(err error) error {

@@ -155,7 +155,7 @@ func (p *presence) describeMissing() string {
 	case byClass[transport.Rejected] != nil:
 		parts = append(parts, CredentialsAdvice)
 	case byClass[transport.Unresolved] != nil:
-		parts = append(parts, NamesAdvice)
+		parts = append(parts, namesAdvice)
 	}
 	return strings.Join(parts, "; ")
 }

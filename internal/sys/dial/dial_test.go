@@ -186,3 +186,10 @@ func TestDialer_ForgetsTheOldestName(t *testing.T) {
 		}
 	})
 }
+
+func TestLookupError_HasNoLocalPort(t *testing.T) {
+	err := &dial.LookupError{Host: "db", Err: &net.DNSError{Name: "db", Server: "10.0.0.2:53", Err: "read udp 10.0.0.1:60549->10.0.0.2:53: i/o timeout"}}
+	if want := "lookup db: i/o timeout at the name server 10.0.0.2:53"; err.Error() != want {
+		t.Errorf("the error is %q, want %q", err, want)
+	}
+}

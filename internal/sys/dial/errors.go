@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"syscall"
 )
 
@@ -24,7 +25,12 @@ type LookupError struct {
 func (e *LookupError) Error() string {
 	cause := e.Err.Error()
 	if dns, ok := errors.AsType[*net.DNSError](e.Err); ok {
-		cause = dns.Err // without the name
+		// Without the name, and without the random local port: monitors take a new text for a new event.
+		steps := strings.Split(dns.Err, ": ")
+		cause = steps[len(steps)-1]
+		if dns.Server != "" {
+			cause += " at the name server " + dns.Server
+		}
 	}
 	if e.Last != nil {
 		cause += fmt.Sprintf(" (last known address: %v)", e.Last)
