@@ -123,7 +123,7 @@ type program struct {
 
 	// network opens connections to nodes, and sleep is loadgen.Config.Sleep. Tests change both to
 	// run commands on virtual time.
-	network dial.Dialer
+	network *dial.Dialer
 	sleep   func(time.Duration)
 	// borrowed is the flags with a separate variable that the plain one has set.
 	borrowed []*pflag.Flag
@@ -132,7 +132,7 @@ type program struct {
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
 	p := &program{
 		service: service, name: name, in: in, out: out, log: log,
-		hangup: make(chan os.Signal, 1),
+		hangup: make(chan os.Signal, 1), network: new(dial.Dialer),
 	}
 	if isTerminal(out) {
 		p.out = &terminal{file: out}

@@ -42,7 +42,7 @@ neither helps a cluster to elect a leader.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(timeout))
 			defer cancel()
-			if err := askReady(ctx, dialHTTP(&p.network, time.Duration(timeout)), addr, local); err != nil {
+			if err := askReady(ctx, dialHTTP(p.network, time.Duration(timeout)), addr, local); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(p.out, "ready")

@@ -44,7 +44,7 @@ type clientFlags struct {
 }
 
 func (p *program) newClientFlags() *clientFlags {
-	return &clientFlags{program: p.name, service: p.service, network: &p.network, connect: p.network.Dial, cluster: new(knownCluster)}
+	return &clientFlags{program: p.name, service: p.service, network: p.network, connect: p.network.Dial, cluster: new(knownCluster)}
 }
 
 // addTo adds the flags that all these commands have.
