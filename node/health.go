@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/logqueue"
+	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -22,6 +23,9 @@ func (n *Node) notReadyMembers(ctx context.Context) map[transport.NodeID]string 
 	reasons := make(map[transport.NodeID]string)
 	for _, m := range status.Members {
 		reasons[transport.NodeID(m.ID)] = m.NotReady
+		if m.NotReady != "" && m.Integrity.Damage.ConcernsState() {
+			reasons[transport.NodeID(m.ID)] = membership.Damaged
+		}
 	}
 	return reasons
 }

@@ -36,6 +36,9 @@ type Config struct {
 	ProposeEntry func(context.Context) error
 }
 
+// Damaged is the reason in Config.NotReady for a member whose state is damaged or suspect.
+const Damaged = "its state is damaged or suspect"
+
 // Manager changes the members of a group while this node leads.
 type Manager struct {
 	group  *raftgroup.Group
@@ -136,6 +139,9 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 	members := m.group.Members()
 	for i, member := range members {
 		s := memberState{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
+		if s.notReady == Damaged {
+			s.notReady, s.damaged = "", true
+		}
 		if s.id != m.config.Self {
 			s.silent = min(now.Sub(m.since), now.Sub(m.group.Configurations.LastContact(s.id)))
 		}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -47,6 +48,8 @@ type memberState struct {
 	answers bool
 	// notReady says why the member cannot serve, although it may answer. A change does not rely on such a member.
 	notReady string
+	// damaged is true, and notReady empty, for a member whose state is damaged or suspect. It votes and stores the log.
+	damaged bool
 	// caughtUp is true for a voter, and for a learner that has room and stores the log as fast as it grows.
 	caughtUp bool
 	// replaced is true if another member that answers runs in its place, and succeeded if that one is a
@@ -88,6 +91,9 @@ func (m *Manager) next(states []memberState) change {
 			standby = append(standby, s)
 		}
 	}
+	if sound := slices.IndexFunc(standby, func(s memberState) bool { return !s.damaged }); sound > 0 {
+		standby[0], standby[sound] = standby[sound], standby[0]
+	}
 	if voters%2 == 0 && len(standby) > 0 {
 		return change{promote: standby[0].id} // also the second half of a replacement
 	}
@@ -124,18 +130,22 @@ func (m *Manager) isLost(s memberState) bool {
 	return s.replaced && s.silent > silentTimeouts*m.config.ElectionTimeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
 }
 
-// majorityWithout reports whether a majority of the voters can serve without one of them. raft does
+// majorityWithout reports whether a majority of the voters can commit without one of them, and one can serve. raft does
 // not check it, and if it is not so, no later change is possible (raft.go:
 // configurationChangeChIfStable).
 func (m *Manager) majorityWithout(states []memberState, id transport.NodeID) bool {
-	voters, answer := 0, 0
+	voters, answer, serves := 0, 0, false
 	for _, s := range states {
 		if s.voter && s.id != id {
 			voters++
 			if s.answers && s.notReady == "" {
 				answer++
+				serves = serves || !s.damaged
 			}
 		}
+	}
+	if !serves {
+		return false
 	}
 	return answer > voters/2
 }
