@@ -74,6 +74,7 @@ func (p *Put) admit(tx *quorate.Tx) (quorate.Value, error) {
 }
 
 func (p *Put) store(tx *quorate.Tx, end unixMilli) {
+	forgetReads(tx)
 	switch {
 	case p.TTL != nil || p.Until != nil:
 		storeUntil(tx, p.Key, p.Value, end)
@@ -147,6 +148,7 @@ func (m MPut) Apply(tx *quorate.Tx) (int64, error) {
 			return 0, conflict(tx, value, "key %.64q already exists", string(m.key(i)))
 		}
 	}
+	forgetReads(tx)
 	for i := 0; i < len(m.Pairs); i += 2 {
 		store(tx, m.key(i), m.Pairs[i+1])
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/values"
 )
 
@@ -36,6 +37,10 @@ func read(from quorate.Reader, key Key) (quorate.Value, bool) {
 	r, found := records(from).Get(from, key)
 	return r.value(), found
 }
+
+// forgetReads precedes a write that replaces a value instead of editing it. The log then has the whole value, so that it
+// also arrives on a member whose old value differs.
+func forgetReads(tx *quorate.Tx) { (*core.Handle)(&tx.View).ForgetInputs() }
 
 // store stores a value without an expiry.
 func store(tx *quorate.Tx, key Key, value quorate.Value) {

@@ -37,6 +37,8 @@ type Handle struct {
 	skipsFailedRows bool
 	// repairs allows writes to rows that cannot be decoded: see oldRow.
 	repairs bool
+	// ignoresInputs is set by the functions for package rows, whose writes must also work on a row in which members differ.
+	ignoresInputs bool
 
 	// ended is set when the call has returned, and usedLate once a later use has been reported.
 	ended, usedLate bool
@@ -46,8 +48,11 @@ type Handle struct {
 	mu sync.Mutex
 
 	// The other fields are zero unless the handle is a transaction. outer is its *quorate.Tx, and writable its state.
-	outer        any
-	writable     State
+	outer    any
+	writable State
+	// largeInputs has large values that the command has seen, by key, and inputBytes their size: see inputs.go.
+	largeInputs  map[string][]byte
+	inputBytes   int
 	resultBytes  int // of the calls of a TXN
 	writtenBytes int
 	squasher     squasher

@@ -201,7 +201,7 @@ func (x *Index) keyInEntry(entry, rowKey []byte) []byte {
 // rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
 func (x *Index) rowWithEntry(view *Handle, entry, rowKey []byte) *Slot {
 	if stored, found := view.get(rowKey); found {
-		row := x.table.decode(view, rowKey, stored)
+		row := x.table.decodeInput(view, rowKey, stored)
 		if own, _ := x.entry(rowKey, row); bytes.Equal(own, entry) {
 			row.position = entry
 			return row

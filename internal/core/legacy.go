@@ -57,7 +57,11 @@ func (h *Handle) rawKey(key []byte, to access) []byte {
 
 // GetRaw returns the value of a raw key, and whether it exists.
 func (h *Handle) GetRaw(key []byte) (value []byte, found bool) {
-	h.use(func() { value, found = h.get(h.rawKey(key, toRead)) })
+	h.use(func() {
+		stateKey := h.rawKey(key, toRead)
+		value, found = h.get(stateKey)
+		h.noteInput(stateKey, value)
+	})
 	return value, found
 }
 
@@ -82,6 +86,7 @@ func (h *Handle) SetRawExpiry(key []byte, expiry time.Time) (found bool) {
 	h.use(func() {
 		var value []byte
 		if value, found = h.get(h.rawKey(key, toRead)); found {
+			h.noteInput(h.rawKey(key, toRead), value)
 			h.setWithExpiry(h.rawKey(key, toWrite), value, h.toWall(expiry))
 		}
 	})

@@ -132,6 +132,7 @@ func (h *Handle) unexpired(scan iter.Seq2[[]byte, []byte]) iter.Seq2[[]byte, []b
 func (h *Handle) set(key, value []byte) {
 	h.checkWrite(key, value)
 	h.writable.Set(key, value)
+	h.noteOutput(key, value)
 }
 
 // replace is set, but keeps the expiry of the key.
@@ -139,9 +140,10 @@ func (h *Handle) replace(key, value []byte) {
 	h.checkWrite(key, value)
 	if h.expired(key) {
 		h.writable.Set(key, value)
-		return
+	} else {
+		h.writable.Replace(key, value)
 	}
-	h.writable.Replace(key, value)
+	h.noteOutput(key, value)
 }
 
 // setWithExpiry is set with an expiry by the wall clocks. It deletes the key if that has passed.

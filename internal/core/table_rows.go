@@ -29,9 +29,11 @@ func (t *Table) Get(view *Handle, s *Slot) *Slot {
 		found = stored != nil
 	}
 	if !found {
+		view.noteInput(rowKey, nil)
 		s.Release()
 		return nil
 	}
+	view.noteInput(rowKey, stored)
 	t.readRow(view, rowKey, stored, s)
 	return s
 }
@@ -59,6 +61,7 @@ func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 	case Put:
 		tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
 	case Overwrite:
+		tx.largeInputs = nil
 		tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
 	case Replace:
 		tx.replace(rowKey, t.takeRow(tx, rowKey, s))
@@ -76,6 +79,7 @@ func (t *Table) Add(tx *Handle, s *Slot, n int64) int64 {
 	tx.unmoved(t, rowKey) // fails for a row that cannot be converted, which beforeWrite would discard
 	old := tx.beforeWrite(t, rowKey)
 	if stored, found := tx.get(rowKey); found {
+		tx.noteInput(rowKey, stored)
 		t.readRow(tx, rowKey, stored, s)
 	}
 	counter := s.Row.(*int64)
@@ -112,7 +116,7 @@ func (t *Table) Delete(tx *Handle, s *Slot) {
 
 // ScanRows returns the keys and rows within all bounds.
 func (t *Table) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
-	return t.scan(view, bounds, backward, (*Table).decode)
+	return t.scan(view, bounds, backward, (*Table).decodeInput)
 }
 
 // ScanKeys returns the keys within all bounds, in ascending order. It decodes no row.
@@ -175,7 +179,9 @@ func (t *Table) GetEncoded(view *Handle, key []byte) (row []byte, found bool) {
 	m := view.ownMemory()
 	m.readKey = append(append(m.readKey[:0], t.prefix...), key...)
 	view.checkEncoded(t, m.readKey, toRead)
-	return view.get(m.readKey)
+	row, found = view.get(m.readKey)
+	view.noteInput(m.readKey, row)
+	return row, found
 }
 
 // ReplaceEncoded is Replace, as GetEncoded is Get.

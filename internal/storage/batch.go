@@ -90,6 +90,16 @@ func (b *Batch) keepForPatch(value []byte) {
 // Set sets a key to a value. The batch keeps the value.
 func (b *Batch) Set(space Space, key, value []byte) { b.put(space, key, value, false) }
 
+// LogWhole keeps a key of the Data space, which the batch has written, from being logged as a patch. Its value then arrives
+// whatever a member had before.
+func (b *Batch) LogWhole(key []byte) {
+	b.setKey(Data, key)
+	if w := b.find(b.view.store.seed.Hash(b.key)); w != nil {
+		w.whole = true
+		delete(b.readValues, string(b.key)) // a copy of the new value must not depend on the old one either
+	}
+}
+
 // Delete deletes a key.
 func (b *Batch) Delete(space Space, key []byte) { b.put(space, key, nil, true) }
 
@@ -324,7 +334,7 @@ func (b *Batch) patches() (patches []*entry.Patch, size int) {
 	for i := range b.all {
 		w := &b.all[i]
 		size += w.bytesMax()
-		if len(w.value) >= entry.PatchedBytesMin {
+		if len(w.value) >= entry.PatchedBytesMin && !w.whole {
 			w.value = bytes.Clone(w.value)
 			patches[i] = b.patch(w)
 		}

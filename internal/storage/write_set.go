@@ -37,6 +37,8 @@ type write struct {
 	deleted     bool
 	// expired is set if the newest write of the key is its deletion by DeleteExpired. A rollback does not set it again.
 	expired bool
+	// whole is set by LogWhole, and outlasts later writes of the key.
+	whole bool
 }
 
 // undoRecord is the previous state of a write.

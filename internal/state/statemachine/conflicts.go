@@ -117,6 +117,7 @@ type readSet struct {
 	time     logtime.Time
 	keys     map[string]struct{}
 	ranges   []keyRange // a result of mergeRanges
+	inputs   []keyRange // those with inputMark
 }
 
 // has reports whether the transaction depends on a key.

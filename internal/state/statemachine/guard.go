@@ -73,6 +73,13 @@ func (g *guard) Replace(key, value []byte) {
 	g.batch.Replace(key, value)
 }
 
+// LogWhole implements core.PatchingState.
+func (g *guard) LogWhole(key []byte) {
+	g.Lock()
+	defer g.Unlock()
+	g.batch.LogWhole(key)
+}
+
 // SetExpiry implements core.State.
 func (g *guard) SetExpiry(key []byte, end logtime.Time) {
 	g.Lock()

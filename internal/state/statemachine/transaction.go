@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"iter"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/values"
 )
 
 // A follower can run a function on its own state. The leader then makes the same writes if nothing
@@ -28,6 +30,37 @@ import (
 //
 // The keys include those that were written without being read: of two transactions that write a key,
 // the later one must have seen the earlier write, and have the greater revision.
+//
+// A follower with wrong contents must not spread them. So it adds a range for each of the first rows that the function has
+// seen: the key, and inputMark with the CRC-32 of the value, if there is one. That range is empty, so older releases skip it.
+
+const (
+	inputMark = "\x00\x00"
+	// inputBytesMax bounds those ranges, and so the reads of the leader: about 2,000 rows with short keys.
+	inputBytesMax = 64 << 10
+)
+
+// CodeDiffers is the reply to a transaction that has seen a row which the leader has with another value. The error's Value is
+// the key. Callers do not see it, and it is not cached.
+const CodeDiffers quorate.Code = "transaction_input_differs"
+
+// differs is the cause of an error with CodeDiffers.
+type differs struct{}
+
+func (differs) Error() string {
+	return "the follower and the leader differ in a row that the function has read"
+}
+
+// Awaited keeps the id of the call free: see index.Awaited.
+func (differs) Awaited() {}
+
+// inputSum returns the end of the range for a row.
+func inputSum(value []byte, found bool) []byte {
+	if !found {
+		return []byte(inputMark)
+	}
+	return binary.LittleEndian.AppendUint32([]byte(inputMark), crc32.ChecksumIEEE(value))
+}
 
 // CodeConflict is the reply to a transaction that the leader did not commit, because data it had
 // read has changed. Callers do not see it: the function runs again.
@@ -65,6 +98,11 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 	for key := range r.keys {
 		data = appendBytes(data, []byte(key))
 	}
+	for key := range r.inputs {
+		if end := view.Expiry([]byte(key)); end == 0 || end > at.Time { // the leader may have deleted an expired row
+			r.ranges = append(r.ranges, &keyRange{[]byte(key), inputSum(view.Get([]byte(key)))})
+		}
+	}
 	data = binary.AppendUvarint(data, uint64(len(r.ranges)))
 	for _, one := range r.ranges {
 		data = appendBytes(appendBytes(data, one.start), one.end)
@@ -88,7 +126,7 @@ func (m *Machine) beginRecording(view *storage.View, clock logtime.Time, operati
 	at.Time = max(at.Time, clock)
 	return &recorder{
 		DataState: storage.DataState{Batch: view.Begin()}, limit: limitedView{View: view, timeout: m.timeout},
-		keys: make(map[string]struct{}), tables: make(map[string]bool),
+		keys: make(map[string]struct{}), inputs: make(map[string]bool), tables: make(map[string]bool),
 	}, at
 }
 
@@ -104,6 +142,19 @@ type recorder struct {
 	ranges []*keyRange
 	// tables has the names of those that were written; "" for keys outside of tables.
 	tables map[string]bool
+	// inputs has the keys for inputMark, and inputBytes about the size of their ranges.
+	inputs     map[string]bool
+	inputBytes int
+}
+
+// NoteInput implements core.CheckedState.
+func (r *recorder) NoteInput(key []byte) {
+	const rangeBytes = 16 // without the key
+	if r.inputBytes < inputBytesMax && !r.inputs[string(key)] {
+		r.recordKey(key)
+		r.inputs[string(key)] = true
+		r.inputBytes += len(key) + rangeBytes
+	}
 }
 
 func (r *recorder) recordKey(key []byte) {
@@ -228,6 +279,13 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 	if state.(*guard).conflicts(read, at.Time) {
 		return quorate.Errorf(CodeConflict, "data read by the transaction has changed")
 	}
+	for _, input := range read.inputs {
+		if !bytes.Equal(input.end, inputSum(state.Get(input.start))) {
+			err := quorate.Errorf(CodeDiffers, "%w", differs{})
+			err.Value = values.Bytes(string(input.start))
+			return err
+		}
+	}
 	// Keys that expire keep their full TTL.
 	later := at.Time.Sub(read.time)
 	return core.ReplayIndexed((*core.Handle)(&tx.View), func(admit func([]byte) bool) error { return replay(state, r.data, later, admit) })
@@ -255,6 +313,7 @@ func replay(state core.State, writes []byte, later time.Duration, admit func(key
 			return errPatch
 		default:
 			state.Replace(key, w.Value)
+			core.LogWhole(state, key)
 		}
 	}
 }
@@ -281,6 +340,8 @@ func (r *txDecoder) readSet() *readSet {
 			read.ranges = append(read.ranges, keyRange{start: one.start})
 		} else if bytes.Compare(one.start, one.end) < 0 {
 			read.ranges = append(read.ranges, one)
+		} else if bytes.HasPrefix(one.end, []byte(inputMark)) {
+			read.inputs = append(read.inputs, one)
 		}
 	}
 	read.ranges = mergeRanges(read.ranges)

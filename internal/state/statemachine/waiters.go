@@ -306,6 +306,9 @@ func (a *accessRecorder) Replace(key, value []byte) {
 	a.State.Replace(key, value)
 }
 
+// LogWhole implements core.PatchingState.
+func (a *accessRecorder) LogWhole(key []byte) { core.LogWhole(a.State, key) }
+
 // SetExpiry implements core.State.
 func (a *accessRecorder) SetExpiry(key []byte, end logtime.Time) {
 	a.written = append(a.written, bytes.Clone(key))

@@ -1,0 +1,78 @@
+package core
+
+import "bytes"
+
+// The inputs of a command are the rows that its code has seen, as opposed to those that the library reads for it. Only a write
+// that may stem from an input is allowed to depend on what a member has stored.
+
+// PatchingState is a State that logs a large value as a change of a value that it has read.
+type PatchingState interface {
+	// LogWhole prevents that for a key that was just written.
+	LogWhole(key []byte)
+}
+
+// LogWhole calls PatchingState.LogWhole if a state has it.
+func LogWhole(state State, key []byte) {
+	if patching, ok := state.(PatchingState); ok {
+		patching.LogWhole(key)
+	}
+}
+
+// CheckedState is the State of a follower, whose inputs the leader compares with its own rows.
+type CheckedState interface {
+	// NoteInput takes a key whose value, or absence, the command has seen.
+	NoteInput(key []byte)
+}
+
+// PatchedBytesMin is the minimum size of a value that is logged as a patch.
+const PatchedBytesMin = 1 << 10
+
+// noteInput notes that the code of a command sees the value of a key; nil if there is none.
+func (h *Handle) noteInput(key, value []byte) {
+	if h.ignoresInputs {
+		return
+	}
+	if h.at.Optimistic {
+		if checked, ok := h.writable.(CheckedState); ok {
+			checked.NoteInput(key)
+		}
+	}
+	if h.writable == nil || len(value) < PatchedBytesMin {
+		return
+	}
+	if h.inputBytes += len(value); h.largeInputs == nil || h.inputBytes > TxBytesMax {
+		h.largeInputs, h.inputBytes = make(map[string][]byte), len(value)
+	}
+	h.largeInputs[string(key)] = value
+}
+
+// decodeInput is decode for a row that the code of a command sees.
+func (t *Table) decodeInput(view *Handle, rowKey, stored []byte) *Slot {
+	view.noteInput(rowKey, stored)
+	return t.decode(view, rowKey, stored)
+}
+
+// ForgetInputs declares that the next writes do not stem from the rows that the command has read so far.
+func (h *Handle) ForgetInputs() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.largeInputs = nil
+}
+
+// copySourcesMax is the maximum number of inputs that a written value is compared with.
+const copySourcesMax = 64
+
+// noteOutput is called after a write. A large value is logged whole unless it edits or copies an input.
+func (h *Handle) noteOutput(key, value []byte) {
+	if len(value) < PatchedBytesMin || h.largeInputs[string(key)] != nil {
+		return
+	}
+	if len(h.largeInputs) <= copySourcesMax {
+		for _, input := range h.largeInputs {
+			if bytes.HasSuffix(input, value[len(value)/2:]) {
+				return
+			}
+		}
+	}
+	LogWhole(h.writable, key)
+}
