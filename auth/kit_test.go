@@ -65,7 +65,8 @@ func serve(t *testing.T, n *node.Node, config auth.Config) *server {
 		Executor: n, Users: s.users, Backup: n.Backup, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, ContentHash: n.ContentHash,
 		Status: func(ctx context.Context) any { return n.Status(ctx) }, Ready: n.Ready,
 		UpgradeStatus: func(ctx context.Context) any { return n.Status(ctx).Upgrade() }, FinishUpgrade: n.FinishUpgrade,
-		Verify: func(ctx context.Context) (any, error) { return n.Verify(ctx) },
+		ChooseCopy: n.ChooseCopy,
+		Verify:     func(ctx context.Context) (any, error) { return n.Verify(ctx) },
 	}).Handler()
 	l, err := s.network.Listen(address)
 	s.must(err)

@@ -224,7 +224,7 @@ func TestRights_Administration(t *testing.T) {
 		for _, line := range []string{
 			"GET /v1/backup", "GET /v1/status?content_hash=true", `POST /v1/acl {"args":["LIST"]}`,
 			`POST /v1/members/remove {"member":"n1:7302"}`, `POST /v1/members/make-leader {"member":"n1:7302"}`, "POST /v1/upgrade/finish {}",
-			"POST /v1/integrity/verify {}",
+			"POST /v1/integrity/verify {}", `POST /v1/integrity/choose {"member":"n1"}`,
 		} {
 			ann.wantStatus(line, 403)
 			s.dial().wantStatus(line, 401)

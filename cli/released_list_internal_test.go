@@ -302,7 +302,7 @@ var routeRequests = []string{
 	`POST /get {"key":"a"} Sec-Fetch-Site:cross-site`,
 	`GET /v1/operations`, `GET /v1/status`, `GET /v1/status?content_hash=true`, `GET /v1/members`,
 	`POST /v1/members/remove {"member":"nobody"}`, `POST /v1/members/make-leader {"member":"nobody"}`,
-	`GET /v1/upgrade/status`, `POST /v1/upgrade/finish`, `POST /v1/integrity/verify`,
+	`GET /v1/upgrade/status`, `POST /v1/upgrade/finish`, `POST /v1/integrity/verify`, `POST /v1/integrity/choose {"member":"nobody"}`,
 	`GET /v1/log/level`, `POST /v1/log/level {"level":"error"}`,
 	`GET /v1/backup`, `GET /v1/tables`, `GET /v1/tables/kv`, `GET /v1/tables/kv?from=`,
 	`POST /v1/acl {"args":["WHOAMI"]}`, `POST /v1/ACL {"args":["WHOAMI"]}`,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/node"
 )
 
@@ -25,6 +26,10 @@ func (p *program) verifyCommand() *cobra.Command {
 same in the background; this command does it now and at full speed, while the cluster
 serves. The members repair what it finds.
 
+If members differ and no independent majority agrees, it shows each member's copy of
+the rows. Write the right rows, or use --choose: the members that differ from the chosen
+one then take its whole state, and keep their own in a folder kept-TIME.
+
 It needs +@admin, a majority, and the HTTP port of a member. It reads the whole state
 twice on each member, so --timeout limits only the time to connect.
 
@@ -36,7 +41,10 @@ or that a member has not taken part.`,
 			if err := nodes.check(); err != nil {
 				return err
 			}
-			answer, err := nodes.verify(cmd.Context())
+			if choose := cmd.Flag("choose"); choose.Changed {
+				return p.chooseCopy(cmd.Context(), nodes, choose.Value.String())
+			}
+			answer, err := nodes.postIntegrity(cmd.Context(), "verify", "", "verification", "v0.3.0")
 			if err != nil {
 				return err
 			}
@@ -55,13 +63,32 @@ or that a member has not taken part.`,
 			return printed(err)
 		},
 	}
+	cmd.Flags().String("choose", "", "instead of verifying, end a difference in favor of the member with this name or id")
+	markAsArguments(cmd.Flags())
 	nodes.addTo(cmd)
 	nodes.httpFlag(cmd)
 	return cmd
 }
 
-// verify asks one member after another to verify the cluster, and returns the first result.
-func (r *clientFlags) verify(ctx context.Context) ([]byte, error) {
+func (p *program) chooseCopy(ctx context.Context, nodes *clientFlags, member string) error {
+	if member == "" {
+		return usage("--choose needs the name or id of a member")
+	}
+	body, _ := json.Marshal(map[string]string{"member": member}) // strings always have JSON
+	answer, err := nodes.postIntegrity(ctx, "choose", string(body), "choice", "v0.4.0")
+	if err != nil {
+		return err
+	}
+	if nodes.output.value != outputTable {
+		return printed(printJSON(p.out, answer))
+	}
+	_, err = fmt.Fprintf(p.out, "the members that answer have the data of %s\n", escape(member))
+	return printed(err)
+}
+
+// postIntegrity sends a request to one member after another, and returns the first result. Errors call it by a noun, and name
+// the last release that lacks it.
+func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun, lacking string) ([]byte, error) {
 	_, status, err := r.readStatus(ctx, r.timeout)
 	if err != nil {
 		return nil, err
@@ -69,27 +96,34 @@ func (r *clientFlags) verify(ctx context.Context) ([]byte, error) {
 	var last *failure
 	var outdated []string
 	for _, m := range r.httpMembers(status) {
-		code, answer, err := r.askMember(ctx, m, http.MethodPost, "/v1/integrity/verify", "")
+		code, answer, err := r.askMember(ctx, m, http.MethodPost, "/v1/integrity/"+route, body)
 		switch {
 		case ctx.Err() != nil:
 			return nil, failed("interrupted")
 		case err != nil:
-			last = unavailable(false, "the verification through %s has not ended: %v", m.Name, err)
+			last = unavailable(false, "the %s through %s has not ended: %v", noun, m.Name, err)
 		case code == http.StatusOK:
 			return answer, nil
-		case code == http.StatusNotFound:
+		case code == http.StatusNotFound && codeOf(answer) != quorate.CodeNotFound:
 			outdated = append(outdated, m.Name)
-		case code == http.StatusUnauthorized || code == http.StatusForbidden: // another member would say the same
+		case slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, code): // another member would say the same
 			return nil, failed("%s", errorText(code, answer))
 		default:
-			last = unavailable(false, "the verification through %s has not ended: %s", m.Name, errorText(code, answer))
+			last = unavailable(false, "the %s through %s has not ended: %s", noun, m.Name, errorText(code, answer))
 		}
 	}
 	if last == nil && len(outdated) > 0 {
 		slices.Sort(outdated)
-		return nil, failed("verification needs a release after v0.3.0: upgrade %s", strings.Join(outdated, ", "))
+		return nil, failed("%s needs a release after %s: upgrade %s", noun, lacking, strings.Join(outdated, ", "))
 	}
 	return nil, cmp.Or(last, unavailable(false, "no member has an HTTP API"))
+}
+
+// codeOf returns the code in the body of an HTTP error.
+func codeOf(body []byte) quorate.Code {
+	var answer struct{ Code quorate.Code }
+	_ = json.Unmarshal(body, &answer) // it has none then
+	return answer.Code
 }
 
 // errorText returns the message in the body of an HTTP error.
@@ -122,6 +156,12 @@ func printVerification(w io.Writer, v node.Verification) error {
 		for _, d := range c.Differences {
 			fmt.Fprintln(table, escape(d.String()))
 		}
+	}
+	if len(v.Copies) > 0 {
+		fmt.Fprintln(table, "\nTABLE\tKEY\tMEMBER\tCOPY (-o json has the whole line)")
+	}
+	for _, c := range v.Copies {
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", escape(c.Table), escape(c.Key), escape(c.Member), escape(cmp.Or(c.Excerpt, "(no row)")))
 	}
 	return table.Flush()
 }

@@ -25,6 +25,7 @@
 //	GET  /v1/upgrade/status                  the level of the cluster; see node.Upgrade
 //	POST /v1/upgrade/finish                  raises the level, and returns the same status
 //	POST /v1/integrity/verify                verifies the data of all members; see node.Verification
+//	POST /v1/integrity/choose {"member":"n2"}  makes the members that differ take the data of that member
 //	GET  /v1/backup                          a backup of the whole state; see node.VerifyBackup
 //	GET  /v1/tables                          the names of the tables
 //	GET  /v1/tables/{name}?from=…            a page of rows; pass next as from for the next page
@@ -90,6 +91,8 @@ type Config struct {
 	// Verify returns the response of POST /v1/integrity/verify, which requires +@admin and has no time limit. Without it,
 	// the route does not exist.
 	Verify func(context.Context) (any, error)
+	// ChooseCopy serves POST /v1/integrity/choose in the same way.
+	ChooseCopy func(ctx context.Context, member string) error
 	// Backup writes a backup of the state for GET /v1/backup. Without it, the route does not exist.
 	Backup func(ctx context.Context, w io.Writer) error
 	// View reads the rows for GET /v1/tables/{name}, as Node.View does. These routes require +@admin. Without it,

@@ -54,6 +54,9 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 	if s.config.Verify != nil {
 		list("POST "+verifyPath, s.verify)
 	}
+	if s.config.ChooseCopy != nil {
+		list("POST "+choosePath, s.choose)
+	}
 	if s.config.Backup != nil {
 		list("GET "+backupPath, s.sameOrigin(s.backup))
 	}

@@ -152,6 +152,7 @@ func (i *Integrity) redact(notReady *string) {
 		withhold(&i.Damage.Cause)
 		withhold(notReady)
 	}
+	i.withholdKeys()
 	i.Repairs = slices.Clone(i.Repairs)
 	for r := range i.Repairs {
 		withhold(&i.Repairs[r].Damage.Cause)

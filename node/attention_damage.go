@@ -2,7 +2,10 @@ package node
 
 import (
 	"fmt"
+	"strings"
 	"time"
+
+	"github.com/quorate/quorate/internal/replication/integrity"
 )
 
 // The rules of concernRules for damaged data.
@@ -15,6 +18,9 @@ func damaged(_ *Status, m *Member) []Concern {
 		return nil
 	}
 	c := Concern{Cause: fmt.Sprintf("%s has had damage (%s) since %s", m.Name, d.Kind, toSeconds(d.Found)), Detail: d.Cause, Next: d.Next}
+	if len(d.Keys) > 0 {
+		c.Cause += " in table " + d.Table + listKeys(d.Keys)
+	}
 	if c.Next == "" {
 		c.Next = "Keep its data directory, and read its log."
 	}
@@ -24,8 +30,16 @@ func damaged(_ *Status, m *Member) []Concern {
 func membersDiffer(s *Status) (all []Concern) {
 	for _, d := range s.Differences() {
 		next := "A member that differs refills its state, unless it has --no-repair. Afterwards, run `quorate verify`."
-		if len(d.Members) == 0 {
-			next = "Keep all data directories. Start every voter, and run `quorate verify`."
+		switch {
+		case d.Replaced:
+			next = "A copy that differed was replaced, and may have been the right one: it is in a folder kept-TIME, or on a removed member. " +
+				"Correct the rows if they are wrong. Then end this item with `quorate verify --choose NAME`."
+		case len(d.Members) == 0 && strings.HasPrefix(d.Table, "("):
+			next = "Keep all data directories, and start the members that are down. If all run, keep the data of one member with " +
+				"`quorate verify --choose NAME`: these rows cannot be written."
+		case len(d.Members) == 0:
+			next = "Keep all data directories, and start the members that are down. If all run, compare the copies that `quorate verify` shows. " +
+				"Then write the right rows with `quorate rows put TABLE KEY ROW`, or keep the data of one member with `quorate verify --choose NAME`."
 		}
 		all = append(all, Concern{Cause: d.String(), Next: next})
 	}
@@ -41,8 +55,12 @@ func repaired(s *Status, m *Member) []Concern {
 	if s.since(last.At) >= repairNotice {
 		return nil
 	}
+	next := "Check its disk and its memory."
+	if last.Damage.Kind == string(integrity.Suspected) && last.Method == string(integrity.Rewritten) {
+		next = "A write has replaced a row in which it differed from the leader of that time. Check table " + last.Damage.Table + ", and both machines."
+	}
 	return []Concern{{
 		Cause: fmt.Sprintf("%s has repaired damaged data at %s (%s)", m.Name, toSeconds(last.At), last.Method), Detail: last.Damage.Cause,
-		Next: "Check its disk and its memory. This item ends a day after the repair.",
+		Next: next + " This item ends a day after the repair.",
 	}}
 }

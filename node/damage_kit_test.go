@@ -250,3 +250,23 @@ func (c *cluster) keepCounting(through int) (stop func()) {
 	})
 	return stop
 }
+
+// forceLeader restarts each leader until a node is elected. MakeLeader refuses a suspect node.
+func (c *cluster) forceLeader(wanted int) {
+	c.t.Helper()
+	for range 500 {
+		leader := c.leader()
+		if leader == wanted {
+			return
+		}
+		time.Sleep(time.Second) // a shorter log would lose each election
+		c.isolate(leader)       // a handover would choose the same successor each time
+		c.stop(leader)
+		for other := range c.nodes {
+			c.net.Break(host(leader), host(other))
+		}
+		c.heal()
+		c.start(leader)
+	}
+	c.t.Fatalf("node %d is not elected", wanted)
+}

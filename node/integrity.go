@@ -40,7 +40,8 @@ type Comparison struct {
 	Index uint64 `json:"index"`
 	// Members has the names of the members that took part throughout. Release v0.3.0 and older ones take no part.
 	Members []string `json:"members"`
-	// Differences has up to eight tables that differ. It is empty if the members had equal contents.
+	// Differences has up to eight tables that differ. It is empty if the members had equal contents. A difference without a
+	// majority is listed until it has ended, whichever comparison has found it.
 	Differences []Difference `json:"differences,omitempty"`
 }
 
@@ -50,6 +51,12 @@ type Difference struct {
 	Table string `json:"table"`
 	// Members has the names of the members that differ from a majority of the voters. It is empty if no majority agrees.
 	Members []string `json:"members,omitempty"`
+	// Keys has up to eight keys that differ, if no majority agrees. Each is JSON, as package rows takes it, or ends with "…". A
+	// table in parentheses has none, and neither has a redacted status.
+	Keys []string `json:"keys,omitempty"`
+	// Replaced is true if a member that differed has been removed, or has needed a snapshot. Equal rows then prove nothing, and
+	// only an independent majority or Node.ChooseCopy ends the difference.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // Damage describes damage to the data of a node.
@@ -65,7 +72,9 @@ type Damage struct {
 	// Cause says, for people, what was found.
 	Cause string `json:"cause"`
 	// Table is the table that differs, if one is known.
-	Table string    `json:"table,omitempty"`
+	Table string `json:"table,omitempty"`
+	// Keys is as in a Difference: the rows of that table which a log entry did not fit.
+	Keys  []string  `json:"keys,omitempty"`
 	Found time.Time `json:"found"`
 	// SoundAt is a time at which the node did not have this damage yet; zero if none is known.
 	SoundAt time.Time `json:"sound_at,omitzero"`
@@ -81,7 +90,7 @@ type Repair struct {
 	//	refilled   a snapshot of another member has replaced the state
 	//	rejoined   the node has set its data aside, and has joined as a new member
 	//	truncated  the log was truncated after the damage
-	//	rewritten  the file was written again
+	//	rewritten  the file was written again, or a write has replaced the suspected rows
 	Method string    `json:"method"`
 	At     time.Time `json:"at"`
 	// Folder is where in the data directory the damaged copy was put; empty if it was not kept.
@@ -93,13 +102,14 @@ func (n *Node) Integrity() Integrity {
 	record := n.replica.Integrity().Status()
 	i := Integrity{
 		Verified: record.Verified.Ended, Agreed: record.Agreed.Ended, SoundAt: record.Agreed.Began,
-		Comparison: n.comparisonOf(record.Compared), RepairCount: record.RepairCount,
+		Comparison: n.comparisonOf(record.Compared, record.Disputes), RepairCount: record.RepairCount,
 	}
 	if record.Rejoin != nil {
 		record.Damage = &record.Rejoin.Damage
 	}
 	if record.Damage != nil {
 		i.Damage = new(damageFrom(*record.Damage))
+		i.Damage.Keys = n.showKeys(record.Damage.Table, record.Damage.Keys)
 	}
 	for _, r := range record.Repairs {
 		i.Repairs = append(i.Repairs, Repair{Damage: damageFrom(r.Damage), Method: string(r.Method), At: r.At, Folder: r.Folder})
@@ -111,13 +121,20 @@ func damageFrom(d integrity.Damage) Damage {
 	return Damage{Kind: string(d.Kind), Cause: d.Cause, Table: d.Table, Found: d.Found, SoundAt: d.SoundAt, Next: d.Next}
 }
 
-func (n *Node) comparisonOf(c *integrity.Comparison) *Comparison {
-	if c == nil {
+// comparisonOf describes a comparison, which may be nil, with the disputes that are open now.
+func (n *Node) comparisonOf(c *integrity.Comparison, disputes []integrity.Difference) *Comparison {
+	if c == nil && len(disputes) == 0 {
 		return nil
 	}
+	if c == nil {
+		c = &integrity.Comparison{Index: disputes[0].Index, Members: disputes[0].Parties}
+	}
 	described := &Comparison{Began: c.Began, Ended: c.Ended, Index: c.Index, Members: n.namesOf(c.Members)}
-	for _, d := range c.Differences {
-		described.Differences = append(described.Differences, Difference{Table: d.Table, Members: n.namesOf(d.Odd)})
+	decided := slices.DeleteFunc(slices.Clone(c.Differences), integrity.Difference.IsDispute)
+	for _, d := range integrity.WithDifferences(disputes, decided...) {
+		described.Differences = append(described.Differences, Difference{
+			Table: d.Table, Members: n.namesOf(d.Odd), Keys: n.showKeys(d.Table, d.Keys), Replaced: d.IsDispute() && n.replica.Integrity().HasLostCopy(),
+		})
 	}
 	return described
 }
@@ -136,6 +153,8 @@ type Verification struct {
 	// Comparison is nil if the cluster has one member, or if Incomplete says why the contents were not compared.
 	Comparison *Comparison `json:"comparison,omitempty"`
 	Incomplete string      `json:"incomplete,omitempty"`
+	// Copies has each member's copy of the first eight rows in which the members differ without a majority.
+	Copies []RowCopy `json:"copies,omitempty"`
 }
 
 // VerifiedMember is the result for the files of one member.
@@ -178,7 +197,7 @@ func (v Verification) Err() error {
 // String describes the difference in a sentence.
 func (d Difference) String() string {
 	if len(d.Members) == 0 {
-		return fmt.Sprintf("table %s differs, and no majority agrees", d.Table)
+		return fmt.Sprintf("table %s differs, and no majority agrees%s", d.Table, listKeys(d.Keys))
 	}
 	return fmt.Sprintf("table %s differs from the majority on %s", d.Table, peers.JoinNames(d.Members))
 }
@@ -191,7 +210,7 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 	if err != nil {
 		return Verification{}, n.withStopCause(quorate.Errorf(quorate.CodeUnavailable, "the verification has not ended: %v", err))
 	}
-	v := Verification{Comparison: n.comparisonOf(found.Comparison)}
+	v := Verification{Comparison: n.comparisonOf(found.Comparison, found.Disputes), Copies: n.copiesOf(ctx, found.Disputes)}
 	if found.Incomplete != nil {
 		v.Incomplete = found.Incomplete.Error()
 	}

@@ -25,7 +25,8 @@ func (s Status) LastComparison() *Comparison {
 }
 
 // Differences returns the differences of the last comparison that remain. It omits members that have replaced their state
-// or have left the cluster since, because the next comparison may take hours.
+// or have left the cluster since, because the next comparison may take hours. It adds each difference without a majority
+// that any member knows.
 func (s Status) Differences() (remaining []Difference) {
 	last := s.LastComparison()
 	if last == nil {
@@ -36,11 +37,32 @@ func (s Status) Differences() (remaining []Difference) {
 	}
 	for _, d := range last.Differences {
 		odd := slices.DeleteFunc(slices.Clone(d.Members), isSettled)
-		if len(odd) > 0 || len(d.Members) == 0 {
+		if len(odd) > 0 {
 			remaining = append(remaining, Difference{Table: d.Table, Members: odd})
 		}
 	}
+	remaining = withDisputes(remaining, s.Integrity.Comparison)
+	for _, m := range s.Members {
+		remaining = withDisputes(remaining, m.Integrity.Comparison)
+	}
 	return remaining
+}
+
+// withDisputes adds the differences without a majority of a comparison, which may be nil, once for each table.
+func withDisputes(all []Difference, c *Comparison) []Difference {
+	if c == nil {
+		return all
+	}
+	for _, d := range c.Differences {
+		switch at := slices.IndexFunc(all, func(known Difference) bool { return known.Table == d.Table && len(known.Members) == 0 }); {
+		case len(d.Members) > 0:
+		case at < 0:
+			all = append(all, d)
+		case d.Replaced:
+			all[at].Replaced = true
+		}
+	}
+	return all
 }
 
 // replacedSince reports whether a repair has replaced the state of a node at or after a time.

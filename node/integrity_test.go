@@ -16,7 +16,6 @@ import (
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
-	"github.com/quorate/quorate/values"
 )
 
 func onDemandOnly(_ int, config *node.Config) { config.VerifyInterval = -1 }
@@ -103,61 +102,6 @@ func TestIntegrity_NoRoomForTwoStates_DeletesTheDamagedOne(t *testing.T) {
 		c.start(follower)
 		c.mustBeSound(document)
 	})
-}
-
-// The patch of a damaged leader is committed, and does not fit the sound nodes.
-func TestIntegrity_PatchThatDoesNotFit(t *testing.T) {
-	for role, i := range roles {
-		t.Run(role, func(t *testing.T) {
-			inFilledCluster(t, 3, onDemandOnly, func(c *cluster) {
-				c.flip(i, "101")
-				c.makeLeader(0)
-				for _, text := range []string{"a", "b", "c"} {
-					if _, err := quorate.Do(c.t.Context(), c.nodes[1], kv.Append{Key: "doc", Value: values.Bytes(text)}); err != nil {
-						t.Fatal(err)
-					}
-				}
-				c.repaired(i, 1)
-				c.mustBeSound(document + "abc")
-				for other, n := range c.nodes {
-					if got := n.Integrity(); other != i && (got.RepairCount > 0 || got.Damage != nil) {
-						t.Errorf("the sound node %d reports %+v", other, got)
-					}
-				}
-			})
-		})
-	}
-}
-
-// The only sound and current copy is suspect because of the damaged leader's patch, and the third member needs a snapshot.
-func TestIntegrity_SuspectLastCopy_IsTheSource(t *testing.T) {
-	for _, file := range []string{"manifest", "vote"} {
-		inFilledCluster(t, 3, onDemandOnly, func(c *cluster) {
-			c.flip(0, "101")
-			c.ready()
-			c.makeLeader(0)
-			c.stop(2)
-			if _, err := quorate.Do(c.t.Context(), c.nodes[0], kv.Append{Key: "doc", Value: values.Bytes("a")}); err != nil {
-				t.Fatal(err)
-			}
-			for range 200 { // the logs are truncated
-				c.inc(0, "filler")
-			}
-			time.Sleep(time.Second)
-			c.stop(0)
-			damagedFiles[file].damage(c, 0)
-			c.start(2)
-			ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
-			defer cancel()
-			var err error
-			if c.nodes[0], err = node.Open(ctx, c.service, c.config(0)); err != nil {
-				t.Fatalf("%s: %v", file, err)
-			}
-			c.repaired(0, 1)
-			c.voters(3, 0)
-			c.mustBeSound(document + "a")
-		})
-	}
 }
 
 func TestIntegrity_Verify_AfterTheClockWasSetBack(t *testing.T) {
@@ -512,49 +456,6 @@ func TestIntegrity_RepairTakesTheCopyOfTheMajority(t *testing.T) {
 		c.putValue("doc", []byte("decided by the operator"))
 		c.repaired(2, 1)
 		c.mustBeSound("decided by the operator")
-	})
-}
-
-// The only right copy is outvoted by a damaged leader and a member that has got its snapshot.
-func TestIntegrity_ContestedCopy_IsKept(t *testing.T) {
-	inFilledCluster(t, 3, onDemandOnly, func(c *cluster) {
-		c.flip(0, "101")
-		c.makeLeader(0)
-		c.stop(2)
-		if _, err := quorate.Do(c.t.Context(), c.nodes[0], kv.Append{Key: "doc", Value: values.Bytes("a")}); err != nil {
-			t.Fatal(err)
-		}
-		for range 150 {
-			c.inc(0, "filler")
-		}
-		time.Sleep(5 * time.Second)
-		if damage := c.nodes[1].Integrity().Damage; damage == nil || damage.Kind != "suspected" || c.nodes[1].Health() == nil {
-			t.Fatalf("without a verdict, the follower reports %+v", damage)
-		}
-		c.start(2)
-		if repair := c.repaired(1, 1); !strings.HasPrefix(repair.Folder, "kept-") {
-			t.Errorf("the repair is %+v", repair)
-		}
-	})
-}
-
-// The regular comparison has found no majority before the third member returns.
-func TestIntegrity_CopyContestedInTheBackground_IsKept(t *testing.T) {
-	inFilledCluster(t, 3, nil, func(c *cluster) {
-		c.flip(0, "101")
-		c.makeLeader(0)
-		c.stop(2)
-		for range 150 {
-			c.inc(0, "filler")
-		}
-		time.Sleep(3 * verifyInterval)
-		c.stop(1)
-		c.start(1)
-		c.makeLeader(0)
-		c.start(2)
-		if repair := c.repaired(1, 1); !strings.HasPrefix(repair.Folder, "kept-") {
-			t.Errorf("the repair is %+v", repair)
-		}
 	})
 }
 

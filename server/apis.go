@@ -26,6 +26,7 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 		UpgradeStatus: func(ctx context.Context) any { return n.Status(ctx).Upgrade() },
 		FinishUpgrade: n.FinishUpgrade,
 		Verify:        func(ctx context.Context) (any, error) { return verify(ctx, n) },
+		ChooseCopy:    n.ChooseCopy,
 		ContentHash:   n.ContentHash,
 		Backup:        n.Backup,
 		View:          n.View,

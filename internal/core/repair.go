@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
@@ -96,6 +97,7 @@ func KeyText(s *Service, table string, key []byte) string {
 
 // repairedTable returns the table of a row, and checks the rights. A retired table has the rights of its successor.
 func (h *Handle) repairedTable(row Row, to access) (*Table, *route) {
+	h.ignoresInputs, h.largeInputs = true, nil
 	t, retired := h.service.storedTable(row.Table)
 	switch {
 	case t == rawTable:
@@ -163,6 +165,30 @@ func ShowRow(view *Handle, row Row) (line []byte, partial bool, err error) {
 	return line, partial, nil
 }
 
+// ShowKey returns the JSON of a key of the state that belongs to a table, as package rows takes it.
+func ShowKey(s *Service, table string, stateKey []byte) string {
+	t, _ := s.storedTable(table)
+	if !strings.HasPrefix(string(stateKey), t.prefix) {
+		return strconv.Quote(string(stateKey))
+	}
+	return t.keyText(stateKey)
+}
+
+// ShowStored returns the line of a row that any member has stored, without its expiry.
+func ShowStored(s *Service, table string, stateKey, stored []byte) string {
+	t, _ := s.storedTable(table)
+	if t.rowType != nil {
+		t, stored, _ = t.readable(stored)
+	}
+	name, _ := json.Marshal(table) // a string always has JSON
+	line := fmt.Appendf(nil, `{"table":%s`, name)
+	if t.version > 1 {
+		line = fmt.Appendf(line, `,"version":%d`, t.version)
+		_, stored = codec.SplitVersion(stored)
+	}
+	return string(t.json.AppendLine(line, stateKey[min(len(t.prefix), len(stateKey)):], stored, rowjson.ForExport)) + "}"
+}
+
 // readable returns the version of the table that has stored a row, and the row as this release would encode it, with the
 // fields that were appended since. If the row cannot be decoded, it is returned unchanged with the cause.
 func (t *Table) readable(stored []byte) (typed *Table, encoded []byte, problem string) {
@@ -187,6 +213,7 @@ func (t *Table) readable(stored []byte) (typed *Table, encoded []byte, problem s
 
 // ConvertRow returns where and how a decoded row must be stored now. Stored is nil if a migration drops it.
 func ConvertRow(view *Handle, row Row) Row {
+	view.ignoresInputs = true
 	t, retired := view.service.storedTable(row.Table)
 	switch c := view.chainOf(t); {
 	case c == nil, c.waits(view) && c.isOldForm(view, t, row.Stored):

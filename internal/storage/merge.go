@@ -15,7 +15,7 @@ func (s *Store) Merge(data []byte, m Meta) error {
 }
 
 // MergeTolerating is Merge, but calls tolerate with the key of each patch that does not fit, before anything is visible. If
-// that returns true, the patch changes the value that this state has, or is left out if that value is too short.
+// that returns true, the patch is left out. The key then gets the unchanged value of the patch's source, which the entry may delete.
 func (s *Store) MergeTolerating(data []byte, m Meta, tolerate func(key []byte) bool) error {
 	w := s.spareWriteSet.Swap(nil)
 	if w == nil {
@@ -25,11 +25,13 @@ func (s *Store) MergeTolerating(data []byte, m Meta, tolerate func(key []byte) b
 	defer sources.close()
 	decoder := entry.NewWriteDecoder(data, w.keys)
 	for one, ok := decoder.Next(); ok; one, ok = decoder.Next() {
-		merged, err := s.resolve(&one, &sources, (*entry.Patch).Apply)
+		merged, err := s.resolve(&one, &sources)
 		if err == entry.ErrSource && tolerate(one.Key) {
-			if merged, err = s.resolve(&one, &sources, (*entry.Patch).ApplyUnchecked); err == entry.ErrSource {
+			own := entry.Write{Key: one.Key, Value: bytes.Clone(sources.get(&one))}
+			if own.Value == nil {
 				continue
 			}
+			merged, err = s.resolve(&own, &sources)
 		}
 		if err != nil {
 			return err
@@ -50,14 +52,14 @@ func (s *Store) MergeTolerating(data []byte, m Meta, tolerate func(key []byte) b
 }
 
 // resolve turns a write of an entry into one of the state: it applies the patch, if there is one.
-func (s *Store) resolve(one *entry.Write, sources *patchSources, apply func(*entry.Patch, []byte) ([]byte, error)) (write, error) {
+func (s *Store) resolve(one *entry.Write, sources *patchSources) (write, error) {
 	if p := one.Patch; p != nil {
 		old := sources.get(one)
 		if err := s.Err(); err != nil {
 			return write{}, err // the disk failed, so old may be wrong
 		}
 		var err error
-		if one.Value, err = apply(p, old); err != nil {
+		if one.Value, err = p.Apply(old); err != nil {
 			return write{}, err
 		}
 	}

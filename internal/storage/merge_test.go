@@ -292,23 +292,25 @@ func FuzzMerge(f *testing.F) {
 	})
 }
 
-// A patch that does not fit changes the value that the state has, or leaves a value that is too short.
+// A patch that does not fit is left out. A renamed key keeps the value that the state has.
 func TestMergeTolerating(t *testing.T) {
 	s, right := mustOpenMem(t), value(seeded(1), 2000)
 	flipped := bytes.Clone(right)
 	flipped[1000] ^= 1
-	mustPut(t, s, 1, "long", string(right), "short", "x")
+	mustPut(t, s, 1, "long", string(right), "short", "x", "old", string(right))
 	patch := entry.Diff(nil, flipped, append(flipped[:2000:2000], 'a'))
+	renamed := entry.Diff([]byte("dold"), flipped, flipped)
 	var asked []string
 	must(t, s.MergeTolerating(encoded(
 		entry.Write{Key: []byte("dlong"), Patch: patch}, entry.Write{Key: []byte("dshort"), Patch: patch},
-		entry.Write{Key: []byte("dwhole"), Value: []byte("y")},
+		entry.Write{Key: []byte("dwhole"), Value: []byte("y")}, entry.Write{Key: []byte("dmissing"), Patch: patch},
+		entry.Write{Key: []byte("dold"), Deleted: true}, entry.Write{Key: []byte("dnew"), Patch: renamed},
 	), storage.Meta{Index: 2, Revision: 2}, func(key []byte) bool {
 		asked = append(asked, string(key))
 		return s.Meta().Index == 1 // nothing is visible yet
 	}))
-	mustEqual(t, s, model{"dlong": string(right) + "a", "dshort": "x", "dwhole": "y"})
-	if len(asked) != 2 {
+	mustEqual(t, s, model{"dlong": string(right), "dnew": string(right), "dshort": "x", "dwhole": "y"})
+	if len(asked) != 4 {
 		t.Errorf("the patches that did not fit are %q", asked)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // A patch describes a large value as a change of one in the state, so that an APPEND of 10 bytes to
@@ -30,7 +32,7 @@ import (
 
 const (
 	// PatchedBytesMin is the minimum size of a value that is logged as a patch.
-	PatchedBytesMin = 1 << 10
+	PatchedBytesMin = core.PatchedBytesMin
 	headBytes       = 16
 )
 
@@ -94,15 +96,7 @@ func commonSuffix(a, b []byte) (n int) {
 
 // Apply returns the new value.
 func (p *Patch) Apply(old []byte) ([]byte, error) {
-	if checksum(old) != p.Sum {
-		return nil, ErrSource
-	}
-	return p.ApplyUnchecked(old)
-}
-
-// ApplyUnchecked makes the same change to a value that may differ from the leader's. It fails only if the value is too short.
-func (p *Patch) ApplyUnchecked(old []byte) ([]byte, error) {
-	if headBytes+p.Prefix > len(old) || p.Suffix > len(old) {
+	if checksum(old) != p.Sum || headBytes+p.Prefix > len(old) || p.Suffix > len(old) {
 		return nil, ErrSource
 	}
 	value := append(make([]byte, 0, p.Len()), p.Head...)

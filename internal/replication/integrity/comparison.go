@@ -31,26 +31,33 @@ const (
 // Comparison is the result of comparing all slices, or those before Next.
 type Comparison struct {
 	Period
-	// Index is that of the last slice.
+	// Since is the index of the first slice, and Index that of the last one.
+	Since uint64 `json:"since,omitempty"`
 	Index uint64 `json:"index,omitempty"`
 	// Members has those that have answered for each slice, and Agreeing those that were with a majority in each.
 	Members     []transport.NodeID `json:"members,omitempty"`
 	Agreeing    []transport.NodeID `json:"agreeing,omitempty"`
 	Differences []Difference       `json:"differences,omitempty"`
 	Next        []byte             `json:"next,omitempty"`
+	// Generations has the generation of each member's state at the first slice. Decided is true if each slice was either
+	// proven or contested, and Intact if each was verdict.intact. Release v0.4.0 drops all three, and so ends no dispute.
+	Generations map[transport.NodeID]uint64 `json:"generations,omitempty"`
+	Decided     bool                        `json:"decided,omitempty"`
+	Intact      bool                        `json:"intact,omitempty"`
 	// worked is how long the slowest members have worked for it, as far as this node has asked them.
 	worked time.Duration
-	// among has the members that this node asks; nil for all.
-	among []transport.NodeID
-	// support is, for each member, the number of members with its digest, summed over the slices that differ.
-	support map[transport.NodeID]int
 }
 
 // Difference is a table in which members differ.
 type Difference struct {
 	Table string `json:"table"`
-	// Odd has the members that differ from a majority. It is empty if there was no majority.
+	// Odd has the members that differ from a majority. It is empty for a dispute, which alone has the other fields.
 	Odd []transport.NodeID `json:"odd,omitempty"`
+	// Parties has the members that were compared, and Index the newest entry at which they differed.
+	Parties []transport.NodeID `json:"parties,omitempty"`
+	Index   uint64             `json:"index,omitempty"`
+	// Keys has some of the keys that differ, with their space, cut to KeyBytesMax.
+	Keys [][]byte `json:"keys,omitempty"`
 }
 
 // sliceResult is the comparison of one slice.
@@ -64,28 +71,26 @@ type sliceResult struct {
 	incomplete bool
 }
 
-// isContested reports whether members differ in a table without a majority.
-func (c Comparison) isContested() bool {
-	return slices.ContainsFunc(c.Differences, func(d Difference) bool { return len(d.Odd) == 0 })
-}
-
 // after returns the comparison with one more slice.
 func (c Comparison) after(result sliceResult) Comparison {
-	answered := slices.Sorted(maps.Keys(result.digests))
+	answered := result.answered()
 	if c.Index == 0 {
-		c.Members, c.Agreeing = answered, result.agreeing
+		c.Members, c.Agreeing, c.Since, c.Decided, c.Intact = answered, result.agreeing, result.index, true, true
+		c.Generations = make(map[transport.NodeID]uint64)
+		for id, d := range result.digests {
+			c.Generations[id] = d.Generation
+		}
 	}
 	c.Members, c.Agreeing = intersection(c.Members, answered), intersection(c.Agreeing, result.agreeing)
+	c.Decided, c.Intact = c.Decided && (result.differs || len(result.agreeing) > 0), c.Intact && result.intact
 	c.Index, c.Next = result.index, result.next
-	isKnown := func(d Difference) bool { return d.Table == result.table && slices.Equal(d.Odd, result.odd) }
-	if result.differs && len(c.Differences) < differencesMax && !slices.ContainsFunc(c.Differences, isKnown) {
-		c.Differences = append(slices.Clip(c.Differences), Difference{result.table, result.odd})
-	}
-	if result.differs {
-		c.support = addSupport(c.support, result.digests)
+	if len(result.odd) > 0 {
+		c.Differences = WithDifferences(c.Differences, Difference{Table: result.table, Odd: result.odd})
 	}
 	return c
 }
+
+func (r sliceResult) answered() []transport.NodeID { return slices.Sorted(maps.Keys(r.digests)) }
 
 func intersection(a, b []transport.NodeID) []transport.NodeID {
 	return slices.DeleteFunc(slices.Clone(a), func(id transport.NodeID) bool { return !slices.Contains(b, id) })
@@ -119,7 +124,7 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 	if regular {
 		size, pace = regularSliceBytes, pacer{bytesPerSecond: m.config.BytesPerSecond}
 	}
-	all := series{monitor: m, among: c.among}
+	all := series{monitor: m}
 	for {
 		request := digestRequest{Slice: slice{c.Next, size}}
 		if regular {
@@ -140,6 +145,9 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 			read, took = max(read, min(d.Bytes, 2*size)), max(took, min(d.Took, restMax))
 		}
 		c = c.after(result)
+		if result.isContested() {
+			c.Differences = WithDifferences(c.Differences, m.dispute(ctx, result, size, c.Differences))
+		}
 		c.worked += took
 		if c.Next == nil {
 			break
@@ -175,7 +183,7 @@ func (m *Monitor) compareSlice(ctx context.Context, request digestRequest, among
 	digests, _ := digestMethod.askAll(digesting, m, only(members, slices.Collect(maps.Keys(indexes))), request)
 	maps.DeleteFunc(digests, func(_ transport.NodeID, d digest) bool { return !d.follows(request.Slice.From) })
 
-	result := sliceResult{verdict: judge(votersOf(members), digests), index: request.Index, digests: digests}
+	result := sliceResult{verdict: judge(members, digests), index: request.Index, digests: digests}
 	result.settled, result.incomplete = len(digests) == len(members), len(digests) < len(asked)
 	if result.differs {
 		m.logDifference(result)

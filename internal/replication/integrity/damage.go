@@ -1,8 +1,10 @@
 package integrity
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
@@ -16,8 +18,8 @@ import (
 
 // knownDamage is what this node knows of its own damage.
 type knownDamage struct {
-	// store is the one that state and suspicion describe.
-	store *storage.Store
+	// store is the one that state describes, and suspect the one that suspicion describes.
+	store, suspect *storage.Store
 	// state is damage to the store, suspicion a mismatch without a verdict, and log damage to the log. Each may be nil.
 	state, suspicion, log *Damage
 	// mismatches counts the entries that did not fit.
@@ -36,13 +38,16 @@ func (m *Monitor) newDamage(kind Kind, cause string) Damage {
 // Restore marks the state as it was when the node stopped. It is called before any entry is merged.
 func (m *Monitor) Restore(store *storage.Store, generation uint64) {
 	m.known.store = store
+	if r := m.config.Journal.Record(); max(r.Confirmed, r.Received) > generation { // the record has outlasted its data
+		m.config.Journal.update(0, func(r *Record) { r.Confirmed, r.Received = 0, 0 })
+	}
 	damage := m.config.Journal.Record().Damage
 	switch {
 	case damage == nil:
 	case damage.Generation != generation: // the node stopped right after a refill
 		m.noteRepair(Repair{Damage: *damage, Method: Refilled})
 	case damage.Kind == Suspected:
-		m.known.suspicion = new(*damage)
+		m.known.suspicion, m.known.suspect = new(*damage), store
 		store.Suspect(errors.New(damage.Cause))
 	case damage.Kind == Contents:
 		m.known.state = new(*damage)
@@ -85,6 +90,7 @@ func (m *Monitor) watchDamage() {
 		}
 		m.observeLog()
 		m.observeState()
+		m.saveDamage()
 		if m.act() {
 			failures = 0
 			timer.Reset(timeout)
@@ -103,7 +109,8 @@ func (m *Monitor) act() (done bool) {
 	if known.state != nil {
 		return m.repair(known)
 	}
-	done = known.hint == nil || m.followHint(known)
+	done = m.reviewDisputes()
+	done = (known.hint == nil || m.followHint(known)) && done
 	return (known.suspicion == nil || m.resolveSuspicion(known)) && done
 }
 
@@ -124,7 +131,7 @@ func (m *Monitor) observeState() {
 	case replaced && repaired != nil:
 		m.noteRepair(Repair{Damage: *repaired, Method: Refilled, Folder: folder})
 	case replaced && folder != "":
-		m.log.Warn("a snapshot has replaced the suspect state of this node without a verdict; the old state is kept", "file", folder)
+		m.log.Warn("a snapshot has replaced the state of this node while members differ; the old state is kept", "file", folder)
 		fallthrough
 	case replaced:
 		m.config.Journal.Change(func(r *Record) { r.Verifying, r.Damage, r.Contested = nil, nil, false })
@@ -140,7 +147,7 @@ func (m *Monitor) observeState() {
 func (m *Monitor) noteStateDamage(damage Damage) {
 	damage.Next = "the node looks for a member from which to refill its state"
 	m.mu.Lock()
-	m.known.state = &damage
+	m.known.state = cmp.Or(m.known.state, &damage)
 	m.mu.Unlock()
 	m.log.Error("the state of this node is damaged", "error", damage.Cause)
 	m.saveDamage()
@@ -152,7 +159,7 @@ func (m *Monitor) noteStateDamage(damage Damage) {
 func (m *Monitor) forgetFileDamage(store *storage.Store, began time.Time) {
 	m.mu.Lock()
 	damage := m.known.state
-	gone := damage != nil && store == m.known.store && store.Unusable() == nil && damage.Found.Before(began)
+	gone := damage != nil && damage.Kind == StateFile && store == m.known.store && store.Unusable() == nil && damage.Found.Before(began)
 	if gone {
 		m.known.state = nil
 		store.Distrust(nil)
@@ -175,7 +182,8 @@ func (m *Monitor) saveDamage() {
 	isCurrent := m.known.store == m.parts.Machine.Store()
 	m.mu.Unlock()
 	saved := m.config.Journal.Record().Damage
-	if isCurrent && ((saved == nil) != (damage == nil) || saved != nil && saved.Kind != damage.Kind) {
+	changed := (saved == nil) != (damage == nil) || saved != nil && (saved.Kind != damage.Kind || !slices.EqualFunc(saved.Keys, damage.Keys, bytes.Equal))
+	if isCurrent && changed {
 		m.config.Journal.update(0, func(r *Record) { r.Damage = damage })
 	}
 }

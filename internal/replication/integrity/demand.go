@@ -49,32 +49,67 @@ type Verification struct {
 	// Comparison is nil if there is no other member, or if Incomplete says why it did not end.
 	Comparison *Comparison
 	Incomplete error
+	// Disputes has the open disputes of all members.
+	Disputes []Difference
 }
 
 // Verify compares the contents of all members, and then makes them verify their files, without pauses.
 func (m *Monitor) Verify(ctx context.Context) (v Verification, err error) {
-	done := make(chan struct{})
-	accepted := m.isStarted() && m.start(func() {
-		defer close(done)
-		ctx, cancel := m.whileRunning(ctx)
-		defer cancel()
+	err = m.onRequest(ctx, func(ctx context.Context) error {
 		members, began := m.parts.Group.Members(), time.Now()
+		time.Sleep(time.Millisecond) // so that each repair which this causes is later, also by a coarse clock
 		if len(members) > 1 {
 			var c Comparison
 			if c, v.Incomplete = m.compareAll(ctx, Comparison{Period: Period{Began: m.now()}}, false); v.Incomplete == nil {
 				v.Comparison = &c
 			}
 		}
+		v.Disputes = m.askDisputes(ctx, members)
+		if v.Comparison != nil { // the report may have reached no member
+			v.Disputes = WithDifferences(v.Disputes, slices.DeleteFunc(slices.Clone(v.Comparison.Differences), func(d Difference) bool { return !d.IsDispute() })...)
+		}
 		v.Found, v.Errors = verifyMethod.askAll(ctx, m, members, time.Since(began))
+		return ctx.Err()
+	})
+	return v, err
+}
+
+// onRequest runs the work of a caller so that the monitor waits for it, with a context that also ends when the node closes.
+func (m *Monitor) onRequest(ctx context.Context, work func(context.Context) error) error {
+	done := make(chan error, 1)
+	accepted := m.isStarted() && m.start(func() {
+		ctx, cancel := m.whileRunning(ctx)
+		defer cancel()
+		done <- work(ctx)
 	})
 	if !accepted {
-		return Verification{}, errNotRunning
+		return errNotRunning
 	}
-	<-done
-	if m.ctx.Err() != nil {
-		return Verification{}, errors.Join(ctx.Err(), errNotRunning)
+	if err := <-done; m.ctx.Err() == nil {
+		return err
 	}
-	return v, ctx.Err()
+	return errors.Join(ctx.Err(), errNotRunning)
+}
+
+var rowMethod = method[[]byte, []byte]{transport.MethodRow, func(m *Monitor, _ context.Context, _ transport.NodeID, key []byte) ([]byte, error) {
+	view := m.parts.Machine.View()
+	defer view.Release()
+	if value, found := view.Get(key); found {
+		return append([]byte{}, value...), view.Err()
+	}
+	return nil, view.Err()
+}}
+
+// Copies returns what each member that answers has under a key of the Data space, even if it is suspect; nil for no row.
+func (m *Monitor) Copies(ctx context.Context, key []byte) (map[transport.NodeID][]byte, error) {
+	var copies map[transport.NodeID][]byte
+	err := m.onRequest(ctx, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, prepareTimeouts*m.parts.ElectionTimeout)
+		defer cancel()
+		copies, _ = rowMethod.askAll(ctx, m, m.parts.Group.Members(), key)
+		return nil
+	})
+	return copies, err
 }
 
 // IsOlderRelease reports whether an error in Verification.Errors is from a release that cannot verify its files.

@@ -12,8 +12,6 @@ import (
 )
 
 const (
-	// suspectKeysMax bounds Damage.Keys.
-	suspectKeysMax = 8
 	// hintAttemptsMax bounds the comparisons for one hint: about five minutes. The regular comparison comes after that.
 	hintAttemptsMax = 36
 )
@@ -25,7 +23,7 @@ type hint struct {
 }
 
 // Tolerate is statemachine.Config.Tolerate for a machine whose store is given. The entry is committed, and the leader may
-// be the damaged one. So this node merges it, and serves nothing from its state until a comparison has decided.
+// be the damaged one. So this node merges the rest of it, and serves nothing from its state until that is decided.
 func (m *Monitor) Tolerate(store *storage.Store, mismatch statemachine.Mismatch) bool {
 	cause, table := fmt.Sprintf("the hash of the entries before entry %d differs from the leader's", mismatch.Index), positionName
 	if mismatch.Key != nil {
@@ -35,28 +33,63 @@ func (m *Monitor) Tolerate(store *storage.Store, mismatch statemachine.Mismatch)
 	damage := m.newDamage(Suspected, cause)
 	damage.Table, damage.Keys, damage.Next = table, [][]byte{mismatch.Key}, "the node compares its contents with the other members"
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	store.Suspect(errors.New(cause))
 	if m.known.suspicion != nil {
-		damage = m.known.suspicion.withKey(mismatch.Key)
+		damage = *m.known.suspicion
 	}
-	m.known.suspicion = &damage
+	damage = damage.withMismatch(mismatch)
+	m.known.suspicion, m.known.suspect = &damage, store
 	m.known.mismatches++
+	m.mu.Unlock()
+	if m.isStarted() {
+		m.saveDamage() // before the state can be flushed without the write
+	}
 	m.Wake()
 	return true
 }
 
-// withKey returns a suspicion that also covers a key.
-func (d Damage) withKey(key []byte) Damage {
-	switch {
-	case len(d.Keys) == 0 || slices.ContainsFunc(d.Keys, func(known []byte) bool { return bytes.Equal(known, key) }):
-	case len(d.Keys) == suspectKeysMax:
+// withMismatch returns a suspicion that also covers a mismatch.
+func (d Damage) withMismatch(mismatch statemachine.Mismatch) Damage {
+	d.Index = max(d.Index, mismatch.Index)
+	if len(d.Keys) > 0 && !hasKey(d.Keys, mismatch.Key) {
+		d.Keys = append(slices.Clip(d.Keys), mismatch.Key)
+	}
+	if len(d.Keys) > keysMax || len(mismatch.Key) >= KeyBytesMax {
 		d.Keys = nil
-	default:
-		d.Keys = append(slices.Clip(d.Keys), key)
 	}
 	return d
 }
+
+// Overwritten is statemachine.Config.Overwritten. A suspicion ends when all rows that did not fit were written whole. The
+// write may stem from the wrong value, so a repair remains on record.
+func (m *Monitor) Overwritten(key []byte, index uint64) {
+	m.mu.Lock()
+	before := m.known.suspicion
+	if before == nil || m.known.state != nil || index <= before.Index || !hasKey(before.Keys, key) {
+		m.mu.Unlock()
+		return
+	}
+	after := *before
+	after.Keys = slices.DeleteFunc(slices.Clone(before.Keys), func(k []byte) bool { return bytes.Equal(k, key) })
+	m.known.suspicion = &after
+	if len(after.Keys) == 0 {
+		m.endSuspicion()
+	}
+	m.mu.Unlock()
+	if len(after.Keys) == 0 {
+		m.noteRepair(Repair{Damage: after, Method: Rewritten})
+	}
+	m.Wake()
+}
+
+// endSuspicion makes a suspect state sound. The caller holds mu.
+func (m *Monitor) endSuspicion() {
+	m.known.suspicion = nil
+	m.known.suspect.Suspect(nil)
+}
+
+// Doubt makes this node compare a key, which begins with its space, with the other members. It returns immediately.
+func (m *Monitor) Doubt(key []byte) { m.addHint(hint{slice: slice{From: key, Bytes: 1}}) }
 
 // addHint adds a hint, unless one waits for its first comparison.
 func (m *Monitor) addHint(h hint) {
@@ -73,7 +106,7 @@ func (m *Monitor) followHint(known knownDamage) bool {
 	current := &hint{known.hint.slice, known.hint.attempts + 1}
 	m.replaceHint(known.hint, current)
 	result := m.examine(known.store, &series{monitor: m}, current.slice)
-	ended := slices.Contains(result.odd, m.parts.Self) || result.settled || current.attempts == hintAttemptsMax
+	ended := known.store.Unusable() != nil || result.settled && !slices.Contains(result.odd, m.parts.Self) || current.attempts == hintAttemptsMax
 	if ended {
 		m.replaceHint(current, nil)
 	}
@@ -89,59 +122,58 @@ func (m *Monitor) replaceHint(old, next *hint) {
 	}
 }
 
-// examine compares a slice, and condemns the store if a majority has other contents.
+// examine compares a slice, and condemns the store if a majority has other contents. During a dispute it does not, since the
+// store may have the last right copy of another row.
 func (m *Monitor) examine(store *storage.Store, in *series, s slice) sliceResult {
 	result := in.compare(m.ctx, digestRequest{Slice: s})
 	if store != m.parts.Machine.Store() {
 		return sliceResult{}
 	}
-	if result.isContested() && !m.config.Journal.Record().Contested {
-		m.config.Journal.update(0, func(r *Record) { r.Contested = true })
+	if result.isContested() {
+		m.dispute(m.ctx, result, s.Bytes, nil)
 	}
-	if slices.Contains(result.odd, m.parts.Self) {
+	if slices.Contains(result.odd, m.parts.Self) && len(m.config.Journal.Record().Disputes) == 0 {
 		damage := m.newDamage(Contents, fmt.Sprintf("the contents of this node differ from those of %s in table %s, at entry %d",
 			m.names(result.agreeing), result.table, result.index))
 		damage.Table = result.table
-		store.Condemn(contentsError(damage.Cause))
-		m.noteStateDamage(damage)
+		m.condemn(store, damage)
 	}
 	return result
 }
 
+// condemn makes a store with wrong contents unusable.
+func (m *Monitor) condemn(store *storage.Store, damage Damage) {
+	_ = store.Flush() // for the folder that keeps it
+	m.noteStateDamage(damage)
+	store.Condemn(contentsError(damage.Cause))
+}
+
 // resolveSuspicion compares the values that did not fit, and reports whether that has decided anything.
 func (m *Monitor) resolveSuspicion(known knownDamage) bool {
-	m.saveDamage()
 	if slices.Equal(votersOf(m.parts.Group.Members()), []transport.NodeID{m.parts.Self}) {
-		m.setNext(Suspected, "no other voter can confirm the contents: restore a backup into an empty data directory; "+
-			"or correct the table, stop the node, and rename integrity.json")
+		m.setNext(Suspected, "no other voter can confirm the contents: write the right rows with `quorate rows put TABLE KEY ROW`, "+
+			"or accept them with `quorate verify --choose NAME`, or restore a backup into an empty data directory")
 		return false
 	}
 	agrees := m.agreesWithMajority(known)
 	if known.store.Unusable() != nil {
 		return true
 	}
-	if !agrees && !m.winsStandoff() {
-		m.setNext(Suspected, "no majority of the voters has answered with equal contents, so nothing is replaced: start the members that are down; "+
-			"if all run, compare the table on each node")
+	if !agrees {
+		m.setNext(Suspected, "no independent majority has decided, so nothing is replaced: "+disputeAdvice)
 		return false
 	}
 	m.mu.Lock()
 	cleared := m.known.mismatches == known.mismatches
 	if cleared {
-		m.known.suspicion = nil
-		known.store.Suspect(nil)
+		m.endSuspicion()
 	}
 	m.mu.Unlock()
-	switch {
-	case !cleared:
-		return false
-	case agrees:
+	if cleared {
 		m.log.Warn("a log entry did not fit the state, but this node has the contents of the majority", "reason", known.suspicion.Cause)
-	default:
-		m.log.Warn("a log entry did not fit the state, but all other voters are suspect too, are damaged or need a snapshot, so this copy counts", "reason", known.suspicion.Cause)
+		m.saveDamage()
 	}
-	m.saveDamage()
-	return true
+	return cleared
 }
 
 // agreesWithMajority reports whether a majority has the contents of this node wherever it is suspect.
@@ -152,13 +184,12 @@ func (m *Monitor) agreesWithMajority(known knownDamage) bool {
 	}
 	keys := &series{monitor: m}
 	for _, key := range known.suspicion.Keys {
-		record := slice{From: key, Bytes: 1}
-		result := m.examine(known.store, keys, record)
+		result := m.examine(known.store, keys, slice{From: key, Bytes: 1})
 		if !slices.Contains(result.agreeing, m.parts.Self) {
 			return false
 		}
 		if !result.settled { // then another member is damaged, and may not know it
-			m.addHint(hint{slice: record})
+			m.Doubt(key)
 		}
 	}
 	return true

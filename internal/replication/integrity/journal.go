@@ -18,7 +18,8 @@ import (
 //
 //	{"checksum":2745614147,"record":{}}
 //
-// It is advisory. Older releases ignore it, fields may be added, and a node that loses it finds the same damage again.
+// Older releases ignore it, and fields may be added. A node that loses it finds the same damage again, and takes a state that
+// it has received for an unconfirmed copy.
 
 // Kind is a kind of damage. Its value is in the status, and never changes.
 type Kind string
@@ -60,6 +61,14 @@ type Record struct {
 	// Contested is true if this node has differed from another member while no majority agreed, until it agrees with one.
 	// Its state may be the only right one, even if it is outvoted later.
 	Contested bool `json:"contested,omitempty"`
+	// Disputes has the differences that no majority has decided. Displaced is true if a snapshot has replaced the state with
+	// which this node was a party to one of them.
+	Disputes  []Difference `json:"disputes,omitempty"`
+	Displaced bool         `json:"displaced,omitempty"`
+	// Confirmed is the last generation of the state that a whole comparison has proven. Source has sent the generation Received.
+	Confirmed uint64           `json:"confirmed,omitempty"`
+	Received  uint64           `json:"received,omitempty"`
+	Source    transport.NodeID `json:"source,omitempty"`
 	// Damage is nil if none is known.
 	Damage *Damage `json:"damage,omitempty"`
 	// Repairs has the newest repairsKept repairs, the newest last, and RepairCount counts all of them. Replacements has
@@ -88,10 +97,14 @@ type Damage struct {
 	SoundAt time.Time `json:"sound_at,omitzero"`
 	// Next says what the node does about it, or what an operator must do.
 	Next string `json:"next,omitempty"`
-	// Generation is that of the damaged state, and Keys where a comparison has to look if the damage is Suspected. There
-	// are none if it has to look everywhere, as after a restart.
-	Generation uint64   `json:"generation,omitempty"`
-	Keys       [][]byte `json:"-"`
+	// Generation is that of the damaged state.
+	Generation uint64 `json:"generation,omitempty"`
+	// Keys is where a comparison has to look if the damage is Suspected; none if it has to look everywhere. A nil key stands
+	// for the hash of all entries. Index is the last entry that did not fit.
+	Keys  [][]byte `json:"keys,omitempty"`
+	Index uint64   `json:"index,omitempty"`
+	// Chosen is the member whose copy an operator has preferred to this state.
+	Chosen transport.NodeID `json:"chosen,omitempty"`
 }
 
 // Repair describes a repair.
@@ -117,7 +130,7 @@ const (
 	// repairsKept and textBytesMax keep the status of a member within 24 KiB, also if JSON escapes each byte.
 	repairsKept  = 8
 	textBytesMax = 400
-	// JournalBytesMax bounds the journal: that, and a key of 4 KiB.
+	// JournalBytesMax bounds the journal: that, a key of 4 KiB, and three lists of differences of 10 KiB.
 	JournalBytesMax = 128 << 10
 	// progressInterval is how often the progress of long work is saved.
 	progressInterval = 30 * time.Second

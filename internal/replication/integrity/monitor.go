@@ -3,7 +3,8 @@
 // It keeps these rules:
 //
 //   - A node blames only itself, and only for what it has seen: a wrong checksum, or contents that differ from those of a
-//     majority of the voters at one index. Another member can only make it look.
+//     majority of independent voters at one index. Another member can only make it look.
+//   - Any other difference is a dispute. It stays on record until evidence, a write or an operator's choice ends it.
 //   - A damaged state is replaced, never only deleted. The old copy may be deleted only if a sound majority exists without it.
 //   - The log and the vote stay, so a repair cannot lose a write.
 //
@@ -16,7 +17,9 @@
 //	verdict.go     decides who differs, without I/O
 //	damage.go      what this node knows of its own damage
 //	doubt.go       a mismatch, or the report of another member, until a comparison has decided
-//	standoff.go    chooses a copy if no comparison can decide
+//	dispute.go     differences that no majority has decided
+//	choice.go      the operator's choice of a copy
+//	provenance.go  whether the state of this node is a witness, and what becomes of it when it is replaced
 //	repair.go      refills the state, or stops the node
 //	journal.go     what outlasts a restart
 //

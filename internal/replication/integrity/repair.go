@@ -50,38 +50,27 @@ type refillState struct {
 	// expendable is true if a majority of the voters, without this node, had equal contents at the last look.
 	expendable bool
 	folder     string
+	// source is set during a refill.
+	source transport.NodeID
 	// incomplete counts the thorough comparisons that have shown no sound majority.
 	incomplete int
-	// compareAt is the earliest time for the next thorough comparison of all members, and standoffAt in a standoff.
-	compareAt, standoffAt time.Time
+	// compareAt is the earliest time for the next thorough comparison.
+	compareAt time.Time
 	// deleted is true if the state was deleted to make room.
 	deleted bool
-}
-
-// AsideFolder is snapshots.Options.AsideFolder. A state that was suspect and never contested is not kept.
-func (m *Monitor) AsideFolder() string {
-	m.mu.Lock()
-	refills, damaged := m.refills, m.known.state != nil
-	m.mu.Unlock()
-	contested := m.config.Journal.Record().Contested
-	if !damaged && !contested || refills.deleted {
-		return ""
-	}
-	folder := m.config.AsideFolder(!refills.expendable || contested)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.refills.folder = folder
-	return folder
 }
 
 // condition is what a member says about its state.
 type condition struct {
 	Sound      bool  `json:"sound"`
 	StateBytes int64 `json:"state_bytes"`
-	// Damaged is true for known damage, and false for a suspicion. Index is the last committed entry in the state or the log.
-	Damaged bool   `json:"damaged,omitempty"`
-	Index   uint64 `json:"index"`
-	// FirstEntry is the oldest entry in the log.
+	// Generation is that of the state, and Disputes is Record.Disputes.
+	Generation uint64       `json:"generation,omitempty"`
+	Disputes   []Difference `json:"disputes,omitempty"`
+	// Only release v0.4.0 reads the other fields. Damaged is true for known damage, and false for a suspicion. Index is the last
+	// committed entry in the state or the log, and FirstEntry the oldest entry in the log.
+	Damaged    bool   `json:"damaged,omitempty"`
+	Index      uint64 `json:"index"`
 	FirstEntry uint64 `json:"first_entry"`
 }
 
@@ -91,8 +80,17 @@ var conditionMethod = method[struct{}, condition]{transport.MethodCondition, fun
 	return condition{
 		Sound: damage == nil && index > 0, Damaged: errors.Is(damage, storage.ErrDamaged),
 		StateBytes: machine.DiskBytes(), Index: max(index, m.parts.Group.Committed()), FirstEntry: m.parts.WAL.FirstIndex(),
+		Generation: m.parts.Snapshots.Generation(), Disputes: m.config.Journal.Record().Disputes,
 	}, nil
 }}
+
+// conditions returns the conditions of those among some members that answer.
+func (m *Monitor) conditions(ctx context.Context, members []raftgroup.Member) map[transport.NodeID]condition {
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeouts*m.parts.ElectionTimeout)
+	defer cancel()
+	conditions, _ := conditionMethod.askAll(ctx, m, members, struct{}{})
+	return conditions
+}
 
 // repair makes one attempt to replace the damaged state, and reports whether it has.
 func (m *Monitor) repair(known knownDamage) bool {
@@ -111,6 +109,9 @@ func (m *Monitor) repair(known knownDamage) bool {
 	}
 	sound, stateBytes := m.findSound(members)
 	switch {
+	case len(sound) == 0 && len(m.askDisputes(m.ctx, members)) > 0:
+		m.setNext(kind, othersDiffer)
+		return false
 	case len(sound) == 0:
 		m.setNext(kind, "no sound member answers that runs this release: start or upgrade the other members, and keep this data directory; "+
 			"if all copies are damaged, restore a backup")
@@ -118,6 +119,8 @@ func (m *Monitor) repair(known knownDamage) bool {
 	case group.Leader().ID == "" || group.IsLeader():
 		m.setNext(kind, "the node waits until another member leads")
 		return false
+	case slices.Contains(sound, known.state.Chosen):
+		return m.refill(known, only(members, []transport.NodeID{known.state.Chosen})[0].Member, stateBytes, false)
 	}
 	refusal := m.config.Journal.Record().Refusal(m.config.NoRepair, m.now())
 	if refusal != "" && (!hasSoundMajority(votersOf(members), sound) || m.config.NoRepair && unusable == nil) {
@@ -128,7 +131,7 @@ func (m *Monitor) repair(known knownDamage) bool {
 	// The next comparison leaves this node out, and replaces the one that has found its difference.
 	var lasting []Difference
 	if refusal != "" && kind == Contents {
-		lasting = []Difference{{known.state.Table, []transport.NodeID{m.parts.Self}}}
+		lasting = []Difference{{Table: known.state.Table, Odd: []transport.NodeID{m.parts.Self}}}
 	}
 	// A member may have damage that it does not know, and a copy of its state would give that damage a second vote.
 	c, err := m.compareThoroughly(lasting...)
@@ -146,8 +149,8 @@ func (m *Monitor) repair(known knownDamage) bool {
 	}
 	switch {
 	case err == errResting || m.ctx.Err() != nil:
-	case c.isContested() || len(sound) == 0:
-		m.setNext(kind, "the other members differ too, so nothing is replaced: keep all data directories, and compare the table that the status names")
+	case len(sound) == 0 || len(m.askDisputes(m.ctx, members)) > 0:
+		m.setNext(kind, othersDiffer)
 	case refusal != "" && expendable:
 		m.parts.Stop(&StopError{Damage: known.store.Damage(), Refusal: refusal})
 	case refusal != "":
@@ -163,6 +166,7 @@ func (m *Monitor) repair(known knownDamage) bool {
 }
 
 const (
+	othersDiffer = "the other members differ too, so nothing is replaced: " + disputeAdvice
 	// thoroughRest is how many times as long as a thorough comparison took the next one waits.
 	thoroughRest = 10
 	// incompleteMax is how often a repair tries to get a majority that answers to compare its contents. One of them may
@@ -175,31 +179,22 @@ var errResting = errors.New("the members were compared a moment ago")
 // compareThoroughly compares all contents without pauses, unless this node has just done so. The result includes the
 // known differences.
 func (m *Monitor) compareThoroughly(known ...Difference) (Comparison, error) {
-	return m.compareRested(Comparison{Period: Period{Began: m.now()}, Differences: known}, &m.refills.compareAt)
-}
-
-// compareRested makes a comparison without pauses, unless it is earlier than a time, which it then advances. m.mu guards
-// that time.
-func (m *Monitor) compareRested(c Comparison, earliest *time.Time) (Comparison, error) {
 	m.mu.Lock()
-	resting := time.Now().Before(*earliest)
+	resting := time.Now().Before(m.refills.compareAt)
 	m.mu.Unlock()
 	if resting {
 		return Comparison{}, errResting
 	}
-	c, err := m.compareAll(m.ctx, c, false)
+	c, err := m.compareAll(m.ctx, Comparison{Period: Period{Began: m.now()}, Differences: known}, false)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	*earliest = time.Now().Add(thoroughRest * c.worked)
+	m.refills.compareAt = time.Now().Add(thoroughRest * c.worked)
 	return c, err
 }
 
 // findSound returns the other members that know no damage of their own, and the size of the smallest of their states.
 func (m *Monitor) findSound(members []raftgroup.Member) (sound []transport.NodeID, stateBytes int64) {
-	ctx, cancel := context.WithTimeout(m.ctx, prepareTimeouts*m.parts.ElectionTimeout)
-	defer cancel()
-	conditions, _ := conditionMethod.askAll(ctx, m, members, struct{}{})
-	for id, c := range conditions {
+	for id, c := range m.conditions(m.ctx, members) {
 		if c.Sound && id != m.parts.Self {
 			if len(sound) == 0 || c.StateBytes < stateBytes {
 				stateBytes = c.StateBytes
@@ -231,11 +226,19 @@ func (m *Monitor) refill(known knownDamage, source transport.Member, stateBytes 
 		err = m.parts.Snapshots.DeleteDamaged(generation)
 	}
 	if err == nil {
+		m.setSource(source.ID)
 		err = m.parts.Group.Refill(m.ctx, source)
+		m.setSource("")
 	}
 	if err != nil && m.ctx.Err() == nil {
 		m.setNext(kind, fmt.Sprintf("the refill from %s has failed, and is retried: %v", m.parts.Name(source.ID), err))
 	}
 	m.observeState()
 	return err == nil
+}
+
+func (m *Monitor) setSource(source transport.NodeID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.refills.source = source
 }

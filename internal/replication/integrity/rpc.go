@@ -25,10 +25,19 @@ func (m *Monitor) Serve(port *transport.Transport) {
 	reportMethod.serve(m, port)
 	conditionMethod.serve(m, port)
 	verifyMethod.serve(m, port)
+	rowMethod.serve(m, port)
+}
+
+// class returns the connection for a method. A row is too large for urgent messages.
+func (q method[Request, Reply]) class() transport.Class {
+	if q.number == transport.MethodRow {
+		return transport.Calls
+	}
+	return transport.Control
 }
 
 func (q method[Request, Reply]) serve(m *Monitor, port *transport.Transport) {
-	port.Handle(transport.Control, q.number, func(ctx context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
+	port.Handle(q.class(), q.number, func(ctx context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 		var request Request
 		if err := json.Unmarshal(body, &request); err != nil {
 			reply(nil, err)
@@ -65,7 +74,7 @@ func (q method[Request, Reply]) ask(ctx context.Context, m *Monitor, to transpor
 	}
 	body, err := json.Marshal(request)
 	if err == nil {
-		body, err = m.parts.Port.Call(ctx, to, transport.Control, q.number, body)
+		body, err = m.parts.Port.Call(ctx, to, q.class(), q.number, body)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &reply)

@@ -16,8 +16,6 @@ const skipTimeouts = 30
 // several election timeouts, so it is skipped for a while, unless the others cannot decide.
 type series struct {
 	monitor *Monitor
-	// among is Comparison.among.
-	among []transport.NodeID
 	// answering has the only members that are asked before skipUntil.
 	answering []transport.NodeID
 	skipUntil time.Time
@@ -37,7 +35,7 @@ func (s *series) compare(ctx context.Context, request digestRequest) sliceResult
 // compareOnAll is compare without skipping a member.
 func (s *series) compareOnAll(ctx context.Context, request digestRequest) sliceResult {
 	m := s.monitor
-	result := m.compareSlice(ctx, request, s.among)
+	result := m.compareSlice(ctx, request, nil)
 	s.answering, s.skipUntil = slices.Collect(maps.Keys(result.digests)), time.Time{}
 	if result.incomplete {
 		s.skipUntil = time.Now().Add(skipTimeouts * m.parts.ElectionTimeout)

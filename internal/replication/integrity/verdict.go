@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -14,26 +15,29 @@ const positionName = "(revision)"
 
 // verdict is what the digests of one slice prove.
 type verdict struct {
-	// agreeing has the members with the digest of a majority of the voters, and odd the others that have answered. Both
-	// are empty if no digest has a majority.
+	// agreeing has the members with a proven digest, and odd the others that have answered. Both are empty if no digest is
+	// proven. The proof is a majority of witnesses, or that all members agree and no differing copy was lost.
 	agreeing, odd []transport.NodeID
 	// differs is true unless all digests are equal, and table then names where they differ.
 	differs bool
 	table   string
-	// next is where the next slice begins; nil after the last one.
-	next []byte
+	// first is the first key of the slice on any member. next is where the next slice begins; nil after the last one.
+	first, next []byte
+	// intact is true unless a member knows that a disputed copy was lost.
+	intact bool
 }
 
 // isContested reports whether the digests differ, and none has a majority.
 func (v verdict) isContested() bool { return v.differs && len(v.agreeing) == 0 }
 
 // judge compares the digests of the members that have answered. Silent voters count against each digest.
-func judge(voters []transport.NodeID, digests map[transport.NodeID]digest) (v verdict) {
-	members := slices.Sorted(maps.Keys(digests))
-	var first []byte
+func judge(all []raftgroup.Member, digests map[transport.NodeID]digest) (v verdict) {
+	voters, members := votersOf(all), slices.Sorted(maps.Keys(digests))
+	lost, complete := false, false
 	for _, id := range members {
 		d := digests[id]
-		first, v.next = earlier(first, d.First), earlier(v.next, d.Next)
+		v.first, v.next = earlier(v.first, d.First), earlier(v.next, d.Next)
+		lost, complete = lost || d.Lost, complete || !d.LeftOut
 		if reference := digests[members[0]]; !d.equal(reference) {
 			v.differs = true
 			if d.Revision != reference.Revision || d.Chain != reference.Chain {
@@ -41,14 +45,15 @@ func judge(voters []transport.NodeID, digests map[transport.NodeID]digest) (v ve
 			}
 		}
 	}
-	if v.differs && v.table == "" && first != nil {
-		v.table = shorten(storage.TableName(first)) // a member without that record begins later
+	v.intact = !lost
+	if v.differs && v.table == "" && v.first != nil {
+		v.table = shorten(storage.TableName(v.first)) // a member without that record begins later
 	}
-	for _, voter := range voters {
-		d, answered := digests[voter]
+	unanimous := !v.differs && len(members) == len(all) && complete && v.intact
+	for _, candidate := range members {
+		d := digests[candidate]
 		equal := slices.DeleteFunc(slices.Clone(members), func(id transport.NodeID) bool { return !digests[id].equal(d) })
-		votes := slices.DeleteFunc(slices.Clone(equal), func(id transport.NodeID) bool { return !slices.Contains(voters, id) })
-		if answered && len(votes) > len(voters)/2 {
+		if unanimous || countWitnesses(intersection(equal, voters), digests) > len(voters)/2 {
 			v.agreeing, v.next = equal, d.Next
 			v.odd = slices.DeleteFunc(members, func(id transport.NodeID) bool { return slices.Contains(equal, id) })
 			break
@@ -57,18 +62,22 @@ func judge(voters []transport.NodeID, digests map[transport.NodeID]digest) (v ve
 	return v
 }
 
-// addSupport returns Comparison.support after one more slice.
-func addSupport(before map[transport.NodeID]int, digests map[transport.NodeID]digest) map[transport.NodeID]int {
-	support := make(map[transport.NodeID]int)
-	for id, own := range digests {
-		support[id] = before[id]
-		for _, other := range digests {
-			if own.equal(other) {
-				support[id]++
+// countWitnesses returns how many independent states some members have. A copy counts as its source, and not at all if the
+// source is silent or a copy too. A member that has left out a write would outvote the members that have it.
+func countWitnesses(members []transport.NodeID, digests map[transport.NodeID]digest) int {
+	witnesses := make(map[transport.NodeID]bool)
+	for _, id := range members {
+		switch d := digests[id]; {
+		case d.LeftOut:
+		case !d.Copied:
+			witnesses[id] = true
+		default:
+			if source, answered := digests[d.Source]; answered && !source.Copied {
+				witnesses[d.Source] = true
 			}
 		}
 	}
-	return support
+	return len(witnesses)
 }
 
 // earlier returns the smaller of two keys, of which nil is the greatest.
@@ -81,6 +90,5 @@ func earlier(a, b []byte) []byte {
 
 // hasSoundMajority reports whether a majority of the voters is among some sound members.
 func hasSoundMajority(voters, sound []transport.NodeID) bool {
-	votes := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool { return !slices.Contains(sound, id) })
-	return len(votes) > len(voters)/2
+	return len(intersection(voters, sound)) > len(voters)/2
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -15,6 +16,15 @@ func TestJudge(t *testing.T) {
 		'z': {First: []byte("dlater\x00a"), Next: []byte("dlater\x01"), Hash: 3}, // it lacks the table
 		'r': {First: []byte("dkv\x00a"), Next: []byte("dkv\x00m"), Hash: 1, Revision: 1},
 		'e': {},
+	}
+	// These have the contents of x: a copy of a, of b, and of an unknown member; one that has left out a write, and one that
+	// knows of a lost copy.
+	for kind, s := range map[rune]standing{
+		'A': {Copied: true, Source: "a"}, 'B': {Copied: true, Source: "b"}, 'U': {Copied: true}, 'S': {LeftOut: true}, 'L': {Lost: true},
+	} {
+		d := kinds['x']
+		d.standing = s
+		kinds[kind] = d
 	}
 	// The members are a, b, c and so on. A dash is silent, and those after the bar have no vote.
 	for members, want := range map[string]string{
@@ -32,21 +42,31 @@ func TestJudge(t *testing.T) {
 		"xxy--":  `[] [] "kv" k`,
 		"xxyyx":  `[a b e] [c d] "kv" m`,
 		"xy-|yy": `[] [] "kv" k`,
+		"xyA":    `[] [] "kv" k`,
+		"xyB":    `[a c] [b] "kv" m`,
+		"xyU":    `[] [] "kv" k`,
+		"xAByy":  `[] [] "kv" k`,
+		"x-B":    `[] [] "" m`,
+		"xA-":    `[] [] "" m`,
+		"xAU":    `[a b c] [] "" m`,
+		"LAA":    `[] [] "" m`,
+		"LxA":    `[a b c] [] "" m`,
+		"ySS":    `[] [] "kv" k`,
+		"SSS":    `[] [] "" m`,
+		"xSS":    `[a b c] [] "" m`,
 		"xx-|yx": `[a b e] [d] "kv" m`,
 	} {
-		var voters []transport.NodeID
+		var all []raftgroup.Member
 		digests := make(map[transport.NodeID]digest)
 		votes, _, _ := strings.Cut(members, "|")
 		for i, kind := range strings.ReplaceAll(members, "|", "") {
 			id := transport.NodeID(rune('a' + i))
-			if i < len(votes) {
-				voters = append(voters, id)
-			}
+			all = append(all, raftgroup.Member{Member: transport.Member{ID: id}, Voter: i < len(votes)})
 			if kind != '-' {
 				digests[id] = kinds[kind]
 			}
 		}
-		v, next := judge(voters, digests), "end"
+		v, next := judge(all, digests), "end"
 		if v.next != nil {
 			next = string(v.next[len(v.next)-1:])
 		}

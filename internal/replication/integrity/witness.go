@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -62,6 +61,7 @@ type digest struct {
 	Chain    uint64 `json:"chain"`
 	// Took is how long the member has worked for it.
 	Took time.Duration `json:"took_ns"`
+	standing
 }
 
 func (d digest) equal(other digest) bool {
@@ -69,12 +69,15 @@ func (d digest) equal(other digest) bool {
 		bytes.Equal(d.First, other.First) && bytes.Equal(d.Next, other.Next)
 }
 
-// report is one of two things.
+// report is one of four things.
 type report struct {
 	// Differs is a slice in which the receiver differs from a majority.
 	Differs *slice `json:"differs,omitempty"`
 	// Result is a complete comparison.
 	Result *Comparison `json:"result,omitempty"`
+	// Dispute is a difference without a majority, and Choice the end of all disputes. Release v0.4.0 ignores both.
+	Dispute *Difference `json:"dispute,omitempty"`
+	Choice  *choice     `json:"choice,omitempty"`
 }
 
 // witness keeps the recordings between the two rounds.
@@ -96,7 +99,7 @@ type recording struct {
 
 // prepare begins a recording, which ends by itself if the second round does not come.
 func (m *Monitor) prepare(_ context.Context, from transport.NodeID, token uint64) (index uint64, err error) {
-	if err := m.parts.Machine.Store().Unusable(); err != nil {
+	if err := m.parts.Machine.Store().Damage(); errors.Is(err, storage.ErrDamaged) {
 		return 0, err
 	}
 	w, key := &m.witness, recordingKey{from, token}
@@ -156,16 +159,19 @@ func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request dig
 	if err != nil {
 		return digest{}, err
 	}
-	began, known := time.Now(), errors.Is(m.parts.Machine.Store().Damage(), storage.ErrDamaged)
+	began := time.Now()
 	d, err := view.Digest(request.Slice.From, min(request.Slice.Bytes, sliceBytesMax))
-	if errors.Is(err, storage.ErrDamaged) && !known {
+	if errors.Is(err, storage.ErrDamaged) {
 		m.Wake()
 	}
 	if err != nil {
 		return digest{}, err
 	}
 	meta := view.Meta()
-	return digest{First: d.First, Next: d.Next, Hash: d.Hash, Bytes: d.Bytes, Revision: meta.Revision, Chain: meta.Chain, Took: time.Since(began)}, nil
+	return digest{
+		First: d.First, Next: d.Next, Hash: d.Hash, Bytes: d.Bytes, Revision: meta.Revision, Chain: meta.Chain, Took: time.Since(began),
+		standing: m.standing(), // after the view, so that a new copy never has the standing of the old state
+	}, nil
 }
 
 func (m *Monitor) takeReport(_ context.Context, _ transport.NodeID, r report) (struct{}, error) {
@@ -176,14 +182,14 @@ func (m *Monitor) takeReport(_ context.Context, _ transport.NodeID, r report) (s
 	if r.Result != nil && len(r.Result.Differences) <= differencesMax {
 		result := new(*r.Result) // this node may be sending the same report
 		result.Ended = m.now()
-		m.config.Journal.update(0, func(record *Record) {
-			record.Compared, record.Comparing = result, nil
-			if slices.Contains(result.Agreeing, m.parts.Self) {
-				record.Agreed, record.Contested = result.Period, false
-			} else if result.isContested() && slices.Contains(result.Members, m.parts.Self) {
-				record.Contested = true
-			}
-		})
+		generation := m.parts.Snapshots.Generation()
+		m.config.Journal.update(0, func(record *Record) { record.addComparison(result, m.parts.Self, generation) })
+	}
+	if r.Dispute != nil {
+		m.takeDispute(*r.Dispute)
+	}
+	if r.Choice != nil {
+		m.takeChoice(*r.Choice)
 	}
 	return struct{}{}, nil
 }

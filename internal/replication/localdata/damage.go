@@ -68,6 +68,12 @@ func (d *Data) tolerate(mismatch statemachine.Mismatch) bool {
 	return d.config.Integrity != nil && d.config.Integrity.Tolerate(d.Machine.Store(), mismatch)
 }
 
+func (d *Data) overwritten(key []byte, index uint64) {
+	if d.config.Integrity != nil {
+		d.config.Integrity.Overwritten(key, index)
+	}
+}
+
 func (d *Data) asideFolder() string {
 	if d.config.Integrity == nil {
 		return ""

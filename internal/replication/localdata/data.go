@@ -134,7 +134,7 @@ func (d *Data) Open() (err error) {
 	d.Machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: d.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log, WallOffset: d.Clock.Target,
 		Timeout: c.CallTimeout, OnMerge: d.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: c.OnTrigger, Cluster: c.Cluster,
-		Tolerate: d.tolerate,
+		Tolerate: d.tolerate, Overwritten: d.overwritten,
 	})
 	if d.config.Integrity != nil {
 		d.config.Integrity.Restore(d.Machine.Store(), d.Snapshots.Generation())

@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
@@ -243,6 +244,15 @@ const (
 
 // commit sends a transaction to the leader; if it is nil, it asks for the outcome of the run.
 func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
+	reply := u.send(ctx, transaction)
+	if e, ok := errors.AsType[*quorate.Error](reply.Err); ok && e.Code == statemachine.CodeDiffers {
+		u.replica.integrity.Doubt(append([]byte{byte(storage.Data)}, e.Value.String()...))
+		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "this node and the leader differ in a row that the function has read: see the status")}
+	}
+	return reply
+}
+
+func (u *update) send(ctx context.Context, transaction []byte) quorate.Reply {
 	// The id, the caller and the session: everything by which the log knows the run.
 	identity := bridge.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
 	method := transport.MethodUpdate

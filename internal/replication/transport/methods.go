@@ -62,6 +62,7 @@ const (
 	MethodReport    Method = 52
 	MethodCondition Method = 53
 	MethodVerify    Method = 54
+	MethodRow       Method = 59
 )
 
 // The methods of package peers.

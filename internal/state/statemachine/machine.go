@@ -42,16 +42,17 @@ import (
 // Machine is a service and its state. One goroutine may execute, one may merge, and any number may
 // read.
 type Machine struct {
-	collectors []extension.Collector
-	service    *quorate.Service
-	limits     Limits
-	wallOffset func() logtime.Offset
-	log        *slog.Logger
-	timeout    time.Duration
-	onMerge    func(before, after storage.Meta)
-	tolerate   func(Mismatch) bool
-	applied    watermark.Mark
-	recordings recordings
+	collectors  []extension.Collector
+	service     *quorate.Service
+	limits      Limits
+	wallOffset  func() logtime.Offset
+	log         *slog.Logger
+	timeout     time.Duration
+	onMerge     func(before, after storage.Meta)
+	tolerate    func(Mismatch) bool
+	overwritten func(key []byte, index uint64)
+	applied     watermark.Mark
+	recordings  recordings
 	// levelRecord is Config.LevelRecord. proposedLevel is nil except during ProposeLevel.
 	levelRecord   LevelRecord
 	proposedLevel atomic.Pointer[levelProposal]
@@ -139,9 +140,11 @@ type Config struct {
 	// OnMerge is called for each entry that is about to change the state, and must return at once.
 	// Default: nothing.
 	OnMerge func(before, after storage.Meta)
-	// Tolerate is called before an entry that does not fit the state takes effect, and must return at once. If it returns
-	// true, the entry is merged as far as it can be. Default: Merge fails with ErrDiverged.
+	// Tolerate is called before an entry that does not fit the state takes effect. If it returns true, the entry is
+	// merged without the patches that do not fit. Default: Merge fails with ErrDiverged.
 	Tolerate func(Mismatch) bool
+	// Overwritten is called for each key, with its space, that an entry has deleted or written whole in a suspect state. It may be nil.
+	Overwritten func(key []byte, index uint64)
 	// Cluster returns the id of the cluster. It may be nil.
 	Cluster func() string
 	// WallOffset returns the offset of the voters' wall clocks, or 0 if it is unknown. It may be nil.
@@ -162,7 +165,8 @@ const TimeoutDefault = quorate.TxTimeMax
 func New(c Config) *Machine {
 	m := &Machine{
 		service: c.Service, limits: c.Limits, store: c.Store, log: c.Log, levelRecord: c.LevelRecord,
-		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, tolerate: c.Tolerate, turns: share.NewTurns(),
+		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, tolerate: c.Tolerate, overwritten: c.Overwritten,
+		turns: share.NewTurns(),
 	}
 	m.guard = usercode.New(c.Log, m.timeout, c.Cluster)
 	m.release = bridge.Schema(c.Service)

@@ -121,6 +121,9 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 	} else {
 		err = m.store.MergeTolerating(writes, after, func(key []byte) bool { return m.tolerate(Mismatch{bytes.Clone(key), e.Index}) })
 	}
+	if err == nil && m.overwritten != nil && m.store.Damage() != nil {
+		m.reportOverwritten(writes, e.Index)
+	}
 	m.storedRows.Load().note(writes)
 	if own == nil {
 		m.recent.reset(after.Revision)
@@ -137,6 +140,15 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 		m.expiryChanged.notify()
 	}
 	return Merged, err
+}
+
+func (m *Machine) reportOverwritten(writes []byte, index uint64) {
+	decoder := entry.SkimWrites(writes)
+	for w, ok := decoder.Next(); ok; w, ok = decoder.Next() {
+		if w.Patch == nil {
+			m.overwritten(w.Key, index)
+		}
+	}
 }
 
 // addEffects moves the revision, the counts and the clock of a state past an entry with writes.

@@ -25,17 +25,19 @@ func (s *Store) release() {
 	store.Release()
 }
 
-// setAside moves a damaged state to the folder that Options.AsideFolder names. The caller holds disk, and has a
-// complete replacement. After a crash, the state counts as damaged because it is missing.
+// setAside moves the state to the folder that Options.AsideFolder names. The caller holds disk, and has a complete
+// replacement. After a crash, the state counts as damaged because it is missing.
 func (s *Store) setAside() error {
-	if s.machine.Store().Damage() == nil {
-		return nil
-	}
-	folder := ""
+	folder, store := "", s.machine.Store()
 	if s.dir.AsideFolder != nil {
 		folder = s.dir.AsideFolder()
 	}
-	s.release()
+	if folder != "" && !errors.Is(store.Damage(), storage.ErrDamaged) {
+		_ = store.Flush() // otherwise the folder has an earlier state
+	}
+	if folder != "" || store.Damage() != nil {
+		s.release()
+	}
 	if folder == "" {
 		return nil
 	}

@@ -31,7 +31,7 @@ type Options struct {
 	AlwaysCold    bool
 	// AcceptDamaged opens a state that is too damaged to open as an unusable store, which another member can refill.
 	AcceptDamaged bool
-	// AsideFolder returns the name under which a damaged state stays in Dir when it is replaced. If it is nil or
+	// AsideFolder is called before a state is replaced, and returns the name under which it stays in Dir. If it is nil or
 	// returns "", the state is deleted.
 	AsideFolder func() string
 	// Check, if it is set, gets the store while its state is read-only and no file has changed. Open returns its error.

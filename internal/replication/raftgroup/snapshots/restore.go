@@ -42,10 +42,10 @@ func (s *Store) Restore(machine *statemachine.Machine, self transport.NodeID, r 
 
 // mergeArchived merges archived log entries into a state. They may begin before its index.
 func mergeArchived(state *storage.Store, r io.Reader, log *slog.Logger) error {
-	// The members have merged such a patch too. Another hash of all entries shows that the log is not that of the backup.
+	// The members have left out such a patch too. Another hash of all entries shows that the log is not that of the backup.
 	tolerate := func(m statemachine.Mismatch) bool {
 		if m.Key != nil {
-			log.Warn("a log entry changes a value that differs in the backup: the leader or the backup was damaged, so check the table",
+			log.Warn("a log entry changes a value that differs in the backup, and that change is left out: the leader or the backup was damaged, so check the table",
 				"index", m.Index, "table", storage.TableName(m.Key))
 		}
 		return m.Key != nil
