@@ -132,7 +132,6 @@ func (e *exchange) noteUnstartable(info memberInfo) {
 	for _, m := range e.Members() {
 		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer {
 			e.unstartable.Store(m.ID, time.Now())
-			e.replica.Integrity().NoteUnstartable(m.ID)
 		}
 	}
 }

@@ -94,8 +94,6 @@ type Monitor struct {
 	refills refillState
 	// repaired has the newest repairs of this process. Unlike in the journal, their times are from the monotonic clock.
 	repaired []Repair
-	// unstartable has the time of the last NoteUnstartable for each member.
-	unstartable map[transport.NodeID]time.Time
 	// loggedDifference identifies the difference that was logged last, at loggedAt.
 	loggedDifference string
 	loggedAt         time.Time
@@ -104,7 +102,7 @@ type Monitor struct {
 // New returns a monitor that does not run yet. It ends with ctx.
 func New(ctx context.Context, config Config, now func() time.Time, log *slog.Logger) *Monitor {
 	return &Monitor{
-		config: config, log: log, now: now, ctx: ctx, unstartable: make(map[transport.NodeID]time.Time),
+		config: config, log: log, now: now, ctx: ctx,
 		started: make(chan struct{}), woken: make(chan struct{}, 1), onDemand: make(chan struct{}, 1),
 	}
 }
