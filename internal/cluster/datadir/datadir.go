@@ -3,6 +3,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -267,7 +268,8 @@ func (d *Dir) prepare(o Owner) (Identity, error) {
 			return Identity{}, err
 		}
 	}
-	return Identity{Version: level.First, Service: o.Service, Node: transport.NewNodeID(), Peer: o.Advertise, Name: o.Name}, nil
+	node := cmp.Or(transport.NodeID(d.platform.NodeID), transport.NewNodeID())
+	return Identity{Version: level.First, Service: o.Service, Node: node, Peer: o.Advertise, Name: o.Name}, nil
 }
 
 // Begin saves a new start, and completes a new directory unless it awaits a restore.

@@ -55,6 +55,8 @@ type Platform struct {
 	Spacing time.Duration
 	// Followed is called for each entry that is executed while another one is in flight. Default: nothing.
 	Followed func()
+	// NodeID is the id of a new data directory, as 16 hex digits. Default: a random one.
+	NodeID string
 	// LevelMax is the highest cluster level that the node supports. A lower one stands for an older
 	// release. Default: level.Max.
 	LevelMax int

@@ -36,6 +36,8 @@ type Machine struct {
 	Led time.Duration
 	// FirstLevel selects a release that supports only the first level.
 	FirstLevel atomic.Bool
+	// idsDrawn counts the calls of nextID.
+	idsDrawn atomic.Int64
 	// StartStop is held while the node is started or stopped. It is a channel because that takes
 	// time.
 	StartStop chan struct{}

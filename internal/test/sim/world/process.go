@@ -3,6 +3,7 @@ package world
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
@@ -177,6 +178,11 @@ func (w *World) Config(p *Machine, d *disk.Disk, h *memnet.Host) node.Config {
 	return platform.With(config, platform.Platform{
 		FS: d, Now: p.Clock.now, SinceBoot: p.Clock.sinceBoot, SegmentBytes: w.Plan.SegmentBytes, MemtableBytes: w.Plan.MemtableBytes,
 		LevelMax: p.levelMax(), Window: w.Plan.Window, Spacing: min(plan.WindowSpacing, w.Plan.Links.Delay/4), Followed: w.Stats.countFollower,
-		AlwaysCold: draw.Pick(draw.Source(w.Plan.Seed, "cold"), false, true),
+		AlwaysCold: draw.Pick(draw.Source(w.Plan.Seed, "cold"), false, true), NodeID: p.nextID(),
 	})
+}
+
+// nextID returns the id that the next node of a machine takes if it needs a new id. Ids break ties, so the seed decides them.
+func (p *Machine) nextID() string {
+	return fmt.Sprintf("%016x", 1|draw.Source(p.World.Plan.Seed, fmt.Sprint("id ", p.Index, "/", p.idsDrawn.Add(1))).Uint64())
 }
