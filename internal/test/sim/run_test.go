@@ -62,7 +62,10 @@ func runPlanWith(t *testing.T, p plan.Plan, started func(*world.World)) (r resul
 func simulate(w *world.World) {
 	quit, end := context.WithCancel(context.Background())
 	feature.Install(w)
-	w.OnLog = func(r slog.Record) { checker.CheckSuccessor(w, r) }
+	w.OnLog = func(r slog.Record) {
+		checker.CheckSuccessor(w, r)
+		checker.CheckLoggedAlarm(w, r)
+	}
 	core := workload.NewCoreWorkloads(quit, w)
 	w.Faults.Add(1)
 	for _, p := range w.Machines {

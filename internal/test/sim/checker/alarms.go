@@ -2,8 +2,10 @@ package checker
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/sim/world"
@@ -25,8 +27,13 @@ var AlarmCheck = feature.NewCheck(feature.Check[Alarm]{
 	Holds: func(e Alarm) bool { return e.Justified }, Sound: Alarm{Justified: true}, Broken: Alarm{Report: "a repair"},
 })
 
-// MaySuspect reports whether a sound node may have seen other contents than its own.
-func MaySuspect(w *world.World) bool { return w.HasInjury((*world.Injury).IsContents) }
+// MaySuspect reports whether a sound node may see other contents than its own now.
+func MaySuspect(w *world.World) bool {
+	return w.HasInjury(func(i *world.Injury) bool { return i.IsContents() && i.IsRecent() })
+}
+
+// repairCounts has the last sample of Integrity.RepairCount for each process.
+type repairCounts struct{ sync.Map }
 
 // checkAlarms checks a sample of a node, in any kind of plan.
 func checkAlarms(w *world.World, l *world.Process, s node.Integrity) {
@@ -34,24 +41,25 @@ func checkAlarms(w *world.World, l *world.Process, s node.Integrity) {
 	if d := s.Damage; d != nil {
 		AlarmCheck.On(w, Alarm{p.Index, fmt.Sprintf("%+v", *d), p.MayHaveDamage() || d.Kind == "suspected" && MaySuspect(w)})
 	}
-	if s.RepairCount > 0 && !p.MayHaveDamage() {
-		AlarmCheck.On(w, Alarm{Node: p.Index, Report: fmt.Sprintf("%+v", s.Repairs)})
+	if before, sampled := world.StateOf[repairCounts](w).Swap(l, s.RepairCount); s.RepairCount > 0 && before != s.RepairCount {
+		wasDamaged := w.HasInjury(func(i *world.Injury) bool { return i.MayAffect(p) })
+		AlarmCheck.On(w, Alarm{p.Index, fmt.Sprintf("%+v", s.Repairs), p.MayHaveDamage() || !sampled && wasDamaged})
 	}
 	CheckComparison(w, l, s.Comparison)
 }
 
-// CheckComparison checks that a comparison, which may be nil, names no running node with the right contents.
+// CheckComparison checks that a comparison, which may be nil, names no running node with the right contents. It may be old.
 func CheckComparison(w *world.World, from *world.Process, c *node.Comparison) {
 	if c == nil {
 		return
 	}
 	for _, d := range c.Differences {
 		report := fmt.Sprintf("n%d says: %v", from.Machine.Index, d)
-		AlarmCheck.On(w, Alarm{-1, report, MaySuspect(w)})
+		AlarmCheck.On(w, Alarm{-1, report, w.HasInjury((*world.Injury).IsContents)})
 		for _, p := range w.Machines {
 			if l := p.Running(); l != nil && slices.Contains(d.Members, l.Status().Name) {
-				isWrong := w.HasInjury(func(i *world.Injury) bool { return i.Machine == p && i.IsContents() })
-				AlarmCheck.On(w, Alarm{p.Index, report, isWrong || w.HasSpread()})
+				isWrong := w.HasInjury(func(i *world.Injury) bool { return i.IsContents() && i.MayAffect(p) })
+				AlarmCheck.On(w, Alarm{p.Index, report, isWrong})
 			}
 		}
 	}
@@ -60,14 +68,10 @@ func CheckComparison(w *world.World, from *world.Process, c *node.Comparison) {
 // alarmTexts has parts of the messages that nodes log about damage.
 var alarmTexts = []string{"of this node is damaged", "damage was repaired", "did not fit the state", "members differ"}
 
-// checkLoggedAlarms finds alarms that were too brief for a sample, and alarms of nodes that are not sampled. It is called
-// after the run.
-func checkLoggedAlarms(w *world.World) {
-	injured := w.HasInjury(func(*world.Injury) bool { return true })
-	for message := range w.Logged.Range {
-		if text := message.(string); slices.ContainsFunc(alarmTexts, func(part string) bool { return strings.Contains(text, part) }) {
-			AlarmCheck.On(w, Alarm{-1, text, injured})
-		}
+// CheckLoggedAlarm finds alarms that are too brief for a sample, and alarms of nodes that are not sampled.
+func CheckLoggedAlarm(w *world.World, r slog.Record) {
+	if slices.ContainsFunc(alarmTexts, func(part string) bool { return strings.Contains(r.Message, part) }) {
+		AlarmCheck.On(w, Alarm{-1, r.Message, w.HasInjury((*world.Injury).IsRecent)})
 	}
 }
 

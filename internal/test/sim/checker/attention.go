@@ -61,8 +61,13 @@ func outlastsFaults(w *world.World, c node.Concern) bool {
 		})
 	case "member_unreached":
 		return len(w.Survivors()) < len(w.Machines)
-	case "repaired", "damage", "members_differ": // the checks of damage have their own time limits
-		return w.HasInjury(func(*world.Injury) bool { return true })
+	case "repaired": // for a day
+		return w.HasInjury(func(i *world.Injury) bool {
+			return slices.ContainsFunc(w.Survivors(), func(p *world.Machine) bool {
+				l := p.Running()
+				return i.MayAffect(p) && l != nil && l.Status().Name == c.Member
+			})
+		})
 	}
 	return false
 }

@@ -3,7 +3,6 @@ package checker
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/test/sim/fault"
@@ -28,14 +27,16 @@ var damageCheck = feature.NewCheck(feature.Check[remainingDamage]{
 type finalArchive struct {
 	Node int
 	fault.ArchiveFaults
-	// Spread means that the wrong rows may have been those of a majority; see injuries.
-	Spread bool
+	// Copied has the wrong rows that a node has sent before any member could know of them.
+	Copied []int
 }
 
 var archiveCheck = feature.NewCheck(feature.Check[finalArchive]{
 	Name: "right-contents", Promise: 11, Rule: "a repair ends with the right rows, and loses no acknowledged write",
-	Holds:  func(e finalArchive) bool { return len(e.Appends) == 0 && (len(e.Rows) == 0 || e.Spread) },
-	Broken: finalArchive{ArchiveFaults: fault.ArchiveFaults{Rows: []int{2}}},
+	Holds: func(e finalArchive) bool {
+		return len(e.Appends) == 0 && !slices.ContainsFunc(e.Rows, func(row int) bool { return !slices.Contains(e.Copied, row) })
+	},
+	Broken: finalArchive{ArchiveFaults: fault.ArchiveFaults{Rows: []int{2}}, Copied: []int{4}},
 })
 
 // AwaitRepair waits until the damage of a run is gone, and checks the result. The faults have ended.
@@ -45,6 +46,9 @@ func AwaitRepair(w *world.World) {
 	}
 	// The log and the state each hold the work at most once, besides the rows of the archive.
 	limit := w.Plan.Verification.DetectionMax(2*w.EntryBytes.Load()+1<<20) + plan.RecoverMax + w.Slack()
+	if w.HasInjury((*world.Injury).IsContents) {
+		limit += fault.OperatorTime
+	}
 	w.Resting.Store(true)
 	for began := w.Now(); w.Ctx.Err() == nil; w.Sleep(time.Second) {
 		if left := findDamage(w); len(left) == 0 || !damageCheck.On(w, remainingDamage{left, w.Now() - began, limit}) {
@@ -53,56 +57,31 @@ func AwaitRepair(w *world.World) {
 	}
 	w.Resting.Store(false)
 	CheckRecovery(w)
+	var copied []int
+	for _, i := range w.FindInjuries(func(i *world.Injury) bool { return i.Copied.Load() }) {
+		copied = append(copied, i.Row)
+	}
 	for _, p := range w.Survivors() {
 		var faults fault.ArchiveFaults
 		w.Insist("read the archive", func() (err error) {
 			faults, err = fault.ReadArchive(p)
 			return err
 		})
-		archiveCheck.On(w, finalArchive{p.Index, faults, w.HasSpread()})
+		archiveCheck.On(w, finalArchive{p.Index, faults, copied})
 	}
 }
 
-// findDamage describes the injuries that are not repaired, and the nodes that are not healthy or have other rows.
+// findDamage describes the injuries that are not repaired, and the nodes that are not healthy.
 func findDamage(w *world.World) (left []string) {
 	for _, i := range w.FindInjuries((*world.Injury).IsOpen) {
-		if !isRolledBack(i) {
-			left = append(left, i.String())
-		}
+		left = append(left, i.String())
 	}
-	var first fault.ArchiveFaults
-	for n, p := range w.Survivors() {
-		l := p.Running()
-		if l == nil {
+	for _, p := range w.Survivors() {
+		if l := p.Running(); l == nil {
 			left = append(left, fmt.Sprintf("n%d is down", p.Index))
-			continue
-		}
-		if s := l.Status(); s.NotReady != "" || s.Integrity.Damage != nil {
+		} else if s := l.Status(); s.NotReady != "" || s.Integrity.Damage != nil {
 			left = append(left, fmt.Sprintf("n%d is not healthy: %q, %+v", p.Index, s.NotReady, s.Integrity.Damage))
-		}
-		if !w.HasSpread() { // otherwise no injury tells where the wrong rows are
-			continue
-		}
-		faults, err := fault.ReadArchive(p)
-		if n == 0 {
-			first = faults
-		}
-		if err != nil || !slices.Equal(faults.Rows, first.Rows) {
-			left = append(left, fmt.Sprintf("n%d has the wrong rows %v (%v), and another node %v", p.Index, faults.Rows, err, first.Rows))
 		}
 	}
 	return left
-}
-
-// isRolledBack reports whether later damage has undone wrong contents. Pebble takes a damaged end of its manifest for
-// an unfinished write and opens an earlier state, to which the node applies its log again.
-func isRolledBack(i *world.Injury) bool {
-	inManifest := func(later *world.Injury) bool {
-		return later.Disk == i.Disk && later.At >= i.At && later.Part == world.PartState && strings.Contains(later.Flip.Path, "MANIFEST-")
-	}
-	if !i.IsContents() || !i.Machine.World.HasInjury(inManifest) {
-		return false
-	}
-	faults, err := fault.ReadArchive(i.Machine)
-	return err == nil && len(faults.Rows) == 0
 }

@@ -22,7 +22,6 @@ func CheckRecord(w *world.World) *porcupine.LinearizationInfo {
 	checkBases(w)
 	checkEffects(w)
 	checkVotes(w)
-	checkLoggedAlarms(w)
 	CheckMembership(w)
 	workload.CheckLogTime(w)
 	checked, wrong, drawing := Linearizable(all)

@@ -200,10 +200,13 @@ func (d *Disk) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 // Open implements vfs.FS.
 func (d *Disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.FS.Open(name, options...)
-	if err != nil || !strings.HasSuffix(name, ".sst") {
-		return f, err // the log opens a file for reading only to scan or verify it
+	if err != nil {
+		return nil, err
 	}
-	return tableFile{f, d}, nil
+	if f = (sectorFile{f, name}); strings.HasSuffix(name, ".sst") {
+		return tableFile{f, d}, nil
+	}
+	return f, nil // the log opens a file for reading only to scan or verify it
 }
 
 // tableFile is an open table of Pebble.
@@ -239,8 +242,11 @@ func (d *Disk) OpenReadWrite(name string, category vfs.DiskWriteCategory, option
 }
 
 func (d *Disk) wrap(name string, f vfs.File, err error) (vfs.File, error) {
-	if err != nil || !isLog(name) {
-		return f, err
+	if err != nil {
+		return nil, err
+	}
+	if f = (sectorFile{f, name}); !isLog(name) {
+		return f, nil
 	}
 	return &logFile{File: f, disk: d, segment: strings.HasSuffix(name, ".wal")}, nil
 }

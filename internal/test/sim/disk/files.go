@@ -3,7 +3,9 @@ package disk
 import (
 	"encoding/json"
 	"errors"
+	"hash/crc32"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -70,4 +72,35 @@ func TableFiles(disk vfs.FS) (paths []string) {
 		paths = append(paths, filesWith(disk, folder, "")...)
 	}
 	return slices.DeleteFunc(paths, func(path string) bool { return !strings.HasSuffix(path, ".sst") })
+}
+
+// Listing has the checksum of each file of a data directory, by its path.
+type Listing map[string]uint32
+
+// List returns the files of the data directory on a disk.
+func List(disk vfs.FS) Listing {
+	all := make(Listing)
+	for paths := []string{DataDir}; len(paths) > 0; paths = paths[1:] {
+		if info, err := disk.Stat(paths[0]); err == nil && info.IsDir() {
+			paths = append(paths, filesWith(disk, paths[0], "")...)
+		} else if data, err := ReadAll(disk, paths[0]); err == nil {
+			all[paths[0]] = crc32.ChecksumIEEE(data)
+		}
+	}
+	return all
+}
+
+// Changes returns the paths of the files that a later listing has gained, lost or changed. It omits those that hold no
+// data: locks, and a node's notes on its own damage.
+func (l Listing) Changes(later Listing) (paths []string) {
+	either := maps.Clone(l)
+	maps.Copy(either, later)
+	for _, file := range slices.Sorted(maps.Keys(either)) {
+		before, had := l[file]
+		after, has := later[file]
+		if name := path.Base(file); (had != has || before != after) && name != "LOCK" && name != "integrity.json" {
+			paths = append(paths, file)
+		}
+	}
+	return paths
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/quorate/quorate/internal/test/sim/world"
 )
 
-// archiveRows holds the rows that faults damage. No workload reads them, because a node may answer wrongly until it has
-// found its damage.
+// archiveRows holds the rows that faults damage. Only those faults use them, because a node may answer wrongly until it has
+// found its wrong contents.
 var archiveRows = quorate.NewTable[int, []byte]("archive")
 
 const archiveCount, archiveRowBytes = 12, 4 << 10
@@ -48,6 +48,72 @@ func storeArchive(a *feature.Actor) {
 			return nil
 		})
 	}
+}
+
+// getRow reads a row of archiveRows.
+type getRow struct{ Key int }
+
+func (q getRow) Read(view *quorate.View) ([]byte, error) {
+	row, _ := archiveRows.Get(view, q.Key)
+	return row, nil
+}
+
+// answeredRow is the answer to a read of a row that may be damaged.
+type answeredRow struct {
+	Key   int
+	Right bool
+	// Changed means that a node may have had wrong contents in that row during the read.
+	Changed bool
+}
+
+var answerCheck = feature.NewCheck(feature.Check[answeredRow]{
+	Name: "damaged-read", Promise: 11, Rule: "only wrong contents cause a wrong answer, and only until their repair",
+	Holds: func(e answeredRow) bool { return e.Right || e.Changed }, Sound: answeredRow{Right: true},
+})
+
+// readFromArchive reads a row that never changes, and checks the answer if there is one.
+func readFromArchive(a *feature.Actor, key int) {
+	ctx, cancel := context.WithTimeout(a.Ctx, 5*time.Second)
+	defer cancel()
+	if row, err := quorate.Ask(ctx, a.Program().Client, getRow{key}); err == nil {
+		changed := a.HasInjury(func(i *world.Injury) bool { return i.IsContents() && i.Row == key && (i.IsRecent() || i.Copied.Load()) })
+		answerCheck.On(a.World, answeredRow{key, bytes.Equal(row, archiveRow(key)), changed})
+	}
+}
+
+// mendRow overwrites a row of archiveRows with its right value. For appendedRow, that has the lines which the leader has, and
+// some more. It deletes an extra row.
+type mendRow struct {
+	Key   int
+	Lines []string
+}
+
+func (c mendRow) Apply(tx *quorate.Tx) (bool, error) {
+	row := archiveRow(c.Key)
+	if c.Key == appendedRow {
+		old, _ := archiveRows.Get(tx, appendedRow)
+		row = append(row, old[archiveRowBytes:]...)
+		for _, line := range c.Lines {
+			if !bytes.Contains(row, []byte(line)) {
+				row = append(row, line...)
+			}
+		}
+	}
+	archiveRows.Overwrite(tx, c.Key, row)
+	if c.Key == archiveCount { // only now does the leader have it for sure
+		archiveRows.Delete(tx, c.Key)
+	}
+	return true, nil
+}
+
+// acknowledgedLines returns the lines that appendedRow must have.
+func acknowledgedLines(w *world.World) (lines []string) {
+	for line, outcome := range world.StateOf[archive](w).appends.Range {
+		if outcome.(appendOutcome).least > 0 {
+			lines = append(lines, line.(string))
+		}
+	}
+	return lines
 }
 
 // appendLine appends to appendedRow. The row is large, so the log has only a patch of the leader's value.
@@ -116,7 +182,9 @@ func ReadArchive(p *world.Machine) (faults ArchiveFaults, err error) {
 	if !state.stored {
 		return faults, nil
 	}
-	err = l.Node.View(p.World.Ctx, func(view *quorate.View) error {
+	ctx, cancel := context.WithTimeout(p.World.Ctx, 5*time.Second)
+	defer cancel()
+	err = l.Node.View(ctx, func(view *quorate.View) error {
 		faults = state.compare(view)
 		return nil
 	})

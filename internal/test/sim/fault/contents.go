@@ -1,17 +1,15 @@
 package fault
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"log/slog"
+	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/sim/disk"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
@@ -19,35 +17,41 @@ import (
 	"github.com/quorate/quorate/internal/test/sim/world"
 )
 
-// rowChange makes a row of archiveRows wrong before it reaches the disk, as bad memory does. So all checksums are valid.
+// rowChange makes a row of archiveRows wrong.
 type rowChange struct {
-	name  string
-	row   int
-	write func(batch *storage.Batch, key, value []byte)
+	name string
+	// source is the row that write gets, and row the one that is wrong afterwards.
+	source, row int
+	write       disk.RowChange
 }
 
 func (c *rowChange) String() string { return c.name }
 
-func flipValue(batch *storage.Batch, key, value []byte) {
-	value[archiveRowBytes/2] ^= 1
-	batch.Set(storage.Data, key, value)
+// flipInRow returns the change of any one byte of a row.
+func flipInRow(r *rand.Rand, name string, row int) *rowChange {
+	at := draw.Pick(r, r.IntN(16), r.IntN(archiveRowBytes), archiveRowBytes-1)
+	return &rowChange{fmt.Sprintf("%s at byte %d", name, at), row, row, disk.FlipValue(archiveRow(row), at)}
 }
 
 var (
-	wrongValue   = &rowChange{"a wrong value", flippedRow, flipValue}
-	patchedValue = &rowChange{"a wrong value to which clients append", appendedRow, flipValue}
-	lostRow      = &rowChange{"a missing row", missingRow, func(batch *storage.Batch, key, _ []byte) { batch.Delete(storage.Data, key) }}
-	extraRow     = &rowChange{"an extra row", archiveCount - 1, func(batch *storage.Batch, key, value []byte) {
-		key[len(key)-1]++
-		batch.Set(storage.Data, key, value)
-	}}
+	lostRow  = &rowChange{"a missing row", missingRow, missingRow, disk.LoseRow}
+	extraRow = &rowChange{"an extra row", archiveCount - 1, archiveCount, disk.AddRow}
 )
 
 var _ = feature.Register(feature.Feature{
 	Name: "damaged-value", Class: feature.ClassFault, NodesMin: 3, Needs: "verification", Prepare: storeArchive,
-	Parts: []quorate.Part{archiveRows, quorate.Write[appendLine]("SIM.APPEND", "")},
+	Parts: []quorate.Part{archiveRows, quorate.Write[appendLine]("SIM.APPEND", ""), quorate.Write[mendRow]("SIM.MEND", "")},
 	Inject: func(a *feature.Actor, f plan.Fault, target *world.Machine) {
-		damageContents(a, f, target, draw.Pick(a.Random, wrongValue, lostRow, extraRow))
+		damageContents(a, f, target, draw.Pick(a.Random, flipInRow(a.Random, "a wrong value", flippedRow), lostRow, extraRow))
+		for range a.Random.IntN(3) {
+			readFromArchive(a, flippedRow)
+		}
+		if a.Wait(draw.Within(a.Random, 3*time.Second)) && a.Random.IntN(2) == 0 {
+			ctx, cancel := context.WithTimeout(a.Ctx, 5*time.Second)
+			defer cancel()
+			_, err := quorate.Do(ctx, a.Program().Client, mendRow{Key: flippedRow})
+			a.LogEvent("a client overwrites the row that may be wrong: %v", err)
+		}
 	},
 })
 
@@ -55,7 +59,7 @@ var _ = feature.Register(feature.Feature{
 	Name: "patched-value", Class: feature.ClassFault, NodesMin: 3, Needs: "verification", Prepare: storeArchive,
 	Inject: func(a *feature.Actor, f plan.Fault, target *world.Machine) {
 		appendToArchive(a)
-		damageContents(a, f, target, patchedValue)
+		damageContents(a, f, target, flipInRow(a.Random, "a wrong value to which clients append", appendedRow))
 		for range 1 + a.Random.IntN(8) {
 			appendToArchive(a)
 			a.Wait(draw.Pick(a.Random, 0, 10*time.Millisecond, time.Second))
@@ -78,7 +82,7 @@ func damageContents(a *feature.Actor, f plan.Fault, target *world.Machine, chang
 		if !changed {
 			return nil, err
 		}
-		return &world.Injury{Part: world.PartContents, Folder: folders[0], Change: change}, err
+		return &world.Injury{Part: world.PartContents, Folder: folders[0], Change: change, Row: change.row}, err
 	})
 	if done != nil && f.Aim == "leader" {
 		makeLeader(a, done.Machine)
@@ -98,23 +102,8 @@ func makeLeader(a *feature.Actor, p *world.Machine) {
 
 // apply makes the change through the store of a stopped node, and reports whether that store has the row.
 func (c *rowChange) apply(fs vfs.FS, folder string) (changed bool, err error) {
-	if !slices.ContainsFunc(disk.TableFiles(fs), func(path string) bool { return findRow(fs, path, c.row) >= 0 }) {
+	if !slices.ContainsFunc(disk.TableFiles(fs), func(path string) bool { return findRow(fs, path, c.source) >= 0 }) {
 		return false, nil // the folder may be an incomplete state
 	}
-	store, err := storage.Open(storage.Options{FS: fs, Dir: folder, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return false, err
-	}
-	view := store.View()
-	batch := view.Begin()
-	for key, value := range view.Scan([]byte("archive\x00"), []byte("archive\x01")) {
-		if changed = bytes.Contains(value, archiveRow(c.row)); changed {
-			c.write(batch, bytes.Clone(key), bytes.Clone(value))
-			break
-		}
-	}
-	batch.Accept()
-	err = batch.Commit(store.Meta())
-	view.Release()
-	return changed, errors.Join(err, store.Flush(), store.Close())
+	return disk.ChangeRow(fs, folder, archiveRow(c.source), c.write)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/sim/disk"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
@@ -17,24 +18,33 @@ import (
 	"github.com/quorate/quorate/internal/test/sim/world"
 )
 
-// These faults flip one bit of a file, while its node runs or during a restart.
+// These faults damage a file, while its node runs or during a restart. They keep to damage that a member must repair by itself,
+// and name each exception. Package incident has the rest.
 
 var _ = feature.Register(feature.Feature{
 	Name: "damaged-file", Class: feature.ClassFault, NodesMin: 3, Needs: "verification", Prepare: storeArchive,
+	Parts: []quorate.Part{quorate.Read[getRow]("SIM.ROW", "")},
 	Inject: func(a *feature.Actor, _ plan.Fault, target *world.Machine) {
 		if l := target.Running(); l != nil { // a backup makes the node write its tables
 			ctx, cancel := context.WithTimeout(a.Quit, time.Second)
 			defer cancel()
 			_ = l.Node.Backup(ctx, io.Discard)
 		}
-		flipIn(a, target, world.PartState, draw.Pick(a.Random, inColdRow, inTable, inTable, inNewest("MANIFEST-"), inNewest("OPTIONS-")))
+		if a.Random.IntN(5) == 0 {
+			removeFile(a, target, draw.Pick(a.Random, inColdRow, inNewest("MANIFEST-")))
+		} else {
+			damageByte(a, target, world.PartState, draw.Pick(a.Random, inColdRow, inTable, inTable, inNewest("MANIFEST-"), inNewest("OPTIONS-")))
+		}
+		for range a.Random.IntN(4) {
+			readFromArchive(a, rottenRow)
+		}
 	},
 })
 
 var _ = feature.Register(feature.Feature{
 	Name: "damaged-log", Class: feature.ClassFault, NodesMin: 3, Needs: "verification",
 	Inject: func(a *feature.Actor, _ plan.Fault, target *world.Machine) {
-		flipIn(a, target, world.PartPromises, inLog)
+		damageByte(a, target, world.PartPromises, inLog)
 	},
 })
 
@@ -43,13 +53,13 @@ var _ = feature.Register(feature.Feature{
 	Inject: func(a *feature.Actor, _ plan.Fault, target *world.Machine) {
 		switch choice := a.Random.IntN(5); {
 		case choice == 0 && !a.Plan.Has("founder"): // a founder has no other list of the members
-			flipIn(a, target, world.PartMembers, inMembers)
+			damageByte(a, target, world.PartMembers, inFile(disk.DataDir+"/members.json"))
 		case choice == 1:
-			flipIn(a, target, world.PartPromises, inIdentity)
+			damageByte(a, target, world.PartPromises, inIdentity)
 		case choice == 2:
-			flipIn(a, target, world.PartPromises, inFile(disk.DataDir+"/snapshot"))
+			damageByte(a, target, world.PartPromises, inFile(disk.DataDir+"/snapshot"))
 		default:
-			flipIn(a, target, world.PartPromises, inFile(disk.LogDir+"/vote"))
+			damageByte(a, target, world.PartPromises, inFile(disk.LogDir+"/vote"))
 		}
 	},
 })
@@ -57,16 +67,34 @@ var _ = feature.Register(feature.Feature{
 // bytePicker chooses a byte on a disk. It returns an empty path if there is none.
 type bytePicker func(r *rand.Rand, disk vfs.FS) (path string, at int64)
 
-func flipIn(a *feature.Actor, target *world.Machine, part world.DataPart, choose bytePicker) {
+// damageByte flips a bit of a byte, or makes its sector unreadable.
+func damageByte(a *feature.Actor, target *world.Machine, part world.DataPart, choose bytePicker) {
+	kind := draw.Pick(a.Random, disk.Flipped, disk.Flipped, disk.Unreadable)
 	injure(a, target, a.Random.IntN(2) == 0, func(p *world.Machine, fs vfs.FS) (*world.Injury, error) {
-		path, at := choose(a.Random, fs)
-		// A second bit could hide the first one from FlippedBit.IsIn.
-		if path == "" || slices.ContainsFunc(p.OpenInjuries(part), func(i *world.Injury) bool { return i.Flip.Path == path }) {
+		return damageFile(a.Random, p, fs, part, kind, choose)
+	})
+}
+
+// removeFile removes a file of the state during a restart. A crash may leave files that the state does not need, so the node
+// must have run.
+func removeFile(a *feature.Actor, target *world.Machine, choose bytePicker) {
+	l := target.Running()
+	injure(a, target, false, func(p *world.Machine, fs vfs.FS) (*world.Injury, error) {
+		if l == nil || l.Machine != p || !l.Closing.Load() || l.Disk.Mem != fs || l.Disk.Faulted.Load() {
 			return nil, nil
 		}
-		flip, err := disk.DamageFile(fs, path, at, a.Random.IntN(8))
-		return &world.Injury{Part: part, Flip: flip}, err
+		return damageFile(a.Random, p, fs, world.PartState, disk.Missing, choose)
 	})
+}
+
+func damageFile(r *rand.Rand, p *world.Machine, fs vfs.FS, part world.DataPart, kind disk.DamageKind, choose bytePicker) (*world.Injury, error) {
+	path, at := choose(r, fs)
+	// Further damage could hide the first one from Damage.IsIn.
+	if path == "" || slices.ContainsFunc(p.OpenInjuries(part), func(i *world.Injury) bool { return i.File.Path == path }) {
+		return nil, nil
+	}
+	damage, err := disk.DamageFile(fs, kind, path, at, r.IntN(8))
+	return &world.Injury{Part: part, File: damage}, err
 }
 
 // inFile chooses any byte of a file.
@@ -115,19 +143,22 @@ func inNewest(prefix string) bytePicker {
 	}
 }
 
-// inLog chooses a byte of any record, or of a recent one. Damage to the last batch of a log that was not closed looks like
-// a torn write (package wal), and a power failure may still remove the batch that is last now.
+// inLog chooses a byte of any record, or of a recent one. It spares only what is not followed by a durable batch yet: damage
+// there looks like a torn write if the power fails now (package wal).
 func inLog(r *rand.Rand, fs vfs.FS) (string, int64) {
-	spots, err := disk.RecordPositions(fs)
+	spots, err := disk.RecordPositions(fs.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{}))
 	if err != nil || len(spots) == 0 {
 		return "", 0
 	}
 	last := spots[len(spots)-1].Batch
-	spots = slices.DeleteFunc(spots, func(s disk.RecordPosition) bool { return s.Batch+2 > last })
+	spots = slices.DeleteFunc(spots, func(s disk.RecordPosition) bool { return s.Batch == last })
 	if len(spots) == 0 {
 		return "", 0
 	}
 	s := draw.Pick(r, draw.Pick(r, spots...), spots[len(spots)-1])
+	if _, err := fs.Stat(s.Path); err != nil {
+		return "", 0 // the node has just removed the segment
+	}
 	return s.Path, s.Offset + r.Int64N(s.Bytes)
 }
 
@@ -140,13 +171,4 @@ func inIdentity(r *rand.Rand, fs vfs.FS) (string, int64) {
 		return "", 0
 	}
 	return path, int64(from + r.IntN(len(data)-from))
-}
-
-// inMembers chooses the first byte of members.json. The file has no checksum, so a start notices only a wrong syntax.
-func inMembers(_ *rand.Rand, fs vfs.FS) (string, int64) {
-	const path = disk.DataDir + "/members.json"
-	if data, _ := disk.ReadAll(fs, path); len(data) == 0 {
-		return "", 0
-	}
-	return path, 0
 }

@@ -3,6 +3,8 @@ package fault
 import (
 	"context"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -67,26 +69,64 @@ var sourceCheck = feature.NewCheck(feature.Check[damagedSource]{
 // watchInterval is shorter than most refills.
 const watchInterval = 20 * time.Millisecond
 
-// watchInjury follows an injury until it is repaired.
+// watchInjury follows an injury until it is repaired, and is the operator for it.
 func watchInjury(w *world.World, i *world.Injury) {
-	p := i.Machine
+	p, nextRead, waitingSince := i.Machine, i.At, i.At
 	for ; w.Ctx.Err() == nil && !w.Closing.Load(); w.Sleep(watchInterval) {
+		if i.IsContents() {
+			reported, disputes := findDisputes(i)
+			if !reported {
+				waitingSince = w.Now()
+			} else if w.Now()-waitingSince > operatorDelay {
+				endDispute(i, disputes)
+				waitingSince = w.Now()
+			}
+			if reported {
+				checkSource(w, p.Running(), i)
+				continue
+			}
+		}
 		l := p.Running()
-		if l == nil && p.IsOut() || l != nil && !i.IsOnDisk() && l.Node.Integrity().Damage == nil {
+		gone := (p.IsOut() || !i.IsOnDisk()) && !i.Sent.Load()
+		if !gone && i.IsContents() && w.Now() > nextRead {
+			gone, nextRead = isSettled(i), w.Now()+time.Second
+		}
+		if gone && (l != nil && l.Node.Integrity().Damage == nil || p.IsOut()) {
 			w.LogEvent("repaired after %v: %v", w.Now()-i.At, i)
-			i.Repaired.Store(true)
+			i.NoteRepair()
 			return
 		}
-		if l != nil && (i.IsContents() || i.Part == world.PartState) {
+		if i.IsContents() || i.Part == world.PartState {
 			checkSource(w, l, i)
 		}
 	}
 }
 
-// checkSource requests a backup if a node knows of damage to its state.
+// isSettled reports whether all nodes that may have a wrong row have the right one, as after a client has written it. If the row
+// was copied before any member could know, it is enough that they all have the same.
+func isSettled(i *world.Injury) bool {
+	wrong, asked := 0, 0
+	for _, p := range i.Machine.World.Survivors() {
+		if !i.MayAffect(p) {
+			continue
+		}
+		faults, err := ReadArchive(p)
+		if asked++; err != nil {
+			return false
+		} else if slices.Contains(faults.Rows, i.Row) {
+			wrong++
+		}
+	}
+	return wrong == 0 || wrong == asked && i.Copied.Load()
+}
+
+// checkSource requests a backup if a node knows of damage to its rows. l is nil if none runs.
 func checkSource(w *world.World, l *world.Process, i *world.Injury) {
+	if l == nil {
+		return
+	}
 	before := l.StateDamage()
-	if before == nil {
+	if before == nil || strings.Contains(before.Cause, "MANIFEST-") { // a running node does not read its manifest
 		return
 	}
 	ctx, cancel := context.WithTimeout(w.Ctx, time.Second)

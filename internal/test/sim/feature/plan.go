@@ -40,6 +40,9 @@ func NewPlan(s Selection) plan.Plan {
 	if names == nil {
 		names = drawFeatures(s.Seed)
 	}
+	for _, name := range s.Only { // a seed with too few nodes would pass without the feature
+		p.Nodes = max(p.Nodes, Named(name).NodesMin)
+	}
 	for _, f := range All {
 		isNeeded := slices.ContainsFunc(names, func(name string) bool { return Named(name).Needs == f.Name })
 		if (isNeeded || slices.Contains(names, f.Name)) && p.Nodes >= f.NodesMin {

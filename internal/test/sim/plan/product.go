@@ -27,7 +27,7 @@ func NewBare(seed uint64) Plan {
 	r := draw.Source(seed, "product")
 	length := lengthMin * draw.Pick[time.Duration](r, 1, 2, 2, 3, 5, 8)
 	p := Plan{
-		Seed: seed, Nodes: draw.Pick(r, 1, 3, 3, 3, 3, 3, 3, 3, 4, 5), Safety: FormingTime + length,
+		Seed: seed, Nodes: draw.Pick(r, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5), Safety: FormingTime + length,
 		ElectionTimeout: draw.Pick(r, 500*time.Millisecond, time.Second, time.Second), CallTimeout: time.Second, ReplaceAfter: time.Hour,
 		SegmentBytes: 64 << 10, Load: newLoad(r), Links: Links{Delay: draw.Between(r, 100*time.Microsecond, 5*time.Millisecond)},
 		Product: &Product{Features: []string{}, Settings: make(map[string]any)},

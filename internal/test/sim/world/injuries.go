@@ -27,27 +27,29 @@ const (
 	PartMembers  DataPart = "membership" // members.json
 )
 
-// Injury is one piece of damage. Only repaired changes after it was recorded.
+// Injury is one piece of damage. Only its atomic fields change after it was recorded.
 type Injury struct {
 	Part DataPart
-	// Flip is the damage to a file. For PartContents, it is nil, and Change has made the state in Folder wrong.
-	Flip   *disk.FlippedBit
+	// File is the damage to a file. For PartContents, it is nil, and Change has made Row wrong in the state in Folder.
+	File   *disk.Damage
 	Folder string
 	Change fmt.Stringer
+	Row    int
 
 	Machine *Machine
 	Disk    *DiskState
 	At      time.Duration
-	// Repaired is set once the damage is gone from the disk, and the node knows no damage.
-	Repaired atomic.Bool
+	// repaired is when the damage was gone from the disk, and the node knew no damage; 0 until then.
+	repaired atomic.Int64
+	// Sent is set when a node with wrong contents has sent its state, so that its copy may be no independent witness.
+	// Copied is set if no member knew of a difference then: the wrong row may get a majority, and stay.
+	Sent, Copied atomic.Bool
+	// suspects is the MachineSet of the nodes that have left out a patch since. They serve nothing from their state.
+	suspects atomic.Uint32
 }
 
 // injuries is the damage of a run.
 type injuries struct {
-	// spread is set when a node has sent its wrong contents in a snapshot before it could know of them. They may then be
-	// those of a majority, so the nodes only have to end equal.
-	spread atomic.Bool
-
 	// mu guards all.
 	mu  sync.Mutex
 	all []*Injury
@@ -72,23 +74,44 @@ func (w *World) HasInjury(matches func(*Injury) bool) bool {
 }
 
 // IsOpen reports whether the injury is not repaired yet.
-func (i *Injury) IsOpen() bool { return !i.Repaired.Load() }
+func (i *Injury) IsOpen() bool { return i.repaired.Load() == 0 }
+
+// NoteRepair records that the injury is repaired.
+func (i *Injury) NoteRepair() { i.repaired.Store(int64(i.Machine.World.Now())) }
+
+// reportsLag is for how long after a repair a node may still report the damage: a comparison that has begun before may end.
+const reportsLag = time.Minute
+
+// IsRecent reports whether the injury is open, or was repaired a moment ago.
+func (i *Injury) IsRecent() bool {
+	return i.IsOpen() || i.Machine.World.Now()-time.Duration(i.repaired.Load()) < reportsLag
+}
 
 // IsContents reports whether the injury is a wrong row under valid checksums.
 func (i *Injury) IsContents() bool { return i.Part == PartContents }
 
-// HasSpread reports whether wrong contents may be on any machine.
-func (w *World) HasSpread() bool { return StateOf[injuries](w).spread.Load() }
-
-// MayHaveDamage reports whether the simulator has ever damaged the data of a machine.
-func (p *Machine) MayHaveDamage() bool {
-	return p.World.HasSpread() || p.World.HasInjury(func(i *Injury) bool { return i.Machine == p })
+// HasOpenCopy reports whether wrong contents may be on any machine now, because a node has sent them.
+func (w *World) HasOpenCopy() bool {
+	return w.HasInjury(func(i *Injury) bool { return i.Sent.Load() && i.IsOpen() })
 }
 
-// DamagedMachines returns the machines with an injury that is not repaired yet.
+// MayAffect reports whether the injury may explain damage that the node of a machine reports.
+func (i *Injury) MayAffect(p *Machine) bool { return i.machines().Has(p.Index) || i.Sent.Load() }
+
+// NoteSuspect records that the node of a machine is suspect while the injury is open.
+func (i *Injury) NoteSuspect(p *Machine) { i.suspects.Or(1 << p.Index) }
+
+func (i *Injury) machines() MachineSet { return MachineSet(i.suspects.Load()) | 1<<i.Machine.Index }
+
+// MayHaveDamage reports whether the node of a machine has a reason to report damage now.
+func (p *Machine) MayHaveDamage() bool {
+	return p.World.HasInjury(func(i *Injury) bool { return i.MayAffect(p) && i.IsRecent() })
+}
+
+// DamagedMachines returns the machines with an injury that is not repaired yet, and those that it has made suspect.
 func (w *World) DamagedMachines() (set MachineSet) {
 	for _, i := range w.FindInjuries((*Injury).IsOpen) {
-		set |= 1 << i.Machine.Index
+		set |= i.machines()
 	}
 	return set
 }
@@ -110,8 +133,8 @@ func (l *Process) restartsToRejoin(err error) bool {
 // asWritten removes the injuries from a copy of the machine's disk, so that the checks of the log see what the node has written.
 func (p *Machine) asWritten(copied *vfs.MemFS) *vfs.MemFS {
 	for _, i := range slices.Backward(p.OpenInjuries(PartPromises)) {
-		if err := i.Flip.Undo(copied); err != nil {
-			p.World.Fail("simulator", "undo a flipped bit in a copy of the disk of n%d: %v", p.Index, err)
+		if err := i.File.Undo(copied); err != nil {
+			p.World.Fail("simulator", "undo the damage in a copy of the disk of n%d: %v", p.Index, err)
 		}
 	}
 	return copied
@@ -136,14 +159,14 @@ const injuriesMax = 4
 func (w *World) MayInjure(p *Machine) bool {
 	c, changing := w.NewestConfiguration()
 	earlier := w.FindInjuries(func(i *Injury) bool { return i.Machine == p })
-	return !changing && !w.HasSpread() && !p.IsOut() && len(earlier) < injuriesMax && w.NodesIn(c, p) == 1 &&
+	return !changing && !w.HasOpenCopy() && !p.IsOut() && len(earlier) < injuriesMax && w.NodesIn(c, p) == 1 &&
 		w.impairedMembers(c, w.DamagedMachines()|1<<p.Index) <= (len(c.Voters)-1)/2
 }
 
 // MayShrink reports whether the damaged members remain a minority if any member is removed.
 func (w *World) MayShrink(c disk.Configuration) bool {
 	damaged := w.DamagedMachines()
-	return !w.HasSpread() && (damaged == 0 || w.impairedMembers(c, damaged) <= (len(c.Voters)+len(c.Learners)-2)/2)
+	return !w.HasOpenCopy() && (damaged == 0 || w.impairedMembers(c, damaged) <= (len(c.Voters)+len(c.Learners)-2)/2)
 }
 
 // HasJoined reports whether the disk of a machine belongs to a member. A node in no cluster has nothing to repair, and
@@ -169,7 +192,7 @@ func (i *Injury) String() string {
 	if i.IsContents() {
 		return Host(i.Machine.Index) + " has " + i.Change.String() + " in " + i.Folder
 	}
-	return Host(i.Machine.Index) + " has " + i.Flip.String()
+	return Host(i.Machine.Index) + " has " + i.File.String()
 }
 
 // IsOnDisk reports whether the damage is in a file that the node uses.
@@ -179,20 +202,27 @@ func (i *Injury) IsOnDisk() bool {
 	case p.currentState() != i.Disk:
 		return false
 	case i.IsContents():
-		return !p.World.HasSpread() && slices.Contains(disk.StateFolders(p.CurrentDisk()), i.Folder)
+		return slices.Contains(disk.StateFolders(p.CurrentDisk()), i.Folder)
 	}
-	return i.Flip.IsIn(p.CurrentDisk()) && !disk.IsSuperseded(p.CurrentDisk(), i.Flip.Path)
+	return i.File.IsIn(p.CurrentDisk()) && !disk.IsSuperseded(p.CurrentDisk(), i.File.Path)
 }
 
 // noteSnapshot is called when the node of a machine begins to send its state.
 func (p *Machine) noteSnapshot() {
-	if !slices.ContainsFunc(p.OpenInjuries(PartContents), (*Injury).IsOnDisk) {
-		return
+	for _, i := range p.OpenInjuries(PartContents) {
+		if l := p.Running(); i.IsOnDisk() && (l == nil || l.StateDamage() == nil) {
+			known := l != nil && l.knowsDifference()
+			p.World.LogEvent("n%d sends wrong contents; it knows of a difference: %v", p.Index, known)
+			i.Sent.Store(true)
+			i.Copied.CompareAndSwap(false, !known)
+		}
 	}
-	if l := p.Running(); l == nil || l.StateDamage() == nil {
-		p.World.LogEvent("n%d sends wrong contents of which it does not know", p.Index)
-		StateOf[injuries](p.World).spread.Store(true)
-	}
+}
+
+// knowsDifference reports whether the last comparison that the node knows has found a difference.
+func (l *Process) knowsDifference() bool {
+	c := l.Node.Integrity().Comparison
+	return c != nil && len(c.Differences) > 0
 }
 
 // StateDamage returns the damage to its state that the node reports, or nil.
@@ -201,4 +231,11 @@ func (l *Process) StateDamage() *node.Damage {
 		return d
 	}
 	return nil
+}
+
+// CheckRefusal checks that a start which has failed with an error has changed no data. before is from before that start.
+func (p *Machine) CheckRefusal(before disk.Listing, fs vfs.FS, err error) {
+	if changed := before.Changes(disk.List(fs)); len(changed) > 0 {
+		p.World.Fail("refusal", "n%d refuses to start, and has changed %q: %v", p.Index, changed, err)
+	}
 }

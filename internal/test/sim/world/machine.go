@@ -175,8 +175,15 @@ func (p *Machine) Start() {
 		}
 	}
 	d.OnBadWrite = func(err error) { w.Fail("log", "n%d writes to its log %v", p.Index, err) }
+	var files disk.Listing
+	if len(p.OpenInjuries(PartState, PartPromises, PartMembers)) > 0 {
+		files = disk.List(mem)
+	}
 	if err := l.launch(); err != nil {
 		l.Host.PowerOff()
+		if files != nil && !d.Faulted.Load() {
+			p.CheckRefusal(files, mem, err)
+		}
 		if l.restartsToRejoin(err) { // the other members have no sound majority now
 			w.Background.Go(p.startLater)
 		} else if l.remedy(err) {

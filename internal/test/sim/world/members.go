@@ -228,7 +228,7 @@ func (w *World) UnlockMembers() { <-w.changing }
 // must be on the disks of a majority, also if the node is just getting its vote. A damaged disk counts as lost.
 func (w *World) MayLose(id string) bool {
 	c, changing := w.NewestConfiguration()
-	if c.Index == 0 || changing || w.HasSpread() {
+	if c.Index == 0 || changing || w.HasOpenCopy() {
 		return false
 	}
 	voters, intact, damaged := len(c.Voters), 0, w.DamagedMachines()
