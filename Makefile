@@ -12,13 +12,13 @@ check:
 explore:
 	./.ci/explore $(MINUTES)
 
-# Fresh seeds of the simulator for a minute, half of it for each kind of plan. `go test ./...` runs a few.
+# Fresh seeds of the simulator for a minute, a third of it for each kind of run. `go test ./...` runs a few.
 sim:
-	go test ./internal/test/sim -run '^Test(Product|Seeds)$$' -count=1 -seed=0 -duration=30s -v
+	go test ./internal/test/sim -run '^Test(Product|Seeds|Incidents)$$' -count=1 -seed=0 -duration=20s -v
 
 # Fresh seeds for hours: make soak HOURS=8
 soak:
-	go test ./internal/test/sim -run '^Test(Product|Seeds)$$' -count=1 -seed=0 -duration=$$(awk 'BEGIN { print $(HOURS) / 2 }')h -timeout=0 -v
+	go test ./internal/test/sim -run '^Test(Product|Seeds|Incidents)$$' -count=1 -seed=0 -duration=$$(awk 'BEGIN { print $(HOURS) / 3 }')h -timeout=0 -v
 
 # Plants every bug and runs the test that must find it.
 planted:

@@ -16,10 +16,11 @@
 //	fault     what breaks, and how
 //	checker   the rules for every run
 //	action    what an operator does
+//	incident  stories of damage, with their own operator and checks
 //
 // Each seed gives two plans. A product plan (TestProduct) runs whole servers and their clients with a random subset of
-// the features that the last five packages register. A core plan (TestSeeds) runs package node alone under dense
-// faults. The rest of this comment describes core plans, and the checks that both have.
+// the features that the packages from setting to action register. A core plan (TestSeeds) runs package node alone under dense
+// faults. Each seed also gives an incident (TestIncidents). The rest of this comment describes core plans, and the checks that both have.
 //
 // Every command leaves a mark in the state, in its own transaction: the token of its operation and
 // the revision. So the final state shows which operations took effect, in which order and how
@@ -67,10 +68,10 @@
 // that they are abandoned, and some never return.
 //
 // A seed decides everything that can be decided: the size of the cluster, its limits, the latency
-// of every link, the clocks, the faults with their times and targets, and the numbers that each
+// of every link, the clocks, the ids of the nodes, the faults with their times and targets, and the numbers that each
 // client draws. Each component has a random generator of its own, named after it, so a new
 // component does not change the others. A seed does not decide what raft draws (election timeouts),
-// random ids, or the order of events at one instant, which the Go scheduler chooses; and the next
+// the ids of clusters and calls, or the order of events at one instant, which the Go scheduler chooses; and the next
 // call of a client depends on the replies so far. So a seed repeats its plan, but not its history.
 // To reproduce a failure, run the seed many times with -seed=S -seeds=1 -count=50, or
 // read the files that it left.
