@@ -32,7 +32,7 @@ func membersDiffer(s *Status) (all []Concern) {
 		next := "A member that differs refills its state, unless it has --no-repair. Afterwards, run `quorate verify`."
 		switch {
 		case d.Replaced:
-			next = "A copy that differed was replaced, and may have been the right one: it is in a folder kept-TIME, or on a removed member. " +
+			next = "A copy that differed can no longer be compared, and may have been the right one: it is in a folder kept-TIME, or on a damaged or removed member. " +
 				"Correct the rows if they are wrong. Then end this item with `quorate verify --choose NAME`."
 		case len(d.Members) == 0 && strings.HasPrefix(d.Table, "("):
 			next = "Keep all data directories, and start the members that are down. If all run, keep the data of one member with " +

@@ -54,8 +54,8 @@ type Difference struct {
 	// Keys has up to eight keys that differ, if no majority agrees. Each is JSON, as package rows takes it, or ends with "…". A
 	// table in parentheses has none, and neither has a redacted status.
 	Keys []string `json:"keys,omitempty"`
-	// Replaced is true if a member that differed has been removed, or has needed a snapshot. Equal rows then prove nothing, and
-	// only an independent majority or Node.ChooseCopy ends the difference.
+	// Replaced is true if a member that differed has been removed, has needed a snapshot, or has a damaged file. Equal rows then
+	// prove nothing, and only an independent majority or Node.ChooseCopy ends the difference.
 	Replaced bool `json:"replaced,omitempty"`
 }
 

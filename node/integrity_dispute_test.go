@@ -218,6 +218,24 @@ func TestIntegrity_DisputedCopyIsReplaced_TheItemStays(t *testing.T) {
 }
 
 // The only voter meets an entry of its own that no longer fits.
+// A state that cannot be opened is never compared again, so writing the right row cannot end the difference.
+func TestIntegrity_DisputedCopyIsDamaged_TheStatusAsksForAChoice(t *testing.T) {
+	inFilledCluster(t, 2, onDemandOnly, func(c *cluster) {
+		c.flip(1, "101")
+		c.ready()
+		c.makeLeader(0)
+		c.mustDispute(0, `"doc"`)
+		c.rot(1, 0)
+		_, _ = c.nodes[0].Verify(c.t.Context())
+		c.await("the status asks for a choice", func() bool {
+			return slices.ContainsFunc(c.nodes[0].Status(c.t.Context()).Differences(), func(d node.Difference) bool { return d.Replaced })
+		})
+		c.choose(0, 0)
+		c.repaired(1, 1)
+		c.mustSettle(document)
+	})
+}
+
 func TestIntegrity_SuspectSingleVoter(t *testing.T) {
 	for name, end := range map[string]func(c *cluster) (doc string){
 		"write":  func(c *cluster) string { c.putValue("doc", []byte(document)); return document },

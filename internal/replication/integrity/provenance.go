@@ -2,9 +2,11 @@ package integrity
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage"
 )
 
 // standing says what the digest of a member is worth. Release v0.4.0 sends none, and counts as a witness.
@@ -36,12 +38,13 @@ func (m *Monitor) standing() standing {
 	return s
 }
 
-// HasLostCopy reports whether a party to a dispute has left the cluster, or is this node with another state. Equal rows then
-// prove nothing.
+// HasLostCopy reports whether a party to a dispute has left the cluster, or is this node with another state or a damaged one.
+// Equal rows then prove nothing.
 func (m *Monitor) HasLostCopy() bool {
 	record := m.config.Journal.Record()
 	return m.isStarted() && slices.ContainsFunc(record.Disputes, func(d Difference) bool {
-		return record.Displaced || !isSubset(d.Parties, idsOf(m.parts.Group.Members()))
+		damaged := slices.Contains(d.Parties, m.parts.Self) && errors.Is(m.parts.Machine.Store().Damage(), storage.ErrDamaged)
+		return record.Displaced || damaged || !isSubset(d.Parties, idsOf(m.parts.Group.Members()))
 	})
 }
 
