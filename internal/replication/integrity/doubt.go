@@ -78,6 +78,9 @@ func (m *Monitor) Overwritten(key []byte, index uint64) {
 	m.mu.Unlock()
 	if len(after.Keys) == 0 {
 		m.noteRepair(Repair{Damage: after, Method: Rewritten})
+		if m.isStarted() {
+			m.saveDamage() // the status reads it, and a comparison may keep watchDamage busy
+		}
 	}
 	m.Wake()
 }
