@@ -20,7 +20,8 @@
 //
 // Each seed gives two plans. A product plan (TestProduct) runs whole servers and their clients with a random subset of
 // the features that the packages from setting to action register. A core plan (TestSeeds) runs package node alone under dense
-// faults. Each seed also gives an incident (TestIncidents). The rest of this comment describes core plans, and the checks that both have.
+// faults. Each seed also gives an incident (TestIncidents). The rest of this comment describes core plans, and the checks that both
+// plans have.
 //
 // Every command leaves a mark in the state, in its own transaction: the token of its operation and
 // the revision. So the final state shows which operations took effect, in which order and how

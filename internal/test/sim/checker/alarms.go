@@ -27,9 +27,10 @@ var AlarmCheck = feature.NewCheck(feature.Check[Alarm]{
 	Holds: func(e Alarm) bool { return e.Justified }, Sound: Alarm{Justified: true}, Broken: Alarm{Report: "a repair"},
 })
 
-// MaySuspect reports whether a sound node may see other contents than its own now.
+// MaySuspect reports whether a sound node may see other contents than its own now. It meets the patch of a damaged leader
+// whenever it catches up or replays its log.
 func MaySuspect(w *world.World) bool {
-	return w.HasInjury(func(i *world.Injury) bool { return i.IsContents() && i.IsRecent() })
+	return w.HasInjury(func(i *world.Injury) bool { return i.IsContents() && (i.IsRecent() || i.HasOtherSuspects()) })
 }
 
 // repairCounts has the last sample of Integrity.RepairCount for each process.
@@ -42,8 +43,9 @@ func checkAlarms(w *world.World, l *world.Process, s node.Integrity) {
 		AlarmCheck.On(w, Alarm{p.Index, fmt.Sprintf("%+v", *d), p.MayHaveDamage() || d.Kind == "suspected" && MaySuspect(w)})
 	}
 	if before, sampled := world.StateOf[repairCounts](w).Swap(l, s.RepairCount); s.RepairCount > 0 && before != s.RepairCount {
+		isWrite := s.Repairs[len(s.Repairs)-1].Damage.Kind == "suspected" && MaySuspect(w)
 		wasDamaged := w.HasInjury(func(i *world.Injury) bool { return i.MayAffect(p) })
-		AlarmCheck.On(w, Alarm{p.Index, fmt.Sprintf("%+v", s.Repairs), p.MayHaveDamage() || !sampled && wasDamaged})
+		AlarmCheck.On(w, Alarm{p.Index, fmt.Sprintf("%+v", s.Repairs), p.MayHaveDamage() || isWrite || !sampled && wasDamaged})
 	}
 	CheckComparison(w, l, s.Comparison)
 }
@@ -71,7 +73,7 @@ var alarmTexts = []string{"of this node is damaged", "damage was repaired", "did
 // CheckLoggedAlarm finds alarms that are too brief for a sample, and alarms of nodes that are not sampled.
 func CheckLoggedAlarm(w *world.World, r slog.Record) {
 	if slices.ContainsFunc(alarmTexts, func(part string) bool { return strings.Contains(r.Message, part) }) {
-		AlarmCheck.On(w, Alarm{-1, r.Message, w.HasInjury((*world.Injury).IsRecent)})
+		AlarmCheck.On(w, Alarm{-1, r.Message, w.HasInjury((*world.Injury).IsRecent) || MaySuspect(w)})
 	}
 }
 

@@ -65,7 +65,7 @@ func outlastsFaults(w *world.World, c node.Concern) bool {
 		return w.HasInjury(func(i *world.Injury) bool {
 			return slices.ContainsFunc(w.Survivors(), func(p *world.Machine) bool {
 				l := p.Running()
-				return i.MayAffect(p) && l != nil && l.Status().Name == c.Member
+				return (i.MayAffect(p) || i.HasOtherSuspects()) && l != nil && l.Status().Name == c.Member
 			})
 		})
 	}

@@ -101,6 +101,9 @@ func (i *Injury) MayAffect(p *Machine) bool { return i.machines().Has(p.Index) |
 // NoteSuspect records that the node of a machine is suspect while the injury is open.
 func (i *Injury) NoteSuspect(p *Machine) { i.suspects.Or(1 << p.Index) }
 
+// HasOtherSuspects reports whether the injury has made a sound node suspect.
+func (i *Injury) HasOtherSuspects() bool { return i.machines().Len() > 1 }
+
 func (i *Injury) machines() MachineSet { return MachineSet(i.suspects.Load()) | 1<<i.Machine.Index }
 
 // MayHaveDamage reports whether the node of a machine has a reason to report damage now.
