@@ -246,6 +246,61 @@ func TestStart_PendingRejoinUsesNewAddresses(t *testing.T) {
 	})
 }
 
+// After a clean stop the snapshot covers the state, so an empty or older log lacks no entry that the state has.
+func TestStart_RefusesAForgottenVote(t *testing.T) {
+	files := []string{"data/wal/vote", "data/wal/0000000000000001.wal", "data/wal/0000000000000000.spare"}
+	for name, damage := range map[string]func(disk vfs.FS, older []string) error{
+		"only the marker is left": func(disk vfs.FS, _ []string) error {
+			return errors.Join(disk.Remove(files[0]), disk.Remove(files[1]))
+		},
+		"an empty volume": func(disk vfs.FS, _ []string) error {
+			return errors.Join(disk.RemoveAll("data/wal"), disk.MkdirAll("data/wal/lost+found", 0o700))
+		},
+		"an older log": func(disk vfs.FS, older []string) error {
+			for i, name := range files {
+				writeFile(t, disk, name, older[i])
+			}
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				c := startCluster(t, 3)
+				defer c.close()
+				c.close()
+				var older []string
+				for _, name := range files {
+					older = append(older, readFile(t, c.disks[0], name))
+				}
+				for i := range 3 {
+					c.start(i)
+				}
+				c.ready()
+				c.inc(0, "hits")
+				time.Sleep(time.Second)
+				c.close()
+				if err := damage(c.disks[0], older); err != nil {
+					t.Fatal(err)
+				}
+				for range 2 { // the first refusal must not leave a new vote
+					var err error
+					if c.nodes[0], err = node.Start(c.service, c.config(0)); !errors.Is(err, node.ErrRestart) {
+						t.Fatalf("Start = %v, want it to wait for the others", err)
+					}
+				}
+				c.start(1)
+				c.start(2)
+				time.Sleep(10 * time.Second) // they have a leader
+				c.start(0)
+				c.ready()
+				if repair := c.repaired(0, 1); repair.Method != "rejoined" || c.read(0, "hits") != 1 {
+					t.Errorf("the repair is %+v", repair)
+				}
+			})
+		})
+	}
+}
+
 func TestStart_RefusesDamageAfterTheSnapshot(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)

@@ -16,8 +16,14 @@ func (d *Data) Damage() error { return d.Machine.Store().Damage() }
 // Unusable returns the damage because of which the state merges no entries, or nil.
 func (d *Data) Unusable() error { return d.Machine.Store().Unusable() }
 
-// CheckLogEnd returns a wal.ErrCorrupt if the state reflects entries that the log has lost. It is called before raft starts.
+// CheckLogEnd returns a wal.ErrCorrupt if the state reflects entries or a term that the log has lost. It is called before
+// raft starts.
 func (d *Data) CheckLogEnd() error {
+	_, term := d.Snapshots.Last()
+	_, servers := d.Snapshots.Configuration() // there are none after Rescue, which has dropped the vote
+	if own := d.WAL.Vote().Term; own < term && len(servers) > 0 {
+		return fmt.Errorf("%w: its term is %d, but the state has reached term %d: the log was removed, or is older than the state", wal.ErrCorrupt, own, term)
+	}
 	if err := d.Snapshots.CheckLogEnd(d.Machine.Meta().Index, d.WAL.LastIndex()); err != nil {
 		return fmt.Errorf("%w: %w", wal.ErrCorrupt, err)
 	}

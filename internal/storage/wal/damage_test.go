@@ -195,6 +195,7 @@ func TestOpen_MissingFiles(t *testing.T) {
 		mustBeCorrupt(t, rest.fs(t))
 	}
 	mustBeCorrupt(t, image{"vote": m["vote"]}.fs(t))
+	mustBeCorrupt(t, image{markerName: m[markerName]}.fs(t), "vote twice")
 
 	// One empty segment may follow the end, but not two.
 	for _, blank := range segments[len(segments)-2:] {

@@ -128,9 +128,9 @@ func (l *Log) prepareFiles(found dirFiles) (err error) {
 // dirFiles are the files in the directory of a log.
 type dirFiles struct {
 	// segments holds sequence numbers in ascending order.
-	segments []uint64
-	spares   []string
-	vote     bool
+	segments     []uint64
+	spares       []string
+	vote, marker bool
 }
 
 // list reads the directory. It ignores files with other names.
@@ -143,7 +143,9 @@ func (d directory) list() (dirFiles, error) {
 	for _, name := range names {
 		if sequence, ok := parseName(name, segmentSuffix); ok {
 			c.segments = append(c.segments, sequence)
-		} else if _, ok := parseName(name, spareSuffix); ok && name != markerName {
+		} else if name == markerName {
+			c.marker = true
+		} else if _, ok := parseName(name, spareSuffix); ok {
 			c.spares = append(c.spares, d.fs.PathJoin(d.dir, name))
 		} else if name == voteName {
 			c.vote = true
@@ -194,8 +196,8 @@ func (d directory) isUsableSpare(path string, size int64) (bool, error) {
 // openVotes opens the vote file, unless the directory is empty.
 func (l *Log) openVotes(found dirFiles) (err error) {
 	if !found.vote {
-		if n := len(found.segments); n > 0 {
-			return fmt.Errorf("%w: there are %d segments, but no file %q: this node could vote twice in a term", ErrCorrupt, n, voteName)
+		if len(found.segments) > 0 || found.marker {
+			return fmt.Errorf("%w: there is no file %q: this node could vote twice in a term", ErrCorrupt, voteName)
 		}
 		return nil
 	}
