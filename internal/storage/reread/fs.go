@@ -94,6 +94,15 @@ func (f *classifyingFile) isWitnessed(witness string) bool {
 // systems and drivers have many codes for a bad sector, such as EIO, EBADMSG, EILSEQ and ERROR_CRC.
 func mayBeDamage(err error) bool {
 	const lockViolation = syscall.Errno(33) // on Windows, another program has locked the range
-	locked := runtime.GOOS == "windows" && errors.Is(err, lockViolation)
-	return !locked && !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrClosed) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ENOMEM)
+	if runtime.GOOS == "windows" && errors.Is(err, lockViolation) {
+		return false
+	}
+	return !slices.ContainsFunc(notDamage, func(other error) bool { return errors.Is(err, other) })
+}
+
+// notDamage has the errors of the process, of its memory and of the connection to a network volume. They can affect one open
+// file while a witness, which is opened anew, is readable.
+var notDamage = []error{
+	io.EOF, fs.ErrClosed, fs.ErrPermission, syscall.ENOMEM, syscall.ENOBUFS, syscall.EINTR, syscall.EAGAIN,
+	syscall.ESTALE, syscall.ETIMEDOUT, syscall.ENOTCONN,
 }
