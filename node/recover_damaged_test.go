@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/kv"
@@ -83,5 +84,40 @@ func TestRecoverDirectory_SavesASingleNodeWithADamagedLog(t *testing.T) {
 				t.Error("the damaged log is not kept")
 			}
 		})
+	}
+}
+
+// A member that continued with an empty log could vote twice, and would keep entries that were never committed.
+func TestRecoverDirectory_NeverEmptiesTheLogOfAMemberWithOthers(t *testing.T) {
+	net, dirs := memnet.New(), []string{t.TempDir(), t.TempDir()}
+	var nodes []*node.Node
+	for i, dir := range dirs {
+		config := node.Config{Dir: dir, Peer: addr(i), Alone: i == 0, Listen: net.Listen, Dial: net.Host(host(i)).Dial}
+		if i > 0 {
+			config.Join = []string{addr(0)}
+		}
+		n, err := node.Open(t.Context(), kv.Service, platform.With(config, platform.Platform{SegmentBytes: 128 << 10}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		nodes = append(nodes, n)
+	}
+	_, err := quorate.Do(t.Context(), nodes[0], kv.Inc{Key: "hits"})
+	dir := dirs[0]
+	if err := errors.Join(err, nodes[0].Close(t.Context()), nodes[1].Close(t.Context()), os.Remove(filepath.Join(dir, "wal", "vote"))); err != nil {
+		t.Fatal(err)
+	}
+	members := filepath.Join(dir, "members.json")
+	for i, damage := range []func() error{
+		func() error { return os.WriteFile(members, []byte("[{"), 0o600) },
+		func() error { return os.Remove(members) },
+		func() error { return os.Remove(filepath.Join(dir, "snapshot")) }, // the log still has the configuration
+	} {
+		if err := damage(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := node.RecoverDirectory(kv.Service, dir, true); !errors.Is(err, wal.ErrCorrupt) {
+			t.Fatalf("after damage %d, RecoverDirectory = %v, want a refusal", i, err)
+		}
 	}
 }

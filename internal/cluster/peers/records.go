@@ -120,7 +120,7 @@ func openRecords(id transport.NodeID, dir *datadir.Dir, log *slog.Logger, self f
 	return m
 }
 
-// loadMembers returns the intact records, also if there is an error.
+// loadMembers returns the intact records, also if there is an error. They are nil if there is no file.
 func loadMembers(d *datadir.Dir) (members []memberRecord, err error) {
 	data, err := d.Read(datadir.MembersFile, membersBytesMax)
 	if errors.Is(err, os.ErrNotExist) {
@@ -138,6 +138,7 @@ func decodeMembers(data []byte) (members []memberRecord, err error) {
 	if err := cmp.Or(json.Compact(&compact, data), json.Unmarshal(compact.Bytes(), &texts)); err != nil {
 		return nil, err
 	}
+	members = make([]memberRecord, 0, len(texts))
 	for i, text := range texts {
 		var a memberRecord
 		intact := json.Unmarshal(text, &a) == nil

@@ -53,7 +53,11 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		return found, err
 	}
 	damage, folder := err, "kept-"+p.Now().UTC().Format("20060102T150405.000Z")
-	err = localdata.Rescue(config, folder, func(end raftgroup.LogEnd) (_ bool, err error) {
+	err = localdata.Rescue(config, folder, func(end raftgroup.LogEnd, members int) (_ bool, err error) {
+		// An intact file is newer evidence than a log whose end may be lost.
+		if others, err := loadMembers(d); members > 1 && (others == nil || err != nil) {
+			return false, fmt.Errorf("%w; its cluster has %d members: start the node with --join, so that the others repair it", damage, members)
+		}
 		if end.Index == 0 {
 			return false, fmt.Errorf("%w; the state is empty, so nothing can be saved: restore a backup", damage)
 		}

@@ -11,9 +11,9 @@ import (
 )
 
 // Rescue continues from the state of a node whose log cannot be opened, and from the intact entries that follow the state.
-// It passes the last entry that this saves to confirm, and changes nothing unless confirm returns true. It then moves the log
-// into a folder in LogDir. The node has lost its vote and its configuration, so it must begin a new history.
-func Rescue(c Config, folder string, confirm func(raftgroup.LogEnd) (bool, error)) (err error) {
+// It passes the last entry that this saves and the number of members to confirm, and changes nothing unless confirm returns true.
+// It then moves the log into a folder in LogDir. The node has lost its vote and its configuration, so it must begin a new history.
+func Rescue(c Config, folder string, confirm func(end raftgroup.LogEnd, members int) (bool, error)) (err error) {
 	c = New(c).config
 	fs := c.Platform.FS
 	log := wal.Options{FS: fs, Dir: fs.PathJoin(c.Dir, LogDir), Group: c.Group}
@@ -22,7 +22,11 @@ func Rescue(c Config, folder string, confirm func(raftgroup.LogEnd) (bool, error
 		if end, err = raftgroup.EndOfRemains(log, readOnly, readOnly.State().Meta()); err != nil {
 			return err
 		}
-		if confirmed, err := confirm(end); err != nil || !confirmed {
+		members, err := readOnly.CountMembers(log)
+		if err != nil {
+			return err
+		}
+		if confirmed, err := confirm(end, members); err != nil || !confirmed {
 			return cmp.Or(err, errInspected)
 		}
 		return nil

@@ -7,6 +7,18 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
+// CountMembers returns the size of the newest configuration in the snapshot and in what is left of a damaged log.
+func (s *Store) CountMembers(log wal.Options) (int, error) {
+	_, servers := s.Configuration()
+	err := wal.ReadRemains(log, s.Index(), func(e wal.Entry) error {
+		if raft.LogType(e.Kind) == raft.LogConfiguration {
+			servers = raft.DecodeConfiguration(e.Data).Servers
+		}
+		return nil
+	})
+	return len(servers), err
+}
+
 // AdoptRemains merges what is left of a damaged log, which ends at an index and a term, and makes the state a snapshot
 // without voters. BeginHistory must follow before the group starts.
 func (s *Store) AdoptRemains(log wal.Options, machine *statemachine.Machine, index, term uint64) error {
