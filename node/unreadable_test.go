@@ -71,7 +71,7 @@ func TestIntegrity_UnreadableSector(t *testing.T) {
 		"manifest": {func(c *cluster, i int) (string, int64) {
 			return c.fileIn(i, c.folders(i, "state-")[0], "MANIFEST"), 0
 		}, "refilled", "refilled"},
-		"end of the log":       {func(c *cluster, i int) (string, int64) { return c.find(i, "data/wal", "marker") }, "truncated", "rejoined"},
+		"end of the log":       {func(c *cluster, i int) (string, int64) { return c.find(i, "data/wal", "marker") }, "truncated", "truncated"},
 		"one copy of the vote": {fileStart("data/wal/vote"), "rewritten", ""},
 		"snapshot":             {fileStart("data/snapshot"), "rewritten", "rejoined"},
 		"identity":             {fileStart("data/node.json"), "rewritten", "rejoined"},
