@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
@@ -37,21 +36,6 @@ func (d *Data) stateFailed(err error) {
 		return
 	}
 	d.config.Failed(err)
-}
-
-// openLog opens the log. It accepts damage that its newest snapshot covers. That removes no
-// entry from the disk yet: the repair begins after snapshots.Open has checked the state against the snapshot.
-func (d *Data) openLog(o wal.Options) (*wal.Log, error) {
-	log, damage := wal.Open(o)
-	if !errors.Is(damage, wal.ErrCorrupt) {
-		return log, damage
-	}
-	var err error
-	o.Covered, o.CoveredTerm, err = snapshots.Newest(o.FS, d.config.Dir, o.Group)
-	if err != nil || o.Covered == 0 {
-		return nil, damage
-	}
-	return wal.Open(o)
 }
 
 // unlessRepairable returns an error of the state during Close, unless it is damage. The log has all that the state has not

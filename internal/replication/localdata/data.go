@@ -142,15 +142,17 @@ func (d *Data) Open() (err error) {
 	return d.Machine.RecordLevel(d.Machine.Meta())
 }
 
-// openCheckedLog opens the log, unless the checks refuse it together with the read-only state.
+// openCheckedLog opens the log, unless the checks refuse it together with the read-only state. It accepts damage that the
+// newest snapshot covers.
 func (d *Data) openCheckedLog(readOnly *snapshots.Store) (err error) {
 	c, disk := d.config, d.Stall.Watch(d.Platform.FS)
 	machine := statemachine.New(statemachine.Config{Service: c.Service, Store: readOnly.State(), Limits: statemachine.DefaultLimits, Log: c.Log})
 	defer machine.Close() // it has written nothing
 	var refusal error
-	d.WAL, err = d.openLog(wal.Options{
+	covered, coveredTerm := readOnly.Last()
+	d.WAL, err = wal.Open(wal.Options{
 		FS: disk, Dir: disk.PathJoin(c.Dir, LogDir), Group: c.Group, SegmentBytes: d.Platform.SegmentBytes, Log: c.Log,
-		CacheBytes: d.Platform.Memory.LogCache(), Syncs: c.Syncs, OnDamage: d.noteLogDamage,
+		CacheBytes: d.Platform.Memory.LogCache(), Syncs: c.Syncs, OnDamage: d.noteLogDamage, Covered: covered, CoveredTerm: coveredTerm,
 		Check: func(log *wal.Log) error {
 			preview := &Data{config: c, Platform: d.Platform, WAL: log, Snapshots: readOnly, Machine: machine}
 			refusal = preview.accept()

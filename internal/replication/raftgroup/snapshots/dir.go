@@ -54,21 +54,6 @@ func (d snapshotDir) stateOptions(generation uint64) storage.Options {
 	return storage.Options{FS: d.FS, Dir: d.statePath(generation), Log: d.Log, Failed: d.Failed, MemtableBytes: d.MemtableBytes, CacheBytes: d.CacheBytes, AlwaysCold: d.AlwaysCold}
 }
 
-// Newest returns index and term of the newest snapshot in a directory, 0 before the first, without opening the
-// state. The snapshot is durable when it returns.
-func Newest(fs vfs.FS, dir string, group uint64) (index, term uint64, err error) {
-	d := snapshotDir{Options{FS: fs, Dir: dir, Group: group}}
-	m, err := d.readMeta()
-	if err != nil || m.index == 0 {
-		return 0, 0, err
-	}
-	// The metadata may have been renamed without a successful sync.
-	if err := d.sync(); err != nil {
-		return 0, 0, err
-	}
-	return m.index, m.term, nil
-}
-
 // readMeta reads the metadata of the newest snapshot. Its index is 0 if there is none.
 func (d snapshotDir) readMeta() (*snapshotMeta, error) {
 	file, err := d.FS.Open(d.path(metaFile))

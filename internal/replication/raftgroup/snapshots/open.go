@@ -20,6 +20,13 @@ func Open(o Options) (*Store, error) {
 	if s.newest, err = s.dir.readMeta(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.dir.path(metaFile), err)
 	}
+	// The metadata may have been renamed without a successful sync. Nothing that the previous metadata needs, in the
+	// log or in another state, may be removed until the new one is durable.
+	if s.newest.needsFile() {
+		if err := s.dir.sync(); err != nil {
+			return nil, fmt.Errorf("sync %s: %w", o.Dir, err)
+		}
+	}
 	options := s.dir.stateOptions(s.newest.generation)
 	readOnly := options
 	readOnly.ReadOnly, readOnly.Failed = true, nil
@@ -32,13 +39,6 @@ func Open(o Options) (*Store, error) {
 	s.store.Release()
 	if err != nil {
 		return nil, err
-	}
-	// The metadata may have been renamed without a successful sync. Nothing that the previous metadata needs may
-	// be removed until the new one is durable.
-	if s.newest.needsFile() {
-		if err := s.dir.sync(); err != nil {
-			return nil, fmt.Errorf("sync %s: %w", o.Dir, err)
-		}
 	}
 	if damage := s.store.Unusable(); damage != nil {
 		if err = s.acceptDamaged(options, damage); err == nil {
