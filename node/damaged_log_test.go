@@ -163,6 +163,46 @@ func TestStart_AfterACleanStop_DamageToTheNewestEntriesCostsNothing(t *testing.T
 	}
 }
 
+// The leader continues before the snapshot of the follower, which has dropped those entries with its damaged log.
+func TestStart_AfterACleanStop_FollowerIsAheadOfItsAcknowledgements(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		c.change = func(i int, config *node.Config) {
+			config.Name, config.SnapshotEntries, config.TrailingEntries, config.LogRetention = host(i), 20, 5, time.Nanosecond
+		}
+		for i := range 3 {
+			c.start(i)
+		}
+		c.ready()
+		c.makeLeader(0)
+		for range 30 {
+			c.inc(0, "hits")
+		}
+		time.Sleep(5 * time.Second) // the leader truncates its log
+		c.net.CutOneWay(host(2), host(0))
+		for range 4 {
+			c.inc(0, "hits")
+		}
+		time.Sleep(100 * time.Millisecond)
+		c.stop(2)
+		c.net.Break(host(0), host(2))
+		c.heal()
+		for _, name := range must(c.disks[2].List("data/wal")) {
+			if path := "data/wal/" + name; strings.HasSuffix(name, ".wal") {
+				writeFile(t, c.disks[2], path, "something else")
+			}
+		}
+		c.start(2)
+		time.Sleep(time.Minute)
+		c.inc(0, "hits")
+		c.converged()
+		if got := c.read(2, "hits"); got != 35 {
+			t.Errorf("the counter is %d", got)
+		}
+	})
+}
+
 func TestNode_FrequentRestarts_TheLogIsTruncated(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)

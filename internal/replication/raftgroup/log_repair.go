@@ -43,3 +43,20 @@ func (t *raftTransport) stopIfUnapplied(req *raft.AppendEntriesRequest, err erro
 		t.guard.fail(err)
 	}
 }
+
+// skipCovered makes an append begin after the snapshot if this log has dropped the previous entry. The skipped entries are
+// committed. A leader that has missed their acknowledgement would otherwise step back forever, or send an older snapshot.
+func (t *raftTransport) skipCovered(req *raft.AppendEntriesRequest) {
+	if _, kept := t.config.WAL.Summary(req.PrevLogEntry); kept || req.PrevLogEntry == 0 {
+		return
+	}
+	covered, term := t.config.Snapshots.Last()
+	if req.PrevLogEntry >= covered {
+		return
+	}
+	count := covered - req.PrevLogEntry
+	if count <= uint64(len(req.Entries)) {
+		term = req.Entries[count-1].Term // raft compares it with the term of the snapshot
+	}
+	req.PrevLogEntry, req.PrevLogTerm, req.Entries = covered, term, req.Entries[min(count, uint64(len(req.Entries))):]
+}

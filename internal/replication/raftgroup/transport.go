@@ -154,6 +154,7 @@ func (t *raftTransport) handleAppend(in *incoming) error {
 	if err != nil {
 		return err
 	}
+	t.skipCovered(req)
 	return t.dispatch(in, req, func(response any) error {
 		t.applyCommitHint()
 		resp, ok := response.(*raft.AppendEntriesResponse)
