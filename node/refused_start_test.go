@@ -118,6 +118,8 @@ var stoppedDirectories = map[string]func(t *testing.T) *cluster{
 		c.start(0)
 		c.converged()
 		c.inc(0, "other")
+		c.read(0, "other")
+		c.stopUncovered(0) // otherwise no damage to a segment is refused
 		if c.close(); slices.Contains(c.folders(0, "state-"), "data/state-1") {
 			t.Fatal("the member has received no snapshot")
 		}
