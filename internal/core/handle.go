@@ -50,9 +50,8 @@ type Handle struct {
 	// The other fields are zero unless the handle is a transaction. outer is its *quorate.Tx, and writable its state.
 	outer    any
 	writable State
-	// largeInputs has large values that the command has seen, by key, and inputBytes their size: see inputs.go.
-	largeInputs  map[string][]byte
-	inputBytes   int
+	// large is nil until the command has seen a large value. It is a pointer, so that a View stays comparable.
+	large        *largeInputs
 	resultBytes  int // of the calls of a TXN
 	writtenBytes int
 	squasher     squasher

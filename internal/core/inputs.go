@@ -27,6 +27,12 @@ type CheckedState interface {
 // PatchedBytesMin is the minimum size of a value that is logged as a patch.
 const PatchedBytesMin = 1 << 10
 
+// largeInputs has large values that a command has seen, by key, and their size.
+type largeInputs struct {
+	values map[string][]byte
+	bytes  int
+}
+
 // noteInput notes that the code of a command sees the value of a key; nil if there is none.
 func (h *Handle) noteInput(key, value []byte) {
 	if h.ignoresInputs {
@@ -40,10 +46,11 @@ func (h *Handle) noteInput(key, value []byte) {
 	if h.writable == nil || len(value) < PatchedBytesMin {
 		return
 	}
-	if h.inputBytes += len(value); h.largeInputs == nil || h.inputBytes > TxBytesMax {
-		h.largeInputs, h.inputBytes = make(map[string][]byte), len(value)
+	if h.large == nil || h.large.bytes+len(value) > TxBytesMax {
+		h.large = &largeInputs{values: make(map[string][]byte)}
 	}
-	h.largeInputs[string(key)] = value
+	h.large.values[string(key)] = value
+	h.large.bytes += len(value)
 }
 
 // decodeInput is decode for a row that the code of a command sees.
@@ -56,7 +63,7 @@ func (t *Table) decodeInput(view *Handle, rowKey, stored []byte) *Slot {
 func (h *Handle) ForgetInputs() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.largeInputs = nil
+	h.large = nil
 }
 
 // copySourcesMax is the maximum number of inputs that a written value is compared with.
@@ -64,15 +71,21 @@ const copySourcesMax = 64
 
 // noteOutput is called after a write. A large value is logged whole unless it edits or copies an input.
 func (h *Handle) noteOutput(key, value []byte) {
-	if len(value) < PatchedBytesMin || h.largeInputs[string(key)] != nil {
-		return
+	if len(value) >= PatchedBytesMin && (h.large == nil || !h.large.mayBeSourceOf(key, value)) {
+		LogWhole(h.writable, key)
 	}
-	if len(h.largeInputs) <= copySourcesMax {
-		for _, input := range h.largeInputs {
+}
+
+func (l *largeInputs) mayBeSourceOf(key, value []byte) bool {
+	if l.values[string(key)] != nil {
+		return true
+	}
+	if len(l.values) <= copySourcesMax {
+		for _, input := range l.values {
 			if bytes.HasSuffix(input, value[len(value)/2:]) {
-				return
+				return true
 			}
 		}
 	}
-	LogWhole(h.writable, key)
+	return false
 }

@@ -97,7 +97,7 @@ func KeyText(s *Service, table string, key []byte) string {
 
 // repairedTable returns the table of a row, and checks the rights. A retired table has the rights of its successor.
 func (h *Handle) repairedTable(row Row, to access) (*Table, *route) {
-	h.ignoresInputs, h.largeInputs = true, nil
+	h.ignoresInputs, h.large = true, nil
 	t, retired := h.service.storedTable(row.Table)
 	switch {
 	case t == rawTable:

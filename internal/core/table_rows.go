@@ -61,7 +61,7 @@ func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 	case Put:
 		tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
 	case Overwrite:
-		tx.largeInputs = nil
+		tx.large = nil
 		tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
 	case Replace:
 		tx.replace(rowKey, t.takeRow(tx, rowKey, s))
