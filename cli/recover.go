@@ -183,7 +183,7 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	if len(found.Members) == 1 && found.Members[0].Error != "" {
+	if offline && len(found.Members) == 1 && found.Members[0].Error != "" {
 		_, err := fmt.Fprintf(w, damagedLogLoss, escape(found.Members[0].Error), escape(found.Newest), notation.FormatTime(found.Complete.Truncate(time.Millisecond)))
 		return err
 	}
