@@ -73,11 +73,11 @@ func TestWords_InRealShells(t *testing.T) {
 			}
 			cmd := exec.Command(testkit.Program(t, shell), script)
 			cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "LC_ALL=C.UTF-8", "POWERSHELL_TELEMETRY_OPTOUT=1", "POWERSHELL_UPDATECHECK=Off")
-			out, err := cmd.Output()
+			out, err := cmd.CombinedOutput()
 			got := strings.Split(strings.TrimSuffix(string(out), "\n"), "\n")
 			for i := range min(len(got), len(want)) {
 				if got[i] != want[i] {
-					t.Fatalf("%s arrives as %q", typed[i], got[i])
+					t.Fatalf("%s arrives as %q (%v)", typed[i], got[i], err)
 				}
 			}
 			if err != nil || !slices.Equal(got, want) {
