@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/respapi"
 )
@@ -90,7 +91,7 @@ func TestIdentity_AnotherCluster_GetsNoPassword(t *testing.T) {
 			t.Errorf("%s has the password", r.URL)
 		}
 		api.ServeHTTP(w, r)
-	}), func(c *respapi.Config) { c.Password = "secret" })
+	}), func(c *respapi.Config) { c.Users = auth.New(nil, auth.Config{Password: "secret"}) })
 	got := run(t, "", "verify", "--addr", addr, "--password-file", mustWrite(t, "password", "secret"), "--timeout", "1m")
 	if !strings.Contains(got.log, "belongs to another cluster") {
 		t.Errorf("%+v", got)
