@@ -96,3 +96,24 @@ func TestClockAhead_Expiries(t *testing.T) {
 		w.checkDatesOfKeys()
 	})
 }
+
+// The offset in the state is that of the newest write. A follower must not take it for the clock of an idle cluster.
+func TestClockAhead_EndsWithoutAWrite(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := &watched{cluster: newCluster(t, 3)}
+		defer w.close()
+		w.startWith(nil, oldTags)
+		w.misleadClocks(10 * time.Second)
+		time.Sleep(30 * time.Second)
+		err := w.nodes[1].Update(t.Context(), func(tx *quorate.Tx) error {
+			oldTags.PutWithExpiry(tx, "dated", "", time.Now().Add(time.Hour))
+			if ahead := time.Until(tx.Now()); ahead > time.Second {
+				t.Errorf("Now is %v ahead", ahead)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}

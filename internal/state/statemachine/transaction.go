@@ -124,6 +124,10 @@ func (m *Machine) beginRecording(view *storage.View, clock logtime.Time, operati
 		clock = min(clock, at.NextExpiry-1)
 	}
 	at.Time = max(at.Time, clock)
+	// So is its offset. An entry on the leader would have approached the wall clocks since.
+	if at.WallOffset != 0 {
+		at.Offset = min(at.Offset, view.Meta().Clock.Advance(at.Time, at.Term, at.WallOffset).Offset)
+	}
 	return &recorder{
 		DataState: storage.DataState{Batch: view.Begin()}, limit: limitedView{View: view, timeout: m.timeout},
 		keys: make(map[string]struct{}), inputs: make(map[string]bool), tables: make(map[string]bool),
