@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -115,5 +116,18 @@ func TestClockAhead_EndsWithoutAWrite(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestClockAhead_IsKnownToAStandby(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := &watched{cluster: newCluster(t, 4)}
+		defer w.close()
+		w.startWith(nil, oldTags)
+		if !slices.ContainsFunc(w.nodes[0].Members(), func(m node.Member) bool { return !m.Voter }) {
+			t.Fatal("each member votes")
+		}
+		w.misleadClocks(8 * time.Hour)
+		w.checkDatesOfKeys()
 	})
 }

@@ -117,15 +117,15 @@ func (c Syncer) collect(ctx context.Context, state logtime.State, others []trans
 	}
 }
 
-// Run tells the other voters the log time while this node leads, and corrects the time of
-// day by their wall clocks. A node that has just started and follows asks the leader immediately: it may
+// Run tells the other members the log time while this node leads, and corrects the time of
+// day by the wall clocks of the voters. A node that has just started and follows asks the leader immediately: it may
 // be the next leader.
 func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	for ctx.Err() == nil {
 		changed := group.Changed()
 		again := cadence.After(timeInterval)
 		if _, err := group.LeaderTerm(); err == nil {
-			c.tellAll(ctx, group.OtherVoters())
+			c.tellAll(ctx, group.OtherVoters(), group.Members())
 		} else if leader := group.Leader(); leader.ID != "" && c.Reading().Term == 0 {
 			asking, cancel := context.WithTimeout(ctx, timeInterval)
 			if answer, err := c.exchange(asking, leader, logtime.Reading{}); err == nil {
@@ -142,7 +142,7 @@ func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 }
 
 // tellAll is one round of Run on the leader. It waits for replies for timeInterval at most.
-func (c Syncer) tellAll(ctx context.Context, others []transport.Member) {
+func (c Syncer) tellAll(ctx context.Context, others []transport.Member, members []raftgroup.Member) {
 	ctx, cancel := context.WithTimeout(ctx, timeInterval)
 	defer cancel()
 	arrived := make(chan logtime.Answer, len(others))
@@ -153,6 +153,11 @@ func (c Syncer) tellAll(ctx context.Context, others []transport.Member) {
 				arrived <- answer
 			}
 		})
+	}
+	for _, member := range members {
+		if !member.Voter { // it serves dates too, but its clock has no say
+			asking.Go(func() { _, _ = c.exchange(ctx, member.Member, c.Reading()) })
+		}
 	}
 	asking.Wait()
 	close(arrived)
