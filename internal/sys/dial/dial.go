@@ -12,6 +12,7 @@
 package dial
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -164,7 +165,7 @@ func (d *Dialer) connectAny(ctx context.Context, n *name, port string, answered 
 				results <- attempt{ip, conn, err}
 			}()
 		} else if running == 0 {
-			return nil, failure
+			return nil, cmp.Or[error](failure, &LookupError{Host: n.host, Err: errGone})
 		}
 		select {
 		case result := <-results:

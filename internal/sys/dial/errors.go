@@ -10,6 +10,7 @@ import (
 
 var (
 	errPending = errors.New("no name server has answered yet")
+	errGone    = errors.New("the name has no address any more")
 	errLate    = errors.New("the name server has answered too late")
 )
 
