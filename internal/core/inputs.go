@@ -20,8 +20,8 @@ func LogWhole(state State, key []byte) {
 
 // CheckedState is the State of a follower, whose inputs the leader compares with its own rows.
 type CheckedState interface {
-	// NoteInput takes a key whose value, or absence, the command has seen.
-	NoteInput(key []byte)
+	// NoteInput takes a key whose value, or absence, the command has seen, and the size of that value.
+	NoteInput(key []byte, valueBytes int)
 }
 
 // PatchedBytesMin is the minimum size of a value that is logged as a patch.
@@ -40,7 +40,7 @@ func (h *Handle) noteInput(key, value []byte) {
 	}
 	if h.at.Optimistic {
 		if checked, ok := h.writable.(CheckedState); ok {
-			checked.NoteInput(key)
+			checked.NoteInput(key, len(value))
 		}
 	}
 	if h.writable == nil || len(value) < PatchedBytesMin {

@@ -38,6 +38,8 @@ const (
 	inputMark = "\x00\x00"
 	// inputBytesMax bounds those ranges, and so the reads of the leader: about 2,000 rows with short keys.
 	inputBytesMax = 64 << 10
+	// inputValueBytesMax bounds the values that the leader rereads while all other calls wait: a few milliseconds.
+	inputValueBytesMax = 4 << 20
 )
 
 // CodeDiffers is the reply to a transaction that has seen a row which the leader has with another value. The error's Value is
@@ -146,18 +148,19 @@ type recorder struct {
 	ranges []*keyRange
 	// tables has the names of those that were written; "" for keys outside of tables.
 	tables map[string]bool
-	// inputs has the keys for inputMark, and inputBytes about the size of their ranges.
-	inputs     map[string]bool
-	inputBytes int
+	// inputs has the keys for inputMark, inputBytes about the size of their ranges, and inputValueBytes the size of their values.
+	inputs                      map[string]bool
+	inputBytes, inputValueBytes int
 }
 
 // NoteInput implements core.CheckedState.
-func (r *recorder) NoteInput(key []byte) {
+func (r *recorder) NoteInput(key []byte, valueBytes int) {
 	const rangeBytes = 16 // without the key
-	if r.inputBytes < inputBytesMax && !r.inputs[string(key)] {
+	if r.inputBytes < inputBytesMax && r.inputValueBytes < inputValueBytesMax && !r.inputs[string(key)] {
 		r.recordKey(key)
 		r.inputs[string(key)] = true
 		r.inputBytes += len(key) + rangeBytes
+		r.inputValueBytes += valueBytes
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -546,5 +547,30 @@ func TestCommitTransaction_ConflictsWithTheFirstExpiry(t *testing.T) {
 	r.apply(t, callOf("HOLD", "a", "1", "10"))
 	if r.commit(t, "id", transaction) {
 		t.Error("it was committed")
+	}
+}
+
+// The leader rereads the inputs while all other calls wait, so their size is bounded like their number.
+func TestRunTransaction_LargeInputs_AreNotAllChecked(t *testing.T) {
+	const count, size = 24, 512 << 10
+	r := newReplica(t, service, statemachine.DefaultLimits)
+	for i := range count {
+		r.apply(t, function(func(tx *quorate.Tx) error { rows.Put(tx, fmt.Sprint(i), strings.Repeat("v", size)); return nil }))
+	}
+	transaction := r.attemptNow(t, func(tx *quorate.Tx) {
+		for i := range count {
+			rows.Get(tx, fmt.Sprint(i))
+		}
+		rows.Put(tx, "done", "")
+	})
+	for _, c := range []struct {
+		row  int
+		want quorate.Code
+	}{{count - 1, ""}, {0, statemachine.CodeDiffers}} {
+		r.replace(t, storage.Data, rowsPrefix+fmt.Sprint(c.row), []byte("other"))
+		x := r.execute(t, function(func(tx *quorate.Tx) error { return statemachine.CommitTransaction(tx, transaction) }))
+		if err := x.Replies[0].Err; (err == nil) != (c.want == "") || err != nil && quorate.CodeOf(err) != c.want {
+			t.Errorf("with another row %d: %v", c.row, err)
+		}
 	}
 }
