@@ -61,8 +61,10 @@ func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 	case Put:
 		tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
 	case Overwrite:
-		tx.large = nil
+		inputs := tx.large
+		tx.large = nil // for this write only
 		tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
+		tx.large = inputs
 	case Replace:
 		tx.replace(rowKey, t.takeRow(tx, rowKey, s))
 	}

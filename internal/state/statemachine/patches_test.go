@@ -22,6 +22,7 @@ func TestMachine_Execute_PatchesOnlyEdits(t *testing.T) {
 		"edit":                               {[]func(*quorate.Tx){edit}, true},
 		"copy":                               {[]func(*quorate.Tx){func(tx *quorate.Tx) { read(tx); rows.Put(tx, "b", old) }}, true},
 		"overwrite":                          {[]func(*quorate.Tx){func(tx *quorate.Tx) { read(tx); rows.Overwrite(tx, "a", old) }}, false},
+		"edit after another overwrite":       {[]func(*quorate.Tx){func(tx *quorate.Tx) { read(tx); rows.Overwrite(tx, "b", ""); put(tx) }}, true},
 		"put after the read of another call": {[]func(*quorate.Tx){read, put}, false},
 		"put between edits":                  {[]func(*quorate.Tx){edit, put, edit}, false},
 	} {
