@@ -127,8 +127,13 @@ func (r *Record) addDispute(d Difference, self transport.NodeID) {
 func (r *Record) addComparison(c *Comparison, self transport.NodeID, generation uint64) {
 	r.Compared, r.Comparing = c, nil
 	r.Disputes = slices.DeleteFunc(slices.Clone(r.Disputes), func(d Difference) bool {
-		contested := slices.ContainsFunc(c.Differences, func(found Difference) bool { return found.IsDispute() && found.Table == d.Table })
-		return d.Index <= c.Since && (c.Decided && !contested || c.Intact && isSubset(d.Parties, c.Members))
+		since, contested := c.Since, false
+		for _, found := range c.Differences {
+			if found.IsDispute() && found.Table == d.Table { // it was reported before, and its keys replace the older ones
+				since, contested = max(since, found.Index), true
+			}
+		}
+		return d.Index <= since && (c.Decided && !contested || c.Intact && isSubset(d.Parties, c.Members))
 	})
 	r.Displaced = r.Displaced && len(r.Disputes) > 0
 	for _, d := range c.Differences {
