@@ -27,6 +27,7 @@ into a temporary directory, which you can choose with --temp-dir or TMPDIR.`,
 			return p.withBackup(cmd, words[0], flags, func(config node.Config, file io.Reader) error {
 				meter := p.showProgress(cmd)
 				defer meter.Stop()
+				config.Log = p.warningLog(meter)
 				if err := node.ExportRows(p.service, config, meter.Reader("unpacking", file), p.meteredOutput(meter, "writing rows")); err != nil {
 					return failed("%v", err)
 				}

@@ -88,8 +88,9 @@ type Config struct {
 	// it when a majority of the voters does not respond. The command line of a service sets it.
 	RecoverCommand string
 	// Log receives one line for each change of state. The default discards them, but a node that is
-	// not ready a few seconds after its start says why on slog.Default. A slow handler does not block the node: up to 4,096
-	// lines wait for it, and further lines are dropped and counted. Close, and a Start that fails, wait up to 5 s for the handler.
+	// not ready a few seconds after its start says why on slog.Default, and a restore warns there if its rows may be wrong.
+	// A slow handler does not block the node: up to 4,096 lines wait for it, and further lines are dropped and counted.
+	// Close, and a Start that fails, wait up to 5 s for the handler.
 	Log *slog.Logger
 	// ElectionTimeout is how long a follower waits for its leader before it asks for votes.
 	// Default 1 s.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/datadir"
-	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
 	"github.com/quorate/quorate/internal/storage"
@@ -23,7 +22,7 @@ func Restore(h datadir.History, backup io.Reader) (Info, error) {
 	if err := h.Dir.MarkRestore(); err != nil {
 		return Info{}, err
 	}
-	info, lineage, err := RestoreState(h.Dir, h.Data, backup)
+	info, lineage, err := RestoreState(h, backup)
 	if err != nil {
 		return info, err
 	}
@@ -36,7 +35,8 @@ func Restore(h datadir.History, backup io.Reader) (Info, error) {
 
 // RestoreState makes the state in a backup, or that of exported rows, the state of a node. It describes that
 // state, and returns the lineage of a cluster that continues from it.
-func RestoreState(dir *datadir.Dir, data *localdata.Data, backup io.Reader) (info Info, lineage []datadir.Ancestor, err error) {
+func RestoreState(h datadir.History, backup io.Reader) (info Info, lineage []datadir.Ancestor, err error) {
+	dir, data := h.Dir, h.Data
 	source := &backupSource{backup: backup}
 	own, stream := dir.Identity(), bufio.NewReader(source)
 	var snapshot io.Reader = stream
@@ -64,7 +64,7 @@ func RestoreState(dir *datadir.Dir, data *localdata.Data, backup io.Reader) (inf
 			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
 		}
 	}
-	state, err := data.Restore(own.Node, snapshot)
+	state, err := data.Restore(own.Node, snapshot, h.Warn)
 	if errors.Is(err, snapshots.ErrSnapshot) {
 		err = source.explain(err)
 	}

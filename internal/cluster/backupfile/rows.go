@@ -23,13 +23,13 @@ import (
 )
 
 // ExportRows restores a backup into an empty state, and writes its rows to w. node.ExportRows documents the lines.
-func ExportRows(dir *datadir.Dir, data *localdata.Data, backup io.Reader, w io.Writer) error {
-	info, lineage, err := RestoreState(dir, data, backup)
+func ExportRows(h datadir.History, backup io.Reader, w io.Writer) error {
+	info, lineage, err := RestoreState(h, backup)
 	if err != nil {
 		return err
 	}
 	out := bufio.NewWriter(w)
-	err = data.ReadRestored(func(view *quorate.View) error {
+	err = h.Data.ReadRestored(func(view *quorate.View) error {
 		header := json.NewEncoder(out)
 		header.SetEscapeHTML(false) // the rules for channels begin with &
 		if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {

@@ -2,6 +2,7 @@ package localdata
 
 import (
 	"io"
+	"log/slog"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -60,8 +61,8 @@ func (d *Data) ReadRestored(fn func(*quorate.View) error) error {
 
 // Restore makes the state in a snapshot of another cluster that of this node, and returns its description.
 // Archived log entries may follow the snapshot. BeginHistory must follow before raft starts.
-func (d *Data) Restore(self transport.NodeID, snapshot io.Reader) (storage.Meta, error) {
-	state, err := d.Snapshots.Restore(d.Machine, self, snapshot)
+func (d *Data) Restore(self transport.NodeID, snapshot io.Reader, warn *slog.Logger) (storage.Meta, error) {
+	state, err := d.Snapshots.Restore(d.Machine, self, snapshot, warn)
 	if err != nil {
 		return state, err
 	}

@@ -18,14 +18,14 @@ var ErrSnapshot = errors.New("the state cannot be read")
 
 // Restore makes the state of another group that of this node, which must not be in a group yet. It reads a
 // snapshot, which archived log entries may follow, and returns the description of the state. BeginHistory must
-// follow before the group starts.
-func (s *Store) Restore(machine *statemachine.Machine, self transport.NodeID, r io.Reader) (state storage.Meta, err error) {
+// follow before the group starts. Each write that is left out is logged on warn.
+func (s *Store) Restore(machine *statemachine.Machine, self transport.NodeID, r io.Reader, warn *slog.Logger) (state storage.Meta, err error) {
 	s.machine = machine
 	sink := &Sink{store: s, generation: s.newest.generation}
 	if _, err = sink.receive(r); err != nil {
 		err = fmt.Errorf("%w: %w", ErrSnapshot, err)
 	} else {
-		err = mergeArchived(sink.received, r, s.dir.Log)
+		err = mergeArchived(sink.received, r, warn)
 	}
 	if err == nil {
 		err = sink.received.Flush()
