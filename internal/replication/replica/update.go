@@ -226,7 +226,7 @@ func (u *update) runOnFollower(ctx context.Context) {
 		u.failed, u.reply = err, quorate.Reply{Revision: view.Meta().Revision, Err: err}
 	case transaction == nil:
 		u.reply = quorate.Reply{Revision: view.Meta().Revision}
-	case len(transaction) > transactionBytesMax:
+	case len(transaction) > transactionBytesMax+statemachine.InputCheckBytesMax:
 		u.reply.Err = quorate.Errorf(quorate.CodeTooLarge, "a transaction of %d bytes, with the keys that it saw, is over the limit of %d", len(transaction), transactionBytesMax)
 	default:
 		view.Release()

@@ -99,7 +99,7 @@ func (u *update) commitAnswer(ctx context.Context, transaction []byte, failed er
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeFailed, "the result of the function cannot be encoded: %v", err)}
 	}
 	encoded := entry.AppendReply(nil, answer)
-	if size := len(encoded) + len(transaction); size > transactionBytesMax {
+	if size := len(encoded) + len(transaction); size > transactionBytesMax+statemachine.InputCheckBytesMax {
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeTooLarge,
 			"a transaction of %d bytes, with its result and the keys that it saw, is over the limit of %d", size, transactionBytesMax)}
 	}

@@ -38,6 +38,9 @@ const (
 	inputMark = "\x00\x00"
 	// inputBytesMax bounds those ranges, and so the reads of the leader: about 2,000 rows with short keys.
 	inputBytesMax = 64 << 10
+	// InputCheckBytesMax bounds what the check adds to a transaction: those ranges, the last of which may exceed their limit,
+	// and the keys of rows from scans.
+	InputCheckBytesMax = 2 * (inputBytesMax + 2*quorate.KeyBytesMax)
 	// inputValueBytesMax bounds the values that the leader rereads while all other calls wait: a few milliseconds.
 	inputValueBytesMax = 4 << 20
 )
