@@ -74,8 +74,8 @@ func (in *incident) form() {
 	for _, m := range in.members {
 		in.Insist("write the tables", func() error { return errors.Join(m.node.Ready(in.Ctx), m.node.Backup(in.Ctx, io.Discard)) })
 	}
+	in.pass(2 * backupEvery) // only a backup from before the comparison is known to be sound
 	in.Insist("confirm the states that came as snapshots", in.verify)
-	in.pass(2 * backupEvery)
 }
 
 // restoreCluster replaces the cluster with one that begins from its backup.
