@@ -1,16 +1,23 @@
 package cli_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/values"
 )
 
 func TestBackupRows_Restore(t *testing.T) {
@@ -51,5 +58,46 @@ func TestRestore_Rows_Summary(t *testing.T) {
 	got := run(t, rows, "restore", "-", "--data-dir", t.TempDir())
 	if !strings.HasPrefix(got.out, "stored 1 rows in ") || !strings.HasSuffix(got.out, "\nstored 1 users\nleft out 1 rows that have expired\n") {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestBackupRows_PatchThatDoesNotFit_Warns(t *testing.T) {
+	testkit.Long(t)
+	ctx, config := testkit.Context(t), node.Config{Dir: t.TempDir(), Peer: testkit.FreeAddr(t), Alone: true}
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var state bytes.Buffer
+	n, err := node.Open(ctx, kv.Service, config)
+	must(err)
+	_, err = quorate.Do(ctx, n, kv.Put{Key: "doc", Value: values.Bytes("balance=100" + strings.Repeat(".", 2000))})
+	must(err, n.Backup(ctx, &state), n.Close(ctx))
+	info, err := node.VerifyBackup(bytes.NewReader(state.Bytes()))
+	must(err)
+
+	store, err := storage.Open(storage.Options{FS: vfs.Default, Dir: filepath.Join(config.Dir, "state-1"), Log: slog.New(slog.DiscardHandler)})
+	must(err)
+	view := store.View()
+	batch := view.Begin()
+	for key, value := range view.Scan(nil, nil) {
+		if bytes.Contains(value, []byte("balance=100")) {
+			batch.Set(storage.Data, key, bytes.Replace(value, []byte("=100"), []byte("=900"), 1))
+		}
+	}
+	batch.Accept()
+	must(batch.Commit(store.Meta()))
+	view.Release()
+	must(store.Flush(), store.Close())
+
+	n, err = node.Open(ctx, kv.Service, config)
+	must(err)
+	defer n.Close(context.Background())
+	_, err = quorate.Do(ctx, n, kv.Append{Key: "doc", Value: values.Bytes("!")})
+	must(err, n.ArchiveLog(ctx, &state, info.Index+1, n.Status(ctx).AppliedIndex))
+	if got := run(t, state.String(), "backup", "rows", "-"); got.exit != 0 || !strings.Contains(got.out, "balance=100") || !strings.Contains(got.log, "that change is left out") {
+		t.Errorf("exit %d, errors %q, output:\n%.200s", got.exit, got.log, got.out)
 	}
 }
