@@ -116,6 +116,9 @@ func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun, lack
 		slices.Sort(outdated)
 		return nil, failed("%s needs a release after %s: upgrade %s", noun, lacking, strings.Join(outdated, ", "))
 	}
+	if last != nil && len(r.httpAddrs) > 0 {
+		last.Message += "; give --http-addr the address of a member that can serve"
+	}
 	return nil, cmp.Or(last, unavailable(false, "no member has an HTTP API"))
 }
 

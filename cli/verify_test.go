@@ -62,6 +62,18 @@ func TestVerify_Results(t *testing.T) {
 	}
 }
 
+func TestVerify_HTTPAddrOfADamagedMember_AdvisesAnother(t *testing.T) {
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		_, _ = io.WriteString(w, `{"error":"it is damaged"}`)
+	}))
+	defer api.Close()
+	got := run(t, "", "verify", "--addr", verifying(t), "--http-addr", api.Listener.Addr().String(), "--timeout", "1m")
+	if got.exit != 4 || !strings.Contains(got.log, "it is damaged; give --http-addr the address of a member that can serve") {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestVerify_YieldsToAnOperation(t *testing.T) {
 	service := quorate.Define("shop", quorate.Write[promote]("VERIFY", "Verify a customer."))
 	executor := &fake{service: service, reply: done}
