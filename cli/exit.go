@@ -52,7 +52,9 @@ type failure struct {
 }
 
 // Error returns the message in one line.
-func (f *failure) Error() string { return strings.ReplaceAll(f.Message, "\n", "; ") }
+func (f *failure) Error() string {
+	return strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ").Replace(f.Message)
+}
 
 // usage returns the failure of an invalid command line.
 func usage(format string, args ...any) *failure {
