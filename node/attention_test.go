@@ -433,6 +433,20 @@ func TestAttention_NoFirstBackup_IsLateAfterTwoIntervals(t *testing.T) {
 	}
 }
 
+func TestAttention_BackupsOfADamagedMember_DoNotBlameTheLocation(t *testing.T) {
+	for kind, blames := range map[string]bool{"suspected": false, "state-file": false, "log": true} {
+		old := time.Now().Add(-24 * time.Hour)
+		s := node.Status{
+			Backups: &node.BackupStatus{Member: "n1", Error: "refused", Last: old, Archived: old},
+			Members: []node.Member{{Name: "n1", Voter: true, Reached: true, Role: node.Leader, Integrity: node.Integrity{Damage: &node.Damage{Kind: kind}}}},
+		}
+		items := slices.DeleteFunc(s.Concerns(), func(c node.Concern) bool { return !strings.HasPrefix(string(c.Kind), "backup_") })
+		if len(items) != 3 || slices.ContainsFunc(items, func(c node.Concern) bool { return strings.Contains(c.Next, "location") != blames }) {
+			t.Errorf("with damage of the kind %s, the items are %+v", kind, items)
+		}
+	}
+}
+
 func TestStatus_Redacted(t *testing.T) {
 	damage := node.Damage{Cause: "secret"}
 	integrity := node.Integrity{Damage: &damage, Repairs: []node.Repair{{Damage: damage, At: time.Now()}}}

@@ -91,9 +91,15 @@ const (
 	backupSlack = 5 * time.Minute
 	// archiveLate is twice archiveLagMax, at which the backups count as failing.
 	archiveLate = 10 * time.Minute
-
-	checkLocation = "Check that the backup location answers, has space and grants access. The member keeps retrying."
 )
+
+// backupAdvice returns the next step for backups that fail or are late.
+func backupAdvice(s *Status, b *BackupStatus) string {
+	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Name == b.Member && m.Integrity.Damage.ConcernsState() }) {
+		return "Follow the item about the damage of " + b.Member + ". Backups continue after the repair."
+	}
+	return "Check that the backup location answers, has space and grants access. The member keeps retrying."
+}
 
 // ofBackups applies a rule to the backups of a cluster that has a leader. A node that is cut off knows nothing about them.
 func ofBackups(find func(*Status, *BackupStatus) []Concern) func(*Status) []Concern {
@@ -122,11 +128,11 @@ func backupUnattended(_ *Status, b *BackupStatus) []Concern {
 	return []Concern{{Cause: b.Error, Next: "Start the members that have a schedule, and give every member the flag --backup-to."}}
 }
 
-func backupFailing(_ *Status, b *BackupStatus) []Concern {
+func backupFailing(s *Status, b *BackupStatus) []Concern {
 	if b.Error == "" || b.Refused || b.Member == "" {
 		return nil
 	}
-	return []Concern{{Member: b.Member, Cause: "backups are failing on " + b.Member, Detail: b.Error, Next: checkLocation}}
+	return []Concern{{Member: b.Member, Cause: "backups are failing on " + b.Member, Detail: b.Error, Next: backupAdvice(s, b)}}
 }
 
 func backupLate(s *Status, b *BackupStatus) []Concern {
@@ -134,9 +140,9 @@ func backupLate(s *Status, b *BackupStatus) []Concern {
 	limit := every + max(every, backupSlack)
 	switch {
 	case b.Last.IsZero() && time.Duration(s.UptimeMS)*time.Millisecond > limit:
-		return []Concern{{Cause: "backups are late: none is known", Next: checkLocation}}
+		return []Concern{{Cause: "backups are late: none is known", Next: backupAdvice(s, b)}}
 	case !b.Last.IsZero() && s.since(b.Last) > limit:
-		return []Concern{{Cause: "backups are late: the newest is from " + toSeconds(b.Last), Next: checkLocation}}
+		return []Concern{{Cause: "backups are late: the newest is from " + toSeconds(b.Last), Next: backupAdvice(s, b)}}
 	}
 	return nil
 }
@@ -145,5 +151,5 @@ func backupLogLate(s *Status, b *BackupStatus) []Concern {
 	if b.Archived.IsZero() || s.since(b.Archived) <= archiveLate {
 		return nil
 	}
-	return []Concern{{Cause: "the archived log lacks the writes since " + toSeconds(b.Archived), Next: checkLocation}}
+	return []Concern{{Cause: "the archived log lacks the writes since " + toSeconds(b.Archived), Next: backupAdvice(s, b)}}
 }
