@@ -44,7 +44,8 @@ type RowCopy struct {
 	// Line is the row as a line of ExportRows, without its expiry. It is empty if the member has no such row, or if the line is
 	// over 256 KiB.
 	Line string `json:"line,omitempty"`
-	// Excerpt is the part of the line where the copies begin to differ. It is empty if the member has no such row.
+	// Excerpt is the part of the line where the copies begin to differ, or the beginning of the only copy. It is empty if the member
+	// has no such row.
 	Excerpt string `json:"excerpt,omitempty"`
 }
 
@@ -89,6 +90,9 @@ func withExcerpts(copies []RowCopy) []RowCopy {
 	at := 0
 	for len(present) > 0 && !slices.ContainsFunc(present, func(c RowCopy) bool { return at == len(c.Line) || c.Line[at] != present[0].Line[at] }) {
 		at++
+	}
+	if len(present) == 1 {
+		at = excerptBytes
 	}
 	for i := range copies {
 		c := &copies[i]

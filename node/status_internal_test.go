@@ -1,6 +1,9 @@
 package node
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // A member of release v0.2.0 reports only its role and term.
 func TestStatus_MarkNonFollowers(t *testing.T) {
@@ -20,5 +23,12 @@ func TestStatus_MarkNonFollowers(t *testing.T) {
 		if s.Members[0].NotReady != c.want || s.Members[1].NotReady != "" {
 			t.Errorf("%+v: got %+v, want %q", c.other, s.Members, c.want)
 		}
+	}
+}
+
+func TestWithExcerpts_OnlyCopy_ShowsItsBeginning(t *testing.T) {
+	line := `{"table":"kv","key":"doc","row":{"value":"balance=900` + strings.Repeat(".", 200)
+	if got := withExcerpts([]RowCopy{{Line: line}, {}})[0].Excerpt; got != line[:2*excerptBytes]+"…" {
+		t.Errorf("the excerpt is %q", got)
 	}
 }
