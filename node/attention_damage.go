@@ -33,7 +33,7 @@ func membersDiffer(s *Status) (all []Concern) {
 		switch {
 		case d.Replaced:
 			next = "A copy that differed can no longer be compared, and may have been the right one: it is in a folder kept-TIME, or on a damaged or removed member. " +
-				"Correct the rows if they are wrong. Then end this item with `quorate verify --choose NAME`."
+				"Start the members that are down, and correct the rows if they are wrong. If this item stays, end it with `quorate verify --choose NAME`."
 		case len(d.Members) == 0 && strings.HasPrefix(d.Table, "("):
 			next = "Keep all data directories, and start the members that are down. If all run, keep the data of one member with " +
 				"`quorate verify --choose NAME`: these rows cannot be written."
@@ -57,7 +57,7 @@ func repaired(s *Status, m *Member) []Concern {
 	}
 	next := "Check its disk and its memory."
 	if last.Damage.Kind == string(integrity.Suspected) && last.Method == string(integrity.Rewritten) {
-		next = "A write has replaced a row in which it differed from the leader of that time. Check table " + last.Damage.Table + ", and both machines."
+		next = "A write has replaced a row in which it differed from the leader of that time. Check table " + last.Damage.Table + ", and the disk and memory of this member and of that leader."
 	}
 	return []Concern{{
 		Cause: fmt.Sprintf("%s has repaired damaged data at %s (%s)", m.Name, toSeconds(last.At), last.Method), Detail: last.Damage.Cause,
