@@ -74,6 +74,9 @@ func (w *witness) see(t testing.TB, s *storage.Store) {
 // judge opens a state and compares it with the recorded ones.
 func (w *witness) judge(fs vfs.FS) (outcome, error) {
 	s, err := storage.Open(options(fs))
+	if err != nil && strings.Contains(err.Error(), "<corruption detail carrier>") { // operators read this error in the status
+		return wrong, err
+	}
 	if err != nil {
 		return detected, err
 	}

@@ -214,5 +214,8 @@ func openError(dir string, err error) error {
 	if _, refused := errors.AsType[syscall.Errno](err); refused && !errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrDamaged) || errors.Is(err, level.ErrNewer) {
 		return fmt.Errorf("open state %s: %w", dir, err)
 	}
+	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
+		return fmt.Errorf("open state %s: %w", dir, corruptionError(*info))
+	}
 	return fmt.Errorf("open state %s: %w: %w", dir, ErrDamaged, err)
 }
