@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -21,11 +23,12 @@ func (r *clientFlags) httpFlag(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&r.httpAddrs, "http-addr", nil, "HTTP addresses of nodes, such as forwarded ports (default: the addresses that the members advertise)")
 }
 
-// checkHTTPAddrs returns an error for an invalid --http-addr, and reduces URLs to host and port.
+// checkHTTPAddrs returns an error for an invalid --http-addr, and reduces URLs to host, port and path.
 func (r *clientFlags) checkHTTPAddrs() error {
 	for i, text := range r.httpAddrs {
 		r.httpAddrs[i] = strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(text, "http://"), "https://"), "/")
-		if err := checkAddress(r.httpAddrs[i], defaultHTTP); err != nil {
+		addr, _, _ := strings.Cut(r.httpAddrs[i], "/")
+		if err := checkAddress(addr, defaultHTTP); err != nil {
 			return usage("--http-addr: %v", err)
 		}
 	}
@@ -83,7 +86,11 @@ func (r *clientFlags) connectHTTP(ctx context.Context, m node.Member, within tim
 		DialContext:     dialHTTP(r.network, r.timeout),
 		TLSClientConfig: r.tls, ResponseHeaderTimeout: within,
 	}
-	conn, err := transport.NewClientConn(ctx, scheme(r.tls), m.HTTP)
+	base, err := url.Parse(r.memberURL(m, "")) // a mounted API has a path
+	if err != nil {
+		return nil, err
+	}
+	conn, err := transport.NewClientConn(ctx, base.Scheme, net.JoinHostPort(base.Hostname(), base.Port()))
 	if err != nil {
 		return nil, err
 	}

@@ -68,6 +68,14 @@ func listenHTTP(t *testing.T, handler http.Handler) string {
 
 var httpCommands = []string{"rows get kv k", "rows put kv k {}", "rows delete kv k", "rows restore", "backup -", "verify", "log-level debug"}
 
+func TestIdentity_MountedAPI_IsReached(t *testing.T) {
+	far := &olderAPI{status: `{"cluster":"far","id":"1"}`}
+	run(t, "", "verify", "--addr", advertising(t, http.NotFoundHandler()), "--http-addr", listenHTTP(t, http.StripPrefix("/api", far))+"/api")
+	if len(far.seen()) != 1 {
+		t.Errorf("the API has seen %q", far.seen())
+	}
+}
+
 func TestIdentity_AnotherServer_GetsNoRequest(t *testing.T) {
 	for _, status := range []string{`{"cluster":"near","id":"1"}`, `{"cluster":"far","id":"2"}`, `{"cluster":"","id":"2"}`, "hello"} {
 		for _, line := range httpCommands {
