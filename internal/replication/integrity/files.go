@@ -86,7 +86,9 @@ func (v *verification) verifySmallFiles() error {
 		}
 	}
 	note("wal/vote", m.parts.WAL.VerifyVote)
-	note("snapshot", m.parts.Snapshots.VerifyNote)
+	if m.parts.WAL.Missing() == "" { // otherwise the directory is being removed, which stops the node
+		note("snapshot", m.parts.Snapshots.VerifyNote)
+	}
 	if store := m.parts.Machine.Store(); store.Err() == nil {
 		names, failure := store.VerifyMetadata()
 		rewritten = append(rewritten, names...)
