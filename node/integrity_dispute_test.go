@@ -202,7 +202,7 @@ func TestIntegrity_DisputedCopyIsReplaced_TheItemStays(t *testing.T) {
 	inFilledCluster(t, 3, onDemandOnly, func(c *cluster) {
 		c.flip(0, "101")
 		c.makeLeader(0)
-		for _, i := range []int{2, 1} {
+		for _, i := range []int{2, 1, 1} {
 			c.stop(i)
 			c.truncateLogs()
 			c.start(i)

@@ -49,7 +49,7 @@ func (m *Monitor) HasLostCopy() bool {
 }
 
 // AsideFolder is snapshots.Options.AsideFolder. It also records the source of the new state. A state that could be the right
-// one is kept until an operator deletes it.
+// one is kept until an operator deletes it. The later snapshots of one dispute replace only copies, and must not fill the disk.
 func (m *Monitor) AsideFolder() string {
 	if !m.isStarted() {
 		return ""
@@ -60,7 +60,7 @@ func (m *Monitor) AsideFolder() string {
 	source, damaged := cmp.Or(refills.source, m.parts.Group.Leader().ID), known.state != nil
 	// This node may have been down since before the members differed.
 	disputed := len(m.askDisputes(m.ctx, only(m.parts.Group.Members(), []transport.NodeID{source}))) > 0
-	received := m.parts.Snapshots.Generation() + 1
+	received, keptBefore := m.parts.Snapshots.Generation()+1, m.config.Journal.Record().Displaced
 	m.config.Journal.update(0, func(r *Record) {
 		r.Received, r.Source = received, source
 		if d := known.suspicion; d != nil && !damaged {
@@ -70,7 +70,7 @@ func (m *Monitor) AsideFolder() string {
 		r.Displaced = r.Displaced || isParty && (!damaged || known.state.Chosen == "")
 		disputed = disputed || r.Contested || len(r.Disputes) > 0
 	})
-	if !damaged && (!disputed || m.parts.Machine.Meta().Index == 0) || refills.deleted {
+	if !damaged && (!disputed || keptBefore || m.parts.Machine.Meta().Index == 0) || refills.deleted {
 		return ""
 	}
 	folder := m.config.AsideFolder(!refills.expendable || disputed)
