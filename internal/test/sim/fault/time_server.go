@@ -26,6 +26,9 @@ var _ = feature.Register(feature.Feature{
 	},
 })
 
+// servingMax is how long after the last fault a step waits for a node. The run starts some nodes only when all faults have ended.
+const servingMax = time.Minute
+
 // stepClocks moves the wall clocks of all machines. Keys may expire early if most clocks change while all nodes are down
 // (docs/internals/decisions/time.md). So a clock changes only while its node serves, and the node then has time to note it.
 func stepClocks(w *world.World, by time.Duration) {
@@ -35,7 +38,7 @@ func stepClocks(w *world.World, by time.Duration) {
 			for done := false; !done; w.Sleep(100 * time.Millisecond) {
 				m.Exclusive(func() {
 					l := m.Running()
-					if done = l != nil && l.Node.Health() == nil || w.Recovered.Load() || w.Ctx.Err() != nil; done {
+					if done = l != nil && l.Node.Health() == nil || m.IsOut() || w.Now() > w.Plan.Safety+servingMax || w.Ctx.Err() != nil; done {
 						m.Clock.Step(by)
 						w.Sleep(clockChangeMax)
 					}
