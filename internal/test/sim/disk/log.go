@@ -14,12 +14,17 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// ReadLog reads all entries of the log on a disk. It may change the disk.
-func ReadLog(fs vfs.FS, segmentBytes int64) (found []LogEntry, err error) {
+// ReadLog reads all entries of the log on a disk. It may change the disk. If salvaged is set, the log may have a gap that
+// the snapshot covers.
+func ReadLog(fs vfs.FS, segmentBytes int64, salvaged bool) (found []LogEntry, err error) {
 	if names, err := fs.List(LogDir); errors.Is(err, os.ErrNotExist) || len(names) == 0 {
 		return nil, nil
 	}
-	log, err := wal.Open(wal.Options{FS: fs, Dir: LogDir, Group: 1, SegmentBytes: segmentBytes})
+	options := wal.Options{FS: fs, Dir: LogDir, Group: 1, SegmentBytes: segmentBytes}
+	if note, _ := ReadAll(fs, DataDir+"/snapshot"); salvaged && len(note) >= 32 {
+		options.Covered, options.CoveredTerm = binary.LittleEndian.Uint64(note[16:]), binary.LittleEndian.Uint64(note[24:])
+	}
+	log, err := wal.Open(options)
 	if err != nil {
 		return nil, err
 	}

@@ -156,7 +156,7 @@ func startOutdated(p *world.Machine, image *vfs.MemFS) {
 // NewOutdatedDisk returns a disk that reports each new entry and vote. It ignores those in the image,
 // because each start writes the last batch and the last vote again.
 func NewOutdatedDisk(image *vfs.MemFS, p plan.Plan, report func(action string)) *disk.Disk {
-	oldEntries, _ := disk.ReadLog(disk.CopyOf(image), p.SegmentBytes) // after an error, all entries count as new
+	oldEntries, _ := disk.ReadLog(disk.CopyOf(image), p.SegmentBytes, false) // after an error, all entries count as new
 	oldVotes := disk.VotesOn(image)
 	d := disk.Mount(image, draw.Source(p.Seed, "outdated"))
 	d.OnSync = func(m disk.WALRecord) {

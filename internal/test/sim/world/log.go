@@ -161,7 +161,7 @@ func (p *Machine) voted(v disk.Vote) {
 // works on a copy of the image, which the last run has written through d.
 func (p *Machine) inspect(d *disk.Disk, image *vfs.MemFS) {
 	copied := p.asWritten(disk.CopyOf(image))
-	found, err := disk.ReadLog(copied, p.World.Plan.SegmentBytes)
+	found, err := disk.ReadLog(copied, p.World.Plan.SegmentBytes, p.Hardware.Damaged.Load())
 	if err != nil {
 		p.World.Fail("restart", "the log on the disk of n%d cannot be opened: %v", p.Index, err)
 		return
