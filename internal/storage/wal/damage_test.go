@@ -101,17 +101,25 @@ func mustBeFullLength(t *testing.T, fs vfs.FS) {
 	}
 }
 
-// TestOpen_SpareNamedLikeTheFirstSegment starts with a spare file that has the number of an
+// TestOpen_SpareNamedLikeASegment starts with a spare file that has the number of an
 // existing segment. When that segment is dropped, it becomes a spare of the same name.
-func TestOpen_SpareNamedLikeTheFirstSegment(t *testing.T) {
-	m := unclosed(t, entries(1, 3, 1, 100))
-	for _, spare := range []string{"0000000000000000.spare", "0000000000000001.spare"} {
-		m[spare] = bytes.Clone(m["0000000000000001.wal"]) // Open removes a spare that was never a segment
-	}
+func TestOpen_SpareNamedLikeASegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		before := vfs.NewCrashableMem()
+		l := mustOpen(t, small(before))
+		mustAppend(t, l, entries(1, 3, 1, 1000)...)
+		mustAppend(t, l, entries(4, 6, 1, 1000)...)
+		must(t, l.TruncateFront(4))
+		synctest.Wait()
+		m := crashImageOf(t, before)
+		mustClose(t, l)
+		delete(m, "0000000000000003.wal") // so that Open prepares it from the first spare
+		for _, spare := range []string{"0000000000000001.spare", "0000000000000002.spare"} {
+			m[spare] = bytes.Clone(m["0000000000000002.wal"]) // Open removes a spare that was never a segment
+		}
 		fs := m.fs(t)
-		l := mustOpen(t, small(fs))
-		for i := uint64(4); i <= 40; i++ {
+		l = mustOpen(t, small(fs))
+		for i := uint64(7); i <= 40; i++ {
 			mustAppend(t, l, entry(i, 1, 1000))
 			must(t, l.TruncateFront(i))
 			synctest.Wait() // dropped segments have become spares
