@@ -51,13 +51,22 @@ func ChangeRow(fs vfs.FS, folder string, text []byte, change RowChange) (found b
 	return found, errors.Join(err, store.Flush(), store.Close())
 }
 
-// HasRow reports whether a state on a disk has a record whose value contains a text. States that were set aside do not count.
-func HasRow(fs *vfs.MemFS, text []byte) bool {
+// CountRows counts the records whose value contains a text, in the states on a disk. States that were set aside do not count.
+func CountRows(fs *vfs.MemFS, text []byte) (count int) {
 	copied := CopyOf(fs)
 	for _, folder := range StateFolders(copied) {
-		if found, _ := ChangeRow(copied, folder, text, func(*storage.Batch, []byte, []byte) {}); found { // it may be incomplete
-			return true
+		store, err := storage.Open(storage.Options{FS: copied, Dir: folder, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			continue // it is being received
 		}
+		view := store.View()
+		for _, value := range view.Scan(nil, nil) {
+			if bytes.Contains(value, text) {
+				count++
+			}
+		}
+		view.Release()
+		_ = store.Close() // it is a copy
 	}
-	return false
+	return count
 }

@@ -165,5 +165,5 @@ func (in *incident) checkRestore(at time.Time) {
 		in.Fail("restorable", "restore %v: %v", at, err)
 		return
 	}
-	restoreCheck.On(in.World, restoredRow{disk.HasRow(fs, firstValue(rowCount-1)), in.mayStayWrong()})
+	restoreCheck.On(in.World, restoredRow{disk.CountRows(fs, firstValue(rowCount-1)) == 1, in.mayStayWrong()})
 }

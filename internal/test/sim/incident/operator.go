@@ -141,9 +141,9 @@ func (in *incident) endDifference() {
 	}
 }
 
-// holders returns the sound members whose state has the damaged row as it was first stored.
+// holders returns the sound members whose state has the damaged row as it was first stored, and no extra row.
 func (in *incident) holders() []*member {
 	return slices.DeleteFunc(slices.Clone(in.members), func(m *member) bool {
-		return m == in.victim || !disk.HasRow(m.CurrentDisk(), firstValue(rowCount-1))
+		return m == in.victim || disk.CountRows(m.CurrentDisk(), firstValue(rowCount-1)) != 1
 	})
 }
