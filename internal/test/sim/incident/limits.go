@@ -52,8 +52,8 @@ func (in *incident) needsOperator() limit {
 
 // mayStayWrong returns why all members may end with a wrong row.
 func (in *incident) mayStayWrong() limit {
-	// After a restore, the revision in the row becomes longer, so no patch fits the append.
-	if s := in.story; s.Use == edit && s.Leads && (s.Row == missingRow || s.Row == wrongValue && s.Restored) {
+	// After a restore or many writes, the revision in the row becomes longer. That moves the value, so the append is no patch.
+	if s := in.story; s.Use == edit && s.Leads && (s.Row == missingRow || s.Row == wrongValue && (s.Restored || s.Other == farBehind)) {
 		return computedFromIt
 	}
 	return noLimit
