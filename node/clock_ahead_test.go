@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -123,7 +124,8 @@ func TestClockAhead_IsKnownToAStandby(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := &watched{cluster: newCluster(t, 4)}
 		defer w.close()
-		w.startWith(nil, oldTags)
+		// The lowest ids vote, and n0 must be able to lead.
+		w.startWith(func(i int, config *node.Config) { platform.Of(config).NodeID = fmt.Sprintf("%016x", i+1) }, oldTags)
 		if !slices.ContainsFunc(w.nodes[0].Members(), func(m node.Member) bool { return !m.Voter }) {
 			t.Fatal("each member votes")
 		}
