@@ -58,6 +58,9 @@ all reach each other. With --alone, a new node forms a single-node cluster, unle
 cluster with a member at its address reaches it within a few seconds, in which case it joins
 that cluster. Only the first start needs --alone: do not leave it in a service's settings.
 
+With --never-vote, the node is an observer: it has all data and serves every API, but it
+never votes, leads or forms a cluster. Observers may come and go without an operator.
+
 A new node with neither flag refuses to start, so that a node that lost its disk cannot
 form a second cluster. On a loopback address it waits for 2 s instead, and forms
 a single-node cluster if no cluster knows its address.
@@ -125,10 +128,11 @@ says what to do.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members; may include this node")
 	flags.BoolVar(&s.config.Alone, "alone", false, "form a single-node cluster")
+	flags.BoolVar(&s.config.NeverVote, "never-vote", false, "be an observer: have all data and serve, but never vote or lead")
 	pathVar(flags, &s.restore, "restore", "backup file or location to restore from on first start")
 	flags.Var(&until, "restore-until", untilHelp)
 	flags.StringVar(&until.History, "restore-history", "", historyHelp)
-	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "how long a voter may be down before a standby replaces it; 0 for never")
+	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "how long a voter may be down before a standby replaces it, or an observer before it is forgotten; 0 for never")
 	flags.Uint64Var(&s.config.SnapshotEntries, "snapshot-entries", 8192, "log entries between snapshots")
 	flags.Uint64Var(&s.config.TrailingEntries, "trailing-entries", 4096, "log entries to keep before a snapshot")
 	flags.DurationVar(&s.config.LogRetention, "log-retention", 10*time.Minute, "how far back a watch can resume, up to 1 GiB of log; off if only --trailing-entries is given")

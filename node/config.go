@@ -63,8 +63,13 @@ type Config struct {
 	// with the same list form a cluster once all of them see each other. A node that is in a cluster stays in it,
 	// and uses the list to find members that have moved.
 	Join []string
-	// ReplaceAfter is how long a voter must be unreachable before a standby replaces it. The
-	// default is 10 minutes; a negative value means never.
+	// NeverVote makes this node an observer: a member that has all data and serves every call, but is never promoted, never
+	// leads and never forms a cluster. It needs Join, and ignores Restore and LeaderPriority. Up to 32 observers may come and
+	// go without an operator. One that was forgotten while it ran stops with ErrRestart. A voter that restarts with
+	// NeverVote keeps its vote until three other voters remain and all of them can serve.
+	NeverVote bool
+	// ReplaceAfter is how long a voter must be unreachable before a standby replaces it, and an observer before it is
+	// forgotten. The setting of the leader applies. The default is 10 minutes; a negative value means never.
 	ReplaceAfter time.Duration
 	// Alone lets a node with an empty data directory bootstrap a cluster in which it is the only
 	// member. A new node needs either Join or Alone, so that a node which has lost its disk and its
@@ -256,6 +261,9 @@ func (c Config) check() error {
 	if !utf8.ValidString(c.Name) { // members tell each other their names in JSON
 		return fmt.Errorf("the name %q is not valid UTF-8", c.Name)
 	}
+	if c.NeverVote && (c.Alone || !c.hasOthers()) {
+		return errors.New("a node with --never-vote (Config.NeverVote) forms no cluster: name the peer addresses of the voters with --join (Config.Join), and omit --alone")
+	}
 	if c.Alone && c.hasOthers() {
 		return errors.New("--alone cannot be combined with other members in --join")
 	}
@@ -299,7 +307,7 @@ func (c Config) hasOthers() bool { return c.peers().HasOthers() }
 func (c Config) peers() peers.Config {
 	return peers.Config{
 		Name: c.Name, Peer: c.Peer, Advertise: c.Advertise, HTTP: c.HTTP, RESP: c.RESP, Addrs: c.addrs,
-		Join: c.Join, Alone: c.Alone, AloneWait: c.AloneWait, AloneAfter: c.AloneAfter,
+		Join: c.Join, Alone: c.Alone, NeverVote: c.NeverVote, AloneWait: c.AloneWait, AloneAfter: c.AloneAfter,
 		ElectionTimeout: c.ElectionTimeout, ReplaceAfter: c.ReplaceAfter, RecoverCommand: c.RecoverCommand,
 		Dial: c.Dial, PeerTLS: c.PeerTLS, AlsoPlain: c.AlsoPlain, Log: c.Log, Platform: c.platform, Backups: c.Backups != nil,
 	}

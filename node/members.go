@@ -62,18 +62,21 @@ func (n *Node) MakeLeader(ctx context.Context, member string) error {
 	return n.withStopCause(n.peers.Changes.Request(ctx, peers.MakeLeader, member))
 }
 
+// isObserver reports whether the member has Config.NeverVote and no vote.
+func (m Member) isObserver() bool { return m.NeverVote && !m.Voter }
+
 // memberOf returns what its profile says of a member.
 func memberOf(p peers.Profile, voter bool) Member {
 	return Member{
 		ID: string(p.Node), Name: p.Title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Addrs: p.Addrs.Decode(), Version: p.Version,
-		Voter: voter, Backups: p.Backups,
+		Voter: voter, NeverVote: p.NeverVote, Backups: p.Backups,
 	}
 }
 
 // The servers find these methods at run time.
 var _ nodeinfo.Member = (*Node)(nil)
 
-// RESPAddrs returns Config.RESP of all members that have it, voters first; none until the node knows
+// RESPAddrs returns Config.RESP of all members that have it, voters first and without observers; none until the node knows
 // them. Package respapi reports them to clients, which must learn of a new member before the last member
 // that they know is removed.
 func (n *Node) RESPAddrs() []string {
@@ -83,7 +86,7 @@ func (n *Node) RESPAddrs() []string {
 	var voters, others []string
 	for _, m := range n.Members() {
 		switch {
-		case m.RESP == "":
+		case m.RESP == "", m.isObserver():
 		case m.Voter:
 			voters = append(voters, m.RESP)
 		default:

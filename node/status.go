@@ -151,8 +151,10 @@ type Member struct {
 	Addrs map[string]string `json:"addrs,omitempty"`
 	// Version is the version of the program, as in quorate version.
 	Version string `json:"version,omitempty"`
-	// Voter is false for a learner, which is catching up or stands by to replace a voter.
+	// Voter is false for a learner, which is catching up or stands by to replace a voter, and for an observer.
 	Voter bool `json:"voter"`
+	// NeverVote is Config.NeverVote of the member. It is an observer unless it still has a vote.
+	NeverVote bool `json:"never_vote,omitempty"`
 	// Backups is true if the member has Config.Backups. A member of release v0.2.0 reports that only while it leads.
 	Backups bool `json:"backups,omitempty"`
 	// SilentMS is, for a member that was not reached, the number of milliseconds since it last
@@ -228,7 +230,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	for _, reply := range replies {
 		s.addSilence(reply.Members)
 	}
-	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Reached && m.ID != s.ID }) || len(s.Members) == 1 {
+	n.roundTrips.keepOnly(s.Members)
+	others := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.ID == s.ID || m.isObserver() })
+	if slices.ContainsFunc(others, func(m Member) bool { return m.Reached }) || len(others) == 0 && len(s.Members) > 0 {
 		n.clockOffset.Store(int64(s.ClockOffset()))
 	}
 	s.markNonFollowers()
@@ -256,12 +260,19 @@ func (n *Node) Status(ctx context.Context) Status {
 }
 
 // ClockOffset returns by how much the wall clocks of the members that were reached are ahead of this node's, in the median.
+// The clocks of observers do not count.
 func (s Status) ClockOffset() time.Duration {
-	offsets := []int64{0}
+	var offsets []int64
+	observes := false
 	for _, m := range s.Members {
-		if m.Reached && m.ID != s.ID {
+		if m.ID == s.ID {
+			observes = m.isObserver()
+		} else if m.Reached && !m.isObserver() {
 			offsets = append(offsets, m.ClockOffsetMS)
 		}
+	}
+	if !observes || offsets == nil {
+		offsets = append(offsets, 0)
 	}
 	slices.Sort(offsets)
 	return time.Duration(offsets[(len(offsets)-1)/2]) * time.Millisecond
@@ -437,6 +448,11 @@ func (n *Node) ownReply() (statusReply, error) {
 	}
 	if reply.Role == Leader {
 		reply.Members = n.Members()
+		for i, m := range reply.Members {
+			if m.isObserver() { // their profiles might not fit the frame
+				reply.Members[i] = Member{ID: m.ID, SilentMS: m.SilentMS}
+			}
+		}
 		reply.Jobs, reply.Findings = ownJobs(n.replica), ownFindings(n.replica)
 	}
 	return reply, nil

@@ -15,10 +15,19 @@ const statusTimeout = 300 * time.Millisecond
 
 // roundTrips has the time that the last answered request for a status took, so that a distant member counts as reached.
 type roundTrips struct {
-	// last has a time.Duration for each transport.NodeID that has ever answered.
+	// last has a time.Duration for each transport.NodeID of a member that has answered.
 	last sync.Map
 	// probing has the members to which a request without a deadline is under way.
 	probing sync.Map
+}
+
+// keepOnly forgets the round trips of former members.
+func (r *roundTrips) keepOnly(members []Member) {
+	for id := range r.last.Range {
+		if !slices.ContainsFunc(members, func(m Member) bool { return transport.NodeID(m.ID) == id }) {
+			r.last.Delete(id)
+		}
+	}
 }
 
 // requestStatus returns the encoded status of another member.

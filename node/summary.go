@@ -28,10 +28,10 @@ func (s Status) Describe() string {
 	return strings.Join(parts, "; ")
 }
 
-// failing returns the sorted names of the members whose contact has failed in one way.
+// failing returns the sorted names of the members whose contact has failed in one way, without observers.
 func (s Status) failing(class Failure) (names []string) {
 	for _, m := range s.Members {
-		if m.Failure == class {
+		if m.Failure == class && !m.isObserver() {
 			names = append(names, cmp.Or(m.Name, m.ID))
 		}
 	}
@@ -123,7 +123,7 @@ func (s Status) countVoters() (voters, reached int) {
 // asked for its status.
 const standbyLagMax = 1000
 
-// RoleOf returns the role of a member in its cluster: "leader", "voter", "learner" or "standby". A learner is
+// RoleOf returns the role of a member in its cluster: "leader", "voter", "observer", "learner" or "standby". A learner is
 // a standby if it has caught up and the cluster does not promote it: with an odd number of voters, three or
 // more, learners are promoted only in pairs.
 func (s Status) RoleOf(m Member) string {
@@ -133,9 +133,13 @@ func (s Status) RoleOf(m Member) string {
 	if m.Voter {
 		return "voter"
 	}
+	if m.NeverVote {
+		return "observer"
+	}
 	voters, _ := s.countVoters()
+	possibleVoters := len(slices.DeleteFunc(slices.Clone(s.Members), Member.isObserver))
 	caughtUp := m.AppliedIndex > 0 && m.Lag <= standbyLagMax && m.NotReady == ""
-	if caughtUp && voters >= 3 && voters%2 == 1 && voters == len(s.Members)-1 {
+	if caughtUp && voters >= 3 && voters%2 == 1 && voters == possibleVoters-1 {
 		return "standby"
 	}
 	return "learner"

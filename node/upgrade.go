@@ -42,11 +42,13 @@ func (s Status) Upgrade() Upgrade {
 	}
 	u.LevelMax = max(u.LevelMax, u.Level)
 	for _, m := range s.Members {
-		if !m.Reached {
-			u.Silent = append(u.Silent, m.Name)
-		} else if max(m.LevelMax, level.First) < u.LevelMax {
+		switch {
+		case m.Reached && max(m.LevelMax, level.First) < u.LevelMax:
 			u.Older = append(u.Older, m.Name)
-		} else if m.NotReady != "" {
+		case m.isObserver(): // it may never return, and stops if it returns with a release that is too old
+		case !m.Reached:
+			u.Silent = append(u.Silent, m.Name)
+		case m.NotReady != "":
 			u.NotReady = append(u.NotReady, m.Name)
 		}
 	}
@@ -80,6 +82,7 @@ func (s Status) Upgrade() Upgrade {
 // cluster is at that level already.
 //
 // Every member must run a release that supports the level, and must be able to serve; this includes learners.
+// It does not wait for observers that are away or cannot serve.
 // FinishUpgrade fails immediately if a member runs an older release, and otherwise waits for the members until
 // ctx ends, or for 30 s if ctx has no deadline. After an error for which quorate.OutcomeUnknown is true, call
 // it again.

@@ -8,7 +8,7 @@ import (
 
 const (
 	// addrsMax and addrsBytesMax bound node.Config.Addrs, the second as JSON. The bytes count toward ProfileBytesMax, and
-	// each address adds 10 bytes of indentation to members.json: 36 x (1,024 + 16 x 10 + 430 for the rest) = 57 KiB.
+	// each address adds 10 bytes of indentation to members.json: 100 x (1,024 + 16 x 10 + 490 for the rest) = 164 KiB.
 	addrsMax      = 16
 	addrsBytesMax = 512
 )

@@ -58,7 +58,7 @@ func (a *admitter) serveJoin(_ context.Context, _ transport.Member, body []byte,
 			return
 		}
 		a.config.Log.Info("a node has joined the cluster", "member", string(info.Node), "name", info.Title(), "peer", info.Peer)
-		reply(json.Marshal(admission{Since: since, Profiles: append(a.records.profiles(), a.Own()), Lineage: a.dir.Identity().Lineage, Level: a.dir.Level()}))
+		reply(json.Marshal(admission{Since: since, Profiles: append(a.memberProfiles(), a.Own()), Lineage: a.dir.Identity().Lineage, Level: a.dir.Level()}))
 	})
 	if !accepted {
 		reply(nil, errors.New("the node is closing"))
@@ -84,6 +84,9 @@ func (a *admitter) admit(ctx context.Context, info memberInfo) (since uint64, er
 	if err != nil {
 		return 0, err
 	}
+	if info.NeverVote { // it must never count as a learner
+		a.records.learn([]Profile{info.Profile}, info.Node)
+	}
 	since, err = manager.AddLearner(ctx, info.Node, info.levelMax())
 	if err == nil || quorate.OutcomeUnknown(err) { // a member without a profile could be neither reached nor replaced
 		a.records.learn([]Profile{info.Profile}, info.Node)
@@ -106,7 +109,7 @@ func (a *admitter) checkNew(info memberInfo) error {
 	if err := a.refusal(); err != nil {
 		return err
 	}
-	count := 1
+	count, possibleVoters := 1, 0
 	for _, m := range members {
 		if m.ID == info.Node {
 			continue
@@ -117,14 +120,37 @@ func (a *admitter) checkNew(info memberInfo) error {
 		if info.Name != "" && p.Name == info.Name && answers {
 			return fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another name", info.Name, p.Peer)
 		}
+		if err := checkReleases(info.Profile, p); err != nil {
+			return err
+		}
+		if m.Observer {
+			continue
+		}
+		possibleVoters++
 		if p.Peer != info.Peer { // otherwise the new node takes its place
 			count++
 		}
 	}
-	if count > membersMax || len(members) >= knownMax {
-		return fmt.Errorf("the cluster has %d members, its limit: remove one first", membersMax)
+	if !info.NeverVote && (count > membersMax || possibleVoters >= replacingMax) {
+		return fmt.Errorf("the cluster has %d members, its limit: remove one first, or start this node with --never-vote", membersMax)
 	}
 	return nil
+}
+
+// checkReleases returns an error if a new node and a member would be an observer and a possible leader that it has to refuse.
+func checkReleases(joining, member Profile) error {
+	switch {
+	case joining.NeverVote && !member.KnowsObservers && member.Start > 0: // without a profile, its release is unknown
+		return errOlderMember(member.Title())
+	case member.NeverVote && !joining.KnowsObservers:
+		return fmt.Errorf("member %s has --never-vote, which the release of this node does not know: upgrade this node, or remove all observers first", member.Title())
+	}
+	return nil
+}
+
+// errOlderMember is the reason for which an observer cannot join a cluster with a member of release v0.4.0 or older.
+func errOlderMember(name string) error {
+	return fmt.Errorf("member %s runs a release without --never-vote, and would give this node a vote: upgrade all members first", name)
 }
 
 // checkReachable returns an error if this node cannot reach a node at the address that it advertises.

@@ -30,6 +30,8 @@ import (
 //   - One is silent: it may be the rest of a cluster whose other members have lost their disks. The
 //     node waits.
 //
+// A node with Config.NeverVote takes no part in that. It waits until the others have formed a cluster, and joins it.
+//
 // A new cluster begins at the highest level that all of its first members want.
 //
 // So the command line is the same on all nodes, and for each start.
@@ -151,6 +153,9 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 	if len(missing) == 0 && b.dir.Journal.Record().Rejoin != nil {
 		missing = []string{"this node repairs itself from its cluster, and none of the other nodes has that cluster any more: keep its data directory, and restore a backup"}
 	}
+	if len(missing) == 0 && b.config.NeverVote {
+		missing = []string{"no node in --join is in a cluster, and an observer forms none: start the voters"}
+	}
 	if len(missing) > 0 {
 		b.sees.Store(nil)
 		return false, missing, nil
@@ -196,7 +201,14 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	if err != nil {
 		return false, err
 	}
-	answer, err := b.port.Call(ctx, leader, transport.Probe, transport.MethodJoin, body)
+	method := transport.MethodJoin
+	if b.config.NeverVote {
+		method = transport.MethodJoinObserver
+	}
+	answer, err := b.port.Call(ctx, leader, transport.Probe, method, body)
+	if transport.IsNotServed(err, transport.Probe, transport.MethodJoinObserver) {
+		return false, errOlderMember(profiles[at].Title())
+	}
 	var admitted admission
 	if err == nil {
 		err = json.Unmarshal(answer, &admitted)
@@ -213,6 +225,8 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 // form forms a cluster with nodes that are in none, once all of them see the same ones.
 func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err error) {
 	self := b.dir.Identity()
+	isLone := len(found) == 1
+	found = slices.DeleteFunc(found, func(info memberInfo) bool { return info.NeverVote })
 	slices.SortFunc(found, func(a, b memberInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	var ids []transport.NodeID
 	var initial []datadir.InitialMember
@@ -226,7 +240,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 		profiles = append(profiles, info.Profile)
 	}
 	switch {
-	case len(ids) == 1 && !b.config.Alone && b.config.AloneAfter == 0:
+	case isLone && !b.config.Alone && b.config.AloneAfter == 0:
 		return false, nil, fatal.Permanent(errors.New("all addresses in --join belong to this node: list the other members too, or start a cluster of this node alone with --alone"))
 	case len(ids) > membersMax:
 		return false, nil, fmt.Errorf("%d members are over the limit of %d", len(ids), membersMax)
@@ -276,6 +290,10 @@ func (b *bootstrap) enter(cluster string, initial []datadir.InitialMember, admit
 	}
 	if err != nil {
 		return err
+	}
+	if initial == nil && b.config.NeverVote {
+		b.config.Log.Info("this node has joined a cluster as an observer", "cluster", cluster)
+		return nil
 	}
 	if initial == nil {
 		b.config.Log.Info("this node has joined a cluster, and will vote once it has caught up", "cluster", cluster)

@@ -170,11 +170,21 @@ func (c *Changes) makeChange(ctx context.Context, change memberChange) error {
 		return manager.MakeLeader(ctx, change.Member)
 	}
 	addr := c.locate(change.Member)
+	if c.neverVotes(change.Member) {
+		c.dismiss(ctx, transport.Member{ID: change.Member, Addr: addr})
+	}
 	if err := manager.Remove(ctx, change.Member); err != nil {
 		return err
 	}
 	c.replica.Calls().RunUntilClosing(func(ctx context.Context) { c.askAll(ctx, []string{addr}) }) // tells it
 	return nil
+}
+
+// dismiss tells an observer that an operator is about to remove it. One that does not hear it joins anew when it returns.
+func (c *Changes) dismiss(ctx context.Context, observer transport.Member) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	_, _ = c.port.Call(ctx, observer, transport.Control, transport.MethodDismiss, nil)
 }
 
 // serveChange makes a change for another node.

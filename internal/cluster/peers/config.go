@@ -20,7 +20,7 @@ type Config struct {
 	Name, Peer, Advertise, HTTP, RESP string
 	Addrs                             Addrs
 	Join                              []string
-	Alone                             bool
+	Alone, NeverVote                  bool
 	AloneWait, AloneAfter             time.Duration
 	ElectionTimeout, ReplaceAfter     time.Duration
 	RecoverCommand                    string
@@ -41,7 +41,7 @@ type Config struct {
 }
 
 const (
-	// membersMax bounds the members of a cluster: nine voters survive the loss of four, and each
+	// membersMax bounds the members of a cluster that are no observers: nine voters survive the loss of four, and each
 	// more makes every write slower.
 	membersMax = 9
 	// JoinMax bounds Config.Join. A list may name members that were replaced long ago.

@@ -23,6 +23,8 @@ const (
 	// it then looks every memberSaveInterval.
 	searchInterval = time.Second
 	searchRounds   = 10
+	// unlocatedInterval replaces memberSaveInterval while the profile of a member is missing. Another member may have it.
+	unlocatedInterval = 5 * time.Second
 	// leaderlessMax is how long a node has no leader before it says which members are missing, and
 	// leaderlessInterval how often it repeats that.
 	leaderlessMax, leaderlessInterval = 5 * time.Second, 30 * time.Second
@@ -58,7 +60,8 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 			led, nextReport = time.Now(), leaderlessMax
 			d.presence.noteLeader("", 0)
 		}
-		if !hasLeader || left || time.Since(found) >= memberSaveInterval {
+		unlocated := slices.ContainsFunc(d.Members(), func(m raftgroup.Member) bool { return m.Addr == "" })
+		if !hasLeader || left || time.Since(found) >= memberSaveInterval || unlocated && time.Since(found) >= unlocatedInterval {
 			missing, named, err := d.search(ctx)
 			if err != nil && !hasLeader {
 				return err
@@ -119,7 +122,7 @@ func (d *discovery) search(ctx context.Context) (missing []string, leader transp
 	var wrong []error
 	others := 0
 	for _, m := range members {
-		if m.ID == self.Node {
+		if m.ID == self.Node || m.Observer {
 			continue
 		}
 		others++
@@ -144,7 +147,9 @@ func (d *discovery) pingAll(ctx context.Context) (left bool) {
 	asked, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	members := d.Members()
-	others := slices.DeleteFunc(slices.Clone(members), func(m raftgroup.Member) bool { return m.ID == d.dir.Identity().Node })
+	others := slices.DeleteFunc(slices.Clone(members), func(m raftgroup.Member) bool {
+		return m.ID == d.dir.Identity().Node || m.Observer && d.config.NeverVote // observers need nothing of each other
+	})
 	errs := slices.Repeat([]error{errors.New("its address is not known")}, len(others))
 	var elsewhere atomic.Bool
 	var calls sync.WaitGroup

@@ -83,7 +83,7 @@ func (e *exchange) info() memberInfo {
 		return info
 	}
 	info.Level = id.Version
-	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.records.profiles()
+	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.memberProfiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
 	info.Legacy, info.Damaged = id.Legacy, e.replica.Data().Damage() != nil
 	for _, m := range e.replica.Members() {

@@ -34,7 +34,7 @@ type foreignDials struct {
 	// foreign is the clusters whose members have dialed this node.
 	foreign []transport.ClusterID
 	// instead describes the node at the address of a member, if it is not the member. It has at
-	// most one entry for each member.
+	// most knownMax entries, and begins anew when former members have filled it.
 	instead map[transport.NodeID]string
 }
 
@@ -110,6 +110,9 @@ func (w *foreignDials) onHandshake(to transport.Member, refused *transport.Refus
 	if text == "" {
 		delete(w.instead, to.ID)
 	} else {
+		if before == "" && len(w.instead) >= knownMax {
+			clear(w.instead)
+		}
 		w.instead[to.ID] = text
 	}
 	w.mu.Unlock()

@@ -87,6 +87,9 @@ func (k *knocker) updateTargets() {
 	defer k.mu.Unlock()
 	targets := make(map[transport.Member]*knockTarget)
 	for _, m := range members {
+		if m.Observer { // a node at its address forms no cluster, and many may be gone
+			continue
+		}
 		if known := k.targets[m.Member]; known != nil {
 			targets[m.Member] = known
 		} else if m.ID != self && m.Addr != "" {

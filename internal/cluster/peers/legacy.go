@@ -16,8 +16,23 @@ func (info memberInfo) replyTo(asker memberInfo) memberInfo {
 	return info
 }
 
-// relayed returns the profile as release v0.2.0 passes it on: without the fields that came later.
+// relayed returns the profile without the fields that came with v0.3.0 and v0.4.0, which v0.2.0 drops when it passes it on.
 func (p Profile) relayed() Profile {
 	p.Backups, p.Addrs = false, ""
 	return p
+}
+
+// withObserverFields returns the profile with the fields that releases up to v0.4.0 drop when they pass it on, taken from
+// another copy of it.
+func (p Profile) withObserverFields(other Profile) Profile {
+	if !p.KnowsObservers {
+		p.NeverVote, p.KnowsObservers = other.NeverVote, other.KnowsObservers
+	}
+	return p
+}
+
+// isCopyOf reports whether the profile is another one, as any release passes it on.
+func (p Profile) isCopyOf(original Profile) bool {
+	p.NeverVote, p.KnowsObservers = original.NeverVote, original.KnowsObservers
+	return p == original || p == original.relayed()
 }

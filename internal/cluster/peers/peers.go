@@ -69,6 +69,8 @@ func (p *Protocols) register() {
 	joins := &admitter{exchange: p.exchange, refusal: p.Foreign.Refusal, admitting: make(chan struct{}, 1)}
 	p.Port.Handle(transport.Probe, transport.MethodMemberInfo, p.exchange.serve)
 	p.Port.Handle(transport.Probe, transport.MethodJoin, joins.serveJoin)
+	p.Port.Handle(transport.Probe, transport.MethodJoinObserver, joins.serveJoin)
+	p.Port.Handle(transport.Control, transport.MethodDismiss, p.removal.serveDismiss)
 	p.Port.Handle(transport.Calls, transport.MethodChangeMembers, p.Changes.serveChange)
 	p.Port.Handle(transport.Calls, transport.MethodRaiseLevel, p.Changes.serveRaiseLevel)
 	p.Port.Handle(transport.Control, transport.MethodPing, func(_ context.Context, from transport.Member, _ []byte, reply func([]byte, error)) {
@@ -102,7 +104,8 @@ func (p *Protocols) forReplica() replica.Members {
 		Self: id.Node, Locate: p.locate, Successors: p.successors, ReplaceAfter: p.config.ReplaceAfter,
 		StoredIndex: p.records.StoredIndex, SetStoredIndex: p.records.setStoredIndex, KnownCommit: p.records.knownCommit(),
 		Missing: p.presence.describeMissing, Unheard: p.presence.describeUnheard, Removed: p.removal.noteRemoved, NotReady: p.config.NotReady,
-		Name: func(id transport.NodeID) string { return p.Profile(id).Title() },
+		Name:       func(id transport.NodeID) string { return p.Profile(id).Title() },
+		NeverVotes: p.neverVotes, KnowsObservers: func(id transport.NodeID) bool { return p.Profile(id).KnowsObservers },
 	}
 	for _, m := range id.InitialMembers {
 		members.Initial = append(members.Initial, m.Node)

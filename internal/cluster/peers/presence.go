@@ -87,6 +87,9 @@ func (p *presence) note(others []raftgroup.Member, errs []error, votes int) {
 	defer p.mu.Unlock()
 	silent, lost, rejected := make(map[transport.NodeID]*silence), 0, false
 	for i, m := range others {
+		if m.Observer { // observers come and go, and no call waits for them
+			continue
+		}
 		before := p.silent[m.ID]
 		class, _ := transport.FailureOf(errs[i])
 		switch {

@@ -33,6 +33,9 @@ type Profile struct {
 	Backups bool `json:"backups,omitempty"`
 	// Addrs is Config.Addrs.
 	Addrs Addrs `json:"addrs,omitempty"`
+	// NeverVote is Config.NeverVote. KnowsObservers is true if the release has that setting.
+	NeverVote      bool `json:"never_vote,omitempty"`
+	KnowsObservers bool `json:"knows_observers,omitempty"`
 }
 
 // Size returns the bytes of the texts of the profile.
@@ -54,6 +57,7 @@ func ProfileOf(c Config, id *datadir.Identity) Profile {
 	return Profile{
 		Node: id.Node, Start: id.Starts.Count, Name: c.Name, Peer: id.Peer, HTTP: c.HTTP, RESP: c.RESP, Version: datadir.ProgramVersion(),
 		Moved: id.Moved || initial, Renamed: id.Renamed || initial, Backups: c.Backups, Addrs: c.Addrs,
+		NeverVote: c.NeverVote, KnowsObservers: true,
 	}
 }
 
@@ -63,7 +67,7 @@ func (m *memberRecords) learn(profiles []Profile, from transport.NodeID) {
 	members := m.current()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.members) >= knownMax {
+	if len(m.members)+len(profiles) > knownMax {
 		m.forgetOthers(members)
 	}
 	for _, p := range profiles {
@@ -74,8 +78,9 @@ func (m *memberRecords) learn(profiles []Profile, from transport.NodeID) {
 		if p.Node != from && p.Start == a.Profile.Start {
 			// Another member may pass on a profile from before the member had formed the cluster or met a namesake.
 			p.Moved, p.Renamed = p.Moved || a.Profile.Moved, p.Renamed || a.Profile.Renamed
+			p = p.withObserverFields(a.Profile)
 		}
-		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p == a.refuted || p == a.refuted.relayed() || p == a.Profile.relayed()) {
+		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p.isCopyOf(a.refuted) || p == a.Profile.relayed()) {
 			continue
 		}
 		if p.Start <= a.Profile.Start && p.Node == from {

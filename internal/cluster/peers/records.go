@@ -33,8 +33,8 @@ import (
 // less.
 
 const (
-	// membersBytesMax bounds members.json: nine members take 2 KiB.
-	membersBytesMax = 64 << 10
+	// membersBytesMax bounds members.json: nine members take 2 KiB. addrs.go has the worst case.
+	membersBytesMax = 192 << 10
 	// memberSaveInterval is how often indexes are saved. They are one interval old when they are
 	// saved, so that nodes accept each other on copies of their disks that were taken within a
 	// minute.

@@ -146,16 +146,20 @@ func (r *Recovery) decide(infos []memberInfo) (missing string, err error) {
 	return "", nil
 }
 
-// newerThan reports whether a node has a newer log than another one. Of two equal ones, the id decides.
+// newerThan reports whether a node has a newer log than another one. Of two equal ones, the log of a node that may vote
+// counts as newer, and then the id decides.
 func (info memberInfo) newerThan(other memberInfo) bool {
 	order := info.End.Compare(other.End)
 	if order == 0 && !info.hasChosenState() {
 		order = info.Legacy.Compare(other.Legacy) // all provisional states end at the same entry
 	}
+	if order == 0 && info.NeverVote != other.NeverVote {
+		return other.NeverVote
+	}
 	return order > 0 || order == 0 && info.Node > other.Node
 }
 
-// stopSuperseded stops the node, because its cluster continues as another one. A survivor that has nothing which
+// stopSuperseded stops the node, because its cluster continues as another one. A survivor or an observer that has nothing which
 // the new cluster lacks joins that by itself.
 func (r *Recovery) stopSuperseded(by memberInfo, at *datadir.Ancestor) {
 	own, end := r.dir.Identity(), r.replica.LogEnd()
@@ -168,7 +172,7 @@ func (r *Recovery) stopSuperseded(by memberInfo, at *datadir.Ancestor) {
 	}
 	err := fmt.Errorf("%w on %s: the node at %s continues from entry %d of term %d, as cluster %s; this node has kept its data, and %s; start it again with --join to join as a new member",
 		fatal.ErrRecovered, notation.FormatTime(at.When.Truncate(time.Second)), by.Peer, at.Index, at.Term, by.Cluster, more)
-	if own.Recovery != nil && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && r.config.HasOthers() {
+	if (own.Recovery != nil || r.config.NeverVote) && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && r.config.HasOthers() {
 		err = fmt.Errorf("%w: its cluster was recovered from the log of the node at %s", fatal.ErrRestart, by.Peer)
 	}
 	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { id.Removed = true })))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
@@ -19,6 +20,9 @@ import (
 // never returns after its removal, so a configuration that is newer than the one that added this
 // node, and does not have it, is proof. The node notes that in its data directory and stops, and
 // takes no part in the cluster with that directory again.
+//
+// An observer is also removed for having been away, and then joins anew by itself. So the leader first tells an observer
+// that an operator removes, which stops like any other member.
 
 // removal tells other members that they were removed, and stops this node when it was.
 type removal struct {
@@ -26,6 +30,8 @@ type removal struct {
 	// unnotified is members that were removed and have to hear of it.
 	unnotified chan []transport.NodeID
 	claims     removalClaims
+	// dismissed is when the leader last said that an operator removes this node; may be nil.
+	dismissed atomic.Pointer[time.Time]
 }
 
 // observe stops this node if the configuration of another member shows that it was removed.
@@ -68,11 +74,19 @@ func (r *removal) tellRemoved(ctx context.Context) {
 	}
 }
 
+func (r *removal) serveDismiss(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	r.dismissed.Store(new(time.Now()))
+	reply(nil, nil)
+}
+
 // stop stops the node after its removal. It returns immediately.
 func (r *removal) stop() {
 	err := fatal.ErrRemoved
-	if !r.replica.Status().Started && r.config.HasOthers() {
+	switch dismissed := r.dismissed.Load(); {
+	case !r.replica.Status().Started && r.config.HasOthers():
 		err = fmt.Errorf("%w: it was removed from its cluster while it was stopped", fatal.ErrRestart)
+	case r.config.NeverVote && (dismissed == nil || time.Since(*dismissed) > removalInterval):
+		err = fmt.Errorf("%w: its cluster has forgotten this observer while it was out of reach", fatal.ErrRestart)
 	}
 	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { id.Removed = true })))
 }

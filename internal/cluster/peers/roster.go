@@ -32,6 +32,23 @@ func (r *Roster) StoredIndex(id transport.NodeID) uint64 { return r.records.Stor
 // Own returns the profile of this node.
 func (r *Roster) Own() Profile { return ProfileOf(r.config, r.dir.Identity()) }
 
+// neverVotes reports whether a member, which may be this node, has Config.NeverVote.
+func (r *Roster) neverVotes(id transport.NodeID) bool {
+	if id == r.dir.Identity().Node {
+		return r.config.NeverVote
+	}
+	return r.records.profile(id).NeverVote
+}
+
+// memberProfiles returns the profiles that this node passes on: those of the other members, or all while it knows no
+// configuration. Otherwise the nodes would keep teaching each other the profiles of former members.
+func (r *Roster) memberProfiles() []Profile {
+	members, committed := r.replica.Members(), r.replica.Configuration()
+	return slices.DeleteFunc(r.records.profiles(), func(p Profile) bool {
+		return len(members) > 0 && !committed.Has(p.Node) && !slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == p.Node })
+	})
+}
+
 // addresses returns all addresses at which there may be other members.
 func (r *Roster) addresses() []string {
 	id := r.dir.Identity()
@@ -98,7 +115,7 @@ func (r *Roster) Members() []raftgroup.Member {
 	}
 	if r.frozen.Load() { // raft does not run, and the initial members may have been replaced
 		for _, p := range append(r.records.profiles(), r.Own()) {
-			members = append(members, raftgroup.Member{Member: transport.Member{ID: p.Node, Addr: p.Peer}, Voter: true})
+			members = append(members, raftgroup.Member{Member: transport.Member{ID: p.Node, Addr: p.Peer}, Voter: !p.NeverVote, Observer: p.NeverVote})
 		}
 		return members
 	}

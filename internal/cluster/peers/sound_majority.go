@@ -21,8 +21,13 @@ func KnownAddrs(c Config, d *datadir.Dir) []string {
 	id, _ := d.Load()
 	members, err := loadMembers(d)
 	addrs := slices.Clone(c.Join)
+	var observers []string
 	for _, m := range members {
-		addrs = append(addrs, m.Profile.Peer)
+		if m.Profile.NeverVote {
+			observers = append(observers, m.Profile.Peer)
+		} else {
+			addrs = append(addrs, m.Profile.Peer)
+		}
 	}
 	for _, m := range id.InitialMembers {
 		if m.Node != id.Node && (len(members) == 0 || err != nil) {
@@ -30,6 +35,8 @@ func KnownAddrs(c Config, d *datadir.Dir) []string {
 		}
 	}
 	slices.Sort(addrs)
+	observers = slices.DeleteFunc(observers, func(addr string) bool { return slices.Contains(addrs, addr) })
+	addrs = append(addrs, observers...) // last, because the list is cut and many of them may be gone
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool {
 		return CheckAddress(addr) != nil || addr == c.Advertise || addr == c.Peer || addr == id.Peer
 	})
@@ -130,7 +137,7 @@ func (r *Roster) IsUnstartable(id transport.NodeID) bool {
 // noteUnstartable takes the question of AwaitSoundMajority, which shows that the data of a member is damaged.
 func (e *exchange) noteUnstartable(info memberInfo) {
 	for _, m := range e.Members() {
-		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer {
+		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer && !m.Observer {
 			e.unstartable.Store(m.ID, time.Now())
 		}
 	}

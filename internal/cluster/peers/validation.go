@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -12,9 +13,13 @@ import (
 
 const (
 	// knownMax bounds the nodes that a node remembers, and those that it hears of in one message: all
-	// members, and three that each of them has replaced within memberSaveInterval.
-	knownMax = 4 * membersMax
-	// ProfileBytesMax bounds the texts of a profile. With knownMax it fits members.json, and a message.
+	// members, and those that have left within memberSaveInterval.
+	knownMax = replacingMax + 2*membership.ObserversMax
+	// replacingMax bounds the members that are no observers, including three that each of them has replaced. Release v0.4.0
+	// has it as knownMax.
+	replacingMax = 4 * membersMax
+	// ProfileBytesMax bounds the texts of a profile. With knownMax it fits members.json. The profiles of nine voters and 32
+	// observers fit a message: 41 x (1,024 + 330 for the rest) = 55 KiB.
 	ProfileBytesMax = 1 << 10
 	// removalInterval is how long it counts that a member says that this node was removed.
 	removalInterval = time.Minute

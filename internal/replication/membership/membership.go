@@ -5,6 +5,7 @@ package membership
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,7 +21,8 @@ type Config struct {
 	Machine         *statemachine.Machine
 	Log             *slog.Logger
 	ElectionTimeout time.Duration
-	// ReplaceAfter is how long a voter is silent before a standby replaces it; negative: never.
+	// ReplaceAfter is how long a voter is silent before a standby replaces it, and an observer before it is removed;
+	// negative: never.
 	ReplaceAfter time.Duration
 	// StoredIndex returns the last index that a member surely has in its log.
 	StoredIndex func(transport.NodeID) uint64
@@ -30,6 +32,8 @@ type Config struct {
 	Name func(transport.NodeID) string
 	// NotReady asks the members, and returns why each cannot serve.
 	NotReady func(context.Context) map[transport.NodeID]string
+	// NeverVotes reports whether a member has said that it never votes, and KnowsObservers whether its release has that setting.
+	NeverVotes, KnowsObservers func(transport.NodeID) bool
 	// HasSpace reports whether the disk of a member can hold the state.
 	HasSpace func(transport.NodeID) bool
 	// ProposeEntry commits an entry, with or without calls.
@@ -99,7 +103,7 @@ func (m *Manager) unlock() { <-m.changing }
 func (m *Manager) step(ctx context.Context) bool {
 	states := m.observe(nil)
 	next := m.next(states)
-	if next != (change{}) { // only then is it worth asking the members
+	if next != (change{forget: next.forget}) { // only then is it worth asking the members
 		states = m.observe(m.config.NotReady(ctx))
 		next = m.next(states)
 	}
@@ -113,11 +117,23 @@ func (m *Manager) step(ctx context.Context) bool {
 	case next.remove != "":
 		err = m.group.Configurations.Remove(ctx, next.remove)
 		m.logChange("a lost member was removed and replaced by another member", next.remove, err)
+	case next.demote != "":
+		err = m.group.Configurations.Demote(ctx, next.demote)
+		m.logChange("a member has given up its vote and is now an observer", next.demote, err)
+	case next.forget != "":
+		err = m.forget(ctx, next.forget)
 	default:
 		m.reportSilent(states)
 		return false
 	}
 	return err == nil
+}
+
+// forget removes an observer that stays away.
+func (m *Manager) forget(ctx context.Context, id transport.NodeID) error {
+	err := m.group.Configurations.Remove(ctx, id)
+	m.logChange("an observer that does not answer was forgotten", id, err)
+	return err
 }
 
 func (m *Manager) logChange(text string, id transport.NodeID, err error) {
@@ -137,8 +153,11 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 		return id == m.config.Self || now.Sub(m.group.Configurations.LastContact(id)) < m.config.ElectionTimeout
 	}
 	members := m.group.Members()
+	maps.DeleteFunc(m.goals, func(id transport.NodeID, _ goal) bool { return !committed.Has(id) })
 	for i, member := range members {
 		s := memberState{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
+		s.neverVotes, s.older = m.config.NeverVotes(s.id), !m.config.KnowsObservers(s.id)
+		s.unknown = member.Addr == ""
 		if s.notReady == Damaged {
 			s.notReady, s.damaged = "", true
 		}
@@ -146,7 +165,7 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 			s.silent = min(now.Sub(m.since), now.Sub(m.group.Configurations.LastContact(s.id)))
 		}
 		// A voter must have stored the configuration with which it joined.
-		if !s.voter && committed.Has(s.id) {
+		if !s.voter && !s.neverVotes && committed.Has(s.id) {
 			g := m.goals[s.id].next(m.config.StoredIndex(s.id), commit, now, m.config.ElectionTimeout)
 			m.goals[s.id], s.caughtUp = g, g.met && m.config.HasSpace(s.id)
 		}
@@ -170,7 +189,11 @@ func (m *Manager) reportSilent(states []memberState) {
 			m.config.Log.Warn("a member does not answer, and there is no standby to replace it: start a new node with --join, or remove the member",
 				"member", s.id, "name", m.config.Name(s.id), "silent", s.silent.Round(time.Second).String())
 		}
-		m.reported[s.id] = lost
+		if lost {
+			m.reported[s.id] = true
+		} else {
+			delete(m.reported, s.id)
+		}
 	}
 }
 

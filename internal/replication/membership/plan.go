@@ -1,14 +1,15 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// The leader alone changes the members, one at a time. What it does by itself never makes the
-// cluster smaller:
+// The leader alone changes the members, one at a time. What it does by itself never takes a voter
+// from the cluster, unless that voter asks for it:
 //
 //   - A member that has caught up gets a vote: each one up to three voters, and from there two at a
 //     time, because an even number survives no more failures than the odd one below. The one that is
@@ -17,6 +18,9 @@ import (
 //     runs in the place of that voter: its disk was lost, or its machine was replaced.
 //   - A voter whose successor votes already is removed. That happens in a cluster with an even number
 //     of voters: the successor gets its vote first, because that makes no majority larger.
+//   - A member that never votes is never promoted. If it has a vote from earlier times, it gives that up once
+//     three other voters remain and all of them can serve. A standby is promoted to make that possible.
+//   - Without a vote, such a member is an observer. It is forgotten when it is silent for too long.
 
 const (
 	// votersWanted is the number of voters up to which each member gets a vote.
@@ -24,6 +28,8 @@ const (
 	// votersMax bounds the voters: nine survive the loss of four, and each more makes every write
 	// slower.
 	votersMax = 9
+	// ObserversMax bounds the observers. The leader sends each entry to each of them, and all profiles must fit one message.
+	ObserversMax = 32
 	// silentTimeouts is after how many election timeouts without an answer a member counts as
 	// unreachable. One that restarts takes less.
 	silentTimeouts = 3
@@ -55,11 +61,17 @@ type memberState struct {
 	// replaced is true if another member that answers runs in its place, and succeeded if that one is a
 	// voter.
 	replaced, succeeded bool
+	// neverVotes is true if the member has that setting, and older if its release is not known to have it.
+	neverVotes, older bool
+	// unknown is true if this node has no profile of the member, and so no address.
+	unknown bool
 }
+
+func (s memberState) isObserver() bool { return s.neverVotes && !s.voter }
 
 // change is a change of the members; the zero value is none.
 type change struct {
-	promote, remove transport.NodeID
+	promote, remove, demote, forget transport.NodeID
 }
 
 // next returns the goal after a learner is known to have stored the log up to an index. A learner
@@ -79,15 +91,29 @@ func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) 
 
 // next returns the next change that needs nobody to ask for it.
 func (m *Manager) next(states []memberState) change {
-	voters, silent, standby := 0, 0, []memberState(nil)
+	// An observer whose profile was lost with the previous leader would otherwise stay forever.
+	gone := slices.IndexFunc(states, func(s memberState) bool { return !s.voter && (s.neverVotes || s.unknown) && m.isLost(s) })
+	next := m.nextOfVoters(states)
+	if next == (change{}) && gone >= 0 {
+		next.forget = states[gone].id
+	}
+	return next
+}
+
+// nextOfVoters returns the next change that concerns a voter or a standby.
+func (m *Manager) nextOfVoters(states []memberState) change {
+	voters, silent, leaving, standby := 0, 0, false, []memberState(nil)
 	for _, s := range states {
 		switch {
+		case s.voter && s.neverVotes && s.id != m.config.Self && canSpare(states, s.id):
+			return change{demote: s.id}
 		case s.voter:
 			voters++
+			leaving = leaving || s.neverVotes
 			if !s.answers {
 				silent++ // it may need a standby soon
 			}
-		case s.caughtUp && s.answers && s.notReady == "":
+		case s.caughtUp && s.answers && s.notReady == "" && !s.neverVotes:
 			standby = append(standby, s)
 		}
 	}
@@ -99,7 +125,7 @@ func (m *Manager) next(states []memberState) change {
 	}
 	for _, s := range states {
 		switch {
-		case !m.isLost(s):
+		case !m.isLost(s), s.isObserver():
 		case !s.voter && s.replaced, s.voter && (len(standby) > reservedFrom(s, states) || s.succeeded) && m.majorityWithout(states, s.id):
 			return change{remove: s.id}
 		}
@@ -107,7 +133,38 @@ func (m *Manager) next(states []memberState) change {
 	if len(standby) > 0 && voters < votersWanted || len(standby) > 1 && voters < votersMax && silent == 0 {
 		return change{promote: standby[0].id}
 	}
+	if len(standby) > 0 && leaving && voters == votersWanted && silent == 0 {
+		return change{promote: standby[0].id}
+	}
 	return change{}
+}
+
+// canSpare reports whether a voter may give up its vote. node.Status explains the same conditions to operators.
+func canSpare(states []memberState, id transport.NodeID) bool {
+	others := 0
+	for _, s := range states {
+		if !s.voter || s.id == id {
+			continue
+		}
+		if !s.answers || s.notReady != "" || s.damaged || s.older {
+			return false
+		}
+		others++
+	}
+	return others >= votersWanted
+}
+
+// roomForObserver returns whether one more observer fits, and the one that has to be forgotten for that, if any.
+func (m *Manager) roomForObserver(states []memberState) (forget transport.NodeID, fits bool) {
+	observers := slices.DeleteFunc(slices.Clone(states), func(s memberState) bool { return !s.isObserver() })
+	if len(observers) < ObserversMax {
+		return "", true
+	}
+	longest := slices.MaxFunc(observers, func(a, b memberState) int { return cmp.Compare(a.silent, b.silent) })
+	if longest.silent <= silentTimeouts*m.config.ElectionTimeout {
+		return "", false
+	}
+	return longest.id, true
 }
 
 // reservedFrom returns how many standbys must not replace a voter, because they succeed other voters. Those are removed

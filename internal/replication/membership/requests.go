@@ -24,7 +24,28 @@ func (m *Manager) AddLearner(ctx context.Context, id transport.NodeID, levelMax 
 	if reached := m.config.Machine.Meta().Level(); reached > levelMax {
 		return 0, fmt.Errorf("the cluster is at level %d: run %s", reached, level.Needs(reached, ""))
 	}
+	if m.config.NeverVotes(id) && !m.group.Configurations.Committed().Has(id) {
+		if err := m.makeRoomForObserver(ctx); err != nil {
+			return 0, err
+		}
+	}
 	return m.group.Configurations.AddLearner(ctx, id)
+}
+
+// makeRoomForObserver returns nil once one more observer fits. The caller holds the lock.
+func (m *Manager) makeRoomForObserver(ctx context.Context) error {
+	for {
+		forget, fits := m.roomForObserver(m.observe(nil))
+		if !fits {
+			return fmt.Errorf("the cluster has %d observers, its limit, and all of them answer: stop one first, or use a client instead of a node", ObserversMax)
+		}
+		if forget == "" {
+			return nil
+		}
+		if err := m.forget(ctx, forget); err != nil {
+			return err
+		}
+	}
 }
 
 // removalRequest is a series of attempts to remove a member. A caller may divide its time among several nodes.
@@ -84,7 +105,7 @@ func (m *Manager) tryRemove(ctx context.Context, id transport.NodeID) (wait stri
 		return "", nil // by an attempt whose reply was lost
 	}
 	early := m.isEarly(id)
-	leaving, voters, learner := states[at], 0, slices.IndexFunc(states, func(s memberState) bool { return s.id != id && !s.voter && s.answers })
+	leaving, voters, learner := states[at], 0, slices.IndexFunc(states, func(s memberState) bool { return s.id != id && !s.voter && !s.neverVotes && s.answers })
 	for _, s := range states {
 		if s.voter {
 			voters++
@@ -133,6 +154,8 @@ func (m *Manager) MakeLeader(ctx context.Context, id transport.NodeID) error {
 		return quorate.Errorf(quorate.CodeUnavailable, "this node is not the leader")
 	case id == m.config.Self:
 		return nil
+	case at >= 0 && m.config.NeverVotes(id):
+		return quorate.Errorf(quorate.CodeInvalid, "member %s has --never-vote, so it does not lead: choose a voter without that setting", m.config.Name(id))
 	case at < 0:
 		return quorate.Errorf(quorate.CodeNotFound, "%s is no longer a member", m.config.Name(id))
 	case !members[at].Voter:

@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 
 // followers is what this node has learned of the other members while it led. The zero value is ready.
 type followers struct {
-	// mu guards known. It has one element for each member that was led since raft started.
+	// mu guards known. It has one element for each member that was led since raft started, until its removal.
 	mu    sync.Mutex
 	known map[transport.NodeID]*follower
 }
@@ -73,6 +74,13 @@ func (f *followers) update(id transport.NodeID, change func(*follower)) {
 		f.known[id] = known
 	}
 	change(known)
+}
+
+// forget drops what is known of the nodes that are no longer members.
+func (f *followers) forget(isGone func(transport.NodeID) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.known, func(id transport.NodeID, _ *follower) bool { return isGone(id) })
 }
 
 // of returns what is known of some members.

@@ -27,6 +27,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,10 @@ type Config struct {
 	// Removed is called with the members that a committed configuration no longer has. It must not
 	// block. May be nil.
 	Removed func([]transport.NodeID)
+	// NeverVote is true if this node wants no vote: see observer.go. NeverVotes reports the same of any member, as far as
+	// this node has heard. It must not block, and may be nil.
+	NeverVote  bool
+	NeverVotes func(transport.NodeID) bool
 	// ElectionTimeout is how long a follower waits for its leader.
 	ElectionTimeout time.Duration
 	// Priority makes leadership move to this node from one with a lower priority.
@@ -113,6 +118,7 @@ type Group struct {
 	placement *placement
 	changes   leaderpolicy.Changes
 	contact   contact
+	unaware   unawareLeader
 
 	// probing is held while the disk is probed. It guards probed, which is when that last ended.
 	probing chanmutex.Mutex
@@ -165,6 +171,12 @@ func Start(config Config) (*Group, error) {
 	}
 	if config.Removed == nil {
 		config.Removed = func([]transport.NodeID) {}
+	}
+	if config.NeverVotes == nil {
+		config.NeverVotes = func(transport.NodeID) bool { return false }
+	}
+	if config.NeverVote { // a leader cannot give up its own vote, so any other voter should lead
+		config.Priority = math.MinInt + 1
 	}
 	config.Counters = cmp.Or(config.Counters, new(stats.Counters))
 	config.LogBytes = cmp.Or(config.LogBytes, logBytesDefault)

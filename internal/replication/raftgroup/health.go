@@ -30,6 +30,9 @@ func (g *Group) Health() error {
 	if g.IsLeader() {
 		return g.leaderHealth()
 	}
+	if err := g.LeaderRefusal(); err != nil {
+		return err
+	}
 	leader := g.Leader()
 	if leader.ID == "" {
 		return ErrNoLeader

@@ -2,6 +2,7 @@ package raftgroup
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,13 +20,15 @@ import (
 type Member struct {
 	transport.Member
 	Voter bool
+	// Observer is true for a member without a vote that is known never to want one.
+	Observer bool
 }
 
 // Members returns the members of the newest configuration that this node knows.
 func (g *Group) Members() []Member {
 	var members []Member
 	for _, s := range g.servers() {
-		members = append(members, Member{g.config.member(s.ID), s.Suffrage == raft.Voter})
+		members = append(members, Member{g.config.member(s.ID), s.Suffrage == raft.Voter, g.config.isObserver(s)})
 	}
 	return members
 }
@@ -73,8 +76,24 @@ func (c *Configurations) setCommitted(index uint64, servers []raft.Server) {
 	}
 	c.committed.Store(newest)
 	if removed := slices.DeleteFunc(slices.Clone(previous.Members), newest.Has); len(removed) > 0 {
+		c.forgetRemoved(servers)
 		c.group.config.Removed(removed)
 	}
+}
+
+// forgetRemoved drops what this node has learned as the leader about all nodes that are neither in a committed
+// configuration nor in the newest one.
+func (c *Configurations) forgetRemoved(committed []raft.Server) {
+	kept := slices.Concat(committed, c.group.servers())
+	isGone := func(id transport.NodeID) bool {
+		return !slices.ContainsFunc(kept, func(s raft.Server) bool { return s.ID == raft.ServerID(id) })
+	}
+	if i := c.group.current.Load(); i != nil {
+		i.transport.followers.forget(isGone)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.contacts, func(id transport.NodeID, _ time.Time) bool { return isGone(id) })
 }
 
 // AddLearner adds a member without a vote, which has just answered. It returns the index of a
@@ -96,6 +115,14 @@ func (c *Configurations) AddLearner(ctx context.Context, id transport.NodeID) (i
 func (c *Configurations) Promote(ctx context.Context, id transport.NodeID) error {
 	_, err := c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
 		return r.AddVoter(raft.ServerID(id), wire.AddressOf(id), previous, c.group.config.ElectionTimeout)
+	})
+	return err
+}
+
+// Demote takes the vote of a member other than this node.
+func (c *Configurations) Demote(ctx context.Context, id transport.NodeID) error {
+	_, err := c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
+		return r.DemoteVoter(raft.ServerID(id), previous, c.group.config.ElectionTimeout)
 	})
 	return err
 }

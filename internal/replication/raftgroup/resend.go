@@ -95,12 +95,17 @@ func (g *Group) dropSlowAppends() {
 
 // awaitContact waits while a member is silent. It returns false once this node does not replicate to it in a term.
 func (t *raftTransport) awaitContact(id raft.ServerID, term uint64) bool {
-	for time.Since(t.members.LastContact(transport.NodeID(id))) > t.config.ElectionTimeout {
+	for t.isSilent(id) {
 		if !t.pause(id, term, t.config.ElectionTimeout/10) {
 			return false
 		}
 	}
 	return true
+}
+
+// isSilent reports whether a member has accepted no heartbeat for an election timeout.
+func (t *raftTransport) isSilent(id raft.ServerID) bool {
+	return time.Since(t.members.LastContact(transport.NodeID(id))) > t.config.ElectionTimeout
 }
 
 // pause waits for a time, and reports whether this node replicates to a member in a term before and after it.

@@ -34,6 +34,7 @@ func NewRPC(t *transport.Transport) *RPC {
 	t.Handle(transport.Log, transport.MethodAppend, r.handle(r.handleAppend))
 	t.HandleNotice(transport.Log, transport.MethodCommit, r.handleCommit)
 	t.Handle(transport.Control, transport.MethodHeartbeat, r.handle((*raftTransport).handleHeartbeat))
+	t.Handle(transport.Control, transport.MethodObserverHeartbeat, r.handle((*raftTransport).handleObserverHeartbeat))
 	t.Handle(transport.Control, transport.MethodVote, r.handle((*raftTransport).handleVote))
 	t.Handle(transport.Control, transport.MethodPreVote, r.handle((*raftTransport).handlePreVote))
 	t.Handle(transport.Control, transport.MethodTimeoutNow, r.handle((*raftTransport).handleTimeoutNow))

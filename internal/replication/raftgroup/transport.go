@@ -24,6 +24,7 @@ type raftTransport struct {
 	// members is told when a member has accepted a heartbeat.
 	members   *Configurations
 	holds     *logHolds
+	snapshots snapshotQueue
 	followers followers
 	terms     termLimit
 	election  *election
@@ -148,6 +149,9 @@ func (t *raftTransport) handleAppend(in *incoming) error {
 	if err == nil {
 		err = wire.CheckAppend(req)
 	}
+	if err == nil && t.config.NeverVote && t.members.group.unaware.leads(req.Term) {
+		err = errUnawareLeader
+	}
 	if last := wire.LeaderLastIndex(in.body); err == nil && last > 0 {
 		err = t.guard.checkLastIndex(raft.ServerID(in.header.ID), req.Term, last)
 	}
@@ -174,7 +178,11 @@ func (t *raftTransport) handleAppend(in *incoming) error {
 	})
 }
 
-// handleHeartbeat calls raft's heartbeat handler directly where that is safe, and otherwise passes
+func (t *raftTransport) handleHeartbeat(in *incoming) error { return t.takeHeartbeat(in, false) }
+
+func (t *raftTransport) handleObserverHeartbeat(in *incoming) error { return t.takeHeartbeat(in, true) }
+
+// takeHeartbeat calls raft's heartbeat handler directly where that is safe, and otherwise passes
 // the heartbeat to raft's main goroutine.
 //
 // The handler runs concurrently with the main goroutine and writes raft's state and term (raft.go:
@@ -183,7 +191,7 @@ func (t *raftTransport) handleAppend(in *incoming) error {
 // heartbeat, and cannot change meanwhile, the handler has nothing to write. So a follower responds
 // even while its main goroutine waits for the disk, and the state of a leader or a candidate
 // changes only on its main goroutine.
-func (t *raftTransport) handleHeartbeat(in *incoming) error {
+func (t *raftTransport) takeHeartbeat(in *incoming, asObserver bool) error {
 	req, err := wire.DecodeAppend(in.body, in.header)
 	if err != nil {
 		return err
@@ -193,6 +201,11 @@ func (t *raftTransport) handleHeartbeat(in *incoming) error {
 	}
 	if err := t.checkLeader(req.Term); err != nil {
 		return err
+	}
+	if t.config.NeverVote {
+		if err := t.members.group.admitHeartbeat(req.Term, asObserver); err != nil {
+			return err
+		}
 	}
 	responses := make(chan raft.RPCResponse, 1)
 	handled := false
@@ -261,6 +274,9 @@ func (t *raftTransport) handleTimeoutNow(in *incoming) error {
 	}
 	if err := t.checkOtherLeader(in.header); err != nil {
 		return err
+	}
+	if t.config.NeverVote && t.members.group.Observes() { // raft would campaign without a vote (raft.go: timeoutNow)
+		return errors.New("an observer does not lead")
 	}
 	return t.dispatch(in, &raft.TimeoutNowRequest{RPCHeader: in.header}, nil)
 }
@@ -360,7 +376,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	var err error
 	sent, heartbeat := time.Now(), wire.IsHeartbeat(req)
 	if heartbeat {
-		answer, err = t.callControl(id, transport.MethodHeartbeat, wire.EncodeAppend(req, 0))
+		answer, err = t.callControl(id, t.config.heartbeatMethod(id), wire.EncodeAppend(req, 0))
 	} else {
 		answer, err = t.sendAppend(id, req)
 	}
@@ -457,10 +473,14 @@ func (t *raftTransport) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.Time
 // up a receiver that no longer responds. A deposed sender cancels, because the receiver cannot vote
 // or accept entries meanwhile.
 func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if err := t.takeTurn(id, req.Term, data); err != nil {
+		return err
+	}
 	t.holds.begin(id, req.LastLogIndex)
 	ctx, stop := t.whileReplicating(id, req.Term)
 	defer stop()
 	answer, err := t.config.RPC.transport.Stream(ctx, t.config.member(id), transport.MethodSnapshot, wire.EncodeSnapshot(req), data)
+	t.snapshots.leave(id)
 	if err == nil {
 		resp.Term, resp.Success, err = t.readResult(answer)
 	}

@@ -257,7 +257,7 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 		raw.Refusal = s.machine.CheckCall(&calls[i])
 	}
 	// The other node checked them, perhaps with another release of the service.
-	supported, older := run.supported(calls)
+	supported, older := run.supported(from.ID, calls)
 	if older != nil {
 		// Last, so that the handover does not interrupt the calls before it.
 		defer run.suggestSuccessor(from.ID, calls[supported])

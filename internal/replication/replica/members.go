@@ -38,8 +38,15 @@ type Members struct {
 	Unheard func() string
 	// NotReady asks the members, and returns why each cannot serve; "" for one that can, or does not answer.
 	NotReady func(context.Context) map[transport.NodeID]string
-	// ReplaceAfter is how long a voter is silent before a standby takes its place; negative: never.
+	// ReplaceAfter is how long a voter is silent before a standby takes its place, and an observer before it is removed;
+	// negative: never.
 	ReplaceAfter time.Duration
+	// NeverVotes reports whether a member, which may be this node, has said that it never votes. KnowsObservers reports
+	// whether its release has that setting. Both must not block.
+	NeverVotes, KnowsObservers func(transport.NodeID) bool
+
+	// leaderRefusal is raftgroup.Group.LeaderRefusal. Start sets it.
+	leaderRefusal func() error
 }
 
 // Members returns the members of the newest configuration that this node knows; none until Start.
@@ -77,6 +84,9 @@ func (r *Replica) Silent() map[transport.NodeID]time.Duration {
 
 // noLeader returns an error that names the members that do not answer, or the leader that this node does not hear.
 func (m *Members) noLeader() *quorate.Error {
+	if err := m.leaderRefusal(); err != nil {
+		return quorate.Errorf(quorate.CodeUnavailable, "%v", err)
+	}
 	if leader := m.Unheard(); leader != "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader %s does not reach this node: check the network and --advertise", leader)
 	}

@@ -128,13 +128,17 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 // supported returns how many of the first calls that another node forwarded this release of the
 // service supports, and the error of the call after them. The other node has checked the calls:
 // what this node does not know is newer, and not wrong. So they are to be retried, and soon on the
-// node that supports them: it gets the leadership.
-func (r *router) supported(calls []quorate.Call) (int, error) {
+// node that supports them: it gets the leadership, unless it never votes.
+func (r *router) supported(from transport.NodeID, calls []quorate.Call) (int, error) {
 	for i := range calls {
 		if bridge.Raw(&calls[i]).Refusal != nil || knowsCall(r.service, &calls[i]) {
 			continue
 		}
-		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet", bridge.QualifiedName(&calls[i]))
+		next := ""
+		if r.peers.NeverVotes(from) {
+			next = "; an observer cannot lead, so upgrade the voters"
+		}
+		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet%s", bridge.QualifiedName(&calls[i]), next)
 	}
 	return len(calls), nil
 }

@@ -24,7 +24,7 @@ const askAgainAfter = 500 * time.Millisecond
 
 // suggestSuccessor suggests the voters that know a forwarded call which this leader does not know. It returns immediately.
 //
-// A standby cannot lead, so for its calls all voters are asked. A wrong guess would cost an election and double the cooldown.
+// A standby or an observer cannot lead, so for its calls all voters are asked. A wrong guess would cost an election and double the cooldown.
 // A sender that votes is asked too, although it knows the call: the handover may overtake the refusal, and a successor that has
 // not learned which operation is new would hand back for a migration while that operation is in use.
 func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {

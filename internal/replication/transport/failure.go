@@ -118,7 +118,7 @@ func greetTLS(conn net.Conn) error {
 }
 
 const (
-	// rejectionsMax bounds the addresses whose rejection is remembered: 9 members and 32 addresses to join, with room to spare.
+	// rejectionsMax bounds the addresses whose rejection is remembered: 41 members and 32 addresses to join, with room to spare.
 	rejectionsMax = 128
 	// rejectionMemory is longer than the pause between two dials to a member, plus a handshake.
 	rejectionMemory = 10 * time.Second

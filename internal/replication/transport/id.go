@@ -36,7 +36,7 @@ func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
 // nodeIDBytes is the length of a node id in a hello. Among 2^32 nodes, two have the same id with
-// probability 1/2; a cluster has up to nine.
+// probability 1/2; a cluster has a few dozen at most.
 const nodeIDBytes = 8
 
 // NodeID identifies a data directory permanently, by 16 lower-case hex digits. The empty id means

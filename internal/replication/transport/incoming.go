@@ -15,12 +15,12 @@ import (
 
 const (
 	// handshakesMax bounds the accepted connections whose handshake is not complete. Eight other
-	// members that start at once open 8 x 4 classes and some streams; an unknown client holds one
+	// voters that start at once open 8 x 4 classes and some streams, and 32 observers 32 x 3; an unknown client holds one
 	// for at most HandshakeTimeout.
 	handshakesMax = 128
 
-	// connectionsMax bounds the accepted connections. Eight other members open 8 x (4 classes + 8
-	// streams) = 96, and twice that while connections from before a restart are not yet known to be
+	// connectionsMax bounds the accepted connections. Eight other voters open 8 x (4 classes + 8
+	// streams) = 96, 32 observers 32 x 3 classes = 96, and twice that while connections from before a restart are not yet known to be
 	// dead. The rest is for probes.
 	connectionsMax = 512
 )

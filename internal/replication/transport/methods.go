@@ -27,6 +27,8 @@ const (
 	MethodSendState  Method = 48
 	MethodState      Method = 49
 	MethodCommit     Method = 55
+
+	MethodObserverHeartbeat Method = 60 // MethodHeartbeat for a member that never votes
 )
 
 // The methods of package replica.
@@ -72,6 +74,8 @@ const (
 	MethodChangeMembers Method = 17
 	MethodPing          Method = 19 // has no body and no reply
 	MethodRaiseLevel    Method = 20
+	MethodJoinObserver  Method = 61 // MethodJoin for a node that never votes
+	MethodDismiss       Method = 62 // has no body and no reply
 )
 
 // MethodStatus is served by package node.

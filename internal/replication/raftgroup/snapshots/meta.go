@@ -28,7 +28,7 @@ const (
 	NoteVersion = 1
 	metaFile    = "snapshot"
 	metaHead    = len(metaMagic) + 1 + 6*8 + 4
-	// metaBytesMax bounds the file: a configuration of nine members takes less than 4 KiB.
+	// metaBytesMax bounds the file: a configuration of nine voters and 32 observers takes less than 4 KiB.
 	metaBytesMax = 64 << 10
 )
 
