@@ -23,7 +23,7 @@
 //     belong to two clusters before the first call, every call fails with an error that names both.
 //   - The client follows that cluster through recoveries and restores, once no node of the old cluster
 //     responds. It never switches to an unrelated cluster, and never switches back. Watches are reset.
-//   - The client learns the addresses of all members from the node that it uses, and keeps working
+//   - The client learns the addresses of the members from the node that it uses, and keeps working
 //     when the nodes at the initial addresses have been replaced.
 //   - A host name may stand for several nodes. A dead address delays the next one by a quarter of a second. While the
 //     name servers are slow or down, the client uses the last addresses of a name.

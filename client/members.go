@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// A client learns the addresses of all members from the node that it uses: when it connects, and
+// A client learns the addresses of the members from the node that it uses: when it connects, and
 // regularly after that. So it keeps working when the nodes at its configured addresses have been
 // replaced one by one. A learned address may be unreachable from here, behind NAT for instance. It
 // is dialed only when the node in use fails, and after others once a dial has failed.

@@ -35,7 +35,9 @@ func TestOperations_Transcripts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doctest.RunProgram(t, "quorate", self, root+"/docs/operate/cluster.md")
+	for _, page := range []string{"cluster.md", "layouts.md"} {
+		t.Run(page, func(t *testing.T) { doctest.RunProgram(t, "quorate", self, root+"/docs/operate/"+page) })
+	}
 }
 
 func TestGuide_Listings(t *testing.T) { doctest.CheckListings(t, root, guide) }

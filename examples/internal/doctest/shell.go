@@ -385,7 +385,7 @@ var (
 	// In the output of members, ids are random, and any voter may lead or be a little behind.
 	id     = regexp.MustCompile(`\b[0-9a-f]{16}([0-9a-f]{16})?\b`)
 	leads  = regexp.MustCompile(`\w+ leads`)
-	member = regexp.MustCompile(`(?:leader|voter|(standby)) +\d+ `)
+	member = regexp.MustCompile(`(?:leader|voter|(standby|observer)) +\d+ `)
 )
 
 // masked returns the text of a block without values that differ between runs.
