@@ -36,9 +36,29 @@ renders 'extraArgs={--resp,:6379,--resp-max-clients,5}' '{name: QUORATE_ADDR, va
 renders 'extraArgs={--resp=}' '- --resp=127.0.0.1:7301'
 renders 'extraEnv[0].name=QUORATE_ADDR,extraEnv[0].value=quorate:7301' '"--addr=127.0.0.1:7301"]'
 
+echo '-- observers join the voters, and change nothing in their objects'
+observers() { helm template shop "$deploy/helm/quorate" --show-only templates/observers.yaml --set "$1"; }
+voters() { helm template shop "$deploy/helm/quorate" --show-only 'templates/[ds]*.yaml' --set "$1"; }
+settings=observers.replicas=1,observers.resources.limits.memory=2Gi,observers.nodeSelector.pool=spot
+settings+=',serviceAccount.create=true,nodeSelector.disk=ssd,tolerations[0].key=db,extraArgs={--log-level=debug}'
+[[ $(voters "$settings") == "$(voters "serviceAccount${settings#*,serviceAccount}")" ]] || fail 'observers change the voters'
+manifests=$(observers "$settings")
+for text in 'replicas: 1' '- --never-vote' '--join=shop-0.shop-peers.' ').shop-observers-peers.' '--http-host=shop-observers,' \
+  'serviceName: shop-observers-peers' 'secretName: shop,' 'serviceAccountName: "shop"' 'memory: 2Gi' 'nodeSelector: {"pool":"spot"}' \
+  'tolerations: [{"key":"db"}]' '"--log-level=debug"'; do
+  [[ $manifests == *"$text"* ]] || fail "the observers lack $text"
+done
+for text in preStop: podAntiAffinity $'instance: shop\n'; do
+  [[ $manifests != *"$text"* ]] || fail "the observers have $text"
+done
+manifests=$(observers observers.autoscaled=true)
+[[ $manifests == *StatefulSet* && $manifests != *replicas:* ]] || fail 'the chart competes with an autoscaler'
+! observers observers.autoscaled=true,observers.replicas=2 &>/dev/null || fail 'observers.replicas is ignored'
+! observers "observers.replicas=1,fullnameOverride=$(printf 'a%.0s' {1..43})" &>/dev/null || fail 'the name of the observers is too long'
+
 echo '-- fullnameOverride replaces the name of the release everywhere'
-renamed=$(helm template shop "$deploy/helm/quorate" --set fullnameOverride=store,serviceAccount.create=true)
-[[ $renamed == "$(helm template store "$deploy/helm/quorate" --set serviceAccount.create=true)" ]] || fail 'the name of the release remains'
+renamed=$(helm template shop "$deploy/helm/quorate" --set fullnameOverride=store,serviceAccount.create=true,observers.replicas=2)
+[[ $renamed == "$(helm template store "$deploy/helm/quorate" --set serviceAccount.create=true,observers.replicas=2)" ]] || fail 'the name of the release remains'
 
 echo '-- numbers in extraArgs reach the node as they were written'
 numbers=$(helm template quorate "$deploy/helm/quorate" --values - <<<'extraArgs: [1000000, 0.00001, 0, true]')
@@ -50,7 +70,8 @@ fi
 echo '-- the schema refuses mistakes'
 for mistake in replicaCount=5 image.tag=1.0 replicas=3.5 stopWaitSeconds=1h stopWaitSeconds=true imagePullPolicy=always \
   storage.class=fast storage.size=10GB resources.limit.memory=2Gi serviceAccount.create=no extraArgs=--insecure \
-  extraArgs.log-level=debug extraEnv.NAME=value 'imagePullSecrets={registry}' nodeSelector=ssd fullnameOverride=My_Store; do
+  extraArgs.log-level=debug extraEnv.NAME=value 'imagePullSecrets={registry}' nodeSelector=ssd fullnameOverride=My_Store \
+  observers=2 observers.count=2 observers.replicas=-1 observers.replicas=33 observers.autoscaled=no observers.resources.limit.cpu=1; do
   refusal=$(helm template quorate "$deploy/helm/quorate" --set "$mistake" 2>&1) && fail "$mistake is accepted"
   [[ $refusal == *schema*"${mistake%%[.=]*}"* ]] || fail "$mistake: $refusal"
 done
@@ -65,6 +86,8 @@ while read -r values; do
 done <<'END'
 {enabled: true, x-size: &size 1.5Ti, storage: {size: *size, className: null}, replicas: "5", stopWaitSeconds: "60"}
 {stopWaitSeconds: false, topologyKey: false, secretName: null, resources: null, serviceAccount: null, extraArgs: null}
+{observers: null}
+{observers: {replicas: "32", resources: null, tolerations: {}}}
 {tolerations: {}, imagePullSecrets: "", storage: {size: 5000000000}, resources: {limits: {cpu: 2, memory: null}}}
 {extraArgs: {level: --log-level=debug}, extraEnv: {a: {name: A, value: b}}, tolerations: [{operator: Exists}], nodeSelector: {disk: ssd}}
 END

@@ -9,6 +9,16 @@ imagePullSecrets: []
 # At least 3. New replicas join automatically; to scale down, see docs/operate/install.md.
 replicas: 3
 
+# Members that have all data and serve every API, but never vote. They are a second StatefulSet and Service, NAME-observers,
+# which you can scale up and down at any time. See docs/operate/layouts.md.
+observers:
+  replicas: 0
+  autoscaled: false # true leaves the number of pods to your HorizontalPodAutoscaler
+  # Each of these replaces the value of the voters, unless it is empty.
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+
 # How long a voter that is told to stop keeps running while another voter is down or catching up; 0 for no wait.
 stopWaitSeconds: 3600
 
@@ -36,7 +46,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# No two members run on machines with the same value of this label; "" removes this rule, to try the chart on one machine.
+# No two voters run on machines with the same value of this label; "" removes this rule, to try the chart on one machine.
 topologyKey: kubernetes.io/hostname
 nodeSelector: {}
 tolerations: []

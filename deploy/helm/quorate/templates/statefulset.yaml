@@ -1,4 +1,5 @@
-{{- if lt (int .Values.replicas) 3 }}{{ fail "replicas must be at least 3: a smaller cluster survives no failure" }}{{ end }}
+{{- /* observers.yaml renders this file too, and sets .Observes to the name of the voters. */}}
+{{- if and (not .Observes) (lt (int .Values.replicas) 3) }}{{ fail "replicas must be at least 3: a smaller cluster survives no failure" }}{{ end }}
 {{- $name := include "quorate.fullname" . }}
 {{- /* After helm upgrade --reuse-values, the key may be missing. */}}
 {{- $stopWait := hasKey .Values "stopWaitSeconds" | ternary .Values.stopWaitSeconds 3600 | int }}
@@ -12,7 +13,9 @@
 {{- $movesResp := not (has $resp (list ":7301" "")) }}
 {{- $setsAddr := false }}
 {{- range .Values.extraEnv }}{{ if eq (toString .name) "QUORATE_ADDR" }}{{ $setsAddr = true }}{{ end }}{{ end }}
-{{- $peers := printf "%s-peers.$(POD_NAMESPACE).svc.%s:7302" $name .Values.clusterDomain -}}
+{{- $peers := printf "%s-peers.$(POD_NAMESPACE).svc.%s:7302" $name .Values.clusterDomain }}
+{{- $voters := .Observes | default $name }}
+{{- $voterPeers := printf "%s-peers.$(POD_NAMESPACE).svc.%s:7302" $voters .Values.clusterDomain -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -21,7 +24,9 @@ metadata:
     {{- include "quorate.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-peers
-  replicas: {{ .Values.replicas }}
+  {{- with .Values.replicas }}
+  replicas: {{ . }}
+  {{- end }}
   podManagementPolicy: Parallel # a cluster forms only when all of its initial members are running
   minReadySeconds: 10 # only a safety margin: with Parallel, Kubernetes before 1.34 ignores it
   selector:
@@ -84,7 +89,10 @@ spec:
             - --peer=:7302
             - --advertise=$(POD_NAME).{{ $peers }}
             # Always the first three pods, whatever the replica count: a change here would restart all pods.
-            - --join={{ $name }}-0.{{ $peers }},{{ $name }}-1.{{ $peers }},{{ $name }}-2.{{ $peers }}
+            - --join={{ $voters }}-0.{{ $voterPeers }},{{ $voters }}-1.{{ $voterPeers }},{{ $voters }}-2.{{ $voterPeers }}
+            {{- if .Observes }}
+            - --never-vote
+            {{- end }}
             - --http-host={{ $name }},{{ $name }}.$(POD_NAMESPACE),{{ $name }}.$(POD_NAMESPACE).svc,{{ $name }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
             {{- range .Values.extraArgs }}
             - {{ include "quorate.argument" . | quote }}
