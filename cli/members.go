@@ -29,12 +29,14 @@ func (p *program) membersCommand() *cobra.Command {
 		Long: `List the members of a cluster, as seen by the first node that responds.
 
 The leader and the voters store each write. A learner is catching up and is promoted
-automatically. A standby has caught up and replaces a voter that is lost.
+automatically. A standby has caught up and replaces a voter that is lost. An observer
+(serve --never-vote) has all data and never votes.
 
 With --wait, the command waits for these conditions until the timeout:
-  healthy   every member can serve, there is a leader, and no member is catching up
+  healthy   there is a leader, and every member but the observers has caught up and
+            can serve
   n4=voter  the member n4 has caught up and is a voter, unless the cluster needs no
-            more voters; also =leader, =standby and =learner`,
+            more voters; also =leader, =standby, =learner and =observer`,
 		Example: "  " + p.name + " members --wait healthy --timeout 30s",
 		GroupID: groupClient,
 		Args:    noWords,
@@ -215,10 +217,11 @@ func findMember(status node.Status, text string) (node.Member, error) {
 
 // The roles of members in the output.
 const (
-	roleLeader  = "leader"
-	roleVoter   = "voter"
-	roleStandby = "standby"
-	roleLearner = "learner"
+	roleLeader   = "leader"
+	roleVoter    = "voter"
+	roleStandby  = "standby"
+	roleLearner  = "learner"
+	roleObserver = "observer"
 )
 
 // healthy is the condition that all is well.
@@ -228,7 +231,7 @@ const healthy = "healthy"
 func checkConditions(conditions []string) error {
 	for _, condition := range conditions {
 		_, role, _ := strings.Cut(condition, "=")
-		if condition != healthy && !slices.Contains([]string{roleLeader, roleVoter, roleStandby, roleLearner}, role) {
+		if condition != healthy && !slices.Contains([]string{roleLeader, roleVoter, roleStandby, roleLearner, roleObserver}, role) {
 			return usage("--wait is %.100q: must be healthy, or the name of a member and its role, such as n4=voter", condition)
 		}
 	}
@@ -272,8 +275,11 @@ func unmet(status node.Status, conditions []string) string {
 			return err.Error()
 		}
 		// A standby is as much of a voter as it can be: nobody should wait for more.
-		if is := status.RoleOf(m); is != role && (role != roleVoter || is == roleLearner) {
-			return fmt.Sprintf("%s is not a %s yet, but a %s", name, role, is)
+		if is := status.RoleOf(m); is != role && (role != roleVoter || is == roleLearner || is == roleObserver) {
+			return fmt.Sprintf("%s is not %s yet, but %s", name, withArticle(role), withArticle(is))
+		}
+		if role == roleObserver && !m.Reached {
+			return name + " does not answer"
 		}
 		if role != roleLearner && m.NotReady != "" {
 			return cannotServe(m)
@@ -282,10 +288,18 @@ func unmet(status node.Status, conditions []string) string {
 	return ""
 }
 
+func withArticle(role string) string {
+	if role == roleObserver {
+		return "an " + role
+	}
+	return "a " + role
+}
+
 // unhealthy returns what is wrong with a cluster, or "".
 func unhealthy(status node.Status) string {
 	for _, m := range status.Members {
 		switch {
+		case monitor.IsObserver(m):
 		case m.Failure == node.FailureRejected || m.Failure == node.FailureUnresolved:
 			return m.Error
 		case !m.Reached:
@@ -310,8 +324,7 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 		fmt.Fprint(table, "\tBACKUP SCHEDULE")
 	}
 	fmt.Fprintln(table)
-	byName := slices.SortedFunc(slices.Values(status.Members), func(a, b node.Member) int { return strings.Compare(a.Name, b.Name) })
-	for _, m := range byName {
+	for _, m := range slices.SortedFunc(slices.Values(status.Members), monitor.CompareMembers) {
 		lag, contact := strconv.FormatUint(m.Lag, 10), "now"
 		if !m.Reached {
 			lag, contact = "-", lastContact(m)

@@ -19,12 +19,14 @@ func members(list ...string) string {
 
 // The members of a cluster.
 const (
-	leader  = `{"id":"1","name":"n1","peer":"10.0.0.1:7302","version":"v1.2.0","voter":true,"reached":true,"role":"leader","applied_index":9}`
-	voter   = `{"id":"2","name":"n2","peer":"10.0.0.2:7302","version":"v1.2.0","voter":true,"reached":true,"role":"follower","applied_index":7,"lag":2}`
-	third   = `{"id":"3","name":"n3","peer":"10.0.0.3:7302","voter":true,"reached":true,"role":"follower","applied_index":9}`
-	lost    = `{"id":"3","name":"n3","peer":"10.0.0.3:7302","voter":true,"reached":false,"silent_ms":90400,"error":"connection refused"}`
-	standby = `{"id":"4","name":"n4","peer":"10.0.0.4:7302","reached":true,"role":"follower","applied_index":9}`
-	learner = `{"id":"5","name":"n5","peer":"10.0.0.5:7302","reached":true,"role":"follower","lag":9}`
+	leader   = `{"id":"1","name":"n1","peer":"10.0.0.1:7302","version":"v1.2.0","voter":true,"reached":true,"role":"leader","applied_index":9}`
+	voter    = `{"id":"2","name":"n2","peer":"10.0.0.2:7302","version":"v1.2.0","voter":true,"reached":true,"role":"follower","applied_index":7,"lag":2}`
+	third    = `{"id":"3","name":"n3","peer":"10.0.0.3:7302","voter":true,"reached":true,"role":"follower","applied_index":9}`
+	lost     = `{"id":"3","name":"n3","peer":"10.0.0.3:7302","voter":true,"reached":false,"silent_ms":90400,"error":"connection refused"}`
+	standby  = `{"id":"4","name":"n4","peer":"10.0.0.4:7302","reached":true,"role":"follower","applied_index":9}`
+	learner  = `{"id":"5","name":"n5","peer":"10.0.0.5:7302","reached":true,"role":"follower","lag":9}`
+	observer = `{"id":"6","name":"app1","peer":"10.0.1.1:7302","never_vote":true,"reached":true,"role":"follower","applied_index":9}`
+	departed = `{"id":"7","name":"app2","peer":"10.0.1.2:7302","never_vote":true,"reached":false,"silent_ms":5000,"failure":"unresolved","error":"no such host"}`
 )
 
 // withoutCommand replaces a quoted command, which begins with the path of the test.
@@ -54,6 +56,24 @@ warning  connection refused
 	}
 }
 
+func TestMembersAndStatus_Observers(t *testing.T) {
+	node := mustServe(t, &fake{reply: done}, withStatus(members(departed, observer, leader)))
+	for command, want := range map[string]string{"members": `
+NAME  ID  ADDRESS        ROLE      LAG  CONTACT  VERSION
+n1    1   10.0.0.1:7302  leader    0    now      v1.2.0
+app1  6   10.0.1.1:7302  observer  0    now      -
+app2  7   10.0.1.2:7302  observer  -    5s ago   -
+`, "status": `
+7   10.0.1.2:7302  unreached  observer  -     -        -    -
+6   10.0.1.1:7302  follower   observer  0     9        0    
+1   10.0.0.1:7302  leader     yes       0     9        0    
+`} {
+		if got := run(t, "", command, "--addr", node); got.exit != 0 || !strings.HasSuffix(got.out, want) {
+			t.Errorf("%s: exit %d, errors %q, output:\n%s", command, got.exit, got.log, got.out)
+		}
+	}
+}
+
 func TestMembers_Backups(t *testing.T) {
 	scheduled := strings.Replace(lost, "{", `{"backups":true,`, 1)
 	status := strings.Replace(members(leader, voter, scheduled), "{", `{"backups":{"last":"2026-12-21T14:00:03Z","error":"no member makes backups"},`, 1)
@@ -75,6 +95,7 @@ n3    3   10.0.0.3:7302  voter   -    1m30s ago  -        yes
 func TestMembers_Wait(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		ailing := strings.Replace(third, "{", `{"not_ready":"its disk is full",`, 1)
+		starting := strings.Replace(observer, "{", `{"not_ready":"it is catching up",`, 1)
 		for _, tt := range []struct {
 			members    []string
 			conditions string
@@ -94,6 +115,12 @@ func TestMembers_Wait(t *testing.T) {
 			{[]string{leader, voter, ailing}, "healthy", "n3 cannot serve: its disk is full"},
 			{[]string{leader, voter, ailing}, "n3=voter", "n3 cannot serve: its disk is full"},
 			{[]string{leader, voter, ailing}, "n2=voter", ""},
+			{[]string{leader, voter, third, standby, observer, departed}, "healthy,n4=standby,app1=observer", ""},
+			{[]string{leader, starting}, "healthy", ""},
+			{[]string{leader, starting}, "app1=observer", "app1 cannot serve: it is catching up"},
+			{[]string{leader, departed}, "app2=observer", "app2 does not answer"},
+			{[]string{leader, observer}, "app1=voter", "app1 is not a voter yet, but an observer"},
+			{[]string{leader, voter}, "n2=observer", "n2 is not an observer yet, but a voter"},
 			{nil, "healthy", "the cluster has not formed yet"},
 		} {
 			node := mustServe(t, &fake{reply: done}, withStatus(members(tt.members...)))

@@ -44,7 +44,8 @@ The command itself stops nothing. It exits with code 0 as soon as one of these i
   - the node is not a voter, or all other voters can serve
   - the node cannot serve, and a majority of the voters can
   - for 30 s nothing has listened at the address, or no member has been able to serve
-  - no member's host name resolves any more: the cluster is being uninstalled
+  - no member's host name resolves any more, apart from those of observers: the cluster
+    is being uninstalled
 
 Kubernetes stops a pod even if its hook fails, so no error ends the wait. After --timeout
 the command exits with code 4, or with the code of the last error.
@@ -189,11 +190,11 @@ func whyNeeded(status node.Status) (reason string) {
 }
 
 // hostsAreGone reports whether DNS denies the host name of each member. Kubernetes deletes those names with the
-// Service, and a missing member will not return after that.
+// Service, and a missing member will not return after that. Observers do not count: they may belong to an application that stays.
 func hostsAreGone(ctx context.Context, members []node.Member, lookup lookupFunc) bool {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	for _, m := range members {
+	for _, m := range slices.DeleteFunc(slices.Clone(members), monitor.IsObserver) {
 		host, _, err := net.SplitHostPort(m.Peer)
 		if err == nil {
 			_, err = lookup(ctx, host)

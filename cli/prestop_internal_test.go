@@ -13,7 +13,7 @@ import (
 )
 
 // statusOfFirst returns the status of the first of some members. A member is + if it serves, ~ if it cannot, - if it
-// does not answer, and s or x if it is a standby that answers or does not.
+// does not answer, s or x if it is a standby that answers or does not, and o if it is an observer at the host app.
 func statusOfFirst(members string) node.Status {
 	status := node.Status{ID: "a"}
 	for i, c := range members {
@@ -21,6 +21,9 @@ func statusOfFirst(members string) node.Status {
 		m := node.Member{ID: name, Name: name, Peer: name + ":7302", Voter: c != 's' && c != 'x', Reached: c != '-' && c != 'x'}
 		if c == '~' {
 			m.NotReady = "it is catching up"
+		}
+		if c == 'o' {
+			m.Voter, m.NeverVote, m.Peer = false, true, "app:7302"
 		}
 		status.Members = append(status.Members, m)
 	}
@@ -53,6 +56,7 @@ func TestAwaitSpare(t *testing.T) {
 		{name: "the node is gone", before: "!", after: "!", waits: outageMin},
 		{name: "errors do not count as an outage", before: "?", after: "~~~", waits: change - prestopInterval + outageMin},
 		{name: "uninstalled", before: "++-", lookup: &net.DNSError{IsNotFound: true}},
+		{name: "uninstalled, while an observer stays", before: "++-o", lookup: &net.DNSError{IsNotFound: true}},
 		{name: "DNS fails", before: "++-", after: "+++", lookup: &net.DNSError{IsTimeout: true}, waits: change},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -71,6 +75,9 @@ func TestAwaitSpare(t *testing.T) {
 				return statusOfFirst(members), nil
 			}
 			lookup := func(_ context.Context, host string) ([]string, error) {
+				if host == "app" {
+					return []string{"10.0.1.1"}, nil
+				}
 				if host == "c" { // a pod that is down has no name
 					return nil, &net.DNSError{IsNotFound: true}
 				}

@@ -130,12 +130,16 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	fmt.Fprintln(w)
 	fmt.Fprintln(table, "ID\tPEER\tROLE\tVOTER\tTERM\tAPPLIED\tLAG\tHASH")
 	for _, m := range s.Members {
+		votes := yes(m.Voter)
+		if monitor.IsObserver(m) {
+			votes = roleObserver
+		}
 		if !m.Reached {
-			fmt.Fprintf(table, "%s\t%s\tunreached\t%s\t-\t-\t-\t-\n", m.ID, m.Peer, yes(m.Voter))
+			fmt.Fprintf(table, "%s\t%s\tunreached\t%s\t-\t-\t-\t-\n", m.ID, m.Peer, votes)
 			continue
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\n",
-			m.ID, m.Peer, m.Role, yes(m.Voter), m.Term, m.AppliedIndex, m.Lag, m.StateHash)
+			m.ID, m.Peer, m.Role, votes, m.Term, m.AppliedIndex, m.Lag, m.StateHash)
 	}
 	if err := table.Flush(); err != nil {
 		return err

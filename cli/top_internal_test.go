@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -63,6 +64,21 @@ func TestTopScreen_KeepsTheUrgentLines(t *testing.T) {
 			if !strings.Contains(text, want) {
 				t.Errorf("%v lacks %q:\n%s", size, want, text)
 			}
+		}
+	}
+}
+
+func TestTopScreen_ManyObservers_HideNothingElse(t *testing.T) {
+	status := node.Status{Leader: "n1", Members: []node.Member{{ID: "n1", Name: "n1", Voter: true, Reached: true, Role: node.Leader}}}
+	for i := range 32 {
+		status.Members = append(status.Members, node.Member{Name: fmt.Sprint("app", i), NeverVote: true, Reached: true})
+	}
+	screen := troubledScreen("x")
+	screen.view = new(monitor.Monitor).Observe(time.Now(), status)
+	text := screen.text(screenSize{80, 24})
+	for _, want := range []string{"n1     leader", "app0   observer", "backups", "p99"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the screen lacks %q:\n%s", want, text)
 		}
 	}
 }

@@ -37,6 +37,7 @@ const (
 	rankFact
 	rankStep
 	rankChart
+	rankObserver
 	rankLaterLock
 	rankSpace
 	rankEvent // of the newest; each older event has the next rank
@@ -141,6 +142,11 @@ func memberLines(members []monitor.Member) (lines []screenLine) {
 	_ = table.Flush() // a builder takes everything
 	for line := range strings.Lines(text.String()) {
 		lines = append(lines, screenLine{text: strings.TrimSuffix(line, "\n"), rank: rankMember})
+	}
+	for i, m := range members {
+		if monitor.IsObserver(m.Member) {
+			lines[1+i].rank = rankObserver // after the header
+		}
 	}
 	return lines
 }

@@ -72,6 +72,14 @@ func TestDashboard_KeysAndMembers(t *testing.T) {
 	browse(t, browser, "cluster", pages[0], filepath.Dir(binary), backups)
 }
 
+// An observer is listed last, and its end is no alarm.
+func TestDashboard_Observers(t *testing.T) {
+	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 4)
+	procs.Start(t, binary, procs.Serve{Dir: t.TempDir(), HTTP: addrs[0], Peer: addrs[1], Join: addrs[1:2]}.Args("--name", "n1", "--alone")...)
+	observer := procs.Start(t, binary, procs.Serve{Dir: t.TempDir(), HTTP: addrs[2], Peer: addrs[3], Join: addrs[1:2]}.Args("--name", "app1", "--never-vote")...)
+	browse(t, browser, "observers", addrs[0], fmt.Sprint(observer.PID()))
+}
+
 func TestDashboard_OwnServiceWithLogin(t *testing.T) {
 	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 3)
 	bank := procs.MustBuild(t, "..", "./examples/bank")

@@ -190,6 +190,17 @@ async function cluster(page, folder, backups) {
   await pictures(page, 'backups');
 }
 
+async function observers(page, pid) {
+  await page.goto(`http://${address}/`);
+  const last = page.locator('.folding tbody tr').last();
+  await says(last, /^app1[^]*observer[^]*now/);
+  assert.ok(await last.getByRole('button', { name: 'Make leader: app1' }).isHidden());
+  process.kill(Number(pid), 'SIGKILL');
+  await last.locator('.badge.away').waitFor();
+  await says(page.locator('h1.ok'), /^1 of 1 voters answer/);
+  await pictures(page, 'observers');
+}
+
 async function service(page, folder, resp) {
   const bank = (words) => shell(`./bank ${words} --addr ${resp} --secret-file cluster.secret --timeout 30s`, folder);
   const [admin, clerk] = ["admin 'on ~* +@all'", "clerk 'on ~* +@read'"].map((user) => bank(`users set ${user} --generate-password`));
@@ -241,7 +252,7 @@ async function service(page, folder, resp) {
   page.on('request', (request) => new URL(request.url()).host === address || problems.push(`a request for ${request.url()}`));
   page.on('dialog', (dialog) => dialog.accept());
   try {
-    await { demo, cluster, service, tables: () => tables(page, address), trouble: () => trouble(page, address, ...args) }[scenario](page, ...args);
+    await { demo, cluster, observers, service, tables: () => tables(page, address), trouble: () => trouble(page, address, ...args) }[scenario](page, ...args);
   } catch (error) {
     problems.push(error.stack, `the page says:\n${await page.locator('body').innerText()}`);
   }

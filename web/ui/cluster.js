@@ -39,7 +39,8 @@ function memberRow(member) {
       write(name, m.name);
       write(address, [m.name !== m.peer && m.peer, m.id.slice(0, 8), m.backups && 'backup schedule'].filter(Boolean).join(' · '));
       write(role, m.duty);
-      role.className = `badge ${m.reached && !m.not_ready ? m.duty : 'lost'}`;
+      const absent = m.duty === 'observer' ? 'away' : 'lost'; // observers come and go
+      role.className = `badge ${m.reached && !m.not_ready ? m.duty : absent}`;
       write(lag, m.reached ? count(m.lag) : '–');
       write(contact, m.reached ? 'now' : m.silent_ms ? `${duration(m.silent_ms)} ago` : 'none');
       write(rate, m.reached ? count(m.rate) : '–');

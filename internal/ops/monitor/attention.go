@@ -10,14 +10,16 @@ import (
 
 // The values of View.Health.
 const (
-	OK       = "ok"       // all members serve
+	OK       = "ok"       // all members serve, apart from observers
 	Degraded = "degraded" // a member does not, is damaged or is catching up
 	Down     = "down"
 )
 
 // health concerns only the members, because scripts wait for OK before they continue an upgrade.
 func health(s node.Status) string {
-	isImpaired := func(m node.Member) bool { return !Serves(m) || s.RoleOf(m) == "learner" || m.Integrity.Damage != nil }
+	isImpaired := func(m node.Member) bool {
+		return !IsObserver(m) && (!Serves(m) || s.RoleOf(m) == "learner" || m.Integrity.Damage != nil)
+	}
 	switch {
 	case slices.ContainsFunc(s.Attention, isOutage):
 		return Down

@@ -35,15 +35,24 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 	}
 	for _, m := range after.Members {
 		old, known := find(before, m.ID)
-		if !known {
+		switch {
+		case !known && IsObserver(m):
+			add(Info, "%s joined as observer %.8s", m.Name, m.ID)
+		case !known:
 			add(Info, "%s joined as member %.8s", m.Name, m.ID)
+		case old.Voter && IsObserver(m):
+			add(Info, "%s has given up its vote and is an observer", m.Name)
 		}
 		if m.Voter && !old.Voter && len(before.Members) > 0 {
 			add(Good, "%s has caught up and votes", m.Name)
 		}
 	}
 	for _, old := range before.Members {
-		if _, stays := find(after, old.ID); !stays {
+		switch _, stays := find(after, old.ID); {
+		case stays:
+		case IsObserver(old):
+			add(Info, "Observer %.8s (%s) was forgotten", old.ID, old.Name)
+		default:
 			add(Info, "Member %.8s (%s) was removed", old.ID, old.Name)
 		}
 	}

@@ -55,7 +55,7 @@ type View struct {
 	// Backups is the result of DescribeBackups.
 	Backups string `json:"backups,omitempty"`
 	Facts   []Fact `json:"facts,omitempty"`
-	// Status has no members: they are in Members, by name.
+	// Status has no members: they are in Members, in the order of CompareMembers.
 	Status  node.Status `json:"status"`
 	Members []Member    `json:"members"`
 	// Samples and Events have the newest last.
@@ -95,7 +95,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 		shown.Calls = node.Calls{}
 		m.view.Members = append(m.view.Members, shown)
 	}
-	slices.SortFunc(m.view.Members, func(a, b Member) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(m.view.Members, func(a, b Member) int { return CompareMembers(a.Member, b.Member) })
 	m.view.Backups, m.view.Status = DescribeBackups(status.Backups), status
 	m.view.Status.Members = nil
 	m.view.Facts = factsOf(cmp.Or(status.Time, now), status)
@@ -154,3 +154,17 @@ func newest[T any](list []T, limit int, more ...T) []T {
 
 // Serves reports whether a member answers and can serve.
 func Serves(m node.Member) bool { return m.Reached && m.NotReady == "" }
+
+// IsObserver reports whether a member has the role observer. A voter with NeverVote has that role only after it has given up its vote.
+func IsObserver(m node.Member) bool { return m.NeverVote && !m.Voter }
+
+// CompareMembers orders members by name, with the observers last.
+func CompareMembers(a, b node.Member) int {
+	switch {
+	case IsObserver(a) == IsObserver(b):
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
+	case IsObserver(a):
+		return 1
+	}
+	return -1
+}

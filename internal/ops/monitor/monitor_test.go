@@ -12,7 +12,7 @@ import (
 )
 
 // cluster returns the status of members, which are written as a name and a letter: leader, voter, learner (c, for
-// catching up), lost (x), or a voter that cannot serve (a, for ailing).
+// catching up), lost (x), a voter that cannot serve (a, for ailing), observer, or an observer that is gone (g).
 func cluster(term uint64, members ...string) (s node.Status) {
 	for _, text := range members {
 		name, state := text[:2], text[2]
@@ -22,6 +22,9 @@ func cluster(term uint64, members ...string) (s node.Status) {
 		}
 		if state == 'a' {
 			m.NotReady = "its disk is full"
+		}
+		if state == 'o' || state == 'g' {
+			m.Voter, m.NeverVote, m.Reached = false, true, state == 'o'
 		}
 		s.Members = append(s.Members, m)
 	}
@@ -49,6 +52,9 @@ func TestMonitor_Events(t *testing.T) {
 		{cluster(3, "n2l", "n3a", "n4v"), "degraded", []string{"n3 cannot serve: its disk is full"}},
 		{cluster(3, "n2l", "n3v", "n4v"), "ok", []string{"Resolved: n3 cannot serve: its disk is full"}},
 		{cluster(4, "n2a", "n3a", "n4l"), "degraded", []string{"n4 leads in term 4"}},
+		{cluster(4, "n2v", "n3v", "n4l", "a1o"), "ok", []string{"a1 joined as observer a1"}},
+		{cluster(4, "n2v", "n3v", "n4l", "a1g"), "ok", nil},
+		{cluster(4, "n2o", "n3v", "n4l"), "ok", []string{"n2 has given up its vote and is an observer", "Observer a1 (a1) was forgotten"}},
 	} {
 		view := m.Observe(time.Unix(int64(i), 0), step.status)
 		var texts []string
