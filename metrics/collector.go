@@ -94,12 +94,20 @@ func (s scrape) jobs(jobs []node.JobStatus, failures map[string]uint64) {
 
 func (s scrape) members(status node.Status) {
 	s.gauge("failure_tolerance", "Number of additional voter failures that the cluster tolerates, as seen by this node; -1 without a majority.", float64(status.Tolerance()))
-	type kind struct{ voter, reached bool }
-	kinds := map[kind]float64{{false, false}: 0, {false, true}: 0, {true, false}: 0, {true, true}: 0}
-	named, notReady := make(map[string]bool), 0.0
+	type kind struct {
+		role    string
+		reached bool
+	}
+	kinds := make(map[kind]float64)
+	for _, role := range []string{"voter", "learner", "observer"} {
+		kinds[kind{role, false}], kinds[kind{role, true}] = 0, 0
+	}
+	named, notReady, observes := make(map[string]bool), 0.0, false
 	for _, m := range status.Members {
-		kinds[kind{m.Voter, m.Reached}]++
-		notReady += oneIf(m.NotReady != "")
+		role := roleLabel(m)
+		kinds[kind{role, m.Reached}]++
+		notReady += oneIf(m.NotReady != "" && role != "observer")
+		observes = observes || m.ID == status.ID && role == "observer"
 		name := m.Name
 		if named[name] {
 			name += " " + m.ID // a node and the one that replaces it
@@ -117,14 +125,22 @@ func (s scrape) members(status node.Status) {
 			s.gauge("follower_contact_seconds", "Time since a member last answered; 0 while it is answering. Reported only by a leader that the member has answered before.", float64(m.SilentMS)/1000, "member", name)
 		}
 	}
-	s.gauge("members_not_ready", "Members that answer this node but cannot serve.", notReady)
+	s.gauge("server_is_observer", "1 if this node is an observer: a member that never votes.", oneIf(observes))
+	s.gauge("members_not_ready", "Members that answer this node but cannot serve, apart from observers.", notReady)
 	for k, count := range kinds {
-		role := "learner"
-		if k.voter {
-			role = "voter"
-		}
-		s.gauge("members", "Members, and whether they answer this node.", count, "role", role, "reached", strconv.FormatBool(k.reached))
+		s.gauge("members", "Members, and whether they answer this node.", count, "role", k.role, "reached", strconv.FormatBool(k.reached))
 	}
+}
+
+// roleLabel counts the leader as a voter, and a standby as a learner.
+func roleLabel(m node.Member) string {
+	switch {
+	case m.Voter:
+		return "voter"
+	case m.NeverVote:
+		return "observer"
+	}
+	return "learner"
 }
 
 // backups adds the metrics of the cluster's backups, as the node with a name sees them.

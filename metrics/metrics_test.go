@@ -112,6 +112,30 @@ func TestHandler_CountsWhatHappened(t *testing.T) {
 	})
 }
 
+// An observer that is gone causes no item on which an alert could fire.
+func TestHandler_Observers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := startCluster(t)[0]
+		observer := startMachine(t, leader.network, "app", []string{"n1:7302"}, func(c *node.Config) { c.NeverVote = true })
+		if err := observer.Ready(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		observer.mustHave(t, map[string]float64{`server_is_observer`: 1, `server_ready`: 1})
+		leader.mustHave(t, map[string]float64{
+			`server_is_observer`: 0, `members{reached="true",role="observer"}`: 1, `members{reached="true",role="learner"}`: 0,
+		})
+		observer.stop()
+		leader.mustHave(t, map[string]float64{
+			`members{reached="false",role="observer"}`: 1, `members{reached="false",role="learner"}`: 0, `failure_tolerance`: 1,
+		})
+		for series, value := range leader.scrape(t) {
+			if strings.HasPrefix(series, "quorate_attention") && value > 0 {
+				t.Errorf("%s is %v", series, value)
+			}
+		}
+	})
+}
+
 // The next leader never hears from the lost one, and 0 would say that it answers.
 func TestHandler_LostLeader_HasNoContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
