@@ -31,6 +31,8 @@ const (
 	logDir  = dataDir + "/wal"
 	// nodesMax is the largest number of voters.
 	nodesMax = 9
+	// observersMax is the largest number of observers.
+	observersMax = 32
 )
 
 // waitMax bounds how long a test waits for a leader, for nodes to become ready, and for them to
@@ -38,13 +40,16 @@ const (
 const waitMax = 30 * time.Second
 
 // Cluster is a cluster of nodes in this process. It is a quorate.DB: calls rotate among the running
-// nodes that can reach a majority. It is safe for concurrent use, but Leader, Follower, Upgrade,
-// RollBack, WaitConverged and WaitMigrated may end the test, and so must be called from the test's
-// goroutine.
+// nodes that can reach a majority. It is safe for concurrent use, but Leader, Follower, AddObserver,
+// Upgrade, RollBack, WaitConverged and WaitMigrated may end the test, and so must be called from the
+// test's goroutine.
 type Cluster struct {
-	t       testing.TB
-	net     *memnet.Network
-	all     []*Node
+	t   testing.TB
+	net *memnet.Network
+	// founders is the number of nodes that may vote. They are the first in members, and the rest are observers.
+	founders int
+	// members points to a slice that is never modified.
+	members atomic.Pointer[[]*Node]
 	log     *slog.Logger
 	limits  limits
 	answers *answerChecker
@@ -55,7 +60,7 @@ type Cluster struct {
 	running  sync.WaitGroup
 	nextNode atomic.Uint64 // counts calls, to take the nodes in turn
 
-	// mu guards links.
+	// mu guards links, and changes of members.
 	mu sync.Mutex
 	// links holds cuts and pauses.
 	links links
@@ -66,7 +71,7 @@ type Cluster struct {
 type limits struct{ snapshotEntries, trailingEntries uint64 }
 
 // NewCluster starts count real nodes in this process, with an in-memory network and disks, and
-// returns when all are ready. They are stopped when the test ends.
+// returns when all are ready. They are stopped when the test ends. AddObserver adds nodes that never vote.
 //
 // In a bubble of testing/synctest, where waiting for a leader takes no real time, call
 // NewCluster inside the bubble.
@@ -84,7 +89,7 @@ type limits struct{ snapshotEntries, trailingEntries uint64 }
 //
 //   - All nodes reach the same state.
 //   - No acknowledged write is lost. If all nodes lost power at that moment, and with it all
-//     unsynced data, a majority of the disks would hold each write.
+//     unsynced data, a majority of the voters' disks would hold each write.
 //   - No goroutine of a node is left.
 func NewCluster(t testing.TB, service *quorate.Service, count int) *Cluster {
 	t.Helper()
@@ -101,27 +106,43 @@ func newCluster(t testing.TB, service *quorate.Service, count int, log *slog.Log
 	if count < 1 || count > nodesMax {
 		t.Fatalf("a cluster must have 1 to %d nodes, not %d", nodesMax, count)
 	}
-	c := &Cluster{t: t, net: memnet.New(), log: log, limits: l, answers: newAnswerChecker(), links: newLinks()}
+	c := &Cluster{t: t, founders: count, net: memnet.New(), log: log, limits: l, answers: newAnswerChecker(), links: newLinks()}
 	c.newest.Store(service)
-	for i := range count {
-		n := &Node{cluster: c, index: i, lock: make(chan struct{}, 1), disk: vfs.NewCrashableMem()}
-		n.release.Store(service)
-		c.all = append(c.all, n)
+	c.members.Store(new([]*Node))
+	for range count {
+		c.addNode(service)
 	}
-	c.delay(func(*Node, *Node) func() time.Duration { return func() time.Duration { return linkDelay } })
 	return c
 }
 
+// addNode adds a node that does not run yet.
+func (c *Cluster) addNode(release *quorate.Service) *Node {
+	n := &Node{cluster: c, lock: make(chan struct{}, 1), disk: vfs.NewCrashableMem()}
+	n.release.Store(release)
+	c.updateLinks(func(*links) {
+		others := c.all()
+		n.index = len(others)
+		for _, other := range others {
+			c.net.Delay(n.Name(), other.Name(), func() time.Duration { return linkDelay })
+			c.net.Delay(other.Name(), n.Name(), func() time.Duration { return linkDelay })
+		}
+		c.members.Store(new(append(slices.Clip(others), n)))
+	})
+	return n
+}
+
 // open starts all nodes and waits until they are ready.
-func (c *Cluster) open() error {
-	for _, n := range c.all {
-		if err := n.start(); err != nil {
+func (c *Cluster) open() error { return c.openNodes(c.all()...) }
+
+func (c *Cluster) openNodes(nodes ...*Node) (err error) {
+	for _, n := range nodes {
+		if n.exclusive(func() { err = n.start() }); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 	defer cancel()
-	for _, n := range c.all {
+	for _, n := range nodes {
 		if err := n.running().node.Ready(ctx); err != nil {
 			return fmt.Errorf("%s did not become ready: %w", n.Name(), err)
 		}
@@ -129,17 +150,36 @@ func (c *Cluster) open() error {
 	return nil
 }
 
-// All returns all nodes, running or not.
-func (c *Cluster) All() []*Node { return slices.Clone(c.all) }
+// AddObserver starts a node with node.Config.NeverVote, as a further instance of an application would, and returns it once it
+// is ready. It runs the release that Service returns. It ends the test if the node cannot join, for example without a majority.
+//
+// An observer takes its turn in the calls of the cluster, and can be stopped, killed, cut off and upgraded like any node. It
+// counts towards no majority, and joins again if the cluster has forgotten it. Earlier cuts do not affect it.
+func (c *Cluster) AddObserver() *Node {
+	c.t.Helper()
+	n := c.addNode(c.Service())
+	if err := c.openNodes(n); err != nil {
+		c.t.Fatal(err)
+	}
+	return n
+}
+
+// All returns all nodes, running or not. The observers are last.
+func (c *Cluster) All() []*Node { return slices.Clone(c.all()) }
+
+func (c *Cluster) all() []*Node { return *c.members.Load() }
+
+// voters returns the nodes that are no observers.
+func (c *Cluster) voters() []*Node { return c.all()[:c.founders] }
 
 // Service implements quorate.Executor. After Upgrade it returns the new release, unless all nodes were
 // rolled back. See As for the callers of another release.
 func (c *Cluster) Service() *quorate.Service {
 	newest := c.newest.Load()
-	if slices.ContainsFunc(c.all, func(n *Node) bool { return n.Service() == newest }) {
+	if slices.ContainsFunc(c.all(), func(n *Node) bool { return n.Service() == newest }) {
 		return newest
 	}
-	return c.all[0].Service()
+	return c.all()[0].Service()
 }
 
 // Execute implements quorate.Executor.
@@ -180,12 +220,12 @@ func (c *Cluster) serves(n *Node) bool {
 		return false
 	}
 	reached := 0
-	for _, other := range c.all {
+	for _, other := range c.voters() {
 		if c.reaches(n, other) {
 			reached++
 		}
 	}
-	return reached > len(c.all)/2
+	return reached > c.founders/2
 }
 
 // check compares the answers of a node with earlier ones.
@@ -225,11 +265,11 @@ func (c *Cluster) Leader() *Node {
 	return leader
 }
 
-// Follower returns a running node that reaches a majority and does not lead.
+// Follower returns a running node that reaches a majority, does not lead, and is no observer.
 func (c *Cluster) Follower() *Node {
 	c.t.Helper()
 	leader := c.Leader()
-	for _, n := range c.all {
+	for _, n := range c.voters() {
 		if n != leader && c.serves(n) {
 			return n
 		}
@@ -245,7 +285,7 @@ func (c *Cluster) leader() *Node {
 	for end := time.Now().Add(waitMax); time.Now().Before(end); time.Sleep(pollInterval) {
 		var leader *Node
 		var newest uint64
-		for _, n := range c.all {
+		for _, n := range c.all() {
 			l := n.running()
 			if l == nil || !c.serves(n) {
 				continue

@@ -79,7 +79,7 @@ func TestCluster_End_PassesASoundCluster(t *testing.T) {
 func TestCluster_End_FindsDifferentStates(t *testing.T) {
 	mustSay(t, ends(t, func(t testing.TB, c *Cluster) {
 		mustPut(t, c)
-		n := c.all[1]
+		n := c.all()[1]
 		c.Stop(n)
 		spoil(t, n.disk)
 	}), "the states differ at log index")
@@ -157,7 +157,7 @@ func TestFindLost_NeedsAMajorityOfDisks(t *testing.T) {
 		}
 		images := func() (images []image) {
 			c.WaitConverged()
-			for _, n := range c.all {
+			for _, n := range c.all() {
 				images = append(images, n.running().image(n.Name()))
 			}
 			return images
@@ -212,7 +212,7 @@ func TestCluster_Kill_LosesUnsyncedWrites(t *testing.T) {
 func TestCluster_Kill_DropsAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t, testOperations, 1)
-		n := c.all[0]
+		n := c.all()[0]
 		said := make(chan error, 1)
 		go func() {
 			_, err := quorate.Do(context.Background(), n, nap{500 * time.Millisecond})

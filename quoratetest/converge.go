@@ -34,10 +34,11 @@ func (c *Cluster) sameLog() (same bool, progress string) {
 	var lines []string
 	var first *node.Status
 	same = true
-	for _, n := range c.all {
+	for _, n := range c.all() {
 		l := n.running()
 		if l == nil {
 			lines = append(lines, n.Name()+" is not running")
+			same = same && len(n.lock) == 0 // or else it may be restarting
 			continue
 		}
 		s := l.status()
@@ -60,7 +61,7 @@ func (c *Cluster) sameState() (same bool, err error) {
 	var first *Node
 	var content string
 	var at uint64
-	for _, n := range c.all {
+	for _, n := range c.all() {
 		l := n.running()
 		if l == nil {
 			continue
@@ -96,7 +97,7 @@ func (c *Cluster) end() {
 	if !c.t.Failed() {
 		images = c.recoverAll()
 	}
-	for _, n := range c.all {
+	for _, n := range c.all() {
 		c.Resume(n)
 		n.exclusive(func() {
 			if err := n.stop(ended()); err != nil && !c.t.Failed() {
@@ -113,12 +114,12 @@ func (c *Cluster) end() {
 	}
 }
 
-// recoverAll undoes all faults, waits until the nodes have converged, and returns the disks as they
+// recoverAll undoes all faults, waits until the nodes have converged, and returns the voters' disks as they
 // would be after a loss of power.
 func (c *Cluster) recoverAll() (images []image) {
 	c.t.Helper()
 	c.Heal()
-	for _, n := range c.all {
+	for _, n := range c.all() {
 		c.Resume(n)
 		var err error
 		n.exclusive(func() { err = n.start() })
@@ -131,7 +132,7 @@ func (c *Cluster) recoverAll() (images []image) {
 		c.t.Error(err)
 		return nil
 	}
-	for _, n := range c.all {
+	for _, n := range c.voters() {
 		if l := n.running(); l != nil {
 			images = append(images, l.image(n.Name()))
 		}

@@ -26,7 +26,7 @@
 //   - NewLocal returns a quorate.DB in memory, with a clock that the test sets. Its Follower
 //     shows code that works only on the leader.
 //   - NewCluster starts real nodes with an in-memory network and disks. A test can Stop, Start,
-//     Kill, Cut, Pause, Upgrade and RollBack them.
+//     Kill, Cut, Pause, Upgrade and RollBack them, and add observers with AddObserver.
 //   - CheckLinearizable makes random calls under random faults and compares the answers with a
 //     model. With UpgradeFrom it does so during a rolling upgrade.
 //

@@ -68,6 +68,9 @@ func runCheck(t testing.TB, l check) {
 	if l.callers < 1 {
 		t.Fatalf("Callers(%d): at least one is needed", l.callers)
 	}
+	if l.observers < 0 || l.observers > observersMax {
+		t.Fatalf("Observers(%d): a cluster has 0 to %d observers", l.observers, observersMax)
+	}
 	if l.upgrades && l.old == nil {
 		t.Fatal("UpgradeFrom(nil): the older release is needed")
 	}
@@ -134,6 +137,9 @@ func (r *round) run(t testing.TB) {
 		c := newCluster(r.recorder, cmp.Or(r.trial.old, r.trial.service), r.trial.nodes, discardLog(), limits{snapshotEntries: 60, trailingEntries: 20})
 		r.nodes = c
 		defer c.end()
+		for range r.trial.observers {
+			c.addNode(c.Service())
+		}
 		if err := c.open(); err != nil {
 			r.recorder.add(err.Error())
 			return

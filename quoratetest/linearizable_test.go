@@ -22,6 +22,11 @@ func TestCheckLinearizable_BankOnFiveNodes(t *testing.T) {
 	quoratetest.CheckLinearizable(t, bank, bankModel, banking, quoratetest.For(time.Second), quoratetest.Members(5), quoratetest.Callers(6))
 }
 
+func TestCheckLinearizable_BankWithObservers(t *testing.T) {
+	testkit.Long(t)
+	quoratetest.CheckLinearizable(t, bank, bankModel, banking, quoratetest.For(time.Second), quoratetest.Observers(2))
+}
+
 // leaky is a transfer that sometimes loses money.
 type leaky struct{ From, To, Amount int64 }
 

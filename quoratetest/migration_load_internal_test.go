@@ -27,7 +27,7 @@ func TestMigration_RollingUpgrade_UnderLoad(t *testing.T) {
 		// The leader is not the last, so that a node of the new release may lead among old ones.
 		first, last := c.Leader(), c.Follower()
 		c.Upgrade(first, wallets.Migrating)
-		for _, n := range c.all {
+		for _, n := range c.all() {
 			if n != first && n != last {
 				c.Upgrade(n, wallets.Migrating)
 			}
@@ -55,7 +55,7 @@ func TestMigration_RollingUpgrade_UnderLoad(t *testing.T) {
 		load.CheckWaits(killed)
 
 		c.WaitConverged()
-		for _, n := range c.all {
+		for _, n := range c.all() {
 			c.Upgrade(n, wallets.Final)
 		}
 		load.Audit(c)
@@ -65,7 +65,7 @@ func TestMigration_RollingUpgrade_UnderLoad(t *testing.T) {
 // awaitConversion returns a leader that has converted so many rows and not all, or nil.
 func awaitConversion(c *Cluster, rows uint64) *Node {
 	for end := time.Now().Add(waitMax); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
-		for _, n := range c.all {
+		for _, n := range c.all() {
 			l := n.running()
 			if l == nil {
 				continue

@@ -50,8 +50,8 @@ func (s *nemesis) count(kind string) {
 
 // target returns a random node: half of the time the leader, if there is one.
 func (s *nemesis) target(r *rand.Rand) *Node {
-	drawn, leader := s.nodes.all[r.IntN(len(s.nodes.all))], r.IntN(2) == 0
-	for _, n := range s.nodes.all {
+	drawn, leader := s.nodes.all()[r.IntN(len(s.nodes.all()))], r.IntN(2) == 0
+	for _, n := range s.nodes.all() {
 		if l := n.running(); leader && l != nil && l.status().Role == node.Leader {
 			return n
 		}
@@ -62,10 +62,10 @@ func (s *nemesis) target(r *rand.Rand) *Node {
 // networkFault cuts off one or two nodes for a while.
 func (s *nemesis) networkFault(r *rand.Rand, length time.Duration) {
 	cut := []*Node{s.target(r)}
-	if len(s.nodes.all) > 3 && r.IntN(2) == 0 {
+	if len(s.nodes.all()) > 3 && r.IntN(2) == 0 {
 		cut = nil
-		for _, i := range r.Perm(len(s.nodes.all))[:2] {
-			cut = append(cut, s.nodes.all[i])
+		for _, i := range r.Perm(len(s.nodes.all()))[:2] {
+			cut = append(cut, s.nodes.all()[i])
 		}
 	}
 	s.count("cuts")
@@ -90,11 +90,11 @@ func (s *nemesis) nodeFault(r *rand.Rand, length time.Duration) {
 		s.nodes.Start(target)
 	case kind < 6:
 		s.count("outages")
-		for _, n := range s.nodes.all {
+		for _, n := range s.nodes.all() {
 			n.exclusive(func() { n.kill(survives, r) })
 		}
 		backoff.Sleep(s.ctx, length)
-		for _, n := range s.nodes.all {
+		for _, n := range s.nodes.all() {
 			s.nodes.Start(n)
 		}
 	case kind < 8:

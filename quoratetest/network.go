@@ -30,8 +30,8 @@ func (c *Cluster) updateLinks(change func(l *links)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.links)
-	for _, a := range c.all {
-		for _, b := range c.all[:a.index] {
+	for _, a := range c.all() {
+		for _, b := range c.all()[:a.index] {
 			if c.links.open(a.index, b.index) {
 				c.net.Heal(a.Name(), b.Name())
 			} else {
@@ -49,8 +49,8 @@ func (c *Cluster) Cut(nodes ...*Node) {
 		inside[n] = true
 	}
 	c.updateLinks(func(l *links) {
-		for _, a := range c.all {
-			for _, b := range c.all[:a.index] {
+		for _, a := range c.all() {
+			for _, b := range c.all()[:a.index] {
 				if inside[a] != inside[b] {
 					l.cut[[2]int{b.index, a.index}] = true
 				}
@@ -103,8 +103,8 @@ func (n *Node) waitResumed(ctx context.Context) error {
 
 // delay sets how long messages take from each node to each other one.
 func (c *Cluster) delay(of func(from, to *Node) func() time.Duration) {
-	for _, a := range c.all {
-		for _, b := range c.all {
+	for _, a := range c.all() {
+		for _, b := range c.all() {
 			if a != b {
 				c.net.Delay(a.Name(), b.Name(), of(a, b))
 			}

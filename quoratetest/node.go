@@ -2,6 +2,7 @@ package quoratetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -56,6 +57,11 @@ type process struct {
 
 // Name returns the name of the node: n1, n2 and so on.
 func (n *Node) Name() string { return fmt.Sprintf("n%d", n.index+1) }
+
+func (n *Node) isObserver() bool { return n.index >= n.cluster.founders }
+
+// isForgotten reports whether err has stopped an observer so that it joins again.
+func (n *Node) isForgotten(err error) bool { return n.isObserver() && errors.Is(err, node.ErrRestart) }
 
 // addr returns the address for other nodes.
 func (n *Node) addr() string { return n.Name() + ":7302" }
@@ -198,7 +204,8 @@ func (n *Node) launch() (*process, error) {
 // config returns the configuration of a node.
 func (c *Cluster) config(n *Node, l *process) node.Config {
 	config := platform.With(node.Config{
-		Dir: dataDir, Peer: n.addr(), Alone: len(c.all) == 1, Log: slog.New(processLog{c.log.Handler(), l}).With("at", n.Name()),
+		Dir: dataDir, Peer: n.addr(), Alone: c.founders == 1 && !n.isObserver(), NeverVote: n.isObserver(),
+		Log:             slog.New(processLog{c.log.Handler(), l}).With("at", n.Name()),
 		ElectionTimeout: electionTimeout, AloneWait: electionTimeout / 4, // the network has no other cluster
 		SnapshotEntries: c.limits.snapshotEntries, TrailingEntries: c.limits.trailingEntries, Listen: l.host.Listen, Dial: l.host.Dial,
 	}, platform.Platform{
@@ -208,21 +215,21 @@ func (c *Cluster) config(n *Node, l *process) node.Config {
 			}
 		},
 	})
-	for _, other := range c.all {
+	for _, other := range c.voters() {
 		config.Join = append(config.Join, other.addr())
 	}
 	return config
 }
 
 // watch fails the test if the node stops by itself. It upgrades a node that stops because its release is
-// outdated.
+// outdated, and restarts an observer that was forgotten.
 func (n *Node) watch(l *process) {
 	<-l.node.Done()
 	if l.dead.Load() || l.closing.Load() {
 		return
 	}
 	c := n.cluster
-	if err := l.node.Err(); !c.isOutdated(l.service, err) {
+	if err := l.node.Err(); !c.isOutdated(l.service, err) && !n.isForgotten(err) {
 		c.t.Errorf("%s stopped by itself: %v", n.Name(), err)
 		n.clearProcess(l)
 		return
@@ -269,7 +276,7 @@ func (n *Node) stop(ctx context.Context) error {
 	n.mu.Lock()
 	n.disk = l.disk
 	n.mu.Unlock()
-	if err != nil && !n.replaceOutdated(err) {
+	if err != nil && !n.replaceOutdated(err) && !n.isForgotten(err) {
 		return fmt.Errorf("stop %s: %w", n.Name(), err)
 	}
 	return nil

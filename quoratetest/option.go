@@ -19,11 +19,12 @@ type Option func(*settings)
 
 // settings is what the options set.
 type settings struct {
-	seed    uint64
-	span    time.Duration
-	callers int
-	nodes   int
-	calls   int
+	seed      uint64
+	span      time.Duration
+	callers   int
+	nodes     int
+	observers int
+	calls     int
 	// upgrades is set if each round begins with the release old.
 	upgrades bool
 	old      *quorate.Service
@@ -51,6 +52,10 @@ func Callers(count int) Option { return func(e *settings) { e.callers = count } 
 
 // Members sets the number of nodes in the cluster. The default is 3.
 func Members(count int) Option { return func(e *settings) { e.nodes = count } }
+
+// Observers adds nodes that never vote to the cluster; see Cluster.AddObserver. They get calls and faults like the other
+// nodes. The default is 0.
+func Observers(count int) Option { return func(e *settings) { e.observers = count } }
 
 // Environment variables that override options.
 const (

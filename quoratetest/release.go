@@ -89,6 +89,9 @@ func (n *Node) catchUp(l *process) error {
 		}
 		time.Sleep(pollInterval)
 	}
+	if n.isForgotten(l.node.Err()) {
+		return nil // it joins again, and copies the current state
+	}
 	if l.dead.Load() && !errors.Is(l.node.Err(), node.ErrShape) {
 		return nil // it was killed meanwhile
 	}
@@ -132,7 +135,7 @@ func (c *Cluster) WaitMigrated() {
 // unfinished describes the migrations and indexes that the newest release still works on.
 func (c *Cluster) unfinished() (left []string) {
 	asked := false
-	for _, n := range c.all {
+	for _, n := range c.all() {
 		l := n.running()
 		if l == nil || l.service != c.newest.Load() || !c.serves(n) {
 			continue
@@ -175,7 +178,7 @@ func (db releaseDB) Execute(ctx context.Context, calls []quorate.Call) []quorate
 	c := db.cluster
 	n := c.next(db.nodes())
 	if n == nil || !c.serves(n) {
-		n = c.next(c.all)
+		n = c.next(c.all())
 	}
 	return n.Execute(ctx, bridge.RefuseWaitsAmong(legacy.Calls(db.release, calls)))
 }

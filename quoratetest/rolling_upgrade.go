@@ -54,7 +54,7 @@ func planUpgrade(random *rand.Rand, nodes []*Node) (steps []upgradeStep) {
 // upgrade upgrades all nodes while the callers run. endFaults ends the faults and heals the cluster.
 func (r *round) upgrade(endFaults func()) {
 	random := newRand(r.seed, "upgrade")
-	steps := planUpgrade(random, r.nodes.all)
+	steps := planUpgrade(random, r.nodes.all())
 	// Each stage has an equal share of the calls, so that the last one has some too.
 	share := int64(callsMax / (len(steps) + 2))
 	r.callsLeft.Store(share)

@@ -106,7 +106,7 @@ func generatedCall(t testing.TB, service *quorate.Service, operation any) quorat
 
 // attempt sends a call through a random running node, if there is one.
 func (c *worker) attempt(call quorate.Call) quorate.Reply {
-	all := c.nodes.all
+	all := c.nodes.all()
 	first := c.random.IntN(len(all))
 	n := all[first]
 	for i := range all {
