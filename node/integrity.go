@@ -205,6 +205,7 @@ func (d Difference) String() string {
 // Verify compares the contents of all members, and makes them reread their files. It works on every node and while the
 // cluster serves. Nodes do the same in the background; Verify does it now and without pauses, so it reads the whole state
 // twice on each member. The members repair what it finds. The error says only that Verify has not ended: see Verification.Err.
+// The result omits observers that are away or behind.
 func (n *Node) Verify(ctx context.Context) (Verification, error) {
 	found, err := n.replica.Integrity().Verify(ctx)
 	if err != nil {
@@ -217,6 +218,9 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 	for _, member := range n.Members() {
 		id := transport.NodeID(member.ID)
 		damage, verified := found.Found[id]
+		if member.isObserver() && len(damage) == 0 && (!verified || v.Comparison != nil && !slices.Contains(v.Comparison.Members, member.Name)) {
+			continue // it is away or behind, which is no finding
+		}
 		m := VerifiedMember{ID: member.ID, Name: member.Name, Found: damage}
 		switch err := found.Errors[id]; {
 		case err != nil && integrity.IsOlderRelease(err):

@@ -43,7 +43,9 @@ func (s Status) Differences() (remaining []Difference) {
 	}
 	remaining = withDisputes(remaining, s.Integrity.Comparison)
 	for _, m := range s.Members {
-		remaining = withDisputes(remaining, m.Integrity.Comparison)
+		if !m.isObserver() { // it may have missed the end of a dispute
+			remaining = withDisputes(remaining, m.Integrity.Comparison)
+		}
 	}
 	return remaining
 }

@@ -65,7 +65,9 @@ type sliceResult struct {
 	verdict
 	index   uint64
 	digests map[transport.NodeID]digest
-	// settled is true if all members have answered, and those that differ have been told.
+	// parties has the members that have answered, without observers.
+	parties []transport.NodeID
+	// settled is true if all members but observers have answered, and those that differ have been told.
 	settled bool
 	// incomplete is true if a member was asked and has not answered.
 	incomplete bool
@@ -184,7 +186,9 @@ func (m *Monitor) compareSlice(ctx context.Context, request digestRequest, among
 	maps.DeleteFunc(digests, func(_ transport.NodeID, d digest) bool { return !d.follows(request.Slice.From) })
 
 	result := sliceResult{verdict: judge(members, digests), index: request.Index, digests: digests}
-	result.settled, result.incomplete = len(digests) == len(members), len(digests) < len(asked)
+	possibleParties := idsOf(withoutObservers(members))
+	result.parties = intersection(result.answered(), possibleParties)
+	result.settled, result.incomplete = len(result.parties) == len(possibleParties), len(digests) < len(asked)
 	if result.differs {
 		m.logDifference(result)
 	}

@@ -78,7 +78,7 @@ func isSubset(some, all []transport.NodeID) bool { return len(intersection(some,
 // dispute tells all members of a contested slice of some size, and returns the difference. It looks for as many keys as fit
 // beside the known differences.
 func (m *Monitor) dispute(ctx context.Context, contested sliceResult, size int, known []Difference) Difference {
-	d := Difference{Table: contested.table, Parties: contested.answered(), Index: contested.index}
+	d := Difference{Table: contested.table, Parties: contested.parties, Index: contested.index}
 	if d.Table != positionName {
 		d.Keys = m.findKeys(ctx, contested, size, roomForKeys(known, d.Table))
 	}
@@ -90,7 +90,7 @@ func (m *Monitor) dispute(ctx context.Context, contested sliceResult, size int, 
 func (m *Monitor) findKeys(ctx context.Context, within sliceResult, size, most int) (keys [][]byte) {
 	const narrowing = 4
 	for from, step := within.first, size; len(keys) < most && from != nil && bytes.Compare(from, within.next) <= 0; {
-		result := m.compareSlice(ctx, digestRequest{Slice: slice{from, step}}, within.answered())
+		result := m.compareSlice(ctx, digestRequest{Slice: slice{from, step}}, within.parties)
 		if result.incomplete || result.differs && result.table != within.table {
 			break
 		}
@@ -171,8 +171,10 @@ func (m *Monitor) reviewDisputes() bool {
 	return len(m.config.Journal.Record().Disputes) == 0
 }
 
-// askDisputes returns the disputes of those among some members that answer.
+// askDisputes returns the disputes of those among some members that answer. An observer may have missed the end of a dispute,
+// and is not asked.
 func (m *Monitor) askDisputes(ctx context.Context, members []raftgroup.Member) (all []Difference) {
+	members = withoutObservers(members)
 	conditions := m.conditions(ctx, members)
 	for _, member := range members {
 		all = WithDifferences(all, conditions[member.ID].Disputes...)

@@ -63,7 +63,7 @@ func (m *Monitor) AsideFolder() string {
 	received, keptBefore := m.parts.Snapshots.Generation()+1, m.config.Journal.Record().Displaced
 	m.config.Journal.update(0, func(r *Record) {
 		r.Received, r.Source = received, source
-		if d := known.suspicion; d != nil && !damaged {
+		if d := known.suspicion; d != nil && !damaged && !m.parts.Group.Observes() {
 			r.Disputes = WithDifferences(r.Disputes, Difference{Table: d.Table, Parties: []transport.NodeID{m.parts.Self}, Index: d.Index, Keys: d.Keys})
 		}
 		isParty := slices.ContainsFunc(r.Disputes, func(d Difference) bool { return slices.Contains(d.Parties, m.parts.Self) })

@@ -116,6 +116,9 @@ func (m *Monitor) repair(known knownDamage) bool {
 		m.setNext(kind, "no sound member answers that runs this release: start or upgrade the other members, and keep this data directory; "+
 			"if all copies are damaged, restore a backup")
 		return false
+	case slices.Equal(idsOf(withoutObservers(members)), []transport.NodeID{m.parts.Self}):
+		m.setNext(kind, "all other members are observers, which cannot lead: stop this node, keep its data directory, and run `quorate recover` on an observer")
+		return false
 	case group.Leader().ID == "" || group.IsLeader():
 		m.setNext(kind, "the node waits until another member leads")
 		return false
@@ -205,9 +208,13 @@ func (m *Monitor) findSound(members []raftgroup.Member) (sound []transport.NodeI
 	return sound, stateBytes
 }
 
-// anyOf picks one of some members at random, so that a member which cannot send does not block the repair.
+// anyOf picks one of some members at random, so that a member which cannot send does not block the repair. An observer
+// is the last resort: it may be far away, and its copy is no witness.
 func anyOf(members []raftgroup.Member, ids []transport.NodeID) transport.Member {
 	candidates := only(members, ids)
+	if preferred := withoutObservers(candidates); len(preferred) > 0 {
+		candidates = preferred
+	}
 	return candidates[rand.N(len(candidates))].Member
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -108,6 +109,10 @@ func idsOf(members []raftgroup.Member) (ids []transport.NodeID) {
 		ids = append(ids, member.ID)
 	}
 	return ids
+}
+
+func withoutObservers(members []raftgroup.Member) []raftgroup.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(member raftgroup.Member) bool { return member.Observer })
 }
 
 func votersOf(members []raftgroup.Member) (voters []transport.NodeID) {

@@ -30,8 +30,49 @@ type verdict struct {
 // isContested reports whether the digests differ, and none has a majority.
 func (v verdict) isContested() bool { return v.differs && len(v.agreeing) == 0 }
 
-// judge compares the digests of the members that have answered. Silent voters count against each digest.
-func judge(all []raftgroup.Member, digests map[transport.NodeID]digest) (v verdict) {
+// judge compares the digests of the members that have answered. The others decide without the observers, which then agree
+// with a proven digest or are odd. So an observer neither causes nor ends a dispute.
+func judge(all []raftgroup.Member, digests map[transport.NodeID]digest) verdict {
+	parties := withoutObservers(all)
+	deciding, observed := make(map[transport.NodeID]digest), maps.Clone(digests)
+	for _, id := range idsOf(parties) {
+		if d, answered := digests[id]; answered {
+			deciding[id] = d
+			delete(observed, id)
+		}
+	}
+	v := judgeParties(parties, deciding)
+	for id, d := range observed {
+		switch {
+		case len(deciding) == 0:
+			v.next = earlier(v.next, d.Next)
+		case len(v.agreeing) == 0:
+		case d.equal(digests[v.agreeing[0]]):
+			v.agreeing = append(v.agreeing, id)
+		default:
+			v.odd = append(v.odd, id)
+			v.noteDifference(d, digests[v.agreeing[0]])
+		}
+	}
+	slices.Sort(v.agreeing)
+	slices.Sort(v.odd)
+	return v
+}
+
+// noteDifference notes that an observer differs from the proven digest.
+func (v *verdict) noteDifference(d, proven digest) {
+	v.differs, v.first = true, earlier(v.first, d.First)
+	switch {
+	case v.table != "":
+	case d.Revision != proven.Revision || d.Chain != proven.Chain:
+		v.table = positionName
+	case v.first != nil:
+		v.table = shorten(storage.TableName(v.first))
+	}
+}
+
+// judgeParties is judge for members that are no observers. Silent voters count against each digest.
+func judgeParties(all []raftgroup.Member, digests map[transport.NodeID]digest) (v verdict) {
 	voters, members := votersOf(all), slices.Sorted(maps.Keys(digests))
 	lost, complete := false, false
 	for _, id := range members {

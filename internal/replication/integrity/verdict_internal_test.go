@@ -17,16 +17,17 @@ func TestJudge(t *testing.T) {
 		'r': {First: []byte("dkv\x00a"), Next: []byte("dkv\x00m"), Hash: 1, Revision: 1},
 		'e': {},
 	}
-	// These have the contents of x: a copy of a, of b, and of an unknown member; one that has left out a write, and one that
+	// These have the contents of x: a copy of a, of b, of d, and of an unknown member; one that has left out a write, and one that
 	// knows of a lost copy.
 	for kind, s := range map[rune]standing{
-		'A': {Copied: true, Source: "a"}, 'B': {Copied: true, Source: "b"}, 'U': {Copied: true}, 'S': {LeftOut: true}, 'L': {Lost: true},
+		'A': {Copied: true, Source: "a"}, 'B': {Copied: true, Source: "b"}, 'D': {Copied: true, Source: "d"},
+		'U': {Copied: true}, 'S': {LeftOut: true}, 'L': {Lost: true},
 	} {
 		d := kinds['x']
 		d.standing = s
 		kinds[kind] = d
 	}
-	// The members are a, b, c and so on. A dash is silent, and those after the bar have no vote.
+	// The members are a, b, c and so on. A dash is silent, and those after the bar have no vote. Those after two bars are observers.
 	for members, want := range map[string]string{
 		"xxx":    `[a b c] [] "" m`,
 		"xx-":    `[a b] [] "" m`,
@@ -55,13 +56,24 @@ func TestJudge(t *testing.T) {
 		"SSS":    `[] [] "" m`,
 		"xSS":    `[a b c] [] "" m`,
 		"xx-|yx": `[a b e] [d] "kv" m`,
+
+		"xxx||yx-": `[a b c e] [d] "kv" m`,
+		"xxx||r":   `[a b c] [d] "(revision)" m`,
+		"xy-||xxx": `[] [] "kv" k`,
+		"x--||xxx": `[] [] "" m`,
+		"xA-||y":   `[] [] "" m`,
+		"xAU||-":   `[a b c] [] "" m`,
+		"xAU||L":   `[a b c d] [] "" m`,
+		"yxD||x":   `[] [] "kv" k`,
+		"---||xy":  `[] [] "" k`,
 	} {
 		var all []raftgroup.Member
 		digests := make(map[transport.NodeID]digest)
 		votes, _, _ := strings.Cut(members, "|")
+		parties, _, _ := strings.Cut(members, "||")
 		for i, kind := range strings.ReplaceAll(members, "|", "") {
 			id := transport.NodeID(rune('a' + i))
-			all = append(all, raftgroup.Member{Member: transport.Member{ID: id}, Voter: i < len(votes)})
+			all = append(all, raftgroup.Member{Member: transport.Member{ID: id}, Voter: i < len(votes), Observer: i >= len(parties)})
 			if kind != '-' {
 				digests[id] = kinds[kind]
 			}

@@ -30,8 +30,8 @@ const (
 	prepareTimeouts = 2
 	digestTimeouts  = 10
 	// recordingsMax bounds the slices that a node is asked for at a time: each of nine members may ask regularly, on
-	// demand, and for a doubt.
-	recordingsMax = 27
+	// demand, and for a doubt, and each of 32 observers for a doubt.
+	recordingsMax = 9*3 + 32
 	// sliceBytesMax bounds a slice, which takes a fraction of a second then.
 	sliceBytesMax = 32 << 20
 )
