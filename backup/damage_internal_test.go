@@ -125,6 +125,18 @@ func TestIsOnDuty_SoundMemberStandsIn(t *testing.T) {
 	}
 }
 
+func TestIsOnDuty_AnObserverIsTheLastResort(t *testing.T) {
+	for want, voterAnswers := range map[string]bool{"3": true, "2": false} {
+		members := []node.Member{{ID: "1", Reached: true}, {ID: "2", Reached: true, Backups: true, NeverVote: true}, {ID: "3", Reached: voterAnswers, Backups: true}}
+		for _, m := range members[1:] {
+			status := node.Status{ID: m.ID, Role: node.Follower, Leader: "1", Members: members}
+			if got := m.Reached && isOnDuty(status, false); got != (m.ID == want) {
+				t.Errorf("member %s is on duty: %v, want member %s", m.ID, got, want)
+			}
+		}
+	}
+}
+
 func TestSuspects_OutlastTheirHold(t *testing.T) {
 	for kind, want := range map[string][]bool{"contents": {false, false, true, true, false}, "state": make([]bool, 5)} {
 		h := &history{record: new(record)}

@@ -208,12 +208,16 @@ func isOnDuty(status node.Status, standsIn bool) bool {
 	if status.Role != node.Follower && status.Role != node.Candidate {
 		return status.Role == node.Leader
 	}
+	neverVotes := slices.ContainsFunc(status.Members, func(m node.Member) bool { return m.ID == status.ID && m.NeverVote })
 	return knowsMembers(status) && !slices.ContainsFunc(status.Members, func(m node.Member) bool {
 		if m.ID == status.Leader {
 			return m.Backups || !m.Reached && !standsIn
 		}
 		if damaged := m.Integrity.Damage.ConcernsState(); m.ID != status.ID && damaged != status.Integrity.Damage.ConcernsState() {
 			return m.Backups && m.Reached && !damaged
+		}
+		if m.NeverVote != neverVotes { // an observer may be slow or far away
+			return m.Backups && m.Reached && neverVotes
 		}
 		return m.Backups && m.Reached && m.ID < status.ID
 	})

@@ -60,11 +60,17 @@ type Reader struct {
 // the log of this node lacks from other members.
 func (r *Reader) Archive(ctx context.Context, w io.Writer, first, last uint64) error {
 	others := logSources{port: r.Port}
+	var observers []transport.Member
 	for _, m := range r.Group.Members() {
-		if m.ID != r.Self {
+		switch {
+		case m.ID == r.Self:
+		case m.Observer:
+			observers = append(observers, m.Member)
+		default:
 			others.members = append(others.members, m.Member)
 		}
 	}
+	others.members = append(others.members, observers...) // last, because they may be gone or far away
 	var records []byte
 	for index := first; index <= last; index++ {
 		e, err := r.Group.CommittedEntry(ctx, index)
