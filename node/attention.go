@@ -76,6 +76,8 @@ func concernRules() []concernRule {
 		{"migration_waiting", Notice, "a-stuck-migration", migrationsWaiting},
 		ofFindings(schema.TableOmitted, Notice, tableOmitted),
 		ofFindings(schema.InvalidRows, Notice, invalidRows),
+		{"vote_kept", Notice, "an-observer", eachMember(voteKept)},
+		{"observer_impaired", Notice, "an-observer", eachMember(observerImpaired)},
 		{"upgrade_due", Notice, "an-unfinished-upgrade", upgradeDue},
 	}
 }

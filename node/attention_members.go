@@ -33,16 +33,6 @@ func eachMember(find func(*Status, *Member) []Concern) func(*Status) []Concern {
 	}
 }
 
-// eachButObservers applies a rule to all members but the observers, whose trouble is no trouble of the cluster.
-func eachButObservers(find func(*Status, *Member) []Concern) func(*Status) []Concern {
-	return eachMember(func(s *Status, m *Member) []Concern {
-		if m.isObserver() {
-			return nil
-		}
-		return find(s, m)
-	})
-}
-
 // leading returns the member that leads the newest term; nil if there is none, or no majority answers.
 func (s *Status) leading() (leader *Member) {
 	if s.Tolerance() < 0 {

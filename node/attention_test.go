@@ -364,6 +364,22 @@ var conditions = map[string]func(*watched){
 		limits[2] = 2 << 20
 		w.startAgain(2)
 	},
+	"vote_kept": func(w *watched) {
+		neverVote := false
+		w.startWith(func(_ int, config *node.Config) { config.NeverVote = neverVote })
+		neverVote = true
+		w.startAgain(2)
+		w.shows("n2", "fewer than three voters would remain")
+		neverVote = false
+		w.startAgain(2)
+	},
+	"observer_impaired": func(w *watched) {
+		w.cluster = newCluster(w.t, 4)
+		w.startWith(func(i int, config *node.Config) { config.NeverVote = i == 3 })
+		w.leaveFree(3, 900e6)
+		w.shows("n3", "low on space")
+		w.stop(3)
+	},
 	"upgrade_due": func(w *watched) {
 		supported := 1
 		w.startWith(func(_ int, config *node.Config) { platform.Of(config).LevelMax = supported })
@@ -390,7 +406,7 @@ func TestAttention_EachKind_AppearsAndClears(t *testing.T) {
 			}
 			inBubble(t, func(t *testing.T) {
 				w := &watched{cluster: newCluster(t, 3), kind: kind}
-				defer w.close()
+				defer func() { w.close() }() // a condition may replace the cluster
 				conditions[kind](w)
 				w.clears()
 			})

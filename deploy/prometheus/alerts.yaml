@@ -220,6 +220,22 @@ groups:
           summary: The members have different size limits, so large calls fail on some of them. See `quorate status`.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#different-size-limits
 
+      - alert: VoteKept
+        expr: max by (job, member) (quorate_attention{kind="vote_kept"}) > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: '{{ $labels.member }} has --never-vote, but the cluster cannot spare its vote. `quorate status` says why.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#an-observer
+
+      - alert: ObserverImpaired
+        expr: max by (job, member) (quorate_attention{kind="observer_impaired"}) > 0
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: 'The observer {{ $labels.member }} runs, but has trouble. `quorate status` names it.'
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#an-observer
+
       - alert: UpgradeDue
         expr: max by (job) (quorate_attention{kind="upgrade_due"}) > 0
         for: 1d

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/quorate/quorate/internal/cluster/peers"
+)
+
+// The rules of concernRules for members with Config.NeverVote.
+
+// eachButObservers applies a rule to all members but the observers, whose trouble is no trouble of the cluster.
+func eachButObservers(find func(*Status, *Member) []Concern) func(*Status) []Concern {
+	return eachMember(func(s *Status, m *Member) []Concern {
+		if m.isObserver() {
+			return nil
+		}
+		return find(s, m)
+	})
+}
+
+// observerImpaired reports the first trouble of an observer that runs. One that is gone needs no attention.
+func observerImpaired(s *Status, m *Member) []Concern {
+	if !m.isObserver() {
+		return nil
+	}
+	if m.Failure == FailureRejected {
+		return []Concern{{Cause: m.Error, Next: correctCredentials}}
+	}
+	if !m.Reached {
+		return nil
+	}
+	all := slices.Concat(diskFull(s, m), notReady(s, m), behind(s, m), diskLow(s, m), clockApart(s, m))
+	return all[:min(len(all), 1)]
+}
+
+// voteKept says why a voter with Config.NeverVote still votes. It follows the conditions of package membership.
+func voteKept(s *Status, m *Member) []Concern {
+	if !m.NeverVote || !m.Voter {
+		return nil
+	}
+	const votersWanted = 3
+	var failing, older []string
+	for _, other := range s.Members {
+		switch {
+		case !other.Voter || other.ID == m.ID:
+		case !other.Reached || other.NotReady != "":
+			failing = append(failing, other.Name)
+		case other.ElectionTimeoutMS == 0: // release v0.4.0 or older
+			older = append(older, other.Name)
+		}
+	}
+	reason, next := "the change is under way", "Wait a few seconds. A leader first hands over, after ten election timeouts."
+	switch voters, _ := s.countVoters(); {
+	case older != nil:
+		reason, next = "the release of "+peers.JoinNames(older)+" does not know that setting", "Upgrade all voters."
+	case failing != nil:
+		reason, next = peers.JoinNames(failing)+" cannot serve", "Start, repair or remove "+peers.JoinNames(failing)+"."
+	case voters <= votersWanted:
+		reason, next = "fewer than three voters would remain", "Add nodes without --never-vote, or restart it without that setting."
+	}
+	return []Concern{{Cause: m.Name + " has --never-vote, but keeps its vote: " + reason, Next: next}}
+}
