@@ -160,6 +160,11 @@ It has every write that was acknowledged before
 The recovery keeps the damaged log in wal/kept-TIME, until you delete it.
 `
 
+const observerContinues = `
+%s is an observer. After the recovery it votes until three other voters have joined.
+Start those with %s in --join, or they form an empty cluster of their own.
+`
+
 const unresolvedCaveat = `
 A member whose name does not resolve counts as lost, but may still be running.
 Make sure that its machine is gone.
@@ -192,6 +197,11 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 		why = "continues from its own log, regardless of other members."
 	}
 	_, err := fmt.Fprintf(w, "%s\n%s %s\n%s\n", caveat, escape(found.Newest), why, describeLoss(found))
+	for _, m := range found.Members {
+		if m.Observer && !m.Lost && m.Name == found.Newest && err == nil {
+			_, err = fmt.Fprintf(w, observerContinues, escape(m.Name), m.Peer)
+		}
+	}
 	return err
 }
 

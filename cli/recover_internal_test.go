@@ -55,3 +55,13 @@ func TestTypedLogin_RepeatsTheFlags(t *testing.T) {
 		t.Errorf("the flags are %q", got)
 	}
 }
+
+func TestPrintRecovery_FromAnObserver_SaysWhereVotersJoin(t *testing.T) {
+	for _, observer := range []bool{false, true} {
+		var out strings.Builder
+		found := node.Recovery{Newest: "app", Members: []node.Survivor{{Name: "app", Peer: "app:7302", Observer: observer}}}
+		if err := printRecovery(&out, found, false); err != nil || strings.Contains(out.String(), "with app:7302 in --join") != observer {
+			t.Errorf("got %v:\n%s", err, out.String())
+		}
+	}
+}

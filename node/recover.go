@@ -23,7 +23,7 @@ type Recovery struct {
 	// acknowledged write, unless the lost members continued without it after Complete.
 	Led bool `json:"led"`
 	// Contact is the time of that member's last contact with another leader; zero if the member has restarted
-	// since. AtRisk estimates, from the earlier write rate, the maximum number of writes lost if that leader
+	// since, or is an observer that has fallen behind. AtRisk estimates, from the earlier write rate, the maximum number of writes lost if that leader
 	// failed at that time. The other members may have continued without the member.
 	Contact time.Time `json:"contact,omitzero"`
 	AtRisk  uint64    `json:"at_risk,omitempty"`
@@ -45,6 +45,8 @@ type Survivor struct {
 	// Term and Index identify the member's last log entry, in its log or in its state.
 	Term  uint64 `json:"term,omitempty"`
 	Index uint64 `json:"index,omitempty"`
+	// Observer is true if the member is an observer. RecoverDirectory does not set it.
+	Observer bool `json:"observer,omitempty"`
 }
 
 // PlanRecovery returns what Recover would do, and changes nothing.
@@ -64,6 +66,8 @@ func (n *Node) PlanRecovery(ctx context.Context, lost ...string) (Recovery, erro
 // Recover refuses while a member shows that it runs, for example by rejecting the credentials. A member whose host name no
 // longer exists counts as lost. If the lookup of its name fails in another way, you must list it.
 //
+// An observer can be the survivor. It then votes until three other voters have joined. Observers need not be listed in lost.
+//
 // All survivors, including this node, stop with ErrRestart right after Recover has returned, and continue
 // the recovery when they restart. The same holds after a crash at any point.
 func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
@@ -77,6 +81,7 @@ func publicRecovery(found peers.RecoveryReport) Recovery {
 	for _, m := range found.Members {
 		r.Members = append(r.Members, Survivor{
 			ID: m.ID, Name: m.Name, Peer: m.Peer, Lost: m.Lost, Error: m.Error, Failure: Failure(m.Failure), Term: m.Term, Index: m.Index,
+			Observer: m.Observer,
 		})
 	}
 	return r

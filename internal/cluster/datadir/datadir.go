@@ -177,7 +177,9 @@ func (d *Dir) loadOrPrepare(o Owner) (Identity, error) {
 		}
 		d.log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
 			"which is deleted when space is short: rename the folder to keep it", "file", d.join(asidePrefix+string(id.Node)))
-		return d.prepare(o)
+		next, err := d.prepare(o)
+		next.JoinAt = id.JoinAt
+		return next, err
 	}
 	if err := d.Check(id, o.Service); err != nil {
 		return Identity{}, fatal.Permanent(err)

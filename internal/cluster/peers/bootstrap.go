@@ -101,6 +101,9 @@ func (b *bootstrap) run(ctx context.Context) error {
 // others returns the addresses to ask: those of Config.Join and of other nodes that form a cluster.
 func (b *bootstrap) others(infos []memberInfo) []string {
 	addrs := slices.Concat(b.config.Join, b.former)
+	if addr := b.dir.Identity().JoinAt; addr != "" && b.config.NeverVote {
+		addrs = append(addrs, addr)
+	}
 	for _, info := range infos {
 		addrs = append(addrs, info.Join...)
 	}
@@ -283,6 +286,7 @@ func (b *bootstrap) enter(cluster string, initial []datadir.InitialMember, admit
 	b.records.learn(admitted.Profiles, "")
 	err := b.dir.Update(func(id *datadir.Identity) {
 		id.Cluster, id.Since, id.InitialMembers, id.Lineage = cluster, admitted.Since, initial, admitted.Lineage
+		id.JoinAt = ""
 		id.RaiseLevel(admitted.Level)
 	})
 	if err == nil {

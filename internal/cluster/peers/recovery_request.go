@@ -38,8 +38,8 @@ type Survivor struct {
 	Failure transport.Failure
 	Term    uint64
 	Index   uint64
-	// observer is true if the member is an observer, which need not be named as lost.
-	observer bool
+
+	Observer bool
 }
 
 // Begin saves the plan of a recovery, tells it to the other survivors, and restarts this node.
@@ -105,7 +105,7 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 			err = fmt.Errorf("another node is at its address: %s of cluster %s", info.Node, cmp.Or(info.Cluster, "(none yet)"))
 		}
 		p := r.Profile(m.ID)
-		member := Survivor{ID: string(m.ID), Name: p.Title(), Peer: p.Peer, Lost: err != nil, Term: info.End.Term, Index: info.End.Index, observer: m.Observer}
+		member := Survivor{ID: string(m.ID), Name: p.Title(), Peer: p.Peer, Lost: err != nil, Term: info.End.Term, Index: info.End.Index, Observer: m.Observer}
 		if m.Voter {
 			voters++
 		}
@@ -195,7 +195,7 @@ func (r RecoveryReport) confirm(plan, previous *datadir.RecoveryPlan, lost []str
 		case !s.Lost:
 		case !slices.ContainsFunc(lost, s.is) && survived:
 			return quorate.Errorf(quorate.CodeFailed, "a recovery with %s is under way, and that member may have continued, but does not answer now: start it again, or name it in --lost", s.Name)
-		case !slices.ContainsFunc(lost, s.is) && len(lost) > 0 && !s.observer:
+		case !slices.ContainsFunc(lost, s.is) && len(lost) > 0 && !s.Observer:
 			return quorate.Errorf(quorate.CodeFailed, "%s does not answer either: start it again, or name it in --lost", s.Name)
 		case survived:
 			plan.Attempt = previous.Attempt + 1

@@ -85,6 +85,13 @@ func (c *contact) health(leader transport.Member, timeout time.Duration) error {
 	return nil
 }
 
+// lags reports whether the state did not keep up at the last check-in.
+func (c *contact) lags() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.keepsUp || c.overdue
+}
+
 // notePing takes the result of a ping on the connection for calls. A delay that also failed a check-in is not counted twice.
 func (c *contact) notePing(answered bool, waited, timeout time.Duration) {
 	c.mu.Lock()

@@ -28,7 +28,7 @@ type LogEnd struct {
 	// false after a restart.
 	Led bool `json:"led,omitempty"`
 	// Contact is when this node last heard from another node as the leader; zero if it has not since it was
-	// started. AtRisk is about how many writes that leader has acknowledged after Complete, at the rate before, if
+	// started, or is an observer that has fallen behind. AtRisk is about how many writes that leader has acknowledged after Complete, at the rate before, if
 	// it was lost before its next heartbeat.
 	Contact time.Time `json:"contact,omitzero"`
 	AtRisk  uint64    `json:"at_risk,omitempty"`
@@ -120,6 +120,9 @@ func (g *Group) CurrentEnd(confirmed time.Time) LogEnd {
 	}
 	if end.Led = g.noOpTerm.Load() == end.Term; end.Led {
 		return end
+	}
+	if g.Observes() && (g.contact.lags() || g.Aside.Err() != nil) {
+		return end // it may have heard heartbeats long after its last entry, so the rate of its entries says nothing
 	}
 	if i := g.current.Load(); i != nil {
 		end.Contact = i.raft.LastContact()
