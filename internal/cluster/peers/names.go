@@ -89,6 +89,7 @@ func (b *bootstrap) findDuplicate(found []memberInfo) (err error) {
 
 // checkName returns an error while a member of the cluster that this node wants to join has its name, and is not lost.
 // A member that has answered this node counts as lost only after Config.ReplaceAfter, since it may be restarting.
+// An observer counts as lost immediately: replacing it costs no vote.
 func (b *bootstrap) checkName(ctx context.Context, in memberInfo) error {
 	self := b.dir.Identity()
 	var holder Profile
@@ -103,7 +104,8 @@ func (b *bootstrap) checkName(ctx context.Context, in memberInfo) error {
 		}
 	}
 	isLost := b.config.ReplaceAfter >= 0 && time.Since(b.nameSeen) > b.config.ReplaceAfter
-	if holder.Node != "" && self.Renamed && !isLost {
+	observes := holder.NeverVote && !slices.Contains(in.Voters, holder.Node)
+	if holder.Node != "" && self.Renamed && !isLost && !observes {
 		return fmt.Errorf("the name %q belongs to the member at %s, which ran at the same time as this node and may be restarting: choose another name, or remove that member",
 			holder.Name, holder.Peer)
 	}
