@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/platform"
@@ -43,7 +44,32 @@ func TestMemberRecords_Learn_KeepsNewerFields(t *testing.T) {
 	}
 }
 
-// Every release reads only membersBytesMax of the file.
+// Releases up to v0.4.0 pass profiles on without NeverVote.
+func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
+	records := &memberRecords{
+		id: "self", members: make(map[transport.NodeID]*memberRecord), unsaved: make(chan struct{}, 1),
+		current: func() []raftgroup.Member { return nil },
+	}
+	for i, step := range []struct {
+		from transport.NodeID
+		told Profile
+		want bool
+	}{
+		{"old", Profile{Start: 1}, false},
+		{"new", Profile{Start: 1, NeverVote: true, KnowsObservers: true}, true},
+		{"old", Profile{Start: 1}, true},
+		{"old", Profile{Start: 1, Renamed: true}, true},
+		{"new", Profile{Start: 2, KnowsObservers: true}, false},
+	} {
+		step.told.Node = "member"
+		records.learn([]Profile{step.told}, step.from)
+		if got := records.profile("member"); got.NeverVote != step.want {
+			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
+		}
+	}
+}
+
+// A node reads only membersBytesMax of the file, and 64 KiB of a message.
 func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	byName := make(map[string]string)
 	for i := range addrsMax {
@@ -57,6 +83,7 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	records := &memberRecords{dir: dir, members: make(map[transport.NodeID]*memberRecord)}
 	for range knownMax {
 		p := Profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
+		p.NeverVote, p.KnowsObservers = true, true
 		p.Name = strings.Repeat("n", ProfileBytesMax-p.Size())
 		records.members[p.Node] = &memberRecord{Node: p.Node, Profile: p, Start: math.MaxUint64, ID: transport.NewStartID(), Index: math.MaxUint64}
 	}
@@ -66,6 +93,13 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	loaded, err := loadMembers(dir)
 	if err != nil || len(loaded) != knownMax || loaded[0].Profile != records.members[loaded[0].Node].Profile {
 		t.Errorf("loaded %d records, %v", len(loaded), err)
+	}
+	info := memberInfo{Profile: loaded[0].Profile, Profiles: records.profiles()[:membersMax+membership.ObserversMax-1]}
+	for _, p := range info.Profiles {
+		info.Configuration.Members = append(info.Configuration.Members, p.Node)
+	}
+	if message, err := json.Marshal(info); err != nil || len(message) > 60<<10 {
+		t.Errorf("a message has %d bytes (%v), which leaves too little for the lineage", len(message), err)
 	}
 }
 

@@ -72,3 +72,19 @@ func TestRecoveryReport_Confirm(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckReleases_NoObserverBesideAnOlderRelease(t *testing.T) {
+	older, newer := Profile{Start: 1}, Profile{Start: 1, KnowsObservers: true}
+	observer := Profile{Start: 1, KnowsObservers: true, NeverVote: true}
+	for _, tt := range []struct {
+		joining, member Profile
+		refused         bool
+	}{
+		{observer, older, true}, {older, observer, true},
+		{observer, newer, false}, {observer, observer, false}, {observer, Profile{}, false}, {older, newer, false}, {newer, older, false},
+	} {
+		if err := checkReleases(tt.joining, tt.member); (err != nil) != tt.refused {
+			t.Errorf("%+v joins %+v: %v", tt.joining, tt.member, err)
+		}
+	}
+}

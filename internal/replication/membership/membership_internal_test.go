@@ -18,6 +18,10 @@ import (
 //	~  answers, but cannot serve
 //	r  another member has taken its place
 //	R  the same, and that one votes
+//	n  never votes
+//	o  runs a release that does not know that setting
+//	!  is damaged
+//	u  has no known profile
 //
 // The first one is the leader.
 func seatsOf(line string) (seats []memberState) {
@@ -35,6 +39,14 @@ func seatsOf(line string) (seats []memberState) {
 				s.answers = false
 			case '~':
 				s.notReady = "it is catching up"
+			case 'n':
+				s.neverVotes = true
+			case 'o':
+				s.older = true
+			case '!':
+				s.damaged = true
+			case 'u':
+				s.unknown = true
 			case 'r':
 				s.replaced = true
 			case 'R':
@@ -90,8 +102,30 @@ func TestMembership_Next(t *testing.T) {
 		{"a voter that answers keeps its place", "av bv cvr ds", never, change{}},
 		{"another node took the place of a learner", "av bv cv dl-r el", never, change{remove: "d"}},
 		{"a silent learner stays", "av bv cv dl-", time.Second, change{}},
+
+		{"an observer is no second voter", "av bsn", never, change{}},
+		{"nor one of a pair", "av bv cv ds esn", never, change{}},
+		{"nor a replacement", "av bv cv- dsn", time.Second, change{}},
+		{"a silent observer is forgotten", "av bv cv dn-", time.Second, change{forget: "d"}},
+		{"but not before its time", "av bv cv dn-", time.Hour, change{}},
+		{"and never if nothing is replaced", "av bv cv dn-", never, change{}},
+		{"unless another node took its place", "av bv cv dn-r en", never, change{forget: "d"}},
+		{"a member that nobody knows is forgotten", "av bv cv du-", time.Second, change{forget: "d"}},
+		{"the voters come first", "av bv cn- ds", time.Second, change{promote: "d"}},
+
+		{"one of four voters gives up its vote", "av bv cv dvn", never, change{demote: "d"}},
+		{"before a standby is promoted", "av bv cv dvn es", never, change{demote: "d"}},
+		{"also while it is down", "av bv cv dv evn-", never, change{demote: "e"}},
+		{"one of three keeps it", "av bv cvn dn", never, change{}},
+		{"until a standby has one", "av bv cvn ds", never, change{promote: "d"}},
+		{"which waits for a silent voter", "av bv? cvn ds", never, change{}},
+		{"the leader keeps it", "avn bv cv dv", never, change{}},
+		{"another voter is silent", "av bv cv dv? evn", never, change{}},
+		{"cannot serve", "av bv cv dv~ evn", never, change{}},
+		{"is damaged", "av bv cv dv! evn", never, change{}},
+		{"or would give the vote back", "av bv cv dvo evn", never, change{}},
 	} {
-		m := &Manager{config: Config{ElectionTimeout: time.Second, ReplaceAfter: tt.replaceAfter}}
+		m := &Manager{config: Config{Self: "a", ElectionTimeout: time.Second, ReplaceAfter: tt.replaceAfter}}
 		if got := m.next(seatsOf(tt.members)); got != tt.want {
 			t.Errorf("%s: %s: got %+v, want %+v", tt.name, tt.members, got, tt.want)
 		}

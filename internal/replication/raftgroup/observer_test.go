@@ -1,0 +1,50 @@
+package raftgroup_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/storage/wal"
+)
+
+// A leader promotes only members with which it has contact. The last of four initial members has no vote.
+func TestObserver_RefusesALeaderThatDoesNotKnowItsSetting(t *testing.T) {
+	var known atomic.Bool
+	observer := member(3).ID
+	change := func(i int, config *raftgroup.Config, _ *wal.Options) {
+		config.NeverVote = i == 3
+		config.NeverVotes = func(id transport.NodeID) bool { return id == observer && known.Load() }
+	}
+	inClusterOf(t, 4, change, func(t *testing.T, c *cluster) {
+		leader := c.leader()
+		time.Sleep(5 * electionTimeout)
+		sum := c.mustAdd(leader, 3)
+		time.Sleep(5 * electionTimeout)
+		if last := c.nodes[leader].group.Configurations.LastContact(observer); !last.IsZero() {
+			t.Errorf("the observer has accepted a heartbeat at %v", last)
+		}
+		if err := c.nodes[3].group.Health(); err == nil || !strings.Contains(err.Error(), "upgrade all voters") || total(t, c.nodes[3].machine) == sum {
+			t.Errorf("the observer follows the leader, and its health is %v", err)
+		}
+		known.Store(true)
+		c.converge(sum)
+		c.until("the observer serves", func() bool { return c.nodes[3].group.Health() == nil })
+	})
+}
+
+// The majority may need a voter that has restarted with the setting, whatever the release of the leader.
+func TestObserver_WithAVote_FollowsAnyLeader(t *testing.T) {
+	change := func(i int, config *raftgroup.Config, _ *wal.Options) { config.NeverVote = i == 2 }
+	inClusterOf(t, 3, change, func(t *testing.T, c *cluster) {
+		c.stop(1)
+		time.Sleep(time.Minute)
+		if leader := c.leader(); leader != 0 {
+			t.Fatalf("node %d leads, although another voter could", leader)
+		}
+		c.mustAdd(0, 3)
+	})
+}

@@ -1,0 +1,121 @@
+//go:build long
+
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/internal/test/procs"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
+)
+
+const neverVote = "QUORATE_NEVER_VOTE=true"
+
+// addNode starts one more node, and returns its index.
+func (c *cluster) addNode(program string, env ...string) int {
+	c.t.Helper()
+	i, config := len(c.nodes), c.nodes[0].config
+	config.Dir, config.HTTP, config.RESP = filepath.Join(c.dir, fmt.Sprintf("node%d", i)), testkit.FreeAddr(c.t), testkit.FreeAddr(c.t)
+	config.Peer = testkit.FreeAddr(c.t)
+	c.nodes = append(c.nodes, &process{index: i, program: program, env: env, log: config.Dir + ".log", config: config})
+	c.start(i)
+	return i
+}
+
+// awaitRefusal waits until a node says that it cannot serve, and why.
+func (c *cluster) awaitRefusal(i int, reason string) {
+	c.t.Helper()
+	testkit.WaitFor(c.t, fmt.Sprintf("node %d says %q", i, reason), func() error {
+		if err := procs.Ready(context.Background(), c.http, c.nodes[i].config.HTTP); err == nil || !strings.Contains(err.Error(), reason) {
+			return fmt.Errorf("it says %v", err)
+		}
+		return nil
+	})
+}
+
+// mustHaveVoters checks that the leader has some members, of which exactly the first nodes vote.
+func (c *cluster) mustHaveVoters(members int) {
+	c.t.Helper()
+	got := c.currentStatus(c.leader()).Members
+	isWrong := func(m node.Member) bool {
+		return m.Voter != slices.ContainsFunc(c.nodes[:clusterSize], func(p *process) bool { return p.config.Peer == m.Peer })
+	}
+	if len(got) != members || slices.ContainsFunc(got, isWrong) {
+		c.t.Fatalf("want %d members, and the first %d as voters: %+v", members, clusterSize, got)
+	}
+}
+
+// A leader of v0.4.0 promotes any two learners that follow it.
+func TestUpgrade_AnOlderLeaderNeverPromotesAnObserver(t *testing.T) {
+	old := testkit.ReleaseNamed(t, "v0.4.0").Program(t)
+	c := newCluster(t, settings{program: old, resp: true})
+	load := c.startIncrements()
+	observers := []int{c.addNode(binary, neverVote), c.addNode(binary, neverVote)}
+	for upgraded := range clusterSize {
+		for _, i := range observers {
+			c.awaitRefusal(i, "runs a release without --never-vote, and would give this node a vote: upgrade all members first")
+		}
+		c.mustHaveVoters(3)
+		load.install(upgraded, binary)
+	}
+	for _, i := range observers {
+		c.waitReady(i)
+	}
+
+	load.install(0, old)
+	for range 2 { // the second time, the observers start under the older leader
+		for _, i := range observers {
+			c.awaitRefusal(i, "refuses a leader that might give it a vote: upgrade all voters")
+		}
+		for range 10 {
+			load.progress()
+		}
+		c.mustHaveVoters(5)
+		for _, i := range observers {
+			c.stop(i)
+			c.start(i)
+		}
+	}
+
+	c.mustRun(binary, "members", "make-leader", c.nodes[1].config.Peer)
+	for _, i := range observers {
+		c.waitReady(i)
+	}
+	c.mustHaveVoters(5)
+	c.awaitRefusal(c.addNode(old), "upgrade this node, or remove all observers first")
+}
+
+// A voter with the setting keeps a majority going under an older leader, and can be rolled back.
+func TestUpgrade_NeverVoteBesideOlderVoters(t *testing.T) {
+	old := testkit.ReleaseNamed(t, "v0.4.0").Program(t)
+	c := newCluster(t, settings{program: old, resp: true})
+	load := c.startIncrements()
+	c.stop(2)
+	c.nodes[2].program, c.nodes[2].env = binary, []string{neverVote}
+	c.start(2)
+	c.waitReady(2)
+	testkit.WaitFor(t, "the status says why it votes", func() error {
+		status, err := procs.Get(context.Background(), c.http, "http://"+c.nodes[2].config.HTTP+"/v1/status")
+		if err == nil && !strings.Contains(string(status), "does not know that setting") {
+			err = fmt.Errorf("the status is %s", status)
+		}
+		return err
+	})
+	c.stop(1)
+	load.progress()
+	c.start(1)
+	c.waitReady(1)
+	c.nodes[2].env = nil
+	load.install(2, old)
+	c.mustHaveVoters(3)
+	if log, err := os.ReadFile(c.nodes[2].log); err != nil || strings.Contains(string(log), "cannot be read") {
+		t.Errorf("v0.4.0 does not read a file (%v):\n%s", err, log)
+	}
+}
