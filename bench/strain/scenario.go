@@ -74,6 +74,8 @@ func scenarios() []scenario {
 		{"blocked", blockedHow, strainBlocked},
 		{"quiet watch", quietWatchHow, strainQuietWatch},
 		{"verification", verificationHow, strainVerification},
+		{"observers: cost", observerCostHow, strainObserverCost},
+		{"observers: latency", observerLatencyHow, strainObserverLatency},
 		{"push", "A worker waits for a job of the job queue example, and another Go client pushes one on the leader. Both times begin when the push is sent. " +
 			"Log entries are counted from before the push until both calls are answered. The range is over all pushes.", strainPush},
 		{"sessions", "One Go client on the leader keeps sessions alive, each of which holds a lock of its own. They are opened evenly over a third of the TTL, so " +

@@ -13,6 +13,7 @@ import (
 
 // Status is the status of a Quorate node.
 type Status struct {
+	Peer       string `json:"peer"`
 	Term       uint64 `json:"term"`
 	FirstIndex uint64 `json:"first_index"`
 	LastIndex  uint64 `json:"last_index"`
