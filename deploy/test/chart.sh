@@ -39,13 +39,13 @@ renders 'extraEnv[0].name=QUORATE_ADDR,extraEnv[0].value=quorate:7301' '"--addr=
 echo '-- observers join the voters, and change nothing in their objects'
 observers() { helm template shop "$deploy/helm/quorate" --show-only templates/observers.yaml --set "$1"; }
 voters() { helm template shop "$deploy/helm/quorate" --show-only 'templates/[ds]*.yaml' --set "$1"; }
-settings=observers.replicas=1,observers.resources.limits.memory=2Gi,observers.nodeSelector.pool=spot
+settings=observers.replicas=1,observers.image=shop:next,observers.resources.limits.memory=2Gi,observers.nodeSelector.pool=spot
 settings+=',serviceAccount.create=true,nodeSelector.disk=ssd,tolerations[0].key=db,extraArgs={--log-level=debug}'
 [[ $(voters "$settings") == "$(voters "serviceAccount${settings#*,serviceAccount}")" ]] || fail 'observers change the voters'
 manifests=$(observers "$settings")
 for text in 'replicas: 1' '- --never-vote' '--join=shop-0.shop-peers.' ').shop-observers-peers.' '--http-host=shop-observers,' \
   'serviceName: shop-observers-peers' 'secretName: shop,' 'serviceAccountName: "shop"' 'memory: 2Gi' 'nodeSelector: {"pool":"spot"}' \
-  'tolerations: [{"key":"db"}]' '"--log-level=debug"'; do
+  'tolerations: [{"key":"db"}]' '"--log-level=debug"' 'image: shop:next'; do
   [[ $manifests == *"$text"* ]] || fail "the observers lack $text"
 done
 for text in preStop: podAntiAffinity $'instance: shop\n'; do

@@ -15,6 +15,7 @@ observers:
   replicas: 0
   autoscaled: false # true leaves the number of pods to your HorizontalPodAutoscaler
   # Each of these replaces the value of the voters, unless it is empty.
+  image: "" # to upgrade the observers before the voters
   resources: {}
   nodeSelector: {}
   tolerations: []

@@ -12,7 +12,7 @@ disruption budget and anti-affinity do not count them. */}}
 {{- $_ = set $values "replicas" (int $observers.replicas) }}
 {{- $_ = set $values "stopWaitSeconds" 0 }}
 {{- $_ = set $values "topologyKey" "" }}
-{{- range list "resources" "nodeSelector" "tolerations" }}
+{{- range list "image" "resources" "nodeSelector" "tolerations" }}
 {{- if get $observers . }}{{ $_ = set $values . (get $observers .) }}{{ end }}
 {{- end }}
 {{- $context := dict "Values" $values "Release" .Release "Observes" $voters }}
