@@ -32,7 +32,12 @@ type Record struct {
 // Deleted reports whether the write deleted the key.
 func (r *Record) Deleted() bool { return r.flags&flagDeleted != 0 }
 
-const recordHeaderBytes = 8 + 4 + 4 + 2 + 1
+const (
+	keyLengthOffset   = 8 + 4 + 4
+	recordHeaderBytes = keyLengthOffset + 2 + 1
+	// firstAddress is the address of the first record. Address 0 means no record.
+	firstAddress = 1
+)
 
 // KeyBytesMax is the longest key of a record, with its space.
 const KeyBytesMax = math.MaxUint16
@@ -68,14 +73,14 @@ const (
 func (a *arena) init() {
 	a.chunks.Store(&[][]byte{make([]byte, firstChunkBytes)})
 	a.size.Store(firstChunkBytes)
-	a.used = 1 // address 0 means no record
+	a.used = firstAddress
 }
 
 // at returns the record at an address.
 func (a *arena) at(address uint32) Record {
 	data := (*a.chunks.Load())[address>>chunkBits][address&(chunkBytes-1):]
 	head := data[:recordHeaderBytes]
-	key := recordHeaderBytes + int(binary.LittleEndian.Uint16(head[16:]))
+	key := recordHeaderBytes + int(binary.LittleEndian.Uint16(head[keyLengthOffset:]))
 	value := key + int(binary.LittleEndian.Uint32(head[12:]))
 	return Record{
 		sequence: binary.LittleEndian.Uint64(head),
@@ -89,7 +94,7 @@ func (a *arena) at(address uint32) Record {
 // key returns the key of the record at an address.
 func (a *arena) key(address uint32) []byte {
 	data := (*a.chunks.Load())[address>>chunkBits][address&(chunkBytes-1):]
-	key := recordHeaderBytes + int(binary.LittleEndian.Uint16(data[16:]))
+	key := recordHeaderBytes + int(binary.LittleEndian.Uint16(data[keyLengthOffset:]))
 	return data[recordHeaderBytes:key:key]
 }
 
@@ -108,7 +113,7 @@ func (a *arena) add(r Record) (address uint32) {
 	binary.LittleEndian.PutUint64(data, r.sequence)
 	binary.LittleEndian.PutUint32(data[8:], r.link)
 	binary.LittleEndian.PutUint32(data[12:], uint32(len(r.Value)))
-	binary.LittleEndian.PutUint16(data[16:], uint16(len(r.Key)))
+	binary.LittleEndian.PutUint16(data[keyLengthOffset:], uint16(len(r.Key)))
 	data[18] = r.flags
 	copy(data[recordHeaderBytes:], r.Key)
 	copy(data[recordHeaderBytes+len(r.Key):], r.Value)

@@ -20,7 +20,7 @@ func (t *Table) End() Position {
 // Between yields the writes between two positions, in no particular order.
 func (t *Table) Between(from, to Position) iter.Seq[Record] {
 	if from == (Position{}) {
-		from = Position{used: 1, chunks: 1}
+		from = Position{used: firstAddress, chunks: 1}
 	}
 	return func(yield func(Record) bool) {
 		more := t.arena.walk(from.current, from.used, to, yield)
@@ -37,7 +37,7 @@ func (a *arena) walk(chunk, offset int32, to Position, yield func(Record) bool) 
 		data = data[:to.used]
 	}
 	// The unused end of a chunk is zero, and no key is empty.
-	for at := int(offset); at+recordHeaderBytes < len(data) && binary.LittleEndian.Uint16(data[at+16:]) != 0; {
+	for at := int(offset); at+recordHeaderBytes < len(data) && binary.LittleEndian.Uint16(data[at+keyLengthOffset:]) != 0; {
 		r := a.at(uint32(chunk)<<chunkBits + uint32(at))
 		if !yield(r) {
 			return false
