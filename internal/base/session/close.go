@@ -10,8 +10,8 @@ const (
 	// call acknowledges that many. A session is closed in such steps, so that other calls do not
 	// wait for all of it.
 	DropMin = 1 << 10
-	// retiredMax bounds the sessions that are yet to be closed. They held 4 million calls, more than
-	// a busy client sends in a minute.
+	// retiredMax bounds the sessions that are yet to be closed. At Span calls each, that is
+	// 256 × 16,384 = 4 million calls, or 80 s of a client that sends 50,000 a second.
 	retiredMax = 256
 	// closeTimeout bounds the attempts to close sessions. Sessions pile up while calls are slow, as
 	// without a leader, and an election takes less than this.

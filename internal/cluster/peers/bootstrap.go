@@ -22,8 +22,8 @@ import (
 // nodes at all addresses in Config.Join:
 //
 //   - One of them is in a cluster: the node asks the leader of that cluster to add it, until it does.
-//   - None is, and all of them answer: they form a cluster. Each says which nodes it sees at its
-//     addresses, and at those of the others. Once all say the same, the one with the lowest id draws
+//   - None is, and all of them answer: they form a cluster. Each node reports the ids that it found
+//     at the join addresses of all nodes. Once the reports agree, the node with the lowest id draws
 //     the cluster id; the others ask until one of them knows a cluster that was formed with this
 //     node, and take it over. Each writes the same first entry, so that losing any of them at that
 //     moment loses one member, and not the list.
