@@ -59,7 +59,11 @@ func TestShrink_KeepsWhatTheFailureNeeds(t *testing.T) {
 		flags := regexp.MustCompile(` -only=(\S+) -without=(\S+)$`).FindStringSubmatch(smallest.Command())
 		again, err := parseSelection(flags[1], flags[2])
 		again.Seed = seed
-		if p := feature.NewPlan(again); err != nil || flags[1] != "bandwidth,restarts" || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
+		needed := "bandwidth,restarts"
+		if whole.Faults[at].Aim == "observer" {
+			needed = "bandwidth,observers,restarts"
+		}
+		if p := feature.NewPlan(again); err != nil || flags[1] != needed || !slices.Equal(p.Faults, whole.Faults[at:at+1]) {
 			t.Errorf("%s runs this plan (%v):\n%s", smallest.Command(), err, feature.Describe(p))
 		}
 	}

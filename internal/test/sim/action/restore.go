@@ -84,6 +84,7 @@ func restore(w *world.World, point checker.RestorePoint) error {
 	all := w.Survivors()
 	for _, p := range all {
 		p.Clock.Set(0)
+		p.NeverVote.Store(w.Plan.IsObserver(p.Index))
 		p.SetDisk(vfs.NewCrashableMem())
 		w.Releases().Installed[p.Index].Store(int64(point.Release.Number))
 	}

@@ -41,7 +41,7 @@ func CheckMembership(w *world.World) {
 			if had[id] { // one that never heard of its admission may ask again
 				removed[id] = c.Term
 			}
-			replaced := w.Plan.Has("quick-replacement") && w.CountEvents(world.Never, "replaced by another member member="+id) > 0
+			replaced := w.Plan.ReplacesQuickly() && w.CountEvents(world.Never, "replaced by another member member="+id)+w.CountEvents(world.Never, "forgotten member="+id) > 0
 			if mayApply, asked := w.Requested[id]; asked && !mayApply && !replaced && w.NodesIn(before, w.Machines[w.Disks[id].Machine]) == 1 {
 				w.Fail("outcome", "the removal of %s was answered not_applied, and took effect at %d", id, index)
 			}
@@ -54,6 +54,12 @@ func CheckMembership(w *world.World) {
 					id, index, len(machines), most, len(before.Learners))
 			}
 		}
+		for _, id := range c.Learners {
+			if slices.Contains(before.Voters, id) {
+				most = min(most, len(machines))
+				checkDemotion(w, id, c)
+			}
+		}
 		most = max(most, len(machines))
 		before = c
 	}
@@ -61,6 +67,13 @@ func CheckMembership(w *world.World) {
 		if at, gone := removed[id]; gone && term > at {
 			w.Fail("members", "%s leads in term %d, and was removed in term %d", id, term, at)
 		}
+	}
+}
+
+// checkDemotion checks the configuration in which a member has lost its vote.
+func checkDemotion(w *world.World, id string, c disk.Configuration) {
+	if asked := w.StartsAsObserver(id) > 0; !asked || len(c.Voters) < 3 {
+		w.Fail("members", "%s loses its vote at %d, and %d voters remain; it has had NeverVote: %v", id, c.Index, len(c.Voters), asked)
 	}
 }
 

@@ -33,6 +33,9 @@ func InjectAll(w *world.World) {
 
 // aim returns the machine that a fault hits now.
 func aim(w *world.World, f plan.Fault) int {
+	if f.Aim == "observer" {
+		return anyObserver(w, f)
+	}
 	leader := w.Leader()
 	if f.Aim == "leader" && leader >= 0 {
 		return leader

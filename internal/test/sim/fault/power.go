@@ -10,14 +10,21 @@ import (
 
 // restartNode stops a node and starts another one on its disk.
 func restartNode(w *world.World, f plan.Fault, p *world.Machine, dice *rand.Rand) {
+	stopNode(w, f.Kind, p, dice)
+	world.Sleep(w.FaultsDone, f.For)
+	p.Exclusive(p.Start)
+}
+
+// stopNode cuts the power of a node, kills it or closes it.
+func stopNode(w *world.World, how plan.Kind, p *world.Machine, dice *rand.Rand) {
 	percent := dice.IntN(101)
 	p.Exclusive(func() {
 		l := p.Running()
 		if l == nil {
 			return
 		}
-		w.Stats.CountFault(f.Kind)
-		switch f.Kind {
+		w.Stats.CountFault(how)
+		switch how {
 		case plan.Crash:
 			p.Crash(l, percent)
 		case plan.Kill:
@@ -29,8 +36,6 @@ func restartNode(w *world.World, f plan.Fault, p *world.Machine, dice *rand.Rand
 			p.CloseNode(2 * time.Second)
 		}
 	})
-	world.Sleep(w.FaultsDone, f.For)
-	p.Exclusive(p.Start)
 }
 
 // powerOutage cuts the power of all nodes at once.

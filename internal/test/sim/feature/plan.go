@@ -55,6 +55,11 @@ func NewPlan(s Selection) plan.Plan {
 		}
 		p.Faults = append(p.Faults, drawFaults(p, f)...)
 	}
+	for i, f := range p.Faults {
+		if p.Observers > 0 && draw.Source(s.Seed, "aim "+f.Name).IntN(3) == 0 {
+			p.Faults[i].Aim = "observer"
+		}
+	}
 	p.Clocks = plan.DrawRightClocks(p)
 	p.Faults = slices.DeleteFunc(p.Faults, func(f plan.Fault) bool { return slices.Contains(s.Without, f.Name) })
 	slices.SortStableFunc(p.Faults, func(a, b plan.Fault) int { return cmp.Compare(a.At, b.At) })

@@ -111,7 +111,8 @@ type Fault struct {
 	For  time.Duration
 	Kind Kind
 	// Target is a node. Aim selects it when the fault starts: "" means Target itself, "leader" the
-	// current leader, "follower" the first running node from Target on that does not lead.
+	// current leader, "follower" the first running node from Target on that does not lead, and "observer" one of the
+	// plan's observers.
 	Target int
 	Aim    string
 	// Dice seeds the remaining choices.

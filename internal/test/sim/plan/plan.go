@@ -14,6 +14,8 @@ type Plan struct {
 	Members      bool
 	Spares       int
 	ReplaceAfter time.Duration
+	// Observers is how many machines, after the spares, always have node.Config.NeverVote.
+	Observers int `json:",omitempty"`
 	// Safety is how long there are faults.
 	Safety          time.Duration
 	ElectionTimeout time.Duration
@@ -63,7 +65,10 @@ type Upgrade struct {
 func (p Plan) Mixed() bool { return len(p.Upgrades) > 0 }
 
 // Machines returns the number of machines.
-func (p Plan) Machines() int { return p.Nodes + p.Spares }
+func (p Plan) Machines() int { return p.Nodes + p.Spares + p.Observers }
+
+// IsObserver reports whether a machine always has node.Config.NeverVote.
+func (p Plan) IsObserver(machine int) bool { return machine >= p.Nodes+p.Spares }
 
 // Load is the behaviour of clients.
 type Load struct {

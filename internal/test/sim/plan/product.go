@@ -63,6 +63,9 @@ func (p Plan) Has(name string) bool {
 	return p.Product != nil && slices.Contains(p.Product.Features, name)
 }
 
+// ReplacesQuickly reports whether a member of a product plan can be away for ReplaceAfter.
+func (p Plan) ReplacesQuickly() bool { return p.Product != nil && p.ReplaceAfter < time.Hour }
+
 // Runs reports whether a plan has one of the workloads that all core plans have.
 func (p Plan) Runs(workload string) bool { return p.Product == nil || p.Has(workload) }
 

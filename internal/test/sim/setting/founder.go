@@ -13,7 +13,7 @@ var _ = feature.Register(feature.Feature{
 	Name: "founder", Class: feature.ClassSetting, NodesMin: 2,
 	Configure: func(l *world.Process, config *server.Config) {
 		p := l.Machine
-		if p.Index == 0 && (p.Starts == 1 || canHearCluster(p)) {
+		if p.Index == 0 && !l.NeverVote && (p.Starts == 1 || canHearCluster(p)) {
 			config.Node.Alone, config.Node.Join = true, nil
 		}
 	},

@@ -46,7 +46,7 @@ func (w *World) Condition() (c Condition) {
 		c.majority = len(members.Voters)/2 + 1
 	}
 	if w.Restored.Load() {
-		c.majority = (len(w.Survivors()) + 1) / 2
+		c.majority = (len(slices.DeleteFunc(w.Survivors(), func(p *Machine) bool { return p.NeverVote.Load() })) + 1) / 2
 	}
 	c.damaged = w.DamagedMachines()
 	for i, p := range w.Machines {
@@ -67,7 +67,7 @@ func (w *World) Condition() (c Condition) {
 		if l.Disk.IsStalled() {
 			c.Stalled |= 1 << i
 		}
-		if slices.Contains(members.Voters, l.ID) && !l.Removed.Load() || w.Restored.Load() {
+		if slices.Contains(members.Voters, l.ID) && !l.Removed.Load() || w.Restored.Load() && !l.NeverVote {
 			c.Voters |= 1 << i
 			if !c.Stalled.Has(i) && syncTime <= plan.SyncTimeMax && lag < w.Plan.ElectionTimeout/4 {
 				c.Able |= 1 << i

@@ -143,8 +143,9 @@ func (p *Machine) asWritten(copied *vfs.MemFS) *vfs.MemFS {
 	return copied
 }
 
-// impairedMembers counts the members of a configuration that are lost, about to be removed, or on one of some machines.
+// impairedMembers counts the members other than observers that are lost, about to be removed, or on one of some machines.
 func (w *World) impairedMembers(c disk.Configuration, machines MachineSet) (count int) {
+	c = w.WithoutObservers(c)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, id := range slices.Concat(c.Voters, c.Learners) {
@@ -169,7 +170,7 @@ func (w *World) MayInjure(p *Machine) bool {
 // MayShrink reports whether the damaged members remain a minority if any member is removed.
 func (w *World) MayShrink(c disk.Configuration) bool {
 	damaged := w.DamagedMachines()
-	return !w.HasOpenCopy() && (damaged == 0 || w.impairedMembers(c, damaged) <= (len(c.Voters)+len(c.Learners)-2)/2)
+	return !w.HasOpenCopy() && (damaged == 0 || w.impairedMembers(c, damaged) <= (len(c.Voters)+len(w.WithoutObservers(c).Learners)-2)/2)
 }
 
 // HasJoined reports whether the disk of a machine belongs to a member. A node in no cluster has nothing to repair, and

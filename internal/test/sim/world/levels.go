@@ -103,11 +103,11 @@ func (w *World) FinishUpgrade(p *Machine, timeout time.Duration) error {
 	return err
 }
 
-// oldMembers returns the members that run the old release.
+// oldMembers returns the members that run the old release. An upgrade does not wait for observers.
 func (w *World) oldMembers() (old []*Process) {
 	c, _ := w.NewestConfiguration()
 	for _, p := range w.Machines {
-		if l := p.Running(); l != nil && l.LevelMax == level.First && c.Has(l.ID) {
+		if l := p.Running(); l != nil && l.LevelMax == level.First && w.WithoutObservers(c).Has(l.ID) {
 			old = append(old, l)
 		}
 	}

@@ -36,6 +36,10 @@ type Machine struct {
 	Led time.Duration
 	// FirstLevel selects a release that supports only the first level.
 	FirstLevel atomic.Bool
+	// NeverVote is node.Config.NeverVote for the next start. It changes only while StartStop is held.
+	NeverVote atomic.Bool
+	// Pod counts the new names that an observer has got with an empty directory.
+	Pod atomic.Int64
 	// idsDrawn counts the calls of nextID.
 	idsDrawn atomic.Int64
 	// StartStop is held while the node is started or stopped. It is a channel because that takes
@@ -162,6 +166,7 @@ func (p *Machine) Start() {
 	d := disk.Mount(mem, draw.Source(w.Plan.Seed, fmt.Sprintf("disk %d/%d", p.Index, lives)))
 	d.Hardware, d.HasSize = &p.Hardware, slices.Contains(w.Plan.Kinds, plan.FullDisk) || w.Plan.Product != nil
 	l := &Process{Machine: p, Service: p.Program(), began: w.Now(), LevelMax: p.levelMax(), Disk: d, Host: w.Net.Host(Host(p.Index))}
+	l.NeverVote = p.NeverVote.Load()
 	l.Probed, l.endProbes = context.WithCancel(w.FaultsDone)
 	w.lastStart.Store(int64(l.began))
 	d.OnSync = func(m disk.WALRecord) {
@@ -204,6 +209,7 @@ func (p *Machine) Start() {
 	w.mu.Lock()
 	other := w.Disks[l.ID]
 	w.Disks[l.ID] = state
+	state.noteStart(l)
 	w.mu.Unlock()
 	w.setStopped(l.ID, false)
 	if other != nil && other != state || before != "" && before != l.ID {
@@ -267,7 +273,7 @@ func (p *Machine) awaitStop(l *Process) {
 	if l.Ended.Load() || l.Closing.Load() || l.Removed.Load() {
 		return
 	}
-	if removed := isRemoved(l.Node.Err()); !l.Disk.Faulted.Load() && !(removed && p.World.WasRemoved(l.ID)) && !l.remedy(l.Node.Err()) {
+	if removed := isRemoved(l.Node.Err()) && !l.needsOperator(l.Node.Err()); !l.Disk.Faulted.Load() && !(removed && p.World.WasRemoved(l.ID)) && !l.remedy(l.Node.Err()) {
 		p.World.Fail("stop", "n%d stopped by itself: %v", p.Index, l.Node.Err())
 	}
 	p.World.LogEvent("n%d stopped: %v", p.Index, l.Node.Err())

@@ -23,6 +23,10 @@ type DiskState struct {
 	// They are guarded by World.mu.
 	lost    bool
 	stopped time.Duration
+	// neverVote is node.Config.NeverVote of the newest start, and the counts are of the starts without and with it. They are
+	// guarded by World.mu.
+	neverVote                      bool
+	startsToVote, startsAsObserver int
 }
 
 // NewDiskState returns the state of a node that has stored nothing yet.
@@ -187,6 +191,7 @@ func (w *World) misplaced() string {
 			return fmt.Sprintf("n%d knows %d members", p.Index, len(members))
 		}
 	}
+	c = w.WithoutObservers(c) // the check observer-forgotten judges those that are gone
 	for _, id := range slices.Concat(c.Voters, c.Learners) {
 		if !running[id] {
 			return fmt.Sprintf("%s is a member and does not run", id)
@@ -230,6 +235,9 @@ func (w *World) MayLose(id string) bool {
 	c, changing := w.NewestConfiguration()
 	if c.Index == 0 || changing || w.HasOpenCopy() {
 		return false
+	}
+	if slices.Contains(w.Observers(c), id) && w.StartsToVote(id) == 0 {
+		return true
 	}
 	voters, intact, damaged := len(c.Voters), 0, w.DamagedMachines()
 	if !slices.Contains(c.Voters, id) {

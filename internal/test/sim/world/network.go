@@ -175,6 +175,13 @@ func (w *World) Impair(ways []Link, by int) {
 	}
 }
 
+// IsCutOff reports whether nothing passes between two machines, in either direction.
+func (w *World) IsCutOff(a, b int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.cutCounts[Link{a, b}] > 0 && w.cutCounts[Link{b, a}] > 0
+}
+
 // LinkFaults counts the faults of the links between two machines, in both directions.
 func (w *World) LinkFaults(a, b int) int {
 	w.mu.Lock()

@@ -32,8 +32,10 @@ type Process struct {
 	began time.Duration
 	// LevelMax is the highest level that its release supports.
 	LevelMax int
-	Disk     *disk.Disk
-	Host     *memnet.Host
+	// NeverVote is that of its node.Config.
+	NeverVote bool
+	Disk      *disk.Disk
+	Host      *memnet.Host
 	// Ended is set when the node no longer counts: later actions, such as closing after a power
 	// failure, are ignored.
 	Ended atomic.Bool
@@ -148,12 +150,12 @@ func (w *World) Config(p *Machine, d *disk.Disk, h *memnet.Host) node.Config {
 	w.mu.Unlock()
 	var join []string
 	for i, q := range w.Machines {
-		if !alone && !q.isSpare() {
+		if !alone && !q.isSpare() && !w.Plan.IsObserver(i) {
 			join = append(join, w.joinAddr(i))
 		}
 	}
 	config := node.Config{
-		Dir: disk.DataDir, Peer: p.Address, Join: join, Alone: alone, Log: p.log(),
+		Dir: disk.DataDir, Peer: p.Address, Join: join, Alone: alone, NeverVote: p.NeverVote.Load(), Log: p.log(),
 		ElectionTimeout: w.Plan.ElectionTimeout, ReplaceAfter: w.Plan.ReplaceAfter,
 		SnapshotEntries: w.Plan.SnapshotEntries, TrailingEntries: max(1, w.Plan.TrailingEntries), CallTimeout: w.Plan.CallTimeout,
 		VerifyInterval: w.Plan.Verification.Interval, VerifyBytesPerSecond: w.Plan.Verification.BytesPerSecond,
@@ -163,6 +165,9 @@ func (w *World) Config(p *Machine, d *disk.Disk, h *memnet.Host) node.Config {
 	}
 	if w.Plan.Members {
 		config.Name = Host(p.Index)
+	}
+	if pod := p.Pod.Load(); pod > 0 {
+		config.Name = fmt.Sprint(Host(p.Index), "-", pod)
 	}
 	if w.Plan.Priorities != nil {
 		config.LeaderPriority = w.Plan.Priorities[p.Index]

@@ -141,7 +141,8 @@ func New(p plan.Plan) *World {
 	for i := range p.Machines() {
 		w.Machines = append(w.Machines, newPlace(w, i))
 		w.Machines[i].FirstLevel.Store(p.Levels)
-		if i >= p.Nodes {
+		w.Machines[i].NeverVote.Store(p.IsObserver(i))
+		if i >= p.Nodes && !p.IsObserver(i) {
 			w.Machines[i].out = spare
 		}
 	}
