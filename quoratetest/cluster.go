@@ -31,8 +31,6 @@ const (
 	logDir  = dataDir + "/wal"
 	// nodesMax is the largest number of voters.
 	nodesMax = 9
-	// observersMax is the largest number of observers.
-	observersMax = 32
 )
 
 // waitMax bounds how long a test waits for a leader, for nodes to become ready, and for them to

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/membership"
 )
 
 const (
@@ -68,8 +69,8 @@ func runCheck(t testing.TB, l check) {
 	if l.callers < 1 {
 		t.Fatalf("Callers(%d): at least one is needed", l.callers)
 	}
-	if l.observers < 0 || l.observers > observersMax {
-		t.Fatalf("Observers(%d): a cluster has 0 to %d observers", l.observers, observersMax)
+	if l.observers < 0 || l.observers > membership.ObserversMax {
+		t.Fatalf("Observers(%d): a cluster has 0 to %d observers", l.observers, membership.ObserversMax)
 	}
 	if l.upgrades && l.old == nil {
 		t.Fatal("UpgradeFrom(nil): the older release is needed")
