@@ -188,6 +188,7 @@ serve uses 9 when a restart would not help: see serve --help.`,
 	p.addYielding(root, kvCommands)
 	p.addExec(root)
 	p.bindEnvironment(root)
+	p.useOverview(root)
 	keepHelpPlain(root)
 	return root
 }

@@ -37,7 +37,7 @@ func (p *program) prestopCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:   "prestop",
-		Short: "Wait until a node can be stopped safely, for use as a Kubernetes preStop hook",
+		Short: "Wait until a node can stop safely, as a Kubernetes preStop hook",
 		Long: `Wait until the node at --addr can be stopped without leaving two voters down at a time.
 The command itself stops nothing. It exits with code 0 as soon as one of these is true:
 
