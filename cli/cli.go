@@ -85,7 +85,7 @@ func (p *program) run(ctx context.Context, args []string) int {
 	}
 	f, ok := errors.AsType[*failure](err)
 	if !ok {
-		f = cobraFailure(ran, err) // all other errors are *failure
+		f = p.cobraFailure(ran, err) // all other errors are *failure
 	}
 	if strings.Contains(f.Message, " migrate --data-dir ") {
 		f.Message = p.withOwnNames(f.Message)

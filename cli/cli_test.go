@@ -318,6 +318,20 @@ func TestRun_UnknownCommand(t *testing.T) {
 	}
 }
 
+func TestRun_CommandOfRedisOrEtcd_SuggestsOurs(t *testing.T) {
+	for line, want := range map[string]string{
+		"set k v": "put", "SET k -1": "put", "del k": "delete", "incr k": "inc", "keys": "scan", "hset h f v": "redis",
+		"snapshot save f": "backup", "move-leader n1": "members make-leader",
+	} {
+		if got := runOf(t, builtIn, strings.Fields(line)...); got.exit != 2 || !strings.HasSuffix(got.log, "\nDid you mean "+want+"?\n") {
+			t.Errorf("%s: %+v, want the suggestion %s", line, got, want)
+		}
+	}
+	if got := runOf(t, tickets, "mset"); got.exit != 2 || strings.Contains(got.log, "put") {
+		t.Errorf("a service without MPUT: %+v", got)
+	}
+}
+
 func TestRun_Completion(t *testing.T) {
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
 		if got := run(t, "", "completion", shell); got.exit != 0 || !strings.Contains(got.out, "cli.test") || got.log != "" {

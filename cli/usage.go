@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,12 +27,12 @@ func missing(cmd *cobra.Command, name string) *failure {
 }
 
 // cobraFailure returns the failure for an error of cobra.
-func cobraFailure(cmd *cobra.Command, err error) *failure {
+func (p *program) cobraFailure(cmd *cobra.Command, err error) *failure {
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	if rest, ok := strings.CutPrefix(text, "unknown command "); ok {
 		if quoted, err := strconv.QuotedPrefix(rest); err == nil {
 			name, _ := strconv.Unquote(quoted) // always valid
-			return unknownCommand(cmd.Root(), name)
+			return p.unknownCommand(cmd.Root(), name)
 		}
 	}
 	if !cmd.Runnable() {
@@ -40,9 +41,36 @@ func cobraFailure(cmd *cobra.Command, err error) *failure {
 	return usage("%s; usage: %s", text, cmd.UseLine())
 }
 
-// unknownCommand returns the failure of a command that does not exist, with the most similar ones.
-func unknownCommand(root *cobra.Command, name string) *failure {
+// foreignNames has the names that Redis and etcdctl use for our operations, in capitals, and for our commands.
+var foreignNames = map[string]string{
+	"PUT": "set setex psetex setnx", "MPUT": "mset msetnx", "GETPUT": "getset", "DELETE": "del unlink rm",
+	"INC": "incr incrby decr decrby", "INCFLOAT": "incrbyfloat", "SCAN": "keys ls", "SIZE": "dbsize", "FLUSH": "flushdb",
+	"LENGTH": "strlen", "RANGE": "getrange", "EXPIRE": "pexpire expireat pexpireat", "TTL": "pttl", "TXN": "multi",
+	"REDIS":  "hset hget hgetall hdel lpush rpush lpop rpop lrange sadd srem smembers zadd zrem zrange xadd xrange",
+	"status": "info endpoint", "health": "ping", "backup": "snapshot save bgsave", "users": "acl role",
+	"members make-leader": "move-leader",
+}
+
+// equivalentOf returns the command for a name in foreignNames, or "" if the program has none.
+func (p *program) equivalentOf(name string) string {
+	for ours, theirs := range foreignNames {
+		if !slices.Contains(strings.Fields(theirs), strings.ToLower(name)) {
+			continue
+		}
+		if ours == strings.ToUpper(ours) {
+			return p.commandOf[ours]
+		}
+		return ours
+	}
+	return ""
+}
+
+// unknownCommand returns the failure of a command that does not exist, with its equivalent or the most similar commands.
+func (p *program) unknownCommand(root *cobra.Command, name string) *failure {
 	f := usage("there is no command %.40q", name)
+	if equivalent := p.equivalentOf(name); equivalent != "" {
+		f.hint = "Did you mean " + equivalent + "?"
+	}
 	for distance := 1; distance <= 2 && f.hint == ""; distance++ {
 		root.SuggestionsMinimumDistance = distance
 		if similar := root.SuggestionsFor(name); len(similar) > 0 {
