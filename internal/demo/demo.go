@@ -231,13 +231,28 @@ func (c *Cluster) best() *life {
 	return best
 }
 
+// isCurrent reports whether nothing was done to a node since its life was loaded.
+func (c *Cluster) isCurrent(l *life) bool {
+	for i := range nodes {
+		if c.lives[i].Load() == l {
+			return true
+		}
+	}
+	return false
+}
+
 // Status returns the status as a node that runs sees it.
 func (c *Cluster) Status(ctx context.Context) node.Status {
-	if l := c.best(); l != nil {
-		if status := l.Status(ctx); len(status.Members) > 0 {
-			c.seen.Store(&status)
-			return status
+	for l := c.best(); l != nil; l = c.best() {
+		status := l.Status(ctx)
+		if !c.isCurrent(l) {
+			continue // it lost its connections while it asked, so it takes the healthy nodes for silent
 		}
+		if len(status.Members) == 0 {
+			break
+		}
+		c.seen.Store(&status)
+		return status
 	}
 	seen := c.seen.Load()
 	status := node.Status{Cluster: seen.Cluster, Service: seen.Service, Role: node.Stopped}

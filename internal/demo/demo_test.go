@@ -113,6 +113,27 @@ func TestCluster_FaultsOfTheLeader_LoseNothing(t *testing.T) {
 	})
 }
 
+func TestCluster_Status_IsNotFromANodeThatFailsMeanwhile(t *testing.T) {
+	for _, fault := range []string{"kill", "pause", "cut"} {
+		withDemo(t, func(r run) {
+			r.act("pause", "clients", 0)
+			silent := "n3"
+			if r.awaitHealthy() == silent {
+				silent = "n2"
+			}
+			asked := r.Status(r.Context()).Name
+			r.act("pause", silent, 0) // a status now waits for it
+			answered := make(chan string)
+			go func() { answered <- r.Status(r.Context()).Name }()
+			synctest.Wait()
+			r.act(fault, asked, 0)
+			if name := <-answered; name == asked || name == silent || name == "" {
+				r.Errorf("after %s of %s, the status is from %q", fault, asked, name)
+			}
+		})
+	}
+}
+
 func TestCluster_ChangedCounter_IsNoticed(t *testing.T) {
 	withDemo(t, func(r run) {
 		for key, by := range map[kv.Key]int64{"demo:client-1": -3, "demo:client-2": 2} {

@@ -20,7 +20,7 @@ const pageInterval = 200 * time.Millisecond
 
 // forwarded is the routes that the server of a node answers. Routes that change members or users are left out,
 // because the page could not undo that.
-var forwarded = []string{"/metrics", "/v1/members", "/v1/upgrade/status", "/v1/backup", "/v1/tables", "/v1/tables/{name}"}
+var forwarded = []string{"/metrics", "/v1/upgrade/status", "/v1/backup", "/v1/tables", "/v1/tables/{name}"}
 
 // Front configures the ports of the demo. They belong to no node, so that they outlive each fault.
 type Front struct {
@@ -48,9 +48,10 @@ func (c *Cluster) Serve(ctx context.Context, front Front) error {
 		routes["GET "+path] = http.HandlerFunc(c.forward)
 	}
 	status := func(ctx context.Context) any { return c.Status(ctx) }
+	members := func(ctx context.Context) any { return c.Status(ctx).Members }
 	log := c.config.Log
 	apis := front.Listeners.Serve(map[string]ports.Server{
-		ports.HTTP: httpapi.New(httpapi.Config{Executor: c, Status: status, MakeLeader: c.MakeLeader, Page: dashboard.Page(), Routes: routes, Log: log}),
+		ports.HTTP: httpapi.New(httpapi.Config{Executor: c, Status: status, Members: members, MakeLeader: c.MakeLeader, Page: dashboard.Page(), Routes: routes, Log: log}),
 		ports.RESP: respapi.New(respapi.Config{Executor: c, Table: front.Redis, Status: status, MakeLeader: c.MakeLeader, Version: front.Version, Log: log}),
 	})
 	select {
