@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -316,24 +317,28 @@ func unhealthy(status node.Status) string {
 	return ""
 }
 
+// memberHeader names the columns with which the tables of members and status begin.
+const memberHeader = "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT"
+
+// memberCells returns the cells under memberHeader.
+func memberCells(status node.Status, m node.Member) string {
+	lag, contact := strconv.FormatUint(m.Lag, 10), "now"
+	if !m.Reached {
+		lag, contact = "-", lastContact(m)
+	}
+	return strings.Join([]string{escape(m.Name), m.ID, m.Peer, status.RoleOf(m), lag, contact}, "\t")
+}
+
 func (p *program) printMembers(w io.Writer, status node.Status, access string) error {
 	fmt.Fprintf(w, "%s\n\n", escape(status.Describe()))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "NAME\tID\tADDRESS\tROLE\tLAG\tCONTACT\tVERSION")
+	fmt.Fprint(table, memberHeader+"\tVERSION")
 	if status.Backups != nil {
 		fmt.Fprint(table, "\tBACKUP SCHEDULE")
 	}
 	fmt.Fprintln(table)
 	for _, m := range slices.SortedFunc(slices.Values(status.Members), monitor.CompareMembers) {
-		lag, contact := strconv.FormatUint(m.Lag, 10), "now"
-		if !m.Reached {
-			lag, contact = "-", lastContact(m)
-		}
-		version := m.Version
-		if version == "" {
-			version = "-"
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s", escape(m.Name), m.ID, m.Peer, status.RoleOf(m), lag, contact, version)
+		fmt.Fprintf(table, "%s\t%s", memberCells(status, m), cmp.Or(m.Version, "-"))
 		if status.Backups != nil {
 			fmt.Fprint(table, "\t", hasSchedule(m))
 		}

@@ -64,12 +64,46 @@ n1    1   10.0.0.1:7302  leader    0    now      v1.2.0
 app1  6   10.0.1.1:7302  observer  0    now      -
 app2  7   10.0.1.2:7302  observer  -    5s ago   -
 `, "status": `
-7   10.0.1.2:7302  unreached  observer  -     -        -    -
-6   10.0.1.1:7302  follower   observer  0     9        0    
-1   10.0.0.1:7302  leader     yes       0     9        0    
+NAME  ID  ADDRESS        ROLE      LAG  CONTACT  TERM  APPLIED  HASH
+n1    1   10.0.0.1:7302  leader    0    now      0     9        
+app1  6   10.0.1.1:7302  observer  0    now      0     9        
+app2  7   10.0.1.2:7302  observer  -    5s ago   -     -        -
 `} {
 		if got := run(t, "", command, "--addr", node); got.exit != 0 || !strings.HasSuffix(got.out, want) {
 			t.Errorf("%s: exit %d, errors %q, output:\n%s", command, got.exit, got.log, got.out)
+		}
+	}
+}
+
+func TestStatusMembersAndTop_ShowTheSameNamesAndRoles(t *testing.T) {
+	for want, list := range map[string][]string{
+		"n1=leader n2=voter n3=voter n4=standby app1=observer app2=observer": {departed, observer, standby, lost, voter, leader},
+		"n1=leader n2=voter n5=learner":                                      {leader, learner, voter},
+	} {
+		node := mustServe(t, &fake{reply: done}, withStatus(members(list...)))
+		for _, command := range []string{"status", "members", "top -n 1"} {
+			got := run(t, "", append(strings.Fields(command), "--addr", node)...)
+			table, _, _ := strings.Cut(got.out[strings.Index(got.out, "\nNAME ")+1:], "\n\n")
+			header, rows, _ := strings.Cut(table, "\n")
+			var roles []string
+			for row := range strings.Lines(rows) {
+				roles = append(roles, strings.Fields(row)[0]+"="+strings.Fields(row[strings.Index(header, "ROLE"):])[0])
+			}
+			if strings.Join(roles, " ") != want || strings.Contains(got.out, "follower") {
+				t.Errorf("%s shows %s, want %s:\n%s", command, roles, want, got.out)
+			}
+		}
+	}
+}
+
+func TestStatus_RoleOfTheNodeItself(t *testing.T) {
+	for own, want := range map[string]string{
+		`"id":"1","role":"leader"`: "leader", `"id":"2","role":"follower"`: "voter", `"id":"2","role":"candidate"`: "voter (candidate)",
+		`"id":"6","role":"follower"`: "observer", `"id":"9","role":"forming"`: "forming", `"id":"9","role":"follower"`: "not a member",
+	} {
+		node := mustServe(t, &fake{reply: done}, withStatus(strings.Replace(members(leader, voter, observer), `"id":"1"`, own, 1)))
+		if got := run(t, "", "status", "--addr", node); !strings.Contains(got.out, ", "+want+" in term 0\n") {
+			t.Errorf("%s: want the role %s: %+v", own, want, got)
 		}
 	}
 }

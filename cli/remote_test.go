@@ -202,23 +202,23 @@ func withStatus(text string) func(*respapi.Config) {
 
 func TestStatus_Output(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		const answer = `{"id":"n1","cluster":"c1","service":"kv","peer":"127.0.0.1:1","role":"follower","term":3,
+		const answer = `{"id":"n1","name":"oslo","cluster":"c1","service":"kv","peer":"127.0.0.1:1","role":"follower","term":3,
 "leader":"n2","leader_peer":"127.0.0.1:2","applied_index":18446744073709551615,"commit_index":90,"last_index":91,
 "first_index":1,"snapshot_index":0,"state_hash":"aa","level":2,"members":[
-{"id":"n1","peer":"127.0.0.1:1","voter":true,"reached":true,"role":"follower","term":3,"applied_index":18446744073709551615,"lag":0,"state_hash":"aa","level":2,"level_max":2},
-{"id":"n2","peer":"127.0.0.1:22","voter":true,"reached":true,"role":"leader","term":3,"applied_index":90,"lag":1,"state_hash":"bb","level":2,"level_max":2},
-{"id":"n3","peer":"127.0.0.1:3","voter":false,"reached":false,"lag":0,"error":"the node at 127.0.0.1:3 is not member n3 of this cluster"}]}`
-		const want = `2 of 2 voters answer, n2 leads, none may fail
+{"id":"n1","name":"oslo","peer":"127.0.0.1:1","voter":true,"reached":true,"role":"follower","term":3,"applied_index":18446744073709551615,"lag":0,"state_hash":"aa","level":2,"level_max":2},
+{"id":"n2","name":"bern","peer":"127.0.0.1:22","voter":true,"reached":true,"role":"leader","term":3,"applied_index":90,"lag":1,"state_hash":"bb","level":2,"level_max":2},
+{"id":"n3","name":"rome","peer":"127.0.0.1:3","voter":false,"reached":false,"lag":0,"error":"the node at 127.0.0.1:3 is not member n3 of this cluster"}]}`
+		const want = `2 of 2 voters answer, bern leads, none may fail
 
-node     n1 at 127.0.0.1:1, follower in term 3
-cluster  c1, service kv, leader n2 at 127.0.0.1:2
+node     oslo (n1) at 127.0.0.1:1, voter in term 3
+cluster  c1, service kv, leader bern at 127.0.0.1:2
 log      entries 1 to 91, committed 90, applied 18446744073709551615, snapshot at 0
 upgrade  level 2, the highest that the members support
 
-ID  PEER          ROLE       VOTER  TERM  APPLIED               LAG  HASH
-n1  127.0.0.1:1   follower   yes    3     18446744073709551615  0    aa
-n2  127.0.0.1:22  leader     yes    3     90                    1    bb
-n3  127.0.0.1:3   unreached  no     -     -                     -    -
+NAME  ID  ADDRESS       ROLE     LAG  CONTACT  TERM  APPLIED               HASH
+bern  n2  127.0.0.1:22  leader   1    now      3     90                    bb
+oslo  n1  127.0.0.1:1   voter    0    now      3     18446744073709551615  aa
+rome  n3  127.0.0.1:3   learner  -    none     -     -                     -
 
 warning  the node at 127.0.0.1:3 is not member n3 of this cluster
   next   Start it, or check the network. If it is permanently lost, add a new node and run COMMAND.

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -87,14 +89,14 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	leader := "none"
 	if s.Leader != "" {
-		leader = s.Leader + " at " + s.LeaderPeer
+		leader = escape(cmp.Or(memberWithID(s, s.Leader).Name, s.Leader)) + " at " + s.LeaderPeer
 	}
 	cluster := "none yet"
 	if s.Cluster != "" {
 		cluster = s.Cluster
 	}
 	fmt.Fprintf(w, "%s\n\n", escape(s.Describe()))
-	fmt.Fprintf(w, "node     %s at %s, %s in term %d\n", s.ID, s.Peer, s.Role, s.Term)
+	fmt.Fprintf(w, "node     %s (%s) at %s, %s in term %d\n", escape(cmp.Or(s.Name, s.Peer)), s.ID, s.Peer, ownRole(s), s.Term)
 	fmt.Fprintf(w, "cluster  %s, service %s, leader %s\n", cluster, s.Service, leader)
 	entries := fmt.Sprintf("entries %d to %d", s.FirstIndex, s.LastIndex)
 	if s.FirstIndex > s.LastIndex {
@@ -128,23 +130,41 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	}
 	printLabeled(w, "job", monitor.DescribeJobs(s.Jobs))
 	fmt.Fprintln(w)
-	fmt.Fprintln(table, "ID\tPEER\tROLE\tVOTER\tTERM\tAPPLIED\tLAG\tHASH")
-	for _, m := range s.Members {
-		votes := yes(m.Voter)
-		if monitor.IsObserver(m) {
-			votes = roleObserver
+	fmt.Fprintln(table, memberHeader+"\tTERM\tAPPLIED\tHASH")
+	for _, m := range slices.SortedFunc(slices.Values(s.Members), monitor.CompareMembers) {
+		state := "-\t-\t-"
+		if m.Reached {
+			state = fmt.Sprintf("%d\t%d\t%s", m.Term, m.AppliedIndex, m.StateHash)
 		}
-		if !m.Reached {
-			fmt.Fprintf(table, "%s\t%s\tunreached\t%s\t-\t-\t-\t-\n", m.ID, m.Peer, votes)
-			continue
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\n",
-			m.ID, m.Peer, m.Role, votes, m.Term, m.AppliedIndex, m.Lag, m.StateHash)
+		fmt.Fprintf(table, "%s\t%s\n", memberCells(s, m), state)
 	}
 	if err := table.Flush(); err != nil {
 		return err
 	}
 	return p.printAttention(w, s, access)
+}
+
+// memberWithID returns a member, or the zero value.
+func memberWithID(s node.Status, id string) node.Member {
+	if i := slices.IndexFunc(s.Members, func(m node.Member) bool { return m.ID == id }); i >= 0 {
+		return s.Members[i]
+	}
+	return node.Member{}
+}
+
+// ownRole returns the role of the node that has answered, as the table of members has it. It adds what the node is
+// doing unless it leads or follows.
+func ownRole(s node.Status) string {
+	m := memberWithID(s, s.ID)
+	switch {
+	case m.ID == "" && s.Role == node.Follower:
+		return "not a member"
+	case m.ID == "":
+		return string(s.Role)
+	case s.Role == node.Leader || s.Role == node.Follower:
+		return s.RoleOf(m)
+	}
+	return fmt.Sprintf("%s (%s)", s.RoleOf(m), s.Role)
 }
 
 // printLabeled prints each line after a label.
