@@ -109,7 +109,7 @@ func oneFile(cmd *cobra.Command, words []string) error {
 // oneLocation is the cobra.PositionalArgs of a command with the location of regular backups.
 func oneLocation(cmd *cobra.Command, words []string) error {
 	if len(words) == 0 {
-		return missing(cmd, "PLACE")
+		return missing(cmd, "LOCATION")
 	}
 	return oneFile(cmd, words)
 }

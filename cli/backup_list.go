@@ -15,9 +15,9 @@ import (
 func (p *program) backupListCommand() *cobra.Command {
 	output := choice{outputTable, []string{outputTable, outputJSON}}
 	cmd := &cobra.Command{
-		Use:   "list PLACE",
+		Use:   "list LOCATION",
 		Short: "List the histories of regular backups and what can be restored",
-		Long: `List the histories in PLACE, a directory or s3://BUCKET/PREFIX that holds regular backups.
+		Long: `List the histories in LOCATION, a directory or s3://BUCKET/PREFIX that holds regular backups.
 Each restore or recovery starts a new history, named after its cluster id. restore --until
 accepts any time or log entry within a window; the log has a gap between two windows.
 

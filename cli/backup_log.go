@@ -23,9 +23,9 @@ const entryTime = "2006-01-02T15:04:05.000000Z"
 func (p *program) backupLogCommand() *cobra.Command {
 	var since moment
 	cmd := &cobra.Command{
-		Use:   "log PLACE",
+		Use:   "log LOCATION",
 		Short: "List archived writes, to choose a point for restore --until",
-		Long: `List the archived log entries in PLACE, a directory or s3://BUCKET/PREFIX that holds regular
+		Long: `List the archived log entries in LOCATION, a directory or s3://BUCKET/PREFIX that holds regular
 backups. Each line shows an entry's number, its time, and the tables and keys that it wrote.
 Pass the number or the time to restore --until to restore the state before that entry.`,
 		Example: "  " + p.name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",

@@ -12,15 +12,15 @@ import (
 func (p *program) backupRowsCommand() *cobra.Command {
 	var flags unpackFlags
 	cmd := &cobra.Command{
-		Use:   "rows FILE|PLACE",
+		Use:   "rows FILE|LOCATION",
 		Short: "Print the rows in a backup as JSON lines",
 		Long: `Print the rows of all tables in a backup to standard output, one JSON line per row.
 You can edit the lines and pass them to restore to create a new cluster, or to
 rows restore to put rows back into a running one. The first line contains the users and
 their password hashes.
 
-Use - for standard input. PLACE has the same meaning as for restore. The state is unpacked
-into a temporary directory, which you can choose with --temp-dir or TMPDIR.`,
+Use - for standard input. LOCATION has the same meaning as for restore. The state is unpacked
+into --temp-dir or TMPDIR.`,
 		Example: "  " + p.name + " backup - | " + p.name + " backup rows - > rows.json",
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {

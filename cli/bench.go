@@ -35,7 +35,7 @@ func (p *program) benchCommand() *cobra.Command {
 	mix, examples := "", "  "+typedExample(p.name+" bench --call", example)+atRate
 	if hasMix {
 		mix = `
---mix writes only keys that begin with ` + loadgen.KeyPrefix + ` They remain after the run, unless
+--mix writes only keys that begin with ` + loadgen.KeyPrefix + ` and leaves them after the run, unless
 --clean deletes them, together with those of earlier runs.
 `
 		examples = "  " + p.name + ` bench --mix "put=50,get=50"` + " --proto resp --pipeline 16\n" +

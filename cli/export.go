@@ -16,13 +16,13 @@ func (p *program) exportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export FILE",
 		Short: "Export all keys as JSON lines",
-		Long: `Export all keys with their values and remaining time to live. Each key is written as
-a JSON line that import accepts. So does POST /put, unless the value is a hash, a list or
-a set. A key of another database than 0 has the field db. Use - for standard output.
+		Long: `Export all keys with their values and remaining time to live, as JSON lines that import
+accepts. POST /put also accepts the line of a string or an integer. A key of another
+database than 0 has the field db. Use - for standard output.
 
 Each key is read atomically, but the export is not a consistent snapshot: use backup for that.
-A hash, a list or a set larger than a few megabytes is read in parts. If the elements of
-such a list keep moving, the command skips it, reports it, and exits with an error.
+A collection larger than a few megabytes is read in parts. If the elements of such a list
+keep moving, the command skips it, reports it, and exits with an error.
 With --stale, a node exports its own state even if there is no majority.`,
 		Example: "  " + p.name + " export - | jq -r .key",
 		GroupID: groupClient,

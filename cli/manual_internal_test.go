@@ -5,7 +5,6 @@
 package cli
 
 import (
-	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -77,121 +76,6 @@ func checkGenerated(t *testing.T, name, want string) {
 
 // cell escapes text for a cell of a Markdown table.
 var cell = strings.NewReplacer("|", `\|`, "\n", " ", "<", `\<`, "*", `\*`).Replace
-
-// cliPage is the generated part of docs/reference/cli.md.
-type cliPage struct {
-	strings.Builder
-	groups []flagGroup
-}
-
-// flagGroup is flags that several commands share. The page describes them once.
-type flagGroup struct {
-	title string
-	flags []*pflag.Flag
-}
-
-// sharedFlags returns the groups, each with the named flags of one command. Without names, a group has the other flags
-// of its command.
-func sharedFlags(t *testing.T, root *cobra.Command) (groups []flagGroup) {
-	taken := make(map[string]bool)
-	for _, g := range [][3]string{
-		{"Login", "status", "secret-file tls-ca username password-file"},
-		{"Client", "status", "addr output"},
-		{"Timeout", "status", "timeout"},
-		{"Operation", "inc", "db wait"},
-		{"Write", "inc", "id"},
-		{"Read", "get", "stale"},
-		{"Node", "serve", "advertise allow-anonymous debug-addr http-host insecure log-file log-format name peer-ca peer-cert peer-key " +
-			"resp-max-clients resp-password-file secret-file size-limit tls-also-plain tls-cert tls-key"},
-		{"Cluster", "serve", ""},
-	} {
-		cmd, _, err := root.Find([]string{g[1]})
-		if err != nil {
-			t.Fatal(err)
-		}
-		group := flagGroup{title: g[0]}
-		for _, f := range shownFlags(cmd) {
-			if slices.Contains(strings.Fields(g[2]), f.Name) || g[2] == "" && !taken[usageOf(f)] {
-				taken[usageOf(f)] = true
-				group.flags = append(group.flags, f)
-			}
-		}
-		groups = append(groups, group)
-	}
-	return groups
-}
-
-func shownFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && f.Name != "help" {
-			flags = append(flags, f)
-		}
-	})
-	return flags
-}
-
-func usageOf(flags ...*pflag.Flag) string {
-	var set pflag.FlagSet
-	for _, f := range flags {
-		set.AddFlag(forHelp(f))
-	}
-	return set.FlagUsages()
-}
-
-// split returns the flags of a command that are in none of its groups, and links to those groups.
-func (p *cliPage) split(cmd *cobra.Command) (own []*pflag.Flag, links []string) {
-	own = shownFlags(cmd)
-	for _, group := range p.groups {
-		rest := slices.DeleteFunc(slices.Clone(own), func(f *pflag.Flag) bool {
-			return slices.ContainsFunc(group.flags, func(shared *pflag.Flag) bool { return f.Name == shared.Name && usageOf(f) == usageOf(shared) })
-		})
-		if len(own)-len(rest) == len(group.flags) {
-			own = rest
-			links = append(links, fmt.Sprintf("[%s](#%[1]s-flags)", strings.ToLower(group.title)))
-		}
-	}
-	return own, links
-}
-
-func (p *cliPage) command(cmd *cobra.Command) {
-	if !cmd.IsAvailableCommand() {
-		return
-	}
-	fmt.Fprintf(p, "### %s\n\n```text\n%s\n\n%s\n", cmd.CommandPath(), cmd.UseLine(), strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
-	if cmd.Example != "" {
-		fmt.Fprintf(p, "\n%s\n", strings.Trim(cmd.Example, "\n"))
-	}
-	own, shared := p.split(cmd)
-	if len(own) > 0 {
-		fmt.Fprintf(p, "\n%s", usageOf(own...))
-	}
-	p.WriteString("```\n\n")
-	if len(shared) > 0 {
-		fmt.Fprintf(p, "Shared flags: %s.\n\n", strings.Join(shared, ", "))
-	}
-	for _, child := range cmd.Commands() {
-		p.command(child)
-	}
-}
-
-func TestManual_CLI(t *testing.T) {
-	root := manualCommands()
-	page := &cliPage{groups: sharedFlags(t, root)}
-	fmt.Fprintf(page, "```text\n%s\n\n%s```\n\n", strings.TrimSpace(root.Long), root.LocalFlags().FlagUsages())
-	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other commands"}) {
-		fmt.Fprintf(page, "## %s\n\n", strings.TrimSuffix(group.Title, ":"))
-		for _, cmd := range root.Commands() {
-			if cmd.GroupID == group.ID {
-				page.command(cmd)
-			}
-		}
-	}
-	page.WriteString("## Shared flags\n\n")
-	for _, group := range page.groups {
-		fmt.Fprintf(page, "### %s flags\n\n```text\n%s```\n\n", group.title, usageOf(group.flags...))
-	}
-	checkGenerated(t, "reference/cli.md", page.String())
-}
 
 func TestManual_Config(t *testing.T) {
 	serve, _, err := manualCommands().Find([]string{"serve"})

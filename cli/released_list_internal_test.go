@@ -112,7 +112,8 @@ func (l *surface) command(cmd *cobra.Command) {
 	path := cmd.CommandPath()
 	words, required := strings.Fields(cmd.Use)[1:], 0
 	for i, word := range words {
-		l.add("command %s: word %d %s", path, i+1, word)
+		// The released lists never change, and the help of those releases called a LOCATION a PLACE.
+		l.add("command %s: word %d %s", path, i+1, strings.Replace(word, "LOCATION", "PLACE", 1))
 		if !strings.HasPrefix(word, "[") {
 			required++
 		}

@@ -19,17 +19,17 @@ func (p *program) restoreCommand() *cobra.Command {
 	var limit int
 	var until moment
 	cmd := &cobra.Command{
-		Use:   "restore FILE|PLACE",
+		Use:   "restore FILE|LOCATION",
 		Short: "Start a new cluster from a backup",
 		Long: `Initialize a new cluster's first node from a backup, in an empty data directory. Then
 start this node with serve, and the others with serve --join and empty directories. FILE
 can be - for standard input, and can also contain the output of backup rows.
 
-PLACE is a directory or s3://BUCKET/PREFIX that holds regular backups (serve --backup-to).
+LOCATION is a directory or s3://BUCKET/PREFIX that holds regular backups (serve --backup-to).
 By default, the newest state is restored. --until restores the state before a log entry or
 a time, from the cluster that was live then. If several histories match, the command lists
-them and changes nothing: choose one with --history. backup list PLACE shows what can be
-restored, and backup log PLACE lists the entries.
+them and changes nothing: choose one with --history. backup list LOCATION shows what can be
+restored, and backup log LOCATION lists the entries.
 
 The original cluster is not affected, and its nodes cannot join the new cluster with
 their existing data. serve --restore performs the same restore on first start.`,

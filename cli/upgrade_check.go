@@ -12,7 +12,7 @@ import (
 func (p *program) upgradeCheckCommand() *cobra.Command {
 	var flags unpackFlags
 	cmd := &cobra.Command{
-		Use:   "check FILE|PLACE",
+		Use:   "check FILE|LOCATION",
 		Short: "Rehearse this release on a backup",
 		Long: `Check that this release can run on the data in a backup, and try its migrations on all
 rows. The command fails if serve would refuse the data, or if a migration fails for a row.
@@ -21,8 +21,8 @@ It names the table and the rows. It contacts no node, and does not change the ba
 It also warns of a table with rows that this release omits, and of duplicates under a unique
 index. Warnings go to standard error, and do not change the exit code.
 
-FILE and PLACE have the same meaning as for restore. The state is unpacked into a temporary
-directory, which you can choose with --temp-dir or TMPDIR.`,
+FILE and LOCATION have the same meaning as for restore. The state is unpacked into
+--temp-dir or TMPDIR.`,
 		Example: "  " + p.name + " backup - | " + p.name + " upgrade check -",
 		Args:    oneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
