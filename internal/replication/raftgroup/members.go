@@ -49,6 +49,8 @@ type Configurations struct {
 	group *Group
 	// committed is the newest committed one; nil until one is known.
 	committed atomic.Pointer[Configuration]
+	// demoting is the argument of Demote while that runs, and otherwise nil.
+	demoting atomic.Pointer[transport.NodeID]
 
 	// mu guards contacts.
 	mu sync.Mutex
@@ -121,6 +123,8 @@ func (c *Configurations) Promote(ctx context.Context, id transport.NodeID) error
 
 // Demote takes the vote of a member other than this node.
 func (c *Configurations) Demote(ctx context.Context, id transport.NodeID) error {
+	c.demoting.Store(&id)
+	defer c.demoting.Store(nil)
 	_, err := c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
 		return r.DemoteVoter(raft.ServerID(id), previous, c.group.config.ElectionTimeout)
 	})

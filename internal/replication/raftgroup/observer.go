@@ -2,6 +2,7 @@ package raftgroup
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -74,4 +75,25 @@ func (c *Config) heartbeatMethod(to raft.ServerID) transport.Method {
 // isObserver reports whether a member is an observer, as far as this node knows.
 func (c *Config) isObserver(s raft.Server) bool {
 	return s.Suffrage != raft.Voter && c.NeverVotes(transport.NodeID(s.ID))
+}
+
+// awaitDemotion holds back the entry that takes the vote of a member from that member, until it is committed. It returns false
+// if this node stops replicating to the member meanwhile.
+//
+// With that entry, the member no longer campaigns (raft.go: runFollower), and refuses its vote to those that lack the entry. If it
+// alone had received the entry from a leader that is then lost, the other voters might never elect a successor.
+func (t *raftTransport) awaitDemotion(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
+	isDemoted := func() bool {
+		demoting := t.members.demoting.Load()
+		return demoting != nil && raft.ServerID(*demoting) == id
+	}
+	if !isDemoted() || !slices.ContainsFunc(req.Entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }) {
+		return true
+	}
+	for t.pause(id, req.Term, t.config.ElectionTimeout/100) {
+		if !isDemoted() {
+			return true
+		}
+	}
+	return false
 }

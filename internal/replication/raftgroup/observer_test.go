@@ -48,3 +48,22 @@ func TestObserver_WithAVote_FollowsAnyLeader(t *testing.T) {
 		c.mustAdd(0, 3)
 	})
 }
+
+// The leader reaches only the member whose vote it takes, and is then lost. The three others are a majority of the four voters.
+func TestDemote_LeaderIsLost_TheOthersElect(t *testing.T) {
+	inCluster(t, 4, func(t *testing.T, c *cluster) {
+		c.lead(0)
+		members := &c.nodes[0].group.Configurations
+		if err := members.Promote(t.Context(), member(3).ID); err != nil {
+			t.Fatal(err)
+		}
+		c.converge(c.mustAdd(0, 1))
+		c.net.Cut(host(0), host(1))
+		c.net.Cut(host(0), host(2))
+		if err := members.Demote(t.Context(), member(3).ID); err == nil {
+			t.Fatal("the demotion is committed without a majority")
+		}
+		c.stop(0)
+		c.mustAdd(c.leader(), 1)
+	})
+}

@@ -62,7 +62,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if err := p.transport.stall.Err(); err != nil {
 		return nil, err
 	}
-	if len(req.Entries) > 0 && !p.awaitCapacity() {
+	if len(req.Entries) > 0 && (!p.awaitCapacity() || !p.transport.awaitDemotion(raft.ServerID(p.to.ID), req)) {
 		return nil, raft.ErrPipelineShutdown
 	}
 	if err := p.transport.prepareAppend(req); err != nil {

@@ -30,6 +30,9 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 	if t.isCostlyGuess(id, req) {
 		req.Entries = nil // raft sends them next if the member accepts this append
 	}
+	if !t.awaitDemotion(id, req) {
+		return nil, raft.ErrNotLeader
+	}
 	if err := t.prepareAppend(req); err != nil {
 		return nil, err
 	}
