@@ -216,6 +216,19 @@ func TestObserver_WithWrongContents_IsOutvotedByTheVoters(t *testing.T) {
 	})
 }
 
+func TestObserver_ThatIsAway_FailsNoVerification(t *testing.T) {
+	for _, voters := range []int{1, 3} {
+		inObserved(t, voters, 2, nil, func(c *observed) {
+			c.inc(0, "hits")
+			c.stop(voters)
+			c.isolate(voters + 1)
+			if found, err := c.nodes[0].Verify(c.t.Context()); err != nil || found.Err() != nil || len(found.Members) != voters {
+				c.t.Errorf("Verify has found %+v (%v)", found, err)
+			}
+		})
+	}
+}
+
 func TestObserver_ClocksHaveNoSay(t *testing.T) {
 	behind := func(_ int, config *node.Config) {
 		if config.NeverVote {

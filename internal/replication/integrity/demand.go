@@ -3,9 +3,12 @@ package integrity
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -43,7 +46,8 @@ func (m *Monitor) verifyNow(ctx context.Context, _ transport.NodeID, elapsed tim
 
 // Verification is the result of Verify.
 type Verification struct {
-	// Found has the damage in the files of each member that has verified them, and Errors why the others have not.
+	// Found has the damage in the files of each member that has verified them, and Errors why the others have not,
+	// except observers.
 	Found  map[transport.NodeID][]string
 	Errors map[transport.NodeID]error
 	// Comparison is nil if there is no other member, or if Incomplete says why it did not end.
@@ -63,15 +67,34 @@ func (m *Monitor) Verify(ctx context.Context) (v Verification, err error) {
 			if c, v.Incomplete = m.compareAll(ctx, Comparison{Period: Period{Began: m.now()}}, false); v.Incomplete == nil {
 				v.Comparison = &c
 			}
+			if errors.Is(v.Incomplete, errNoWitness) && slices.Equal(idsOf(withoutObservers(members)), []transport.NodeID{m.parts.Self}) {
+				v.Incomplete = nil // the only voter needs no observer
+			}
 		}
 		v.Disputes = m.askDisputes(ctx, members)
 		if v.Comparison != nil { // the report may have reached no member
 			v.Disputes = WithDifferences(v.Disputes, slices.DeleteFunc(slices.Clone(v.Comparison.Differences), func(d Difference) bool { return !d.IsDispute() })...)
 		}
-		v.Found, v.Errors = verifyMethod.askAll(ctx, m, members, time.Since(began))
+		v.Found, v.Errors = m.verifyAll(ctx, members, began)
 		return ctx.Err()
 	})
 	return v, err
+}
+
+// verifyAll makes some members verify their files. It waits for observers only about twice as long as for the others.
+func (m *Monitor) verifyAll(ctx context.Context, members []raftgroup.Member, began time.Time) (map[transport.NodeID][]string, map[transport.NodeID]error) {
+	observers := slices.DeleteFunc(slices.Clone(members), func(member raftgroup.Member) bool { return !member.Observer })
+	patience, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var observed map[transport.NodeID][]string
+	var asking sync.WaitGroup
+	asked := time.Now()
+	asking.Go(func() { observed, _ = verifyMethod.askAll(patience, m, observers, time.Since(began)) })
+	found, errs := verifyMethod.askAll(ctx, m, withoutObservers(members), time.Since(began))
+	defer time.AfterFunc(time.Since(asked)+digestTimeouts*m.parts.ElectionTimeout, cancel).Stop()
+	asking.Wait()
+	maps.Copy(found, observed)
+	return found, errs
 }
 
 // onRequest runs the work of a caller so that the monitor waits for it, with a context that also ends when the node closes.
