@@ -73,6 +73,16 @@ func TestObserver_TakesOverTheNameOfOneThatStops(t *testing.T) {
 	})
 }
 
+func TestObserver_WithTheNameOfALostVoter_ReplacesNobody(t *testing.T) {
+	inObserved(t, 3, 1, nil, func(c *observed) {
+		c.restartWith(3, false)
+		c.wipe(2)
+		c.neverVote[2] = true
+		c.start(2)
+		c.keepsRoles(0, "n0:voter n1:voter n2:observer n2:voter n3:standby")
+	})
+}
+
 func TestObserver_ThatAnOperatorRemoves_Stops(t *testing.T) {
 	inObserved(t, 3, 2, nil, func(c *observed) {
 		for i, through := range map[int]int{3: 0, 4: 4} {

@@ -90,7 +90,7 @@ func (s *survey) ask(ctx context.Context, self transport.NodeID, members []raftg
 		}
 		answers[i] = s.answers[m.ID]
 		patience := max(spacePatience, min(spacePatience+2*s.roundTrip(m.Member), s.patience))
-		if patient && !m.Voter {
+		if patient && !m.Voter && !m.Observer {
 			patience = max(patience, s.patience)
 		}
 		asking.Go(func() {

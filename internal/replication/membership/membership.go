@@ -171,8 +171,9 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 		}
 		for _, other := range m.config.Successors(s.id) {
 			at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == other })
+			// An observer takes the place of no possible voter.
 			// raft appends each new member to the configuration (configuration.go: nextConfiguration).
-			if joinedLater := at > i; joinedLater && answers(other) {
+			if joinedLater := at > i; joinedLater && answers(other) && (s.isObserver() || !members[at].Observer) {
 				s.replaced, s.succeeded = true, s.succeeded || members[at].Voter
 			}
 		}
