@@ -42,6 +42,22 @@ func TestObserver_IsForgottenAndReturns(t *testing.T) {
 	}
 }
 
+func TestObserver_ReturnsAfterItsJoinListHasLeft(t *testing.T) {
+	throughFirst := func(i int, config *node.Config) {
+		forgetsSoon(i, config)
+		if config.NeverVote {
+			config.Join = []string{addr(0)}
+		}
+	}
+	inObserved(t, 3, 1, throughFirst, func(c *observed) {
+		c.stop(3)
+		c.stop(0)
+		c.awaitRoles(1, threeVoters)
+		c.start(3)
+		c.reopen()
+	})
+}
+
 func TestObserver_ReturnsBeforeItIsForgotten(t *testing.T) {
 	inObserved(t, 3, 1, nil, func(c *observed) {
 		id := c.nodes[3].Self().ID

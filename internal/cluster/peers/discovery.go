@@ -48,7 +48,7 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 	for round := 1; ; round++ {
 		beat := cadence.After(searchInterval)
 		if d.dir.Identity().RemovedIn(d.replica.Configuration()) {
-			d.removal.stop()
+			d.removal.stop(d.replica.Status().Leader.Addr)
 			return nil
 		}
 		left := d.pingAll(ctx)
@@ -78,9 +78,12 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 				if command := d.presence.advice(); command != "" {
 					log = log.With("if_lost_for_good", command)
 				}
-				if named != "" {
+				switch refusal := d.replica.LeaderRefusal(); {
+				case refusal != nil:
+					d.config.Log.Warn("waiting for a leader that knows observers", "error", refusal)
+				case named != "":
 					log.Warn("waiting for the leader, which does not reach this node", "leader", string(named))
-				} else {
+				default:
 					log.Warn("waiting for a leader, which needs a majority of the voters")
 				}
 				nextReport += leaderlessInterval

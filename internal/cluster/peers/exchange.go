@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,6 +57,14 @@ type memberInfo struct {
 // mayHave reports whether a node is a member of the cluster, or the sender knows no configuration yet.
 func (info *memberInfo) mayHave(id transport.NodeID) bool {
 	return info.Configuration.Index == 0 || info.Configuration.Has(id)
+}
+
+// leaderAddr returns the address of the leader that the sender follows; "" if there is none.
+func (info *memberInfo) leaderAddr() string {
+	if at := slices.IndexFunc(info.Profiles, func(p Profile) bool { return p.Node == info.Leader }); at >= 0 {
+		return info.Profiles[at].Peer
+	}
+	return ""
 }
 
 // exchange exchanges memberInfo with other nodes. Each protocol is a type of its own on top of it.

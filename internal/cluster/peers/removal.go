@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,7 @@ func (r *removal) observe(own *datadir.Identity, info memberInfo) {
 	// A node that starts believes a single member, so that removed nodes never elect each other. If it
 	// was wrong, the node joins anew.
 	if !r.replica.Status().Started || r.claims.believe(info.Node, info.Configuration) {
-		r.stop()
+		r.stop(cmp.Or(info.leaderAddr(), info.Peer))
 	}
 }
 
@@ -79,8 +80,8 @@ func (r *removal) serveDismiss(_ context.Context, _ transport.Member, _ []byte, 
 	reply(nil, nil)
 }
 
-// stop stops the node after its removal. It returns immediately.
-func (r *removal) stop() {
+// stop stops the node after its removal. It returns immediately. joinAt is the address of a remaining member, or "".
+func (r *removal) stop(joinAt string) {
 	err := fatal.ErrRemoved
 	switch dismissed := r.dismissed.Load(); {
 	case !r.replica.Status().Started && r.config.HasOthers():
@@ -88,7 +89,15 @@ func (r *removal) stop() {
 	case r.config.NeverVote && (dismissed == nil || time.Since(*dismissed) > removalInterval):
 		err = fmt.Errorf("%w: its cluster has forgotten this observer while it was out of reach", fatal.ErrRestart)
 	}
-	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { id.Removed = true })))
+	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { r.config.markRemoved(id, joinAt) })))
+}
+
+// markRemoved notes that this node takes no part in its cluster any more. An observer also notes where it can join again.
+func (c Config) markRemoved(id *datadir.Identity, joinAt string) {
+	id.Removed = true
+	if c.NeverVote {
+		id.JoinAt = cmp.Or(joinAt, id.JoinAt)
+	}
 }
 
 // removalClaims is which configuration, without this node, each member named last.

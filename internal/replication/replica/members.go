@@ -65,6 +65,14 @@ func (r *Replica) Configuration() raftgroup.Configuration {
 	return raftgroup.Configuration{}
 }
 
+// LeaderRefusal returns the result of raftgroup.Group.LeaderRefusal; nil until Start.
+func (r *Replica) LeaderRefusal() error {
+	if run, err := r.running(); err == nil {
+		return run.group.LeaderRefusal()
+	}
+	return nil
+}
+
 // Membership returns the manager of the members, or an error until Start.
 func (r *Replica) Membership() (*membership.Manager, error) {
 	run, err := r.running()
