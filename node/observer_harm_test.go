@@ -61,13 +61,13 @@ func TestObserver_TooSlowForItsSnapshot_DoesNotFillTheLeadersDisk(t *testing.T) 
 		}
 		c.ready()
 		space, leader := &spaceCluster{cluster: c.cluster}, c.leader()
-		space.grow(leader, 1<<20)
+		space.grow(leader, mib)
 		c.truncateLogs()
 		c.net.LimitBandwidth(host(3), 20<<10)
 		c.start(3)
-		for range spaceDiskBytes >> 20 {
+		for range spaceDiskBytes / mib {
 			space.keys = 0
-			space.grow(leader, 1<<20)
+			space.grow(leader, mib)
 			if bytes := c.nodes[leader].Stats().LogBytes; bytes > spaceDiskBytes/2 {
 				t.Fatalf("the log has %d bytes, and the disk %d", bytes, spaceDiskBytes)
 			}
@@ -88,8 +88,9 @@ func TestObserver_OutOfDisk_StandsAside(t *testing.T) {
 			c.start(i)
 		}
 		c.ready()
-		space.disk(3).leave(2 << 20)
-		space.grow(0, 4<<20)
+		space.disk(3).leave(8 * mib)
+		time.Sleep(2 * time.Second)
+		space.grow(0, 4*mib)
 		space.mustStandAside(3, "")
 		c.mustBeHealthy(0)
 
@@ -227,6 +228,27 @@ func TestObserver_ThatIsAway_FailsNoVerification(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A founder has lost its disk and formed a second cluster, which an observer has joined by itself.
+func TestObserver_DoesNotHideARival(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newObserved(t, 3, 1, func(i int, config *node.Config) { config.Join, config.Alone = []string{addr(0)}, i == 0 })
+		defer c.close()
+		for i := range 3 {
+			c.start(i)
+		}
+		c.awaitRoles(0, threeVoters)
+		c.wipe(0)
+		c.isolate(0)
+		c.net.Heal(host(0), host(3))
+		c.start(0)
+		c.start(3)
+		c.awaitRoles(0, "n0:voter n3:observer")
+		c.heal()
+		time.Sleep(10 * time.Second)
+		c.mustRefuse(0)
+	})
 }
 
 func TestObserver_ClocksHaveNoSay(t *testing.T) {

@@ -111,7 +111,7 @@ func (g *ForeignGuard) awaitClaim(ctx context.Context, wait time.Duration, count
 	for {
 		select {
 		case dial := <-g.dials:
-			if len(g.replica.Members()) > 1 {
+			if members := g.replica.Members(); len(members) > 1 && g.hasPossibleVoters(members) {
 				continue
 			}
 			c, err := g.claimOf(ctx, dial)
@@ -207,7 +207,7 @@ func (g *ForeignGuard) watchRivals(ctx context.Context, isNew bool) {
 // yieldsTo reports whether this node, the only member of its cluster, must refuse calls because of a claim.
 func (g *ForeignGuard) yieldsTo(c *claim, isNew bool) bool {
 	id := g.dir.Identity()
-	if len(g.replica.Members()) == 0 && len(g.records.profiles()) > 0 {
+	if len(g.replica.Members()) == 0 && g.knowsPossibleVoters() {
 		return false // it has just joined other members, and has no configuration yet
 	}
 	isAncestor := slices.ContainsFunc(id.Lineage, func(a datadir.Ancestor) bool { return a.Cluster == c.by.Cluster })

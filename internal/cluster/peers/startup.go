@@ -163,7 +163,7 @@ func (p *Protocols) announce(ctx context.Context) error {
 // from the same data: each would serve a state of its own.
 func (p *Protocols) checkSiblings(others []memberInfo) error {
 	own := p.dir.Identity()
-	if len(p.records.profiles()) > 0 {
+	if p.knowsPossibleVoters() {
 		return nil
 	}
 	for _, info := range others {
@@ -188,7 +188,7 @@ func (p *Protocols) checkSiblings(others []memberInfo) error {
 func (p *Protocols) compareMembers() {
 	members := p.Members()
 	switch {
-	case p.config.Alone && len(members) > 1:
+	case p.config.Alone && p.hasPossibleVoters(members):
 		p.config.Log.Warn("--alone is ignored: the data directory belongs to a cluster with several members")
 	case p.config.HasOthers() && len(members) == 1 && len(p.dir.Identity().Lineage) == 0:
 		p.config.Log.Warn("the data directory holds a single-node cluster: the nodes in --join can join it, but it does not join them; "+
