@@ -98,7 +98,7 @@ func (s Status) Concerns() (all []Concern) {
 	}
 	s.Members = slices.Clone(s.Members)
 	if s.ID != "" && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.ID == s.ID }) { // it is joining
-		s.Members = append(s.Members, Member{ID: s.ID, Name: s.Name, Reached: true, NotReady: s.NotReady, Integrity: s.Integrity})
+		s.Members = append(s.Members, Member{ID: s.ID, Name: s.Name, NeverVote: s.NeverVote, Reached: true, NotReady: s.NotReady, Integrity: s.Integrity})
 	}
 	slices.SortStableFunc(s.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	for _, rule := range concernRules() {

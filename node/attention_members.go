@@ -52,6 +52,8 @@ func noMajority(s *Status) []Concern {
 	}
 	next := "Start the missing voters again, and check the network between them."
 	switch voters, _ := s.countVoters(); {
+	case voters == 0 && s.NeverVote:
+		return nil // an observer that waits to join knows nothing of the cluster
 	case voters == 0:
 		next = "Start the other nodes in --join, and check that they reach the peer port of this node and have the same credentials."
 	case s.failing(FailureRejected) != nil:

@@ -53,6 +53,8 @@ type Status struct {
 	Term    uint64 `json:"term"`
 	// NotReady is the error of Node.Health; empty if the node can serve.
 	NotReady string `json:"not_ready,omitempty"`
+	// NeverVote is Config.NeverVote.
+	NeverVote bool `json:"never_vote,omitempty"`
 	// LeaderPriority is Config.LeaderPriority.
 	LeaderPriority int `json:"leader_priority,omitempty"`
 	// Handovers counts how often this node has handed over leadership since it started, because it was slow or
@@ -316,7 +318,7 @@ func (n *Node) own() Status {
 		ID: string(id.Node), Name: n.peers.Own().Title(), Cluster: id.Cluster, Service: id.Service, Peer: id.Peer, Role: Forming,
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
 		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(), LeaderReason: r.LeaderReason,
-		Integrity: n.Integrity(), StateBytes: n.replica.Data().Machine.StateBytes(),
+		NeverVote: n.config.NeverVote, Integrity: n.Integrity(), StateBytes: n.replica.Data().Machine.StateBytes(),
 	}
 	s.ClockAheadMS = n.replica.Data().Clock.Ahead(r.State.Clock).Milliseconds()
 	if id.Cluster != "" {

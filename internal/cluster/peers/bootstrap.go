@@ -228,7 +228,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 // form forms a cluster with nodes that are in none, once all of them see the same ones.
 func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err error) {
 	self := b.dir.Identity()
-	isLone := len(found) == 1
+	listed := len(found)
 	found = slices.DeleteFunc(found, func(info memberInfo) bool { return info.NeverVote })
 	slices.SortFunc(found, func(a, b memberInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	var ids []transport.NodeID
@@ -243,7 +243,10 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 		profiles = append(profiles, info.Profile)
 	}
 	switch {
-	case isLone && !b.config.Alone && b.config.AloneAfter == 0:
+	case len(ids) == 1 && listed > 1: // other nodes with this list would each form a cluster too
+		b.sees.Store(nil)
+		return false, []string{"all other nodes in --join are observers: list the other voters too, or start a single voter with --alone and without --join"}, nil
+	case len(ids) == 1 && !b.config.Alone && b.config.AloneAfter == 0:
 		return false, nil, fatal.Permanent(errors.New("all addresses in --join belong to this node: list the other members too, or start a cluster of this node alone with --alone"))
 	case len(ids) > membersMax:
 		return false, nil, fmt.Errorf("%d members are over the limit of %d", len(ids), membersMax)
