@@ -18,8 +18,8 @@ func damaged(_ *Status, m *Member) []Concern {
 		return nil
 	}
 	c := Concern{Cause: fmt.Sprintf("%s has had damage (%s) since %s", m.Name, d.Kind, toSeconds(d.Found)), Detail: d.Cause, Next: d.Next}
-	if len(d.Keys) > 0 {
-		c.Cause += " in table " + d.Table + listKeys(d.Keys)
+	if keys := m.Integrity.SuspectKeys; len(keys) > 0 {
+		c.Cause += " in table " + d.Table + listKeys(keys)
 	}
 	if c.Next == "" {
 		c.Next = "Keep its data directory, and read its log."

@@ -27,6 +27,8 @@ type Integrity struct {
 	Comparison *Comparison `json:"comparison,omitempty"`
 	// Damage is nil unless the node has damage that is not repaired yet.
 	Damage *Damage `json:"damage,omitempty"`
+	// SuspectKeys names the rows of Damage.Table that a log entry did not fit, like Difference.Keys.
+	SuspectKeys []string `json:"suspect_keys,omitempty"`
 	// Repairs has the last eight repairs of the node, the newest last. RepairCount counts all repairs of its data directory.
 	Repairs     []Repair `json:"repairs,omitempty"`
 	RepairCount uint64   `json:"repair_count,omitempty"`
@@ -72,9 +74,7 @@ type Damage struct {
 	// Cause says, for people, what was found.
 	Cause string `json:"cause"`
 	// Table is the table that differs, if one is known.
-	Table string `json:"table,omitempty"`
-	// Keys is as in a Difference: the rows of that table which a log entry did not fit.
-	Keys  []string  `json:"keys,omitempty"`
+	Table string    `json:"table,omitempty"`
 	Found time.Time `json:"found"`
 	// SoundAt is a time at which the node did not have this damage yet; zero if none is known.
 	SoundAt time.Time `json:"sound_at,omitzero"`
@@ -109,7 +109,7 @@ func (n *Node) Integrity() Integrity {
 	}
 	if record.Damage != nil {
 		i.Damage = new(damageFrom(*record.Damage))
-		i.Damage.Keys = n.showKeys(record.Damage.Table, record.Damage.Keys)
+		i.SuspectKeys = n.showKeys(record.Damage.Table, record.Damage.Keys)
 	}
 	for _, r := range record.Repairs {
 		i.Repairs = append(i.Repairs, Repair{Damage: damageFrom(r.Damage), Method: string(r.Method), At: r.At, Folder: r.Folder})

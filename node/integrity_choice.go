@@ -137,11 +137,9 @@ func listKeys(keys []string) string {
 	return fmt.Sprintf(" (keys: %s)", strings.Join(keys, ", "))
 }
 
-// withholdKeys removes the keys of rows for Status.Redacted, which has copied the damage.
+// withholdKeys removes the keys of rows for Status.Redacted.
 func (i *Integrity) withholdKeys() {
-	if i.Damage != nil {
-		i.Damage.Keys = nil
-	}
+	i.SuspectKeys = nil
 	if i.Comparison != nil {
 		i.Comparison = new(*i.Comparison)
 		i.Comparison.Differences = slices.Clone(i.Comparison.Differences)

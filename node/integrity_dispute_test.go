@@ -272,8 +272,8 @@ func TestIntegrity_SuspectSingleVoter(t *testing.T) {
 				})
 				c.start(0)
 				time.Sleep(10 * time.Second)
-				if d := c.nodes[0].Integrity().Damage; d == nil || !slices.Equal(d.Keys, []string{`"doc"`}) || !strings.Contains(d.Next, "--choose") {
-					c.t.Fatalf("the damage is %+v", d)
+				if i := c.nodes[0].Integrity(); i.Damage == nil || !slices.Equal(i.SuspectKeys, []string{`"doc"`}) || !strings.Contains(i.Damage.Next, "--choose") {
+					c.t.Fatalf("the damage is %+v", i.Damage)
 				}
 				doc := end(c)
 				c.mustSettle(doc)
