@@ -116,7 +116,7 @@ func New(config Config) *Transport {
 	return &Transport{
 		config:     config.withDefaults(),
 		handlers:   handlers{calls: make(map[Method]callHandler), streams: make(map[Method]StreamHandler)},
-		dialer:     dial.Dialer{Network: dial.Network{Lookup: config.Lookup, Connect: config.Dial}},
+		dialer:     dial.Dialer{Network: dial.Network{Lookup: config.Lookup, Connect: config.Dial}, NoHeadStart: true}, // an election dials several times
 		rejections: rejections{byAddr: make(map[string]rejection)},
 		ctx:        ctx,
 		cancel:     cancel,

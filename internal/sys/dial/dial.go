@@ -27,7 +27,7 @@ const (
 	// lookupTimeout lets a resolver wait 5 s for a dead first name server for each of the four names that it tries in
 	// Kubernetes, and for two more.
 	lookupTimeout = 30 * time.Second
-	// headStart lets a nearby name server answer before the last addresses are tried. A failover takes ten times as long.
+	// headStart lets a nearby name server answer before the last addresses are tried, which another server may have by now.
 	headStart = 10 * time.Millisecond
 	// staggerDelay is the Connection Attempt Delay of RFC 8305.
 	staggerDelay = 250 * time.Millisecond
@@ -65,8 +65,11 @@ func lookupSystem(ctx context.Context, host string) (addrs []string, err error) 
 
 // Dialer connects to addresses, and remembers the addresses of names. The zero value is ready. It must be closed.
 type Dialer struct {
-	// Network does not change after the first use.
+	// Network and NoHeadStart do not change after the first use.
 	Network Network
+	// NoHeadStart tries the last addresses immediately. It is for callers that recognize a wrong server, or ask HasMoved.
+	NoHeadStart bool
+
 	lookups sync.WaitGroup
 
 	// mu guards the fields below, and the fields of each name.

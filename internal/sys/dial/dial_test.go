@@ -100,6 +100,20 @@ func TestDial_LastAddresses_OutliveTheNameServer(t *testing.T) {
 	}
 }
 
+func TestDial_NoHeadStart_NeverWaitsForAKnownName(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.NoHeadStart = true
+		w.names.Set("db", "a")
+		w.reaches("a", 0)
+		w.names.Set("db", "b")
+		w.names.Fail(time.Millisecond, false)
+		w.reaches("a", 0)
+		time.Sleep(2 * time.Millisecond)
+		w.names.Fail(time.Hour, true)
+		w.reaches("b", 0)
+	})
+}
+
 func TestDial_ChangedName_IsFollowed(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.names.Set("db", "a")

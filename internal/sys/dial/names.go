@@ -38,6 +38,9 @@ func (d *Dialer) resolve(ctx context.Context, host string) (n *name, answered <-
 	d.startLookup(n)
 	answered, known, patience := n.done, len(n.addrs) > 0, headStart-time.Since(n.began)
 	d.mu.Unlock()
+	if known && d.NoHeadStart {
+		return n, answered, nil
+	}
 	var impatient <-chan time.Time
 	if known {
 		impatient = time.After(patience)
