@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+	"unsafe"
 
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
@@ -351,12 +352,8 @@ var timeKey = keyCodec{
 	},
 }
 
-var timePointer = reflect.TypeFor[*time.Time]()
-
-// timeAt returns a pointer to the time that v holds. v is addressable.
-func timeAt(v reflect.Value) *time.Time {
-	return v.Addr().Convert(timePointer).Interface().(*time.Time)
-}
+// timeAt returns a pointer to the time that v holds. v is addressable, and of class gotype.Time: its type is convertible.
+func timeAt(v reflect.Value) *time.Time { return (*time.Time)(unsafe.Pointer(v.UnsafeAddr())) }
 
 // yearOne is the seconds from the year 1, the zero Time, to 1970. Time counts seconds in 64 bits
 // from the year 1, so counting from 1970 would overflow for the earliest times and break their
