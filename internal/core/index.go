@@ -8,7 +8,6 @@ import (
 	"iter"
 	"reflect"
 	"runtime/debug"
-	"slices"
 	"sync"
 
 	"github.com/quorate/quorate/internal/types/codec"
@@ -202,7 +201,7 @@ func (x *Index) keyInEntry(entry, rowKey []byte) []byte {
 func (x *Index) rowWithEntry(view *Handle, entry, rowKey []byte) *Slot {
 	if stored, found := view.get(rowKey); found {
 		row := x.table.decodeInput(view, rowKey, stored)
-		if own, _ := x.entry(rowKey, row); bytes.Equal(own, entry) {
+		if own, _ := x.entry(view, rowKey, row); bytes.Equal(own, entry) {
 			row.position = entry
 			return row
 		}
@@ -222,7 +221,7 @@ func (x *Index) row(view *Handle, entry, rowKey []byte) *Slot {
 }
 
 // entry returns the key of the entry of a row, nil if it has none or cannot have one.
-func (x *Index) entry(rowKey []byte, row *Slot) (entry []byte, err error) {
+func (x *Index) entry(view *Handle, rowKey []byte, row *Slot) (entry []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			message := fmt.Sprintf("the function of index %q panicked for %s", x.Name, x.table.rowName(rowKey))
@@ -231,8 +230,8 @@ func (x *Index) entry(rowKey []byte, row *Slot) (entry []byte, err error) {
 	}()
 	key := x.keys.Get().(*Slot)
 	if x.keyOf(row, key) {
-		key.buf = x.key.Append(append(key.buf[:0], x.prefix...), key.key)
-		entry = slices.Concat(key.buf, rowKey[len(x.table.prefix):])
+		key.buf = append(x.key.Append(append(key.buf[:0], x.prefix...), key.key), rowKey[len(x.table.prefix):]...)
+		entry = append(view.alloc(len(key.buf)), key.buf...)
 	}
 	key.Release()
 	if len(entry) > KeyBytesMax {
@@ -246,5 +245,5 @@ func (x *Index) entry(rowKey []byte, row *Slot) (entry []byte, err error) {
 func (x *Index) storedEntry(view *Handle, rowKey, stored []byte) ([]byte, error) {
 	row := x.table.decode(view, rowKey, stored)
 	defer row.Release()
-	return x.entry(rowKey, row)
+	return x.entry(view, rowKey, row)
 }

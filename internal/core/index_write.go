@@ -19,6 +19,8 @@ type indexedRow struct {
 	expiry  logtime.Time
 	// mayShare, if not nil, reports whether the row may have a keyInEntry in a unique index that other rows have too.
 	mayShare func(key []byte) bool
+	// room is the memory of entries for most tables.
+	room [2][]byte
 }
 
 // anyKey is the mayShare of a row that is not checked.
@@ -26,7 +28,9 @@ func anyKey([]byte) bool { return true }
 
 // unindexedRow returns a row that has no entries.
 func (t *Table) unindexedRow(rowKey []byte) *indexedRow {
-	return &indexedRow{table: t, rowKey: rowKey, entries: make([][]byte, len(t.indexes))}
+	r := &indexedRow{table: t, rowKey: rowKey}
+	r.entries = append(r.room[:0], make([][]byte, len(t.indexes))...)
+	return r
 }
 
 // beforeWrite returns a row that is about to be written, nil if its table has no index.
@@ -113,11 +117,13 @@ func (h *Handle) indexedRow(table *Table, rowKey []byte) (r *indexedRow, failed 
 		return r, nil // if it has expired, so have its entries
 	}
 	r.expiry = h.state.Expiry(rowKey)
-	row := table.decode(h, rowKey, stored)
+	row := table.decodeKey(h, rowKey)
 	defer row.Release()
+	row.reader.InPlace = true // only the functions of the indexes see it
+	table.readRow(h, rowKey, stored, row)
 	for i, x := range table.indexes {
 		var err error
-		if r.entries[i], err = x.entry(rowKey, row); err != nil {
+		if r.entries[i], err = x.entry(h, rowKey, row); err != nil {
 			failed = err
 		}
 	}

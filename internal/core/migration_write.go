@@ -114,7 +114,7 @@ func (t *Table) entriesOf(view *Handle, rowKey, stored []byte) [][]byte {
 	defer row.Release()
 	for i, x := range t.indexes {
 		var err error
-		if entries[i], err = x.entry(rowKey, row); err != nil {
+		if entries[i], err = x.entry(view, rowKey, row); err != nil {
 			view.fail(err)
 		}
 	}

@@ -20,6 +20,7 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 	if err != nil {
 		return typeCodec{}, err
 	}
+	const usualBytes = 48 // saves growing a small argument three times
 	stored, check := codec.ValueOf(t), checkKinds.visitor(t)
 	c := typeCodec{
 		schema: schema,
@@ -29,7 +30,7 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 			}
 			return check(to.Value)
 		},
-		format: func(v reflect.Value) []byte { return stored.Append(nil, gotype.Addressable(v)) },
+		format: func(v reflect.Value) []byte { return stored.Append(make([]byte, 0, usualBytes), gotype.Addressable(v)) },
 		newer: func(arg []byte) bool {
 			return errors.Is(stored.Read(arg, reflect.New(t).Elem(), CountMax), codec.ErrNewer)
 		},

@@ -150,7 +150,7 @@ func (f Row) Append(dst []byte, v reflect.Value, unknown []byte) (row []byte, er
 
 // Read decodes a stored row into v, which is zero. It reuses r to avoid an allocation.
 func (f Row) Read(r *Reader, stored []byte, v reflect.Value) error {
-	*r = Reader{bytes: stored}
+	*r = Reader{bytes: stored, InPlace: r.InPlace}
 	r.version()
 	f.read(r, v)
 	return r.err
@@ -273,6 +273,9 @@ var scalarRows = map[gotype.Class]rowCodec{
 // Reader decodes a row. The zero Reader is ready to use. Every value takes at least one byte, so a
 // damaged length cannot allocate more elements than there are bytes.
 type Reader struct {
+	// InPlace makes the strings of Row.Read share the memory of the row, which they then keep in use.
+	InPlace bool
+
 	bytes []byte // remaining
 	err   error  // the first error; no bytes remain after it
 	// elements counts those of slices and maps, of which there may be elementsMax, if that
@@ -358,6 +361,14 @@ func (r *Reader) advance(size int) {
 
 // text reads bytes with a length prefix.
 func (r *Reader) text() []byte { return r.take(r.uvarint()) }
+
+// string reads a text as a string.
+func (r *Reader) string() string {
+	if r.InPlace {
+		return inPlace(r.text())
+	}
+	return string(r.text())
+}
 
 // sharedBytesMin is the shortest text that is not copied. It keeps the memory of its row in use.
 const sharedBytesMin = 16 << 10

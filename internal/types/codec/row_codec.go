@@ -108,7 +108,7 @@ func (r *Reader) float() float64 {
 
 var stringRow = rowCodec{
 	append: func(dst []byte, v reflect.Value) []byte { return appendSized(dst, v.String()) },
-	read:   func(r *Reader, v reflect.Value) { v.SetString(string(r.text())) },
+	read:   func(r *Reader, v reflect.Value) { v.SetString(r.string()) },
 	skip:   skipText,
 	zero:   func(v reflect.Value) bool { return v.Len() == 0 },
 }
