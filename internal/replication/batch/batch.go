@@ -356,7 +356,7 @@ func (b *Batcher) replicateBatch(batch []*proposal, buffer []quorate.Call) []quo
 		replies, err := b.await(f)
 		b.gate.Expect(len(replies), b.Waiting())
 		var skipped int
-		waiting, skipped = deliver(waiting, replies, err)
+		waiting, skipped = b.deliver(waiting, replies, err)
 		if calls = calls[len(replies)+skipped:]; len(waiting) > 0 {
 			b.finished.Advance(waiting[0].batch - 1) // under load, batches join without end
 			waiting, calls = b.dropAbandoned(waiting, calls)
@@ -441,7 +441,8 @@ func (b *Batcher) dropAbandoned(proposals []*proposal, calls []quorate.Call) ([]
 
 // deliver hands out replies in the order of the proposals. It returns the proposals that wait for
 // more, and how many calls must be skipped before theirs.
-func deliver(proposals []*proposal, replies []quorate.Reply, err error) (waiting []*proposal, skipped int) {
+func (b *Batcher) deliver(proposals []*proposal, replies []quorate.Reply, err error) (waiting []*proposal, skipped int) {
+	all := proposals
 	for len(proposals) > 0 {
 		p := proposals[0]
 		missing := len(p.calls) - len(p.replies)
@@ -464,10 +465,26 @@ func deliver(proposals []*proposal, replies []quorate.Reply, err error) (waiting
 			skipped = missing - n
 			p.replies = appendErrors(p.replies, skipped, errNotTried(p.err))
 		}
-		p.done <- struct{}{} // from here on the caller may reuse p
 		proposals = proposals[1:]
 	}
+	answered := all[:len(all)-len(proposals)]
+	if len(answered) > wakesMax {
+		rest := answered[wakesMax:]
+		b.worker.Go(func() { wake(rest) })
+	}
+	wake(answered[:min(len(answered), wakesMax)])
 	return proposals, skipped
+}
+
+// wakesMax is how many callers the next batch waits to be woken. They keep the processors busy, as package linger expects.
+// Each wake-up takes a fifth of the time of a small command, so a goroutine for each entry wakes the others.
+const wakesMax = 64
+
+// wake tells callers that their proposals are answered. They may then reuse them.
+func wake(answered []*proposal) {
+	for _, p := range answered {
+		p.done <- struct{}{}
+	}
 }
 
 // claimBatch claims the proposals that their callers have not withdrawn, and copies their calls

@@ -189,6 +189,21 @@ func TestBatcher_Do_QueuedCallsShareAnEntry(t *testing.T) {
 	})
 }
 
+func TestBatcher_Do_AnswersEachCallerOfALargeBatch(t *testing.T) {
+	inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
+		l.callsMax = 200 // the callers of one entry are woken while the next one executes
+		var answers []chan []quorate.Reply
+		for i := range 500 {
+			answers = append(answers, start(t.Context(), b, call(strconv.Itoa(i))))
+		}
+		close(l.gate)
+		for i, answer := range answers {
+			mustSay(t, <-answer, strconv.Itoa(i))
+		}
+		b.Close()
+	})
+}
+
 func TestBatcher_Do_LimitsTheSizeOfABatch(t *testing.T) {
 	inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
 		// An entry is in flight, so that the other calls wait.

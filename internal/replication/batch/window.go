@@ -95,7 +95,7 @@ func (b *Batcher) answerFlights() {
 	for f := range b.window.flights {
 		if len(f.proposals) > 0 {
 			replies, err := b.await(f)
-			deliver(f.proposals, replies, err)
+			b.deliver(f.proposals, replies, err)
 		}
 		b.finished.Advance(f.batch)
 		b.window.weight.Add(-f.weight)
