@@ -56,12 +56,12 @@ func newWriteSet() *writeSet {
 	return w
 }
 
-// Memory up to these lengths is kept for the next batch. It is enough for a batch of a thousand
-// calls.
+// Memory up to these lengths is kept for the next batch. It is enough for a batch of two thousand
+// calls that each move a row in two indexes, and takes about 2 MiB.
 const (
-	writesReuseMax  = 4 << 10
+	writesReuseMax  = 16 << 10
 	journalReuseMax = 1 << 10
-	keysReuseMax    = 256 << 10
+	keysReuseMax    = 512 << 10
 )
 
 // clear removes all writes and keeps the memory.

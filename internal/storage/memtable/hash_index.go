@@ -19,7 +19,7 @@ const (
 	// slotsMin is the number of slots of an empty index.
 	slotsMin = 64
 	// slotsReuseMax is the largest number of slots that Clear clears rather than replaces.
-	slotsReuseMax = 8 << 10
+	slotsReuseMax = 16 << 10
 	slotBytes     = 8
 )
 
