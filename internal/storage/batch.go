@@ -244,14 +244,14 @@ func (b *Batch) Err() error { return b.view.Err() }
 // WrittenKeys yields the written keys of the Data space. A key whose expiry was changed is one of them.
 func (b *Batch) WrittenKeys(yield func(key []byte) bool) {
 	for i := range b.all {
-		if w := &b.all[i]; w.changesData() && !yield(w.key[1:]) {
+		if w := &b.all[i]; changesData(w.key) && !yield(w.key[1:]) {
 			return
 		}
 	}
 }
 
-// changesData reports whether a write is to a key of the Data space, or to its expiry.
-func (w *write) changesData() bool { return Space(w.key[0]) == Data || Space(w.key[0]) == Expiry }
+// changesData reports whether a key with its space is of the Data space, or its expiry.
+func changesData(key []byte) bool { return Space(key[0]) == Data || Space(key[0]) == Expiry }
 
 // Changes returns the changes to the keys of the Data space that a function selects; nil if there are none. It reads the
 // old values while it is iterated, and the batch must not be written meanwhile.
@@ -281,7 +281,7 @@ func (b *Batch) Changes(selects func(key []byte) bool) iter.Seq[core.KeyChange] 
 func (b *Batch) AppendKeys(dst []byte) []byte {
 	dst = slices.Grow(dst, len(b.keys)) // a length mostly takes the place of the space
 	for i := range b.all {
-		if w := &b.all[i]; w.changesData() && !w.expired {
+		if w := &b.all[i]; changesData(w.key) && !w.expired {
 			dst = append(binary.AppendUvarint(dst, uint64(len(w.key)-1)), w.key[1:]...)
 		}
 	}
@@ -385,6 +385,7 @@ func (b *Batch) Commit(m Meta) error {
 	if err := b.view.store.commit(w.all, m); err != nil {
 		return err
 	}
+	b.view.store.current.Load().mutable().executed.Store(true)
 	if b.owner.CompareAndSwap(ownedByBatch, recycled) {
 		b.writeSet = nil
 		w.clear()

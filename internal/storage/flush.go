@@ -17,8 +17,8 @@ import (
 // memtableBytes is the default size at which a memtable is flushed. A larger one merges more writes of a
 // key into one, and makes Pebble rewrite its data less often. A small write takes about 60 bytes,
 // so a full memtable holds half a million. There are at most two memtables, a copy of the full one
-// as a batch, and what one commit adds: about 100 MiB while writes never pause. In a state of 8 GiB or more, the
-// sizes of deleted keys can add up to 30 MiB.
+// as a batch, and what one commit adds: about 100 MiB while writes never pause. A leader adds up to two row caches of half
+// that size. In a state of 8 GiB or more, the sizes of deleted keys can add up to 30 MiB.
 const memtableBytes = 32 << 20
 
 // makeRoomForWrite rotates the memtable if it is full. It waits if the previous one is still being
@@ -74,7 +74,8 @@ func (s *Store) rotateMemtable() {
 // flushMemtable writes an immutable memtable to Pebble.
 func (s *Store) flushMemtable(m *flushable) error {
 	s.newlyDeletedBytes.Add(m.deleted.estimate(s))
-	batch, err := s.pebbleBatch(m)
+	rows := s.newRowCacheBuilder(m)
+	batch, err := s.pebbleBatch(m, rows)
 	if err == nil {
 		s.bufferedBytes.Add(int64(batch.Len() - batchHeaderBytes))
 		err = batch.Commit(pebble.NoSync)
@@ -85,6 +86,7 @@ func (s *Store) flushMemtable(m *flushable) error {
 	}
 	s.ageGaps(m)
 	before, after := s.current.Load().pebble, newPebbleSnapshot(s, m.sequence)
+	rows.finish(&before.cache, &after.cache, m.Table)
 	s.updateState(func(next *state) {
 		// A new slice: a part of the old one would keep the flushed memtable in memory.
 		next.memtables, next.pebble, next.lastFlush = []*flushable{next.mutable()}, after, m.flushed
@@ -106,11 +108,12 @@ const (
 	batchRecordBytes = 1 + 2*binary.MaxVarintLen32
 )
 
-// pebbleBatch returns a memtable and its Meta as a batch of Pebble.
-func (s *Store) pebbleBatch(m *flushable) (writeBatch, error) {
+// pebbleBatch returns a memtable and its Meta as a batch of Pebble, and adds its writes to rows.
+func (s *Store) pebbleBatch(m *flushable, rows *rowCacheBuilder) (writeBatch, error) {
 	keys, bytes := m.NewestSize()
 	batch := s.db.newBatch(batchHeaderBytes + (keys+1)*batchRecordBytes + bytes + len(metaKey) + metaBytes)
 	for r := range m.Newest() {
+		rows.add(r)
 		if err := addToBatch(batch, r, &m.deleted); err != nil {
 			return batch, err
 		}

@@ -41,6 +41,8 @@ type flushable struct {
 	// replyBytes is the size of the cached replies in the table, sessionBytes that of sessions.
 	replyBytes, sessionBytes atomic.Int64
 	deleted                  deletedSample
+	// executed is set if the table has writes of a batch of this node.
+	executed atomic.Bool
 }
 
 // put adds at most memtable.PrefetchMax writes of a commit, and returns how many of them are deletions.
@@ -89,14 +91,14 @@ func (s *state) immutable() *flushable {
 	return s.memtables[1]
 }
 
-// getFromMemtables returns the newest write of a key in the memtables, up to a commit.
-func (s *state) getFromMemtables(key []byte, sequence uint64) (r memtable.Record, ok bool) {
+// getFromMemory returns the newest write of a key with a hash, if a memtable or the row cache has it.
+func (s *state) getFromMemory(key []byte, hash uint32) (r memtable.Record, ok bool) {
 	for _, m := range s.memtables {
-		if r, ok = m.Get(key, sequence); ok {
+		if r, ok = m.Find(key, hash, s.sequence); ok {
 			return r, true
 		}
 	}
-	return memtable.Record{}, false
+	return s.pebble.cache.find(key, hash)
 }
 
 // pebbleSnapshot is the content of Pebble between two flushes. Pebble does not change in between,
@@ -112,6 +114,7 @@ type pebbleSnapshot struct {
 	closeOnce sync.Once
 	// iters is the set of *viewIter and *seeker that have an open iterator.
 	iters sync.Map
+	cache rowCache
 }
 
 func newPebbleSnapshot(s *Store, sequence uint64) *pebbleSnapshot {
@@ -125,6 +128,7 @@ func newPebbleSnapshot(s *Store, sequence uint64) *pebbleSnapshot {
 // before its snapshots.
 func (p *pebbleSnapshot) close() (err error) {
 	p.closeOnce.Do(func() {
+		p.cache.close()
 		for i := range p.iters.Range {
 			i.(interface{ close() }).close()
 		}

@@ -48,7 +48,7 @@ func (b *Batch) getBefore(key []byte, hash uint32) ([]byte, bool) {
 			return slices.Clip(w.value), !w.deleted
 		}
 	}
-	return b.view.getFullKey(key)
+	return b.view.find(key, hash)
 }
 
 // beforeIter iterates over the state on which a batch began: a view, and the unmerged writes above it.

@@ -108,11 +108,14 @@ func (v *View) get(space Space, key []byte) ([]byte, bool) {
 }
 
 // getFullKey returns the value of a key that begins with its space.
-func (v *View) getFullKey(name []byte) ([]byte, bool) {
+func (v *View) getFullKey(name []byte) ([]byte, bool) { return v.find(name, v.store.seed.Hash(name)) }
+
+// find is getFullKey for a key whose hash is known.
+func (v *View) find(name []byte, hash uint32) ([]byte, bool) {
 	if v.Err() != nil {
 		return nil, false
 	}
-	if r, ok := v.getFromMemtables(name, v.sequence); ok {
+	if r, ok := v.getFromMemory(name, hash); ok {
 		if r.Deleted() {
 			return nil, false
 		}

@@ -117,7 +117,7 @@ func (m *Monitor) onRequest(ctx context.Context, work func(context.Context) erro
 var rowMethod = method[[]byte, []byte]{transport.MethodRow, func(m *Monitor, _ context.Context, _ transport.NodeID, key []byte) ([]byte, error) {
 	view := m.parts.Machine.View()
 	defer view.Release()
-	if value, found := view.Get(key); found {
+	for _, value := range view.Scan(key, append(slices.Clip(key), 0)) { // Get may answer from the row cache
 		return append([]byte{}, value...), view.Err()
 	}
 	return nil, view.Err()

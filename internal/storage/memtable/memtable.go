@@ -94,7 +94,12 @@ func (t *Table) find(p *Probe, key []byte) uint32 {
 
 // Get returns the newest write of a key up to the commit with the given sequence number.
 func (t *Table) Get(key []byte, sequence uint64) (r Record, ok bool) {
-	p := t.newest.Probe(t.seed.Hash(key))
+	return t.Find(key, t.seed.Hash(key), sequence)
+}
+
+// Find is Get for a key whose hash is known.
+func (t *Table) Find(key []byte, hash uint32, sequence uint64) (r Record, ok bool) {
+	p := t.newest.Probe(hash)
 	address := t.find(&p, key)
 	for address != 0 {
 		r = t.arena.at(address)
