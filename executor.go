@@ -93,25 +93,35 @@ func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R
 
 // run calls a command or query, and sets what result points to.
 func run(ctx context.Context, on Executor, operation any, options []Option, result any) error {
+	calls, err := prepare(ctx, on, operation, options)
+	if err != nil {
+		return err
+	}
+	return execute(ctx, on, calls, result)
+}
+
+// prepare returns a slice with the call of a command or query. Its copies of the call are off the stack while the caller waits.
+func prepare(ctx context.Context, on Executor, operation any, options []Option) ([]Call, error) {
 	call, err := guardedCall(ctx, on, operation, options)
 	if err := on.Service().core().LeaveSizeToNode(call.core(), err); err != nil {
-		return err
+		return nil, err
 	}
 	if call.Caller == "" {
 		call.Caller = CallerOf(ctx)
 	}
 	call.TraceParent = cmp.Or(call.TraceParent, TraceParentOf(ctx))
-	return execute(ctx, on, call, result)
+	return []Call{call}, nil
 }
 
-// execute runs one call, and sets what result points to.
-func execute(ctx context.Context, on Executor, call Call, result any) error {
-	replies := on.Execute(ctx, []Call{call})
+// execute runs the only call of a slice, and sets what result points to.
+func execute(ctx context.Context, on Executor, calls []Call, result any) error {
+	op, revision := calls[0].core().Op, calls[0].core().Raw.Revision // an Executor may change the call
+	replies := on.Execute(ctx, calls)
 	if len(replies) != 1 {
 		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
 	}
-	if call.core().Raw.Revision != nil {
-		*call.core().Raw.Revision = replies[0].Revision
+	if revision != nil {
+		*revision = replies[0].Revision
 	}
 	if err := replies[0].Err; err != nil {
 		if _, ok := errors.AsType[*Error](err); !ok {
@@ -120,8 +130,8 @@ func execute(ctx context.Context, on Executor, call Call, result any) error {
 		return err
 	}
 	value := replies[0].Value
-	if call.core().Op != nil {
-		value, _ = call.core().Op.Info().Signature.Result.WithOwnNames(value)
+	if op != nil {
+		value, _ = op.Info().Signature.Result.WithOwnNames(value)
 	}
 	return readResult(value, result)
 }

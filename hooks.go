@@ -52,5 +52,5 @@ func (e executorAdapter) Service() *core.Service { return e.on.Service().core() 
 func (e executorAdapter) Run(ctx context.Context, inner core.Call, result any) error {
 	call := Call{Name: inner.Op.Name(), Caller: CallerOf(ctx)}
 	*call.core() = inner
-	return execute(ctx, e.on, call, result)
+	return execute(ctx, e.on, []Call{call}, result)
 }

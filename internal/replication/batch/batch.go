@@ -141,8 +141,7 @@ func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply 
 }
 
 // DoTimed is Do. It also sets timing to that of the last entry with any of the calls, if there is one.
-func (b *Batcher) DoTimed(ctx context.Context, calls []quorate.Call, timing *Timing) []quorate.Reply {
-	replies := make([]quorate.Reply, 0, len(calls))
+func (b *Batcher) DoTimed(ctx context.Context, calls []quorate.Call, timing *Timing) (replies []quorate.Reply) {
 	for len(calls) > 0 {
 		n, size := fitBatch(calls, b.limits.proposal())
 		answered, err := b.propose(ctx, calls[:n], size, timing)

@@ -51,8 +51,8 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	if bridge.Waits(calls) {
 		return r.executeWaiting(ctx, calls)
 	}
-	began, api := time.Now(), stats.SourceOf(ctx).API
-	defer func() { r.counters.calls(api, calls, replies, began) }()
+	began, api, first := time.Now(), stats.SourceOf(ctx).API, r.counters.tallyOf(calls)
+	defer func() { r.counters.calls(api, first, calls, replies, began) }()
 	if !r.calls.Add() {
 		return refuse(len(calls), inflight.Closing())
 	}

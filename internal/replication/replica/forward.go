@@ -231,7 +231,7 @@ func (s *server) executeForwarded(ctx context.Context, from transport.Member, sh
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	replies := s.answerForwarded(ctx, from, shapes, calls, (*router).routeForwarded)
-	s.counters.calls(stats.Peer, calls, replies, began)
+	s.counters.calls(stats.Peer, s.counters.tallyOf(calls), calls, replies, began)
 	return appendForwarded(replies, anyWrites(s.service, calls))
 }
 

@@ -25,16 +25,30 @@ func newCounters(service *quorate.Service) counters {
 	return counters{stats.New(names), service}
 }
 
-// calls counts calls that have their replies. All of them have taken as long as the slowest.
-func (c counters) calls(api stats.API, calls []quorate.Call, replies []quorate.Reply, began time.Time) {
-	var counts *stats.Calls
-	commands, command := 0, false
+// tally is where the calls of one operation are counted.
+type tally struct {
+	counts  *stats.Calls
+	command bool
+}
+
+// tallyOf returns the tally of the first call, if there is one.
+func (c counters) tallyOf(calls []quorate.Call) tally {
+	if len(calls) == 0 {
+		return tally{}
+	}
+	return tally{c.Of(calls[0].Name), writes(c.service, &calls[0])}
+}
+
+// calls counts calls that have their replies. All of them have taken as long as the slowest. t is tallyOf(calls). Finding
+// it before the wait saves a cache miss.
+func (c counters) calls(api stats.API, t tally, calls []quorate.Call, replies []quorate.Reply, began time.Time) {
+	commands := 0
 	for i := range calls {
-		if i == 0 || calls[i].Name != calls[i-1].Name { // most pipelines repeat one operation
-			counts, command = c.Of(calls[i].Name), writes(c.service, &calls[i])
+		if i > 0 && calls[i].Name != calls[i-1].Name { // most pipelines repeat one operation
+			t = c.tallyOf(calls[i:])
 		}
-		counts[api][outcomeOf(replies[i].Err, command)].Add(1)
-		if command {
+		t.counts[api][outcomeOf(replies[i].Err, t.command)].Add(1)
+		if t.command {
 			commands++
 		}
 	}
