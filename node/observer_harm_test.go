@@ -83,14 +83,14 @@ func TestObserver_OutOfDisk_StandsAside(t *testing.T) {
 		c := newObserved(t, 3, 1, nil)
 		defer c.close()
 		space := &spaceCluster{cluster: c.cluster}
-		c.disks[3] = newSizedDisk()
 		for i := range c.nodes {
+			c.disks[i] = newSizedDisk()
 			c.start(i)
 		}
 		c.ready()
 		space.disk(3).leave(8 * mib)
 		time.Sleep(2 * time.Second)
-		space.grow(0, 4*mib)
+		space.grow(0, 3*mib)
 		space.mustStandAside(3, "")
 		c.mustBeHealthy(0)
 
