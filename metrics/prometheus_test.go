@@ -139,12 +139,16 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 
 	// The tests of package node cause these conditions, and TestPrometheus_EachKindOfConcern continues from their metric.
 	provoked := []string{"NoNodeServes", "MembersDiffer", "DiskExhausted", "MigrationBlocked", "MigrationWaiting", "RunawayCalls", "UpgradeDue"}
-	provoked = append(provoked, "DuplicateKeys", "TableOmitted", "InvalidRows", "SizeLimitsDiffer", "ClockAhead")
+	provoked = append(provoked, "DuplicateKeys", "TableOmitted", "InvalidRows", "SizeLimitsDiffer", "ClockAhead", "VoteKept")
 	provoke := func(alert string, fault func()) {
 		t.Helper()
 		p.await(`ALERTS{alertname="`+alert+`", alertstate="firing"}`, fault)
 		provoked = append(provoked, alert)
 	}
+	observer := startMachine(t, n1.network, "app", []string{"n1:7302"}, onlyN2BacksUp, func(c *node.Config) { c.NeverVote = true })
+	provoke("ObserverImpaired", func() { observer.clockOffset.Store(int64(5 * time.Second)) })
+	observer.stop()
+	p.await(`count(quorate_members{role="observer", reached="false"} == 1) == 3 and absent(ALERTS)`, func() {})
 	provoke("ClocksApart", func() { n3.clockOffset.Store(int64(5 * time.Second)) })
 	provoke("CertificateExpires", func() { n2.certificateAge.Store(int64(88 * 24 * time.Hour)) })
 	provoke("JobFailing", func() { _ = n1.breakTrigger(t.Context(), true) })
