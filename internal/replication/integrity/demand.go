@@ -91,7 +91,8 @@ func (m *Monitor) verifyAll(ctx context.Context, members []raftgroup.Member, beg
 	asked := time.Now()
 	asking.Go(func() { observed, _ = verifyMethod.askAll(patience, m, observers, time.Since(began)) })
 	found, errs := verifyMethod.askAll(ctx, m, withoutObservers(members), time.Since(began))
-	defer time.AfterFunc(time.Since(asked)+digestTimeouts*m.parts.ElectionTimeout, cancel).Stop()
+	limit := time.AfterFunc(time.Since(asked)+digestTimeouts*m.parts.ElectionTimeout, cancel)
+	defer limit.Stop()
 	asking.Wait()
 	maps.Copy(found, observed)
 	return found, errs
