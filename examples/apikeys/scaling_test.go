@@ -24,6 +24,9 @@ import (
 
 const voters, instancesMax, tenants = 3, 20, 8
 
+// pause follows each write of a tenant. All instances store the write, and without a pause they would saturate a small machine.
+const pause = 50 * time.Millisecond
+
 // instance is a process of the application.
 type instance struct {
 	*procs.Child
@@ -148,7 +151,7 @@ func (f *fleet) send(tenant, request, body, id string) ([]byte, error) {
 
 // work creates and revokes a key in turn until ctx ends. After each write, the audit trail must have exactly one event for each.
 func (f *fleet) work(ctx context.Context, tenant string) (writes int64, err error) {
-	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(pause) {
 		request, body := "POST /keys", `{"name":"ci"}`
 		if writes%2 == 1 {
 			request, body = "DELETE /keys/ci", ""
