@@ -47,6 +47,8 @@ func outlastsFaults(w *world.World, c node.Concern) bool {
 		return true
 	case "clocks_apart", "backup_late", "backup_log_late": // nobody corrects the clocks
 		return true
+	case "observer_impaired": // in place of clocks_apart
+		return strings.HasPrefix(c.Cause, "the clock of ")
 	case "clock_ahead": // it lasts twice as long as the error was large
 		return w.Plan.Has("clock-steps") || w.Plan.Has("clocks")
 	case "table_omitted": // after a rollback

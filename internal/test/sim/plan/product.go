@@ -48,10 +48,15 @@ func (p Plan) DrawMoment(r *rand.Rand) time.Duration {
 
 // DrawRightClocks returns clocks that drift, but begin with the right time, as backups and restores require.
 func DrawRightClocks(p Plan) []Clock {
-	clocks := newClocks(draw.Source(p.Seed, "clocks"), p.Machines())
+	clocks := newClocks(draw.Source(p.Seed, "clocks"), p.Nodes+p.Spares)
+	if p.Observers > 0 {
+		clocks = append(clocks, newClocks(draw.Source(p.Seed, "clocks of observers"), p.Observers)...)
+	}
 	for i := range clocks {
 		clocks[i].Offset = 0
-		if p.Members { // which machines are a minority changes
+		if p.IsObserver(i) { // they have no say, so all of them may be wrong
+			clocks[i].Set = true
+		} else if p.Members || p.Has("demotions") { // which machines are a minority changes
 			clocks[i].Set, clocks[i].CountsSleep = false, true
 		}
 	}
