@@ -173,6 +173,7 @@ func (f *fleet) work(ctx context.Context, tenant string) (writes int64, err erro
 }
 
 // The application grows to 20 instances and shrinks to 3 under load. There are more names in all than a cluster has room for.
+// The nodes have their default timeouts, so the test needs about one core for itself.
 func TestScaling_UnderLoad(t *testing.T) {
 	f := &fleet{
 		t: t, program: procs.MustBuild(t, "../..", "./examples/apikeys"), join: testkit.FreeAddrs(t, voters),
