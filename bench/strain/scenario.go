@@ -82,6 +82,7 @@ func scenarios() []scenario {
 			"that their renewals do not arrive together. The measurement lasts two TTLs.", strainSessions},
 		{"hand-overs", "64 contenders take one lock and release it immediately, alternating between Quorate's `Session.Lock` and etcd's `concurrency.Mutex`. " +
 			"Each has a client and a session of its own, in this program. The scenario fails if two hold the lock at a time, or a token does not rise.", strainHandOvers},
+		{"client addresses", clientAddressesHow, strainClientAddresses},
 		{versions, "`quorate bench` alternates between a cluster of this program and one of the program of `-before`, each with its own client. CPU is that of " +
 			"all three nodes for a call, and peak memory that of the largest process during a turn. There are no pauses, so what a cluster flushes after its turn counts against the other one.", strainVersions},
 	}, slowLinkScenarios(), slowSyncScenarios())
