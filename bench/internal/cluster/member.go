@@ -37,6 +37,11 @@ func QuorateInProcess(ctx context.Context, dir string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, "quorate")
 }
 
+// Shop starts three processes of member.QuorateShop or member.DragonboatShop. See Load. main must call member.Main first.
+func Shop(ctx context.Context, dir, system string) (*Cluster, error) {
+	return Conditions{}.members(ctx, dir, system)
+}
+
 // members starts copies of this program that run members of a system.
 func (under Conditions) members(ctx context.Context, dir, system string) (*Cluster, error) {
 	self, err := os.Executable()
@@ -101,6 +106,25 @@ func (n *Node) Load(ctx context.Context, load member.Load, began func()) (loop.R
 		return loop.Result{}, fmt.Errorf("run the load in a node: %s", event.Error)
 	}
 	return *event.Result, nil
+}
+
+// CompareStates returns an error unless all nodes of a Shop have the same state.
+func (c *Cluster) CompareStates(ctx context.Context) error {
+	var first string
+	for i, n := range c.Nodes {
+		event, err := n.member.request(ctx, member.Request{Digest: true})
+		switch {
+		case err != nil:
+			return err
+		case event.Digest == "":
+			return fmt.Errorf("read the state of node %d: %s", i, event.Error)
+		case i == 0:
+			first = event.Digest
+		case event.Digest != first:
+			return fmt.Errorf("the states of nodes 0 and %d differ", i)
+		}
+	}
+	return nil
 }
 
 // pipes are our ends of the pipes to a member.

@@ -23,8 +23,8 @@ const (
 	dragonboatTimeout = 10 * time.Second
 )
 
-// dragonboatMember is a host with one shard, whose state is a map in memory, as in the examples of
-// dragonboat. It uses the defaults: the log is synced before each answer, and there are no
+// dragonboatMember is a host with one shard, whose writer needs a map in memory as the state, as in the
+// examples of dragonboat. It uses the defaults: the log is synced before each answer, and there are no
 // snapshots.
 type dragonboatMember struct {
 	host *dragonboat.NodeHost
@@ -32,6 +32,13 @@ type dragonboatMember struct {
 }
 
 func openDragonboat(c Config) (member, error) {
+	return openHost(c, func(host *dragonboat.NodeHost, first map[uint64]dragonboat.Target, shard config.Config) error {
+		return host.StartReplica(first, false, newTable, shard)
+	})
+}
+
+// openHost opens a host, and starts its replica with start.
+func openHost(c Config, start func(*dragonboat.NodeHost, map[uint64]dragonboat.Target, config.Config) error) (dragonboatMember, error) {
 	for _, name := range []string{"raft", "rsm", "transport", "grpc", "logdb", "dragonboat"} {
 		logger.GetLogger(name).SetLevel(logger.ERROR)
 	}
@@ -41,14 +48,14 @@ func openDragonboat(c Config) (member, error) {
 		RaftAddress:    c.Peers[c.ID],
 	})
 	if err != nil {
-		return nil, fmt.Errorf("open the host of node %d: %w", c.ID, err)
+		return dragonboatMember{}, fmt.Errorf("open the host of node %d: %w", c.ID, err)
 	}
 	m := dragonboatMember{host: host, id: uint64(c.ID + 1)}
 	first := make(map[uint64]dragonboat.Target)
 	for i, addr := range c.Peers {
 		first[uint64(i+1)] = addr
 	}
-	err = host.StartReplica(first, false, newTable, config.Config{
+	err = start(host, first, config.Config{
 		ReplicaID:    m.id,
 		ShardID:      dragonboatShard,
 		ElectionRTT:  10,
@@ -57,7 +64,7 @@ func openDragonboat(c Config) (member, error) {
 	})
 	if err != nil {
 		host.Close()
-		return nil, fmt.Errorf("start the replica of node %d: %w", c.ID, err)
+		return dragonboatMember{}, fmt.Errorf("start the replica of node %d: %w", c.ID, err)
 	}
 	return m, nil
 }

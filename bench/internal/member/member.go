@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/bench/internal/loop"
+	"github.com/quorate/quorate/bench/internal/shop"
 )
 
 // command is the first argument of a member.
@@ -28,7 +29,7 @@ const eventsFile = 3
 
 // Config is the configuration of a member.
 type Config struct {
-	// System is "etcd", "dragonboat" or "quorate".
+	// System is "etcd", "dragonboat", "quorate", QuorateShop or DragonboatShop.
 	System string
 	// Dir is the data directory. It exists, and is empty at the first start.
 	Dir string
@@ -49,10 +50,14 @@ type Request struct {
 	Leads bool `json:",omitempty"`
 	// Load starts callers in this process.
 	Load *Load `json:",omitempty"`
+	// Digest asks a node that runs the shop for the digest of its state.
+	Digest bool `json:",omitempty"`
 }
 
-// Load describes callers that write 8 bytes to random keys.
+// Load describes callers that write to random keys.
 type Load struct {
+	// Command is set for a node that runs the shop. Other nodes get values of 8 bytes.
+	Command          shop.Command `json:",omitempty"`
 	Callers          int
 	Warmup, Duration time.Duration
 	Keys             int
@@ -64,6 +69,8 @@ type Event struct {
 	Ready bool `json:",omitempty"`
 	// Leads is the answer to Request.Leads.
 	Leads bool `json:",omitempty"`
+	// Digest is the answer to Request.Digest.
+	Digest string `json:",omitempty"`
 	// Began means that the measured window of a load has opened.
 	Began bool `json:",omitempty"`
 	// Result is the result of a load.
@@ -85,9 +92,11 @@ type member interface {
 // systems returns a function for each system that opens a node.
 func systems() map[string]func(Config) (member, error) {
 	return map[string]func(Config) (member, error){
-		"etcd":       openEtcd,
-		"dragonboat": openDragonboat,
-		"quorate":    openQuorate,
+		"etcd":         openEtcd,
+		"dragonboat":   openDragonboat,
+		"quorate":      openQuorate,
+		QuorateShop:    openQuorateShop,
+		DragonboatShop: openDragonboatShop,
 	}
 }
 
@@ -147,23 +156,31 @@ func serve(config Config, requests io.Reader, events io.Writer) error {
 }
 
 func answer(n member, request Request, say *json.Encoder) Event {
+	if request.Digest {
+		return digest(n)
+	}
 	if request.Load == nil {
 		return Event{Leads: n.leads()}
 	}
-	result, err := loop.Run(context.Background(), loop.Plan{
-		Callers:  request.Load.Callers,
-		Warmup:   request.Load.Warmup,
-		Duration: request.Load.Duration,
-		Refused:  n.refused,
-		Open: func(int) (loop.Call, func(), error) {
-			return n.writer(rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), request.Load.Keys), nil, nil
-		},
-		Began: func() { _ = say.Encode(Event{Began: true}) }, // if this fails, so does sending the result
+	result, err := runLoad(n, request.Load, func() {
+		_ = say.Encode(Event{Began: true}) // if this fails, so does sending the result
 	})
 	if err != nil {
 		return Event{Error: err.Error()}
 	}
 	return Event{Result: &result}
+}
+
+func runLoad(n member, load *Load, began func()) (loop.Result, error) {
+	plan := loop.Plan{Callers: load.Callers, Warmup: load.Warmup, Duration: load.Duration, Began: began}
+	if load.Command != "" {
+		return runShop(n, load, plan)
+	}
+	plan.Refused = n.refused
+	plan.Open = func(int) (loop.Call, func(), error) {
+		return n.writer(rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), load.Keys), nil, nil
+	}
+	return loop.Run(context.Background(), plan)
 }
 
 // value is the value of every write.

@@ -16,19 +16,21 @@ import (
 // startMax limits the time until a leader is found.
 const startMax = 30 * time.Second
 
-// quorateMember is a Quorate node with the built-in service.
+// quorateMember is a Quorate node. Its writer needs the built-in service.
 type quorateMember struct{ *node.Node }
 
-func openQuorate(config Config) (member, error) {
+func openQuorate(config Config) (member, error) { return openNode(kv.Service, config) }
+
+func openNode(service *quorate.Service, config Config) (quorateMember, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()
-	n, err := node.Open(ctx, kv.Service, node.Config{
+	n, err := node.Open(ctx, service, node.Config{
 		Dir:  config.Dir,
 		Peer: config.Peers[config.ID],
 		Join: config.Peers,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("open node %d: %w", config.ID, err)
+		return quorateMember{}, fmt.Errorf("open node %d: %w", config.ID, err)
 	}
 	return quorateMember{n}, nil
 }
