@@ -9,6 +9,9 @@
 // client need not know which node is the leader. Any number of goroutines may share a Client: it
 // batches their calls over a few connections.
 //
+// A client reads from a random one of its addresses. It sends writes directly to the leader if it was given the leader's
+// address, spelled as that node advertises it. Otherwise its node forwards them.
+//
 // What it guarantees:
 //
 //   - A call takes effect once. A call without an id is assigned one. If the reply is lost, the call is resent

@@ -73,6 +73,7 @@ func (c *Client) askMembers() {
 	defer c.mu.Unlock()
 	if answer.id == c.cluster.id {
 		c.learn(&answer)
+		c.noteLeader(cn.node, answer.leader)
 	}
 }
 
@@ -86,6 +87,8 @@ type cluster struct {
 	id string
 	// members is the Redis addresses of its members.
 	members []string
+	// leader is the Redis address of its leader; empty if the node does not say.
+	leader string
 	// ended is the ids of clusters that had lost their majority, and go on as this one.
 	ended []string
 	nodeinfo.Descent
@@ -97,7 +100,7 @@ type cluster struct {
 func (c *cluster) goesOnFrom(id string) bool { return slices.Contains(c.ended, id) }
 
 // readCluster reads the answer of a node: the id of its cluster, then addresses, ids of clusters that have
-// ended, and its descent.
+// ended, its descent and its leader.
 func readCluster(answer resp.Value) (c cluster, err error) {
 	list := answer.List()
 	if answer.Kind() != resp.Array || len(list) == 0 {
@@ -109,6 +112,9 @@ func readCluster(answer resp.Value) (c cluster, err error) {
 		switch {
 		case strings.HasPrefix(text.Text(), ":"):
 			c.ReadField(text.Text())
+			if addr, ok := nodeinfo.LeaderIn(text.Text()); ok {
+				c.leader = addr
+			}
 			c.sizeLimit = max(c.sizeLimit, nodeinfo.SizeLimitIn(text.Text()))
 		case !strings.Contains(text.Text(), ":"):
 			c.ended = append(c.ended, text.Text())

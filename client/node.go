@@ -36,6 +36,8 @@ type node struct {
 	backingOff atomic.Bool
 	// untraced is set if the node has refused a trace since it was last without a connection.
 	untraced atomic.Bool
+	// leader is the other configured node that this node has last named as the leader, or nil.
+	leader atomic.Pointer[node]
 
 	// The fields below are guarded by mu of the Client.
 
@@ -244,6 +246,7 @@ func (c *Client) connected(cn *conn) error {
 		n.untraced.Store(false)
 	}
 	n.conns = append(n.conns, cn)
+	c.noteLeader(n, cn.cluster.leader)
 	if c.cluster != nil {
 		c.learn(cn.cluster)
 	}

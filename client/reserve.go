@@ -49,7 +49,7 @@ func (c *Client) pickFor(ctx context.Context, calls []quorate.Call, h *history) 
 	if err != nil {
 		return nil, err
 	}
-	return c.avoidRefusal(cn, calls, h), nil
+	return c.avoidRefusal(c.preferLeader(cn, calls, h), calls, h), nil
 }
 
 func (c *Client) isBackingOff(n *node) bool {

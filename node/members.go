@@ -41,6 +41,15 @@ func (n *Node) Leader() (Member, bool) {
 	return memberOf(n.peers.Profile(id), true), true
 }
 
+// leaderFunc has an unexported name, so that a Node can embed it.
+type leaderFunc = nodeinfo.LeaderFunc
+
+// leaderAddr returns what package respapi tells clients, so that they send their writes to the leader.
+func (n *Node) leaderAddr() string {
+	leader, _ := n.Leader()
+	return leader.RESP
+}
+
 // RemoveMember removes a member, given by its name, id or peer address, from the cluster. It works
 // on every node, and returns when a majority has stored the change. If a new member is catching up,
 // it is promoted to voter first, so that you can replace a machine by starting the new node and

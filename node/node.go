@@ -47,6 +47,7 @@ var ErrDiverged = statemachine.ErrDiverged
 // Node is one running copy of a service.
 type Node struct {
 	descentFunc
+	leaderFunc
 	guardFunc
 	service *quorate.Service
 	config  Config
@@ -156,6 +157,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	}
 	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
 	n.descentFunc = n.currentDescent
+	n.leaderFunc = n.leaderAddr
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	data := dir.DataConfig(service, config.CallTimeout)
 	data.Log, data.Failed, data.Cluster, data.TimeNote = config.Log, n.fail, n.Cluster, dir.LoadTimeNote()

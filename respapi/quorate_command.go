@@ -85,7 +85,7 @@ func quorateCluster(c *conn, _ [][]byte) {
 	}
 	answer := []resp.Value{resp.BulkValue(id)}
 	descent := member.Descent()
-	for _, field := range slices.Concat(member.RESPAddrs(), member.Ended(), descent.Fields(), nodeinfo.SizeLimitFields(c.server.config.Service)) {
+	for _, field := range slices.Concat(member.RESPAddrs(), member.Ended(), descent.Fields(), nodeinfo.SizeLimitFields(c.server.config.Service), member.Leader.Fields()) {
 		answer = append(answer, resp.BulkValue(field))
 	}
 	c.reply(resp.ArrayValue(answer...))

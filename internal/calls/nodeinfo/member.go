@@ -29,6 +29,7 @@ type (
 	hasCluster       interface{ Cluster() string }
 	hasEnded         interface{ Ended() []string }
 	hasDescent       interface{ descent() Descent }
+	hasLeaderRESP    interface{ leaderRESP() string }
 	hasRESPAddrs     interface{ RESPAddrs() []string }
 	hasOtherLeader   interface{ OtherLeader() string }
 	hasAwaitRevision interface {
@@ -47,8 +48,9 @@ type FoundMember struct {
 	Clustered bool
 	// DB holds the users that ACL returns. It is nil if the Executor stores no users.
 	DB quorate.DB
-	// Descent is never nil.
+	// Descent and Leader are never nil.
 	Descent DescentFunc
+	Leader  LeaderFunc
 	// ReplyWait is how long a server waits for a reply by default. It follows the method CallTimeout.
 	ReplyWait time.Duration
 	// CallTimeout is the result of that method.
@@ -89,6 +91,7 @@ func FindMember(on quorate.Executor) FoundMember {
 	return FoundMember{
 		Member: member, Clustered: find[hasCluster](on, nil) != nil, DB: db, Descent: find[hasDescent](on, fallback).descent,
 		ReplyWait: core.ReplyWait(callTimeout), CallTimeout: callTimeout,
+		Leader: find[hasLeaderRESP](on, fallback).leaderRESP,
 		Memory: share.BudgetOf(find[hasMemoryBytes](on, fallback).MemoryBytes()),
 	}
 }
@@ -117,6 +120,7 @@ type standalone struct{ users *acl.List }
 func (standalone) Cluster() string     { return "" }
 func (standalone) Ended() []string     { return nil }
 func (standalone) descent() Descent    { return Descent{} }
+func (standalone) leaderRESP() string  { return "" }
 func (standalone) RESPAddrs() []string { return nil }
 func (standalone) OtherLeader() string { return "" }
 func (s standalone) ACL() *acl.List    { return s.users }
