@@ -2,8 +2,12 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"crypto/sha256"
 	"errors"
 	"os"
+	"path/filepath"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"testing"
@@ -28,7 +32,7 @@ func traces(samples ...string) string {
 }
 
 var samples = []string{
-	"  1200ms   runtime.memmove\n  example.com/statemachine.(*runner).executeAll (inline)\n  example.com/batch.(*Batcher).run",
+	"quorate.run:  0x1 2\n  1200ms   runtime.memmove\n  example.com/statemachine.(*runner).executeAll (inline)\n  example.com/batch.(*Batcher).run",
 	"    20ms   example.com/batch.(*Batcher).answerFlights",
 	"    30ms   example.com/batch.deliver\n  example.com/batch.(*Batcher).run",
 	"    40ms   example.com/raft.(*Raft).runSnapshots",
@@ -67,6 +71,32 @@ func TestStages_RootsExist(t *testing.T) {
 				t.Errorf("the stage %q names %s, which does not exist", s.name, root)
 			}
 		}
+	}
+}
+
+// TestSplitByStage_RealProfile checks the format of pprof, with a profile that has no stage.
+func TestSplitByStage_RealProfile(t *testing.T) {
+	testkit.Long(t) // builds pprof
+	var profile bytes.Buffer
+	if err := pprof.StartCPUProfile(&profile); err != nil {
+		t.Skip(err)
+	}
+	pprof.Do(t.Context(), pprof.Labels("a.b", "c d"), func(context.Context) {
+		for range 300 {
+			sha256.Sum256(make([]byte, 1<<20))
+		}
+	})
+	pprof.StopCPUProfile()
+	path := filepath.Join(t.TempDir(), "cpu.pprof")
+	if err := os.WriteFile(path, profile.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	text, err := readTraces(t.Context(), path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if times, err := splitByStage(text); times.all == 0 || err == nil || !strings.Contains(err.Error(), "no sample of the stage") {
+		t.Errorf("got %v and the error %v from\n%s", times, err, text)
 	}
 }
 

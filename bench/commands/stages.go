@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -41,14 +42,16 @@ func readTraces(ctx context.Context, profile string) (string, error) {
 	return string(out), nil
 }
 
-// traceSeparator precedes each sample, which is its time and then one function on each line, the innermost first.
+// traceSeparator precedes each sample, which is its labels, its time and then one function on each line, the innermost first.
 const traceSeparator = "-----------+-------------------------------------------------------\n"
+
+var labelLine = regexp.MustCompile(`(?m)^ *\S+:  .*$`)
 
 // splitByStage adds up the result of readTraces. A sample belongs to one stage at most. A stage without samples is an
 // error, because the serial time would be too low.
 func splitByStage(traces string) (times stageTimes, err error) {
 	for _, sample := range strings.Split(traces, traceSeparator)[1:] {
-		words := strings.Fields(sample)
+		words := strings.Fields(labelLine.ReplaceAllString(sample, ""))
 		if len(words) == 0 {
 			continue
 		}
