@@ -135,12 +135,12 @@ func TestRun_SmallScenarios(t *testing.T) {
 	}
 }
 
-// TestRun_WaitersAndLeases compares no value, and expects no ratio: on a busy machine a turn may pass without an answer.
-func TestRun_WaitersAndLeases(t *testing.T) {
+// TestRun_GoClients compares no value, and expects no ratio: on a busy machine a turn may pass without an answer.
+func TestRun_GoClients(t *testing.T) {
 	testkit.Long(t)
 	w := config{
-		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(push|sessions|hand-overs)$")},
-		size:    size{rounds: 1, duration: 400 * time.Millisecond, pushes: 3, sessions: 20, ttl: 3 * time.Second},
+		Options: program.Options{Out: t.TempDir(), Dir: t.TempDir(), Only: regexp.MustCompile("^(push|sessions|hand-overs|client addresses)$")},
+		size:    size{rounds: 1, duration: 400 * time.Millisecond, keysLoad: 100, pushes: 3, sessions: 20, ttl: 3 * time.Second},
 	}
 	if err := run(t.Context(), w); err != nil {
 		t.Fatal(err)
@@ -152,6 +152,7 @@ func TestRun_WaitersAndLeases(t *testing.T) {
 	for _, want := range []string{
 		"| worker on a follower: log entries |",
 		"| sessions that expired |", "| clients on all nodes: etcd |",
+		"| round trip 2ms, 256 callers: all three |",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the report does not contain %q:\n%s", want, page)
