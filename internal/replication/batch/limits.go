@@ -17,6 +17,8 @@ const (
 	// bulkTime is how long a batch of long proposals may take however quick a commit is. The first short proposal
 	// waits for it. Each batch leaves the processors idle for a sync.
 	bulkTime = 15 * time.Millisecond
+	// bulkMemory is how long commits must be slow until such batches have shrunk to match.
+	bulkMemory = time.Second
 	// growthMax is how many times larger than a measured batch the limit may become.
 	growthMax = 8
 )
@@ -68,8 +70,16 @@ func (l *limits) observe(batch []*proposal, taken int, executing, replicating ti
 	if bytes < longBytesMin/4 {
 		return // the time of so few bytes is lost in noise
 	}
-	l.bulk.Store(int64(bytes) * int64(bulkTime) / int64(max(executing+replicating, bulkTime/growthMax)))
+	l.observeBulk(bytes, executing+replicating)
 	added := max(executing+replicating-l.commit, 1)
 	affordable := float64(bytes) * float64(l.commit/delayShare) / float64(added)
 	l.affordable.Store(int64(min(affordable, float64(max(l.long(), growthMax*bytes)), bytesCeiling)))
+}
+
+// observeBulk raises bulk immediately, and lowers it gradually. A short delay, such as a flush, slows a commit of any size.
+// Smaller batches would make each waiting caller pay that delay many times.
+func (l *limits) observeBulk(bytes int, took time.Duration) {
+	bulk := int64(bytes) * int64(bulkTime) / int64(max(took, bulkTime/growthMax))
+	excess := max(l.bulk.Load()-bulk, 0)
+	l.bulk.Store(bulk + excess*int64(max(bulkMemory-took, 0))/int64(bulkMemory))
 }

@@ -27,3 +27,26 @@ func TestLimits_Batch_FollowsTheRate(t *testing.T) {
 		}
 	}
 }
+
+func TestLimits_Batch_ShrinksOnlyIfCommitsStaySlow(t *testing.T) {
+	const fast = 1 << 20
+	for _, c := range []struct {
+		name        string
+		commits     int
+		each        time.Duration
+		least, most int
+	}{
+		{"a flush", 4, 4 * bulkTime, fast * 3 / 4, fast},
+		{"a lasting delay", 100, 4 * bulkTime, BytesMax, BytesMax},
+		{"a slow link", 1, bulkMemory, BytesMax, BytesMax},
+	} {
+		var l limits
+		l.observe([]*proposal{{calls: make([]quorate.Call, 4), bytes: fast}}, 4, 0, bulkTime)
+		for range c.commits {
+			l.observe([]*proposal{{calls: make([]quorate.Call, 4), bytes: l.batch()}}, 4, 0, c.each)
+		}
+		if l.batch() < c.least || l.batch() > c.most {
+			t.Errorf("after %s: %d bytes, want %d to %d", c.name, l.batch(), c.least, c.most)
+		}
+	}
+}
