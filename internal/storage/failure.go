@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -131,13 +130,13 @@ func (l logger) Fatalf(format string, args ...any) {
 //     three. That is enough if the file system keeps the order of changes; elsewhere a power
 //     failure could leave a state without manifest or marker, and Pebble would take it for a new,
 //     empty one.
-//   - Compactions are throttled; see throttle.go.
+//   - Compactions and flushes are throttled; see throttle.go.
 //   - A large block of a table is checked when it is read; see checked_table.go.
 type guardedFS struct {
 	vfs.FS
 	fail *failure
-	// urgent reports whether compactions must not be throttled.
-	urgent func() bool
+	// urgent reports whether compactions must not be throttled, and flushUrgent whether flushes must not.
+	urgent, flushUrgent func() bool
 }
 
 // markerPrefix is the prefix of the names of markers.
@@ -145,13 +144,11 @@ const markerPrefix = "marker."
 
 // Create implements vfs.FS.
 func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if category == compactionCategory {
-		file, err := g.FS.Create(name, category)
-		if err != nil {
-			return nil, err
-		}
-		checkSpace := func() error { return g.checkCompactionSpace(g.PathDir(name)) }
-		return &throttledFile{File: file, urgent: g.urgent, checkSpace: checkSpace, busySince: time.Now()}, nil
+	switch category {
+	case compactionCategory:
+		return g.createThrottled(name, category, g.urgent, func() error { return g.checkCompactionSpace(g.PathDir(name)) })
+	case flushCategory:
+		return g.createThrottled(name, category, g.flushUrgent, func() error { return nil }) // it may use the reserve
 	}
 	if !strings.HasPrefix(g.PathBase(name), markerPrefix) {
 		return g.FS.Create(name, category)
@@ -167,6 +164,14 @@ func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 		return nil, errors.Join(err, file.Close())
 	}
 	return file, nil
+}
+
+func (g guardedFS) createThrottled(name string, category vfs.DiskWriteCategory, urgent func() bool, checkSpace func() error) (vfs.File, error) {
+	file, err := g.FS.Create(name, category)
+	if err != nil {
+		return nil, err
+	}
+	return &throttledFile{File: file, throttle: newThrottle(urgent), checkSpace: checkSpace}, nil
 }
 
 // syncNames makes the names in a directory durable.

@@ -112,10 +112,15 @@ const (
 func (s *Store) pebbleBatch(m *flushable, rows *rowCacheBuilder) (writeBatch, error) {
 	keys, bytes := m.NewestSize()
 	batch := s.db.newBatch(batchHeaderBytes + (keys+1)*batchRecordBytes + bytes + len(metaKey) + metaBytes)
+	throttle, pauseAt := newThrottle(s.flushUrgent), copyPieceBytes
 	for r := range m.Newest() {
 		rows.add(r)
 		if err := addToBatch(batch, r, &m.deleted); err != nil {
 			return batch, err
+		}
+		if batch.Len() >= pauseAt {
+			throttle.pause()
+			pauseAt = batch.Len() + copyPieceBytes
 		}
 	}
 	return batch, batch.Set(metaKey, m.meta.append(nil), nil)

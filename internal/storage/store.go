@@ -403,7 +403,7 @@ func (s *Store) checkEmpty() error {
 func pebbleOptions(o Options, s *Store, cache *pebble.Cache) *pebble.Options {
 	fail := s.fail
 	options := &pebble.Options{
-		FS:                          guardedFS{s.tracked, fail, s.urgent},
+		FS:                          guardedFS{s.tracked, fail, s.urgent, s.flushUrgent},
 		DisableWAL:                  true,
 		ReadOnly:                    o.ReadOnly,
 		MemTableSize:                uint64(min(pebbleMemtableBytes, cache.MaxSize()/4)),

@@ -13,6 +13,9 @@ import (
 //
 // It does not pause while writes depend on it: when the mutable memtable is half full or another
 // one is being flushed, when level 0 has a backlog, and when the store closes.
+//
+// A flush pauses in the same way, while it copies the memtable and while Pebble writes the tables. It does so only between
+// the first write to the next memtable, before which it delays nobody, and the moment when that memtable is half full.
 
 const (
 	// pauseRatio is the length of a pause relative to the work before it.
@@ -22,6 +25,8 @@ const (
 	pauseMax = 20 * time.Millisecond
 	// pauseMin is the least work that is followed by a pause. Timers are not more precise.
 	pauseMin = time.Millisecond
+	// copyPieceBytes is how much of a memtable a flush copies before it may pause.
+	copyPieceBytes = 64 << 10
 	// l0CompactionSublevels is the number of sublevels of level 0 at which a compaction starts.
 	// Each flush of a memtable adds one that spans all keys, so every compaction rewrites the whole
 	// level below: the more sublevels it merges, the fewer compactions there are. But a read asks
@@ -33,19 +38,39 @@ const (
 	l0StopWritesSublevels = 32
 )
 
-// compactionCategory is the category that Pebble gives to the files of a compaction.
-const compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
+// The categories that Pebble gives to the files of a compaction and of a flush.
+const (
+	compactionCategory vfs.DiskWriteCategory = "pebble-compaction"
+	flushCategory      vfs.DiskWriteCategory = "pebble-memtable-flush"
+)
 
-// throttledFile is a file that a compaction writes.
+// throttle makes background work pause unless it is urgent.
+type throttle struct {
+	urgent func() bool
+	// busySince is the start of the work since the last pause.
+	busySince time.Time
+}
+
+func newThrottle(urgent func() bool) throttle { return throttle{urgent, time.Now()} }
+
+// pause is called after each piece of the work.
+func (t *throttle) pause() {
+	if worked := time.Since(t.busySince); worked >= pauseMin {
+		if !t.urgent() {
+			time.Sleep(min(pauseRatio*worked, pauseMax))
+		}
+		t.busySince = time.Now()
+	}
+}
+
+// throttledFile is a file that a compaction or a flush writes.
 type throttledFile struct {
 	vfs.File
-	urgent func() bool
+	throttle
 	// checkSpace returns an error if the disk has no space for the compaction. It is called after
 	// each checkBytes.
 	checkSpace func() error
 	unchecked  int
-	// busySince is the start of the work since the last pause.
-	busySince time.Time
 }
 
 // Write implements vfs.File.
@@ -57,12 +82,7 @@ func (f *throttledFile) Write(p []byte) (int, error) {
 		}
 	}
 	n, err := f.File.Write(p)
-	if worked := time.Since(f.busySince); worked >= pauseMin {
-		if !f.urgent() {
-			time.Sleep(min(pauseRatio*worked, pauseMax))
-		}
-		f.busySince = time.Now()
-	}
+	f.pause()
 	return n, err
 }
 
@@ -70,6 +90,12 @@ func (f *throttledFile) Write(p []byte) (int, error) {
 func (s *Store) urgent() bool {
 	now := s.current.Load()
 	return s.Err() != nil || s.reclaims.Load() > 0 || now == nil || now.immutable() != nil || now.mutable().Bytes() > s.memtableBytes/2 || s.l0Backlog.Load()
+}
+
+// flushUrgent reports whether a flush must not pause.
+func (s *Store) flushUrgent() bool {
+	now := s.current.Load()
+	return s.Err() != nil || s.reclaims.Load() > 0 || now == nil || now.end.writes == now.mutable().writesBefore || now.mutable().Bytes() > s.memtableBytes/2
 }
 
 // updateBacklog updates l0Backlog.
