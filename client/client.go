@@ -9,8 +9,7 @@
 // client need not know which node is the leader. Any number of goroutines may share a Client: it
 // batches their calls over a few connections.
 //
-// A client reads from a random one of its addresses. It sends writes directly to the leader if it was given the leader's
-// address, spelled as that node advertises it. Otherwise its node forwards them.
+// A client begins at a random one of its addresses, and that node forwards its writes: see Config.WriteToLeader.
 //
 // What it guarantees:
 //

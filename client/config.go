@@ -22,6 +22,10 @@ type Config struct {
 	// ConnsPerNode is the maximum number of connections to one node. At low concurrency, calls
 	// share a single connection. Default 4.
 	ConnsPerNode int
+	// WriteToLeader sends writes directly to the leader, if Addrs has its address, spelled as the leader advertises it. That
+	// saves a round trip between the nodes. Reads stay with the client's node, which has then not acknowledged those writes,
+	// so a quorate.Stale query may miss them. The writes count toward the leader's limits on rates and connections.
+	WriteToLeader bool
 	// TLS enables TLS if it is not nil. Without a ServerName the certificate must be for the host
 	// of the address.
 	TLS *tls.Config

@@ -8,9 +8,9 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 )
 
-// A follower forwards each write, which costs a round trip between the nodes. So the first attempt at a write goes to
-// the leader that the preferred node has named, if the client is configured with that address. This is only a shortcut: no
-// call waits for a dial of the leader, and reads, watches, calls that wait and all retries use the preferred node.
+// A follower forwards each write, which costs a round trip between the nodes. With Config.WriteToLeader, the first attempt
+// at a write goes to the leader that the preferred node has named. This is only a shortcut: no call waits for a dial of the
+// leader, and reads, watches, calls that wait and all retries use the preferred node.
 
 // noteLeader notes which leader a node has named. c.mu must be held.
 func (c *Client) noteLeader(n *node, addr string) {
@@ -24,7 +24,7 @@ func (c *Client) noteLeader(n *node, addr string) {
 // preferLeader returns a connection to the leader if calls should go there, and otherwise the picked connection.
 func (c *Client) preferLeader(picked *conn, calls []quorate.Call, h *history) *conn {
 	leader := picked.node.leader.Load()
-	if leader == nil || h.attempts > 0 || bridge.Waits(calls) || !c.anyWrite(calls) {
+	if !c.config.WriteToLeader || leader == nil || h.attempts > 0 || bridge.Waits(calls) || !c.anyWrite(calls) {
 		return picked
 	}
 	c.mu.Lock()

@@ -65,11 +65,29 @@ func (c *fakeCluster) lead(leader int, on *client.Client) {
 	}
 }
 
-func TestClient_WritesFollowTheLeader_ReadsStay(t *testing.T) {
+func writeToLeader(config *client.Config) { config.WriteToLeader = true }
+
+// A stale query sees the writes that its node has acknowledged, and programs rely on that for their own writes.
+func TestClient_ByDefault_WritesAndReadsAtOneNode(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := startCluster(t, 3)
 		defer w.close()
 		c := w.open()
+		defer mustClose(t, c)
+		for leader := range 3 {
+			w.lead(leader, c)
+			if writers, readers := w.writers(c), w.readers(c); !slices.Equal(writers, readers) {
+				t.Errorf("with leader %d, a write went to %v and a read to %v", leader, writers, readers)
+			}
+		}
+	})
+}
+
+func TestClient_WritesFollowTheLeader_ReadsStay(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := startCluster(t, 3)
+		defer w.close()
+		c := w.open(writeToLeader)
 		defer mustClose(t, c)
 		own := w.writers(c)
 		for _, leader := range []int{0, 1, 2, 0} {
@@ -85,7 +103,7 @@ func TestClient_LeaderAtLearnedAddress_IsNotDialed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := startCluster(t, 3)
 		defer w.close()
-		c := w.open(func(config *client.Config) { config.Addrs = []string{address(0)} })
+		c := w.open(writeToLeader, func(config *client.Config) { config.Addrs = []string{address(0)} })
 		defer mustClose(t, c)
 		w.lead(1, c)
 		if dials := w.nodes[1].accepted.Load(); dials != 0 {
@@ -101,7 +119,7 @@ func TestClient_LeaderFails_DelaysOneWrite(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				w := startCluster(t, 3)
 				defer w.close()
-				c := w.open()
+				c := w.open(writeToLeader)
 				defer mustClose(t, c)
 				leader := (w.writers(c)[0] + 1) % 3
 				w.lead(leader, c)

@@ -14,17 +14,17 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-const clientAddressesHow = "One Go client writes 8 bytes to random keys. It is given the leader's address, a follower's, or all three. " +
+const clientAddressesHow = "One Go client writes 8 bytes to random keys. It is given the leader's address, a follower's, or all three, without and with WriteToLeader. " +
 	"A client starts at a random one of its addresses, so each figure sums up three new clients, which take turns with those of the other cases. " +
 	"The round trip is between the nodes: the client reaches every node without a delay. CPU is that of the three nodes."
 
 // clientsPerFigure is how many clients a figure of one round sums up.
 const clientsPerFigure = 3
 
-// addressing is a list of addresses for a client.
+// addressing is a way in which a client finds the nodes.
 type addressing struct {
-	name  string
-	addrs []string
+	name   string
+	config client.Config
 }
 
 // strainClientAddresses measures what a client loses if it is not given the leader's address alone.
@@ -35,10 +35,12 @@ func strainClientAddresses(ctx context.Context, l *runner) error {
 			return err
 		}
 		followers := c.Others(leader)
+		all := []string{leader.RESP, followers[0].RESP, followers[1].RESP}
 		cases := []addressing{
-			{"leader", []string{leader.RESP}},
-			{"follower", []string{followers[0].RESP}},
-			{"all three", []string{leader.RESP, followers[0].RESP, followers[1].RESP}},
+			{"leader", client.Config{Addrs: all[:1]}},
+			{"follower", client.Config{Addrs: all[1:2]}},
+			{"all three", client.Config{Addrs: all}},
+			{"WriteToLeader", client.Config{Addrs: all, WriteToLeader: true}},
 		}
 		for _, callers := range []int{1, 256} {
 			for range l.rounds {
@@ -56,7 +58,7 @@ func (l *runner) compareAddressings(ctx context.Context, row string, c *cluster.
 	totals := make([]tally, len(cases))
 	for turn := range clientsPerFigure * len(cases) {
 		i := (turn + turn/len(cases)) % len(cases)
-		if err := l.writeThrough(ctx, &totals[i], c, cases[i].addrs, callers); err != nil {
+		if err := l.writeThrough(ctx, &totals[i], c, cases[i].config, callers); err != nil {
 			return err
 		}
 	}
@@ -72,8 +74,8 @@ func (l *runner) compareAddressings(ctx context.Context, row string, c *cluster.
 }
 
 // writeThrough measures a new client.
-func (l *runner) writeThrough(ctx context.Context, total *tally, c *cluster.Cluster, addrs []string, callers int) error {
-	on, err := client.Dial(kv.Service, addrs...)
+func (l *runner) writeThrough(ctx context.Context, total *tally, c *cluster.Cluster, config client.Config, callers int) error {
+	on, err := client.Open(kv.Service, config)
 	if err != nil {
 		return err
 	}

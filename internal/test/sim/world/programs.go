@@ -59,6 +59,7 @@ func (w *World) ProgramNames() []string {
 func (w *World) newProgram(name string) *Program {
 	g := &Program{World: w, Host: w.Net.Host(name)}
 	config := goclient.Config{Dial: g.Host.Dial, Login: w.Login, Log: slog.New(eventLogHandler{w, name})}
+	config.WriteToLeader = draw.Source(w.Plan.Seed, "writes of "+name).IntN(2) == 0
 	delay := func() time.Duration { return w.Plan.Links.Delay }
 	for _, i := range draw.Source(w.Plan.Seed, "program "+name).Perm(len(w.Machines)) {
 		config.Addrs = append(config.Addrs, RESPAddr(i))
