@@ -3,6 +3,7 @@ package checker
 import (
 	"math"
 	"runtime/metrics"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/test/sim/disk"
@@ -90,6 +91,7 @@ func observeResources(w *world.World) func(*world.Observation) {
 		readers++
 	}
 	return func(o *world.Observation) {
+		world.StateOf[lateDeletions](w).observe(w, o)
 		work := mebibytes(w.EntryBytes.Load())
 		metrics.Read(heap)
 		heldCheck.On(w, bytesHeld{mebibytes(int64(heap[0].Value.Uint64())), work, len(w.Machines)})
@@ -111,6 +113,29 @@ func observeResources(w *world.World) func(*world.Observation) {
 	}
 }
 
+// lateDeletions finds the nodes that apply the deletion of the large values while they catch up on many transactions. By
+// docs/reference/health.md, a few large values may stay if they are deleted in a burst of more than 1,024 keys.
+type lateDeletions struct {
+	// revision is that of the leader in the first sample after the deletion; 0 until then.
+	revision uint64
+	inBurst  [plan.MachinesMax]atomic.Bool
+}
+
+// burstTransactions is how many transactions may delete that many keys. A renewal or a release of a lock deletes several.
+const burstTransactions = 512
+
+func (d *lateDeletions) observe(w *world.World, o *world.Observation) {
+	newest := o.Statuses[o.Leader].Revision
+	if d.revision == 0 && world.StateOf[world.LargeValues](w).Freed.Load() {
+		d.revision = newest
+	}
+	for l, s := range o.Statuses {
+		if s.Revision < d.revision && s.Revision+burstTransactions < newest {
+			d.inBurst[l.Machine.Index].Store(true)
+		}
+	}
+}
+
 // VerifySpace checks that each node frees the disk space of the large values, if they were deleted.
 func VerifySpace(a *feature.Actor) {
 	if !world.StateOf[world.LargeValues](a.World).Deleted {
@@ -119,7 +144,7 @@ func VerifySpace(a *feature.Actor) {
 	a.Sleep(30 * time.Second)
 	for _, p := range a.Survivors() {
 		l := p.Running()
-		if l == nil {
+		if l == nil || world.StateOf[lateDeletions](a.World).inBurst[p.Index].Load() {
 			continue
 		}
 		var size int64

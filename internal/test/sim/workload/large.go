@@ -142,6 +142,7 @@ func freeLarge(a *feature.Actor, count int) {
 	for a.Ctx.Err() == nil {
 		if _, err := feature.Settle(a, DeleteLarge{count}); err == nil {
 			a.LogEvent("the large values are deleted")
+			world.StateOf[world.LargeValues](a.World).Freed.Store(true)
 			return
 		}
 		a.Sleep(world.RetryPause)

@@ -196,6 +196,8 @@ type LargeValues struct {
 	Offered atomic.Int64
 	// Deleted is set once the deletion of the values was sent.
 	Deleted bool
+	// Freed is set once that deletion was acknowledged.
+	Freed atomic.Bool
 }
 
 // BacklogTime returns how long the links may need for all large values so far: as entries, and again as a snapshot.
