@@ -68,7 +68,11 @@ func TestWords_InRealShells(t *testing.T) {
 			}
 			dir := t.TempDir()
 			script := filepath.Join(dir, "script.ps1")
-			if err := os.WriteFile(script, []byte(`env printf '%s\n' `+strings.Join(typed, " ")+"\n"), 0o600); err != nil {
+			printf := "printf" // built in, so the test needs no further program
+			if shell == "pwsh" {
+				printf = "env printf"
+			}
+			if err := os.WriteFile(script, []byte(printf+` '%s\n' `+strings.Join(typed, " ")+"\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			cmd := exec.Command(testkit.Program(t, shell), script)
