@@ -2,16 +2,20 @@ package localdata_test
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/internal/test/testkit"
 )
 
 // The test merges an entry that the log does not have, so only Close can have stored it.
@@ -43,5 +47,28 @@ func TestData_Close_FlushesUnlessAborted(t *testing.T) {
 		if index != tt.index || !errors.Is(err, tt.logEnd) {
 			t.Errorf("aborted %v: got index %d and %v, want %d and %v", tt.abort, index, err, tt.index, tt.logEnd)
 		}
+	}
+}
+
+func TestData_Open_FreesThePreview(t *testing.T) {
+	var state weak.Pointer[storage.Store]
+	config := localdata.Config{
+		Group: 1, Service: quorate.Define("bank"), Dir: "data", CallTimeout: time.Minute,
+		Platform: platform.Platform{FS: vfs.NewMem(), SegmentBytes: 64 << 10}.WithDefaults(),
+		Check: func(preview *localdata.Data) error {
+			state = weak.Make(preview.Machine.Store())
+			return nil
+		},
+	}
+	err := localdata.Use(config, func(*localdata.Data) error {
+		for deadline := time.Now().Add(testkit.Timeout); state.Value() != nil; runtime.GC() {
+			if time.Now().After(deadline) {
+				return errors.New("the read-only state is still in memory")
+			}
+		}
+		return nil
+	})
+	if err != nil || state == (weak.Pointer[storage.Store]{}) {
+		t.Fatalf("got %v, and the preview %v", err, state)
 	}
 }

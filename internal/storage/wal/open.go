@@ -23,6 +23,8 @@ func Open(o Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	check := o.Check
+	o.Check = nil // the log would keep alive whatever it refers to
 	l := &Log{
 		options: o,
 		dir:     directory{o.FS, o.Dir},
@@ -35,7 +37,7 @@ func Open(o Options) (*Log, error) {
 		markerDue: make(chan struct{}, 1),
 	}
 	l.segments = newSegmentPool(l.dir, o, l.fail)
-	if err := l.open(); err != nil {
+	if err := l.open(check); err != nil {
 		// Nothing was written yet, so closing the files loses nothing.
 		for _, s := range l.segments.open() {
 			err = errors.Join(err, s.close())
@@ -53,7 +55,7 @@ func Open(o Options) (*Log, error) {
 
 // open does the work of Open. The files that it opens are in l.segments and l.votes, even if it
 // fails.
-func (l *Log) open() error {
+func (l *Log) open(check func(*Log) error) error {
 	found, err := l.dir.list()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -64,7 +66,7 @@ func (l *Log) open() error {
 	if l.marker, err = l.dir.readMarker(); err != nil {
 		return err
 	}
-	prepare := sync.OnceValue(func() error { return l.prepareFiles(found) })
+	prepare := sync.OnceValue(func() error { return l.prepareFiles(found, check) })
 	var p *replay
 	if len(found.segments) > 0 {
 		p, err = l.replay(found.segments)
@@ -94,11 +96,11 @@ func (l *Log) open() error {
 	return l.beginSession(p)
 }
 
-// prepareFiles makes the first changes, unless Options.Check refuses the log: it creates what a new log needs, makes the vote
+// prepareFiles makes the first changes, unless check refuses the log: it creates what a new log needs, makes the vote
 // durable, and trims the spares.
-func (l *Log) prepareFiles(found dirFiles) (err error) {
-	if l.options.Check != nil {
-		if err := l.options.Check(l); err != nil {
+func (l *Log) prepareFiles(found dirFiles, check func(*Log) error) (err error) {
+	if check != nil {
+		if err := check(l); err != nil {
 			return err
 		}
 	}
