@@ -9,16 +9,21 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 )
 
-var (
-	// plain matches a word that needs no quotes. At the beginning, zsh expands =, # is a comment, and PowerShell splits -a.b.
-	// PowerShell 5.1 also splits at a comma.
-	plain = regexp.MustCompile(`^[\w+./][\w+./:=#-]*$`)
-	// quotable matches a word whose characters mean nothing between double quotes. That includes a backslash before one
-	// of the others, as in a Windows path.
-	quotable = regexp.MustCompile(`^(\\?[\pL\pM\pN _+./:=#,@~'()\[\]-])+$`)
-)
+// plain matches a word that needs no quotes. At the beginning, zsh expands =, # is a comment, and PowerShell splits -a.b.
+// PowerShell 5.1 also splits at a comma.
+var plain = regexp.MustCompile(`^[\w+./][\w+./:=#-]*$`)
+
+// isQuotable reports whether the characters of a word mean nothing between double quotes. That includes a backslash before one
+// of the others, as in a Windows path.
+func isQuotable(word string) bool {
+	isSpecial := func(r rune) bool {
+		return !unicode.In(r, unicode.L, unicode.M, unicode.N) && !strings.ContainsRune(` _+./:=#,@~'()[]-\`, r)
+	}
+	return word != "" && !strings.ContainsFunc(word, isSpecial) && !strings.Contains(word, `\\`) && !strings.HasSuffix(word, `\`)
+}
 
 // IsPlain reports whether every shell passes a word to a program as it is.
 func IsPlain(word string) bool { return plain.MatchString(word) }
@@ -29,7 +34,7 @@ func Or(word, placeholder string) string {
 	switch {
 	case IsPlain(word):
 		return word
-	case quotable.MatchString(word):
+	case isQuotable(word):
 		return `"` + word + `"`
 	}
 	return placeholder
