@@ -10,7 +10,7 @@ import (
 
 // Most of the time of Pebble's Get goes into opening the tables that may have the key. An iterator keeps them open, so a
 // view that looks up many ascending keys, as in an import or export, seeks with one. For scattered keys Get is faster,
-// except in the Expiry space: each write looks there, and its short values lie in few tables.
+// unless their values are short or absent, as in the Expiry space: short values lie in few tables, and Get opens them all for an absent one.
 // The iterator belongs to the view and not to the snapshot, because it keeps the files that compactions have replaced.
 
 const (
@@ -18,6 +18,8 @@ const (
 	getsMax = 4
 	// ascentMin is the cursor.ascent from which keys count as ascending. Random keys rarely reach it.
 	ascentMin = 5
+	// shortBytesMax is the longest value after which the next one is expected to be short too.
+	shortBytesMax = 64
 )
 
 // seeker looks up keys in a snapshot. It has a cursor for each space, because rows and their expiry are read in
@@ -72,7 +74,7 @@ func (s *seeker) get(key []byte) ([]byte, bool) {
 	c := &s.cursors[slices.Index(spaces[:], Space(key[0]))]
 	switch {
 	case bytes.Equal(key, c.key):
-	case c.follow(key) || Space(key[0]) == Expiry:
+	case c.follow(key) || len(c.value) <= shortBytesMax:
 		var err error
 		c.value, c.found, err = c.seek(s.snapshot, key)
 		s.snapshot.store.fail.checkRead(err)

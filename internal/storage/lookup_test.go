@@ -42,7 +42,7 @@ func TestView_Get_ManyKeys(t *testing.T) {
 					b.Delete(space, key)
 					delete(want, want.key(space, key))
 				} else {
-					written := value(rng, 20)
+					written := value(rng, rng.IntN(128)) // both short and long
 					b.Set(space, key, written)
 					want[want.key(space, key)] = string(written)
 				}
