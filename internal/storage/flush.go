@@ -17,7 +17,7 @@ import (
 // memtableBytes is the default size at which a memtable is flushed. A larger one merges more writes of a
 // key into one, and makes Pebble rewrite its data less often. A small write takes about 60 bytes,
 // so a full memtable holds half a million. There are at most two memtables, a copy of the full one
-// as a batch, and what one commit adds: about 100 MiB while writes never pause. A leader adds up to two row caches of half
+// as a batch, and what one commit adds: about 100 MiB while writes never pause. A leader adds up to two row caches of
 // that size. In a state of 8 GiB or more, the sizes of deleted keys can add up to 30 MiB.
 const memtableBytes = 32 << 20
 

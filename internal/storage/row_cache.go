@@ -48,7 +48,7 @@ func (c *rowCache) close() {
 }
 
 // rowCacheBuilder collects the rows for the cache after a flush: first those of the memtable, and then the older ones. It
-// stops at half the size of a memtable. A nil builder collects nothing.
+// stops at the size of a memtable. A nil builder collects nothing.
 type rowCacheBuilder struct {
 	store *Store
 	rows  *memtable.Table
@@ -62,7 +62,7 @@ func (s *Store) newRowCacheBuilder(m *flushable) *rowCacheBuilder {
 	return &rowCacheBuilder{s, memtable.New(s.seed)}
 }
 
-func (b *rowCacheBuilder) hasRoom() bool { return b != nil && b.rows.Bytes() < b.store.memtableBytes/2 }
+func (b *rowCacheBuilder) hasRoom() bool { return b != nil && b.rows.Bytes() < b.store.memtableBytes }
 
 // add adds the newest write of a key if it is a small row or its expiry. Entries of indexes are only scanned.
 func (b *rowCacheBuilder) add(r memtable.Record) {

@@ -101,7 +101,7 @@ func TestRowCache_DropsTheOldestRows(t *testing.T) {
 		}
 		const chunk = 64 << 10
 		size := c.current.Load().pebble.cache.rows.Load().Bytes()
-		if size > c.memtableBytes/2+chunk || c.isInMemory("0/0") || !c.isInMemory(fmt.Sprint(rounds-3, "/0")) {
+		if size > c.memtableBytes+chunk || c.isInMemory("0/0") || !c.isInMemory(fmt.Sprint(rounds-3, "/0")) {
 			t.Errorf("the cache has %d bytes, or the wrong rows", size)
 		}
 	})

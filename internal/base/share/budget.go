@@ -11,7 +11,7 @@ import (
 //	calls and replies  1/4 for each of the two API servers; rarely in use
 //	block cache        1/8
 //	memtables          3/32: one to write to, a full one, and its copy for Pebble
-//	row caches         1/32 on a leader: the current one and the next
+//	row caches         1/16 on a leader: the current one and the next
 //	newest entries     1/32
 //	decoded entries    3/128, for watchers
 type Budget int64
