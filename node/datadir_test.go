@@ -202,7 +202,10 @@ func TestBootstrap_MembersInAnotherCluster_Stops(t *testing.T) {
 		c.disks[0] = lost
 		c.start(0)
 		stopped(t, c.nodes[0], "is in the cluster")
-		c.nodes[0] = nil
+		stopped(t, c.nodes[0], "move this node's data directory away")
+		c.disks[0] = vfs.NewMem()
+		c.start(0)
+		c.ready()
 		c.close()
 	})
 }

@@ -138,7 +138,9 @@ func (d *discovery) search(ctx context.Context) (missing []string, leader transp
 		}
 	}
 	if len(wrong) > 1 && len(wrong) == others {
-		return missing, leader, fatal.Permanent(errors.Join(wrong...))
+		const advice = "to join them, as after a restore, move this node's data directory away and start the node again; " +
+			"keep that directory, which may be the last copy of the earlier cluster"
+		return missing, leader, fatal.Permanent(fmt.Errorf("%w\n%s", errors.Join(wrong...), advice))
 	}
 	return missing, leader, nil
 }
