@@ -165,7 +165,13 @@ func (f schemaFile) lacks(release schemaFile) string {
 	if len(all) == 0 {
 		return ""
 	}
-	return "lacks these legal changes: " + strings.Join(all, ", ")
+	text := "lacks these legal changes: " + strings.Join(all, ", ")
+	for name := range f.Operations {
+		if _, kept := release.Operations[name]; !kept {
+			return text + "\ncallers of a removed operation fail: keep it until they are upgraded"
+		}
+	}
+	return text
 }
 
 // differences names the parts that were added, changed or removed.

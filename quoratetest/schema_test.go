@@ -146,6 +146,11 @@ func TestCheckSchema_RefusesChanges(t *testing.T) {
 
 var savings = quorate.NewTable[int64, int64]("savings")
 
+func TestCheckSchema_RemovedOperation_WarnsOfItsCallers(t *testing.T) {
+	s := newSchema(t, quorate.Define("bank", balances, quorate.Read[total]("TOTAL", "")))
+	s.check("", quorate.Define("bank", balances), "operation TOTAL is gone", "callers of a removed operation fail")
+}
+
 func TestCheckSchema_RemembersRetiredTables(t *testing.T) {
 	s := newSchema(t, quorate.Define("bank", balances))
 	s.check("", quorate.Define("bank", savings, quorate.Drop("balances"), quorate.Read[total]("TOTAL", "")),
