@@ -10,7 +10,7 @@
 // prefix quorate-, as in quorate-upgrade.
 //
 // An operation can return its result in pages: it then has an argument named after, and its
-// result has the fields next and more. Its command prints all pages.
+// result has the fields next and more. Its command prints all pages, or as many rows as a flag --limit says.
 //
 // Standard output carries only data. Errors and logs go to standard error; with -o json, errors are
 // JSON.
