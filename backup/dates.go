@@ -108,11 +108,21 @@ type datedEntry struct {
 	// agreed is true if this entry or an earlier one had the newest offset of the wall clocks. The true offset never falls, so it
 	// has been the same since.
 	agreed bool
+	// lowest is the entry or backup up to here with the lowest offset.
+	lowest logtime.State
+}
+
+// lower returns the state with the lower offset, of those that have a log time.
+func lower(a, b logtime.State) logtime.State {
+	if a.Time == 0 || b.Time != 0 && b.Offset < a.Offset {
+		return b
+	}
+	return a
 }
 
 // after returns the entry that follows another one.
 func (w wallClocks) after(last datedEntry, index uint64, written logtime.State) datedEntry {
-	next := datedEntry{State: written, index: index}
+	next := datedEntry{State: written, index: index, lowest: lower(last.lowest, written)}
 	if fall := time.Duration(last.Offset - written.Offset); last.Time != 0 && fall > written.Time.Sub(last.Time)/driftShare {
 		next.fallen = last.fallen + fall
 	}
@@ -125,7 +135,13 @@ func (h *history) datedBackup(w wallClocks, base storedBackup) datedEntry {
 	agreed := slices.ContainsFunc(h.backups, func(b storedBackup) bool {
 		return b.Index <= base.Index && b.clock.Time != 0 && w.offset != 0 && w.ahead(b.clock) == 0 && b.fallen() < logtime.StepMin
 	})
-	return datedEntry{base.clock, base.Index, base.fallen(), agreed}
+	dated := datedEntry{State: base.clock, index: base.Index, fallen: base.fallen(), agreed: agreed}
+	for _, b := range h.backups {
+		if b.Index <= base.Index {
+			dated.lowest = lower(dated.lowest, b.clock)
+		}
+	}
+	return dated
 }
 
 // madeBefore returns the end of the second in the name of a backup.
@@ -161,6 +177,8 @@ func (p *restorePlan) isBefore(e datedEntry) bool {
 func (p *restorePlan) isAfter(e datedEntry) bool {
 	ahead, measured := p.clocks.ahead(e.State), p.clocks.measured && e.index <= p.clocks.index
 	switch {
+	case p.mayBeEarlier(e):
+		return false
 	case ahead > 0:
 		return measured || e.agreed && e.index <= p.clocks.index
 	case e.fallen >= logtime.StepMin && !e.agreed && (ahead < 0 || !measured):
@@ -169,6 +187,14 @@ func (p *restorePlan) isAfter(e datedEntry) bool {
 	return measured || !slices.ContainsFunc(p.history.backups, func(b storedBackup) bool {
 		return b.Index >= e.index && b.madeBefore().Add(logtime.StepMin).Before(p.at.Time) && b.MadeAt.Before(p.at.Time)
 	})
+}
+
+// mayBeEarlier reports whether an entry is before the point by an earlier offset that may still have been the true one. That is
+// possible if the entry's own offset is an error, and log time has missed an outage since, which has raised the newest offset.
+func (p *restorePlan) mayBeEarlier(e datedEntry) bool {
+	own := wallClocks{offset: e.Offset, at: e.Time}
+	return !e.agreed && own.ahead(e.lowest) < 0 && p.clocks.ahead(e.lowest) < 0 &&
+		e.Time.Date(e.lowest.Offset).Add(logtime.StepMin).Before(p.at.Time)
 }
 
 // isInStep reports whether the clocks were set ahead between two entries, and one of these is on the other side of the point by

@@ -82,17 +82,21 @@ func (s *site) editRecords(edit func(history []byte) []byte) {
 func TestOpenAt_AfterAClockError(t *testing.T) {
 	// Two writes precede the error, two are within it, and two follow it. The results are those of marks.restore.
 	for name, test := range map[string]struct {
-		by                     time.Duration
+		// lost is the length of a later outage that log time misses. The clocks are then further ahead of it for good.
+		by, lost               time.Duration
 		restarts, lasts, isOld bool
 		want                   string
 	}{
-		"hours ahead":                {by: 8 * time.Hour, want: "rrr-rr"},
-		"a year ahead":               {by: year, want: "rrr-rr"},
-		"seconds ahead":              {by: 10 * time.Second, want: "rrrrrr"},
-		"hours behind":               {by: -8 * time.Hour, want: "rr--rr"},
-		"ahead until the end":        {by: 8 * time.Hour, lasts: true, want: "r-----"},
-		"ahead from the first start": {by: 8 * time.Hour, isOld: true, want: "----rr"},
-		"ahead at a restart":         {by: 8 * time.Hour, restarts: true, want: "-----r"},
+		"hours ahead":                  {by: 8 * time.Hour, want: "rrr-rr"},
+		"a year ahead":                 {by: year, want: "rrr-rr"},
+		"seconds ahead":                {by: 10 * time.Second, want: "rrrrrr"},
+		"hours behind":                 {by: -8 * time.Hour, want: "rr--rr"},
+		"ahead until the end":          {by: 8 * time.Hour, lasts: true, want: "r-----"},
+		"ahead from the first start":   {by: 8 * time.Hour, isOld: true, want: "----rr"},
+		"ahead at a restart":           {by: 8 * time.Hour, restarts: true, want: "-----r"},
+		"ahead, then a shorter outage": {by: 8 * time.Hour, lost: 6 * time.Second, want: "r-----"},
+		"ahead, then a longer outage":  {by: 6 * time.Second, lost: time.Minute, want: "r-----"},
+		"only an outage":               {lost: time.Minute, want: "rrrrrr"},
 	} {
 		for _, every := range []time.Duration{5 * time.Second, time.Hour} {
 			t.Run(fmt.Sprint(name, ", every ", every), func(t *testing.T) {
@@ -102,6 +106,10 @@ func TestOpenAt_AfterAClockError(t *testing.T) {
 						s.step(test.by)
 					}
 					c := s.launchOne(backup.Schedule{Every: every, Keep: 2 * time.Hour}, nil)
+					if test.lost > 0 { // a backup dates the time before the error
+						c.put("other", "first")
+						time.Sleep(every)
+					}
 					time.Sleep(20 * time.Second)
 					all.write(c, 2)
 					if test.restarts {
@@ -116,6 +124,12 @@ func TestOpenAt_AfterAClockError(t *testing.T) {
 						s.step(-test.by)
 					}
 					all.write(c, 2)
+					if test.lost > 0 {
+						time.Sleep(20 * time.Second)
+						c.put("other", "before")
+						s.step(test.lost)
+						c.put("other", "after")
+					}
 					time.Sleep(20 * time.Second)
 					c.stop(c.members...)
 					got := all.restore(s)
