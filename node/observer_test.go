@@ -167,6 +167,7 @@ func TestObserver_FiveVotersBecomeThree(t *testing.T) {
 		stop := c.keepCounting(0)
 		defer stop()
 		c.stop(1)
+		time.Sleep(5 * time.Second) // until the leader knows that n1 is silent
 		c.stop(4)
 		c.neverVote[4] = true
 		c.start(4)
