@@ -173,8 +173,9 @@ func NewOutdatedDisk(image *vfs.MemFS, p plan.Plan, report func(action string)) 
 	return d
 }
 
-// removedMax is how long a node may continue after its data directory was removed.
-const removedMax = time.Second
+// removedMax is how long a node may continue after its data directory was removed. One that starts at a new address
+// first waits a second for its old address, and takes no part meanwhile.
+const removedMax = time.Second + time.Millisecond
 
 // moveAway moves all files out of a data directory, except Pebble's: Pebble retries a failed flush
 // without a pause, which stops virtual time.
