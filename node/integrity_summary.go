@@ -32,8 +32,10 @@ func (s Status) Differences() (remaining []Difference) {
 	if last == nil {
 		return nil
 	}
+	// The comparison and the repair are dated by different machines. A member that differs again so soon reports its own damage.
+	began := last.Began.Add(-2 * clocksApartMax)
 	isSettled := func(name string) bool {
-		return !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Name == name && !m.Integrity.replacedSince(last.Began) })
+		return !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Name == name && !m.Integrity.replacedSince(began) })
 	}
 	for _, d := range last.Differences {
 		odd := slices.DeleteFunc(slices.Clone(d.Members), isSettled)
