@@ -100,6 +100,10 @@ func (d *duty) addCheckpoint(c checkpoint) {
 	if c.Index < previous.Index {
 		return
 	}
+	if c.Offset.Ahead(previous.Offset) != 0 {
+		record.ClockSteps = append(record.ClockSteps, previous, c)
+		record.ClockSteps = record.ClockSteps[max(0, len(record.ClockSteps)-checkpointsMax):]
+	}
 	if len(record.Checkpoints) > 0 && d.own.spanAfter(storedBackup{BackupInfo: node.BackupInfo{Index: previous.Index}}).last >= c.Index {
 		record.Checkpoints = record.Checkpoints[:len(record.Checkpoints)-1]
 	}

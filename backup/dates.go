@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -33,7 +34,7 @@ func (h *history) measuredClocks() wallClocks {
 	if c.Offset == 0 {
 		return wallClocks{}
 	}
-	return wallClocks{c.Offset, logtime.Time(c.Time.UnixNano() - int64(c.Offset)), c.Index, true}
+	return wallClocks{c.Offset, c.clock().Time, c.Index, true}
 }
 
 // readClocks is measuredClocks, but also works for the checkpoints of releases up to v0.4.0. It takes the offset of the last write
@@ -96,7 +97,12 @@ func (w wallClocks) date(written logtime.State) time.Time {
 // beganAhead reports whether the start of a history is dated by clocks that were set back since.
 func (h *history) beganAhead() bool {
 	first := slices.IndexFunc(h.backups, func(b storedBackup) bool { return b.clock.Time != 0 })
-	return h.record != nil && h.start().Sub(h.record.Alive) > clockLeadMax || first >= 0 && h.measuredClocks().ahead(h.backups[first].clock) > 0
+	if first >= 0 && h.measuredClocks().ahead(h.backups[first].clock) > 0 {
+		return true
+	}
+	start := h.start()
+	return h.record != nil && start.Sub(h.record.Alive) > clockLeadMax ||
+		slices.ContainsFunc(h.backups, func(b storedBackup) bool { return start.Sub(b.madeBefore()) > logtime.StepMin })
 }
 
 // datedEntry is an entry or a backup, and what the log up to there says of the clocks.
@@ -105,10 +111,10 @@ type datedEntry struct {
 	index uint64
 	// fallen is by how much the offset has fallen without a pause, so the wall clocks were at least that far behind the date.
 	fallen time.Duration
-	// agreed is true if this entry or an earlier one had the newest offset of the wall clocks. The true offset never falls, so it
-	// has been the same since.
+	// agreed is true if the wall clocks had their newest offset at this entry or before. The true offset never falls, so it has
+	// been the same since.
 	agreed bool
-	// lowest is the entry or backup up to here with the lowest offset.
+	// lowest is the entry with the lowest offset from the backup up to here.
 	lowest logtime.State
 }
 
@@ -120,28 +126,84 @@ func lower(a, b logtime.State) logtime.State {
 	return a
 }
 
+// storedClocks yields the offsets that backups and steps of the clocks have recorded, each with the last entry before it.
+func (h *history) storedClocks(yield func(uint64, logtime.State) bool) {
+	for _, b := range h.backups {
+		if !yield(b.Index, b.clock) {
+			return
+		}
+	}
+	for _, c := range h.record.clockSteps() {
+		if !yield(c.Index, c.clock()) {
+			return
+		}
+	}
+}
+
+// lowestAround returns the lowest stored offsets before an entry, and from there on.
+func (h *history) lowestAround(index uint64) (earlier, later logtime.State) {
+	for at, clock := range h.storedClocks {
+		if at < index {
+			earlier = lower(earlier, clock)
+		} else {
+			later = lower(later, clock)
+		}
+	}
+	return earlier, later
+}
+
+// mayBeBehind reports whether an entry has a lower offset than an earlier one, as it has while the clocks are behind.
+func (h *history) mayBeBehind(e datedEntry) bool {
+	own := wallClocks{offset: e.Offset, at: e.Time}
+	for at, clock := range h.storedClocks {
+		if at < e.index && own.ahead(clock) > 0 {
+			return true
+		}
+	}
+	return e.fallen >= logtime.StepMin
+}
+
+// agrees reports whether an entry has the newest offset, and not by chance. It is chance if the offset was lower both before and
+// afterwards: an error was then followed by an outage of the same length.
+func (p *restorePlan) agrees(e datedEntry) bool {
+	if e.Time == 0 || p.clocks.offset == 0 || p.clocks.ahead(e.State) != 0 {
+		return false
+	}
+	earlier, later := p.history.lowestAround(e.index)
+	return p.clocks.ahead(lower(earlier, e.lowest)) >= 0 || p.clocks.ahead(later) >= 0
+}
+
+// firstAgreed returns the first entry for which a backup or a checkpoint shows that it is agreed. Later backups do not
+// count, since the log shows better whether the offset was falling.
+func (p *restorePlan) firstAgreed() uint64 {
+	first := uint64(math.MaxUint64)
+	for _, b := range p.history.backups {
+		if b.Index <= min(first, p.backup.Index) && b.fallen() < logtime.StepMin && p.agrees(datedEntry{State: b.clock, index: b.Index}) {
+			first = b.Index
+		}
+	}
+	for _, c := range p.history.record.clockSteps() {
+		if c.Index < first && p.agrees(datedEntry{State: c.clock(), index: c.Index + 1}) {
+			first = c.Index + 1
+		}
+	}
+	return first
+}
+
 // after returns the entry that follows another one.
-func (w wallClocks) after(last datedEntry, index uint64, written logtime.State) datedEntry {
+func (p *restorePlan) after(last datedEntry, index uint64, written logtime.State) datedEntry {
 	next := datedEntry{State: written, index: index, lowest: lower(last.lowest, written)}
 	if fall := time.Duration(last.Offset - written.Offset); last.Time != 0 && fall > written.Time.Sub(last.Time)/driftShare {
 		next.fallen = last.fallen + fall
 	}
-	next.agreed = last.agreed || w.offset != 0 && w.ahead(written) == 0 && next.fallen == 0
+	next.agreed = last.agreed || index >= p.agreedFrom || next.fallen == 0 && p.agrees(next)
 	return next
 }
 
-// datedBackup returns a backup as the entry before its log.
-func (h *history) datedBackup(w wallClocks, base storedBackup) datedEntry {
-	agreed := slices.ContainsFunc(h.backups, func(b storedBackup) bool {
-		return b.Index <= base.Index && b.clock.Time != 0 && w.offset != 0 && w.ahead(b.clock) == 0 && b.fallen() < logtime.StepMin
-	})
-	dated := datedEntry{State: base.clock, index: base.Index, fallen: base.fallen(), agreed: agreed}
-	for _, b := range h.backups {
-		if b.Index <= base.Index {
-			dated.lowest = lower(dated.lowest, b.clock)
-		}
-	}
-	return dated
+// datedBackup returns the backup as the entry before its log.
+func (p *restorePlan) datedBackup() datedEntry {
+	b := p.backup
+	return datedEntry{State: b.clock, index: b.Index, fallen: b.fallen(), agreed: b.Index >= p.agreedFrom}
 }
 
 // madeBefore returns the end of the second in the name of a backup.
@@ -167,7 +229,7 @@ func (p *restorePlan) isBefore(e datedEntry) bool {
 	switch ahead := p.clocks.ahead(e.State); {
 	case ahead > 0: // either the clocks were wrong then, or they are now
 		return e.Time.Date(e.Offset).Before(limit) || e.index <= p.clocks.index && (e.agreed || p.clocks.measured && e.fallen >= logtime.StepMin)
-	case ahead < 0 && e.agreed:
+	case ahead < 0 && (e.agreed || p.history.mayBeBehind(e)):
 		return e.Time.Date(p.clocks.offset).Before(limit)
 	}
 	return true
@@ -175,26 +237,22 @@ func (p *restorePlan) isBefore(e datedEntry) bool {
 
 // isAfter reports whether an entry whose date has reached the point was really written no earlier.
 func (p *restorePlan) isAfter(e datedEntry) bool {
-	ahead, measured := p.clocks.ahead(e.State), p.clocks.measured && e.index <= p.clocks.index
 	switch {
-	case p.mayBeEarlier(e):
+	case !e.agreed && (e.fallen >= logtime.StepMin || p.mayBeEarlier(e)):
 		return false
-	case ahead > 0:
-		return measured || e.agreed && e.index <= p.clocks.index
-	case e.fallen >= logtime.StepMin && !e.agreed && (ahead < 0 || !measured):
-		return false
+	case p.clocks.ahead(e.State) > 0:
+		return e.agreed && e.index <= p.clocks.index
 	}
-	return measured || !slices.ContainsFunc(p.history.backups, func(b storedBackup) bool {
+	return p.clocks.measured && e.index <= p.clocks.index || !slices.ContainsFunc(p.history.backups, func(b storedBackup) bool {
 		return b.Index >= e.index && b.madeBefore().Add(logtime.StepMin).Before(p.at.Time) && b.MadeAt.Before(p.at.Time)
 	})
 }
 
-// mayBeEarlier reports whether an entry is before the point by an earlier offset that may still have been the true one. That is
-// possible if the entry's own offset is an error, and log time has missed an outage since, which has raised the newest offset.
+// mayBeEarlier reports whether an entry is before the point by a lower offset that may have been the true one. That is possible
+// if the entry's own offset is an error, and log time has missed an outage since, which has raised the newest offset.
 func (p *restorePlan) mayBeEarlier(e datedEntry) bool {
-	own := wallClocks{offset: e.Offset, at: e.Time}
-	return !e.agreed && own.ahead(e.lowest) < 0 && p.clocks.ahead(e.lowest) < 0 &&
-		e.Time.Date(e.lowest.Offset).Add(logtime.StepMin).Before(p.at.Time)
+	own, low := wallClocks{offset: e.Offset, at: e.Time}, lower(e.lowest, lower(p.history.lowestAround(e.index)))
+	return own.ahead(low) < 0 && p.clocks.ahead(low) < 0 && e.Time.Date(low.Offset).Add(logtime.StepMin).Before(p.at.Time)
 }
 
 // isInStep reports whether the clocks were set ahead between two entries, and one of these is on the other side of the point by

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math/rand/v2"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/test/seeds"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -25,7 +28,7 @@ func (m *marks) write(c *cluster, count int) {
 	for range count {
 		c.put("key", fmt.Sprintf("%06d", len(*m)))
 		time.Sleep(3 * time.Second)
-		*m = append(*m, time.Now())
+		*m = append(*m, time.Now().Add(c.missed))
 		time.Sleep(3 * time.Second)
 	}
 }
@@ -57,7 +60,9 @@ func (m marks) restore(s *site) string {
 
 // asReleased removes from the records what release v0.4.0 does not write.
 func (s *site) asReleased() {
-	s.editRecords(func(history []byte) []byte { return regexp.MustCompile(`,"offset":-?\d+`).ReplaceAll(history, nil) })
+	s.editRecords(func(history []byte) []byte {
+		return regexp.MustCompile(`,"offset":-?\d+|,"clock_steps":\[.*?\]`).ReplaceAll(history, nil)
+	})
 }
 
 // editRecords changes the JSON of each record.
@@ -85,18 +90,23 @@ func TestOpenAt_AfterAClockError(t *testing.T) {
 		// lost is the length of a later outage that log time misses. The clocks are then further ahead of it for good.
 		by, lost               time.Duration
 		restarts, lasts, isOld bool
-		want                   string
+		// needsSteps is true if only a later backup shows the correction in the files of v0.4.0.
+		needsSteps bool
+		want       string
 	}{
 		"hours ahead":                  {by: 8 * time.Hour, want: "rrr-rr"},
 		"a year ahead":                 {by: year, want: "rrr-rr"},
 		"seconds ahead":                {by: 10 * time.Second, want: "rrrrrr"},
 		"hours behind":                 {by: -8 * time.Hour, want: "rr--rr"},
 		"ahead until the end":          {by: 8 * time.Hour, lasts: true, want: "r-----"},
-		"ahead from the first start":   {by: 8 * time.Hour, isOld: true, want: "----rr"},
+		"ahead from the first start":   {by: 8 * time.Hour, isOld: true, want: "-----r"},
 		"ahead at a restart":           {by: 8 * time.Hour, restarts: true, want: "-----r"},
 		"ahead, then a shorter outage": {by: 8 * time.Hour, lost: 6 * time.Second, want: "r-----"},
 		"ahead, then a longer outage":  {by: 6 * time.Second, lost: time.Minute, want: "r-----"},
-		"only an outage":               {lost: time.Minute, want: "rrrrrr"},
+		"ahead, then an equal outage":  {by: 6 * time.Second, lost: 6 * time.Second, needsSteps: true, want: "r-----"},
+		"ahead from the first start, then a shorter outage": {by: 8 * time.Hour, isOld: true, lost: 6 * time.Second, want: "------"},
+		"ahead from the first start, then a longer outage":  {by: 6 * time.Second, isOld: true, lost: time.Minute, needsSteps: true, want: "------"},
+		"only an outage": {lost: time.Minute, want: "rrrrrr"},
 	} {
 		for _, every := range []time.Duration{5 * time.Second, time.Hour} {
 			t.Run(fmt.Sprint(name, ", every ", every), func(t *testing.T) {
@@ -106,10 +116,6 @@ func TestOpenAt_AfterAClockError(t *testing.T) {
 						s.step(test.by)
 					}
 					c := s.launchOne(backup.Schedule{Every: every, Keep: 2 * time.Hour}, nil)
-					if test.lost > 0 { // a backup dates the time before the error
-						c.put("other", "first")
-						time.Sleep(every)
-					}
 					time.Sleep(20 * time.Second)
 					all.write(c, 2)
 					if test.restarts {
@@ -133,14 +139,59 @@ func TestOpenAt_AfterAClockError(t *testing.T) {
 					time.Sleep(20 * time.Second)
 					c.stop(c.members...)
 					got := all.restore(s)
+					if !refines(got, test.want) {
+						t.Errorf("the restores are %s, want %s", got, test.want)
+					}
+					if test.needsSteps && every == time.Hour {
+						return
+					}
 					s.asReleased()
-					released := all.restore(s)
-					if !refines(got, test.want) || strings.Contains(released, "+") {
-						t.Errorf("the restores are %s, want %s; from the files of v0.4.0 they are %s", got, test.want, released)
+					if released := all.restore(s); strings.Contains(released, "+") {
+						t.Errorf("the restores from the files of v0.4.0 are %s", released)
 					}
 				})
 			})
 		}
+	}
+}
+
+// The clocks go wrong and are corrected, and log time misses outages, in any order. Each restore is right or refused.
+func TestOpenAt_AfterRandomClockSteps(t *testing.T) {
+	lengths := []time.Duration{5 * time.Second, 8 * time.Second, 13 * time.Second, time.Minute, 8 * time.Hour}
+	for seed := range seeds.From(t, testkit.Size[uint64](4, 20, 200)) {
+		inSite(t, func(s *site) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			every := []time.Duration{7 * time.Second, 50 * time.Second, time.Hour}[random.IntN(3)]
+			initial := time.Duration(random.IntN(2)) * 100 * time.Second // no outages add up to it
+			s.step(initial)
+			c := s.launchOne(backup.Schedule{Every: every, Keep: 2 * time.Hour}, nil)
+			var all marks
+			all.write(c, random.IntN(3))
+			s.step(-initial)
+			settle := func() {
+				all.write(c, 1+random.IntN(3))
+				time.Sleep(20 * time.Second) // a heartbeat sees the clocks
+			}
+			settle()
+			for range 3 {
+				by := lengths[random.IntN(len(lengths))]
+				sign := time.Duration(random.IntN(3) - 1)
+				t.Logf("seed %d, every %v, %v ahead at first: %v %s after %d marks", seed, every, initial, by, []string{"behind", "missed", "ahead"}[sign+1], len(all))
+				if sign == 0 {
+					s.step(by)
+					s.missed += by
+				} else {
+					s.step(sign * by)
+					all.write(c, random.IntN(4))
+					s.step(-sign * by)
+				}
+				settle()
+			}
+			c.stop(c.members...)
+			if got := all.restore(s); strings.Contains(got, "+") {
+				t.Errorf("seed %d: the restores are %s", seed, got)
+			}
+		})
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -319,8 +318,7 @@ func (d *duty) writeRecord(ctx context.Context, r round) bool {
 	record.IntervalMS = d.atMost(heartbeatEvery).Milliseconds()
 	record.Stopped = r.last
 	if len(d.own.backups) > 0 && len(d.catalog.unreadable)+len(d.catalog.missing) == 0 && !d.catalog.partial {
-		oldest := d.own.backups[0].Index
-		record.Checkpoints = slices.DeleteFunc(record.Checkpoints, func(c checkpoint) bool { return c.Index < oldest })
+		record.dropCheckpointsBefore(d.own.backups[0].Index)
 	}
 	err := d.storeRecord(ctx, record)
 	d.report(writingRecord, err)

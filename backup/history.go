@@ -185,7 +185,7 @@ func (h *history) completeUntil(b storedBackup, s span) time.Time {
 	// The last one counts, and not the latest: the clocks may have been set back since the others.
 	for _, c := range slices.Backward(h.record.Checkpoints) {
 		if b.Index <= c.Index && c.Index <= s.last {
-			return c.Time
+			return c.Time.Add(-max(h.measuredClocks().ahead(c.clock()), 0))
 		}
 	}
 	return b.name.made

@@ -35,6 +35,8 @@ type site struct {
 	bucket *bucket
 	// skipped is how far all clocks are ahead of the time of the bubble, and stepped is the error of the wall clock.
 	skipped, stepped atomic.Int64
+	// missed is the part of stepped that stands for outages which log time has missed, and is no error.
+	missed time.Duration
 	// crashed counts the members that have lost power and are still being closed.
 	crashed sync.WaitGroup
 }

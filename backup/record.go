@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
@@ -22,7 +23,8 @@ const (
 	recordVersion = 1
 	// recordBytesMax bounds what is read. A lineage takes 3 KiB, and each replaced history 100 bytes.
 	recordBytesMax = 1 << 20
-	// checkpointsMax bounds record.Checkpoints. Without the oldest, only the quiet time before a gap is lost.
+	// checkpointsMax bounds record.Checkpoints and record.ClockSteps, at 100 bytes each. Without the oldest checkpoint, only
+	// the quiet time before a gap is lost.
 	checkpointsMax = 256
 )
 
@@ -44,6 +46,8 @@ type record struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Checkpoints has the newest checkpoint last, after one for each gap in the archived log.
 	Checkpoints []checkpoint `json:"checkpoints,omitempty"`
+	// ClockSteps has the checkpoints before and after each step of the wall clocks, oldest first. Releases up to v0.4.0 omit it.
+	ClockSteps []checkpoint `json:"clock_steps,omitempty"`
 	// Verified is the name of the newest backup that was read back.
 	Verified string `json:"verified,omitempty"`
 	// Found has the current histories as the cluster first found them. It is empty once the cluster has a backup.
@@ -69,12 +73,36 @@ type checkpoint struct {
 	Offset logtime.Offset `json:"offset,omitempty"`
 }
 
+// clock returns the log time and the offset of the wall clocks at a checkpoint, or the zero value.
+func (c checkpoint) clock() logtime.State {
+	if c.Offset == 0 {
+		return logtime.State{}
+	}
+	return logtime.State{Time: logtime.Time(c.Time.UnixNano() - int64(c.Offset)), Offset: c.Offset}
+}
+
+// dropCheckpointsBefore drops the checkpoints that the entries from an index on do not need.
+func (r *record) dropCheckpointsBefore(index uint64) {
+	r.Checkpoints = slices.DeleteFunc(r.Checkpoints, func(c checkpoint) bool { return c.Index < index })
+	for len(r.ClockSteps) > 1 && r.ClockSteps[1].Index < index {
+		r.ClockSteps = r.ClockSteps[1:]
+	}
+}
+
 // checkpoint returns the newest checkpoint, or the zero value.
 func (r *record) checkpoint() checkpoint {
 	if r == nil || len(r.Checkpoints) == 0 {
 		return checkpoint{}
 	}
 	return r.Checkpoints[len(r.Checkpoints)-1]
+}
+
+// clockSteps returns ClockSteps, also of a nil record.
+func (r *record) clockSteps() []checkpoint {
+	if r == nil {
+		return nil
+	}
+	return r.ClockSteps
 }
 
 // mark is how far a history had come. Comparing marks shows whether it ran in between, and compares no clocks.

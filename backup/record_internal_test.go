@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/node"
 )
 
@@ -42,5 +43,29 @@ func TestRecord_Format(t *testing.T) {
 	}
 	if _, err := decodeRecord([]byte(`{"version":2}`)); !errors.Is(err, level.ErrNewer) {
 		t.Errorf("a newer record: %v", err)
+	}
+}
+
+// The checkpoint before a gap must not vouch for the time by which its clocks were ahead.
+func TestHistory_CompleteUntil_AfterAClockError(t *testing.T) {
+	at := time.Date(2026, 12, 21, 19, 0, 0, 0, time.UTC)
+	offset := logtime.Offset(at.Add(-time.Minute).UnixNano())
+	h := &history{record: &record{Checkpoints: []checkpoint{
+		{Index: 20, Time: at.Add(time.Hour), Offset: offset + logtime.Offset(time.Hour)},
+		{Index: 30, Time: at.Add(2 * time.Hour), Offset: offset},
+	}}}
+	if got := h.completeUntil(storedBackup{}, span{last: 20, resumes: 25}); !got.Equal(at) {
+		t.Errorf("the log is complete until %v, want %v", got, at)
+	}
+}
+
+func TestRecord_DropCheckpointsBefore_KeepsTheStepInForce(t *testing.T) {
+	all := []checkpoint{{Index: 5}, {Index: 6}, {Index: 20}, {Index: 21}}
+	for index, dropped := range map[uint64]int{6: 0, 7: 1, 20: 1, 22: 3} {
+		r := record{ClockSteps: all}
+		r.dropCheckpointsBefore(index)
+		if !reflect.DeepEqual(r.ClockSteps, all[dropped:]) {
+			t.Errorf("the steps from entry %d on are %v", index, r.ClockSteps)
+		}
 	}
 }

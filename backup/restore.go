@@ -92,6 +92,8 @@ type restorePlan struct {
 	// history has all segments, also those that log does not need unless a file is damaged.
 	history *history
 	clocks  wallClocks
+	// agreedFrom is the result of firstAgreed.
+	agreedFrom uint64
 	// short is the error if no entry in the log reaches the point; nil if the point is the end of the log then.
 	short error
 	// warning is the result of Reader.Warning.
@@ -162,6 +164,7 @@ func (c *catalog) plan(ctx context.Context, at Point) (*restorePlan, error) {
 		return nil, err
 	}
 	p := &restorePlan{at: at, backup: sound, log: h.spanAfter(sound), history: h, clocks: clocks, warning: warning}
+	p.agreedFrom = p.firstAgreed()
 	if len(c.histories) > 1 {
 		p.option = " --history " + h.cluster
 	}
@@ -203,7 +206,7 @@ func (p *restorePlan) missing(last uint64) error {
 // writeLog writes the entries between the backup and the point.
 func (p *restorePlan) writeLog(ctx context.Context, store Store, to io.Writer) error {
 	log := replay{store: store, last: p.backup.Index, revision: p.backup.Revision, segments: p.history.segments}
-	last := p.history.datedBackup(p.clocks, p.backup)
+	last := p.datedBackup()
 	var encoded []byte
 	var stopErr error
 	for _, segment := range p.log.segments {
@@ -213,7 +216,7 @@ func (p *restorePlan) writeLog(ctx context.Context, store Store, to io.Writer) e
 		more, err := log.read(ctx, segment, func(e entry.Archived, written logtime.State) bool {
 			next := last
 			if written.Time != 0 {
-				next = p.clocks.after(last, e.Index, written)
+				next = p.after(last, e.Index, written)
 			}
 			if p.at.reachedBy(e.Index, p.clocks.date(written)) {
 				stopErr = p.checkCut(last, next)
