@@ -80,7 +80,7 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 				}
 				switch refusal := d.replica.LeaderRefusal(); {
 				case refusal != nil:
-					d.config.Log.Warn("waiting for a leader that knows observers", "error", refusal)
+					d.config.Log.Warn("waiting for a leader that this node can follow", "error", refusal)
 				case named != "":
 					log.Warn("waiting for the leader, which does not reach this node", "leader", string(named))
 				default:

@@ -37,6 +37,7 @@ func (t *raftTransport) checkTerm(term uint64) error {
 
 // checkLeader checks the term of an RPC that only the leader of that term sends.
 func (t *raftTransport) checkLeader(term uint64) error {
+	t.leaderTerm.Store(term)
 	// The state is read last: raft leaves it before it changes the term.
 	if state := t.raft.Load(); t.stable.term.Load() == term && state != nil && (*state).State() == raft.Leader {
 		return wire.Impossible("this node itself leads term %d", term)

@@ -39,12 +39,12 @@ func (u *unawareLeader) leads(term uint64) bool {
 	return last != nil && last.term == term
 }
 
-// LeaderRefusal returns an error while this node is an observer and refuses its leader.
+// LeaderRefusal returns an error while this node refuses its leader: as an observer, or because its own term is damaged.
 func (g *Group) LeaderRefusal() error {
 	if last := g.unaware.last.Load(); last != nil && time.Since(last.at) < contactTimeouts*g.config.ElectionTimeout {
 		return errUnawareLeader
 	}
-	return nil
+	return g.checkOwnTerm()
 }
 
 // Observes reports whether this node is an observer: it never votes, and has no vote from earlier times.

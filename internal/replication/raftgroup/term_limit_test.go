@@ -2,6 +2,7 @@ package raftgroup_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -70,6 +71,24 @@ func TestGroup_DistantTerms(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The others refuse the term for good, so the member must name the cause itself.
+func TestGroup_DamagedStoredTerm_IsReported(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, c *cluster) {
+		c.converge(c.mustAdd(c.leader(), 1))
+		c.stop(2)
+		c.storeTerm(2, 1<<32+2)
+		c.start(2)
+		c.mustAdd(c.leader(), 1)
+		c.until("the member reports its term", func() bool {
+			err := c.nodes[2].group.Health()
+			return err != nil && strings.Contains(err.Error(), "4294967298") && strings.Contains(err.Error(), "empty data directory")
+		})
+		if err := c.nodes[0].group.LeaderRefusal(); err != nil {
+			t.Errorf("a sound member reports: %v", err)
+		}
+	})
 }
 
 // storeTerm changes the term of a stopped node. The term 0 empties its disk.

@@ -39,6 +39,8 @@ type raftTransport struct {
 	raft atomic.Pointer[raftState]
 	// hint is the newest commit index that raft was not told yet; may be nil.
 	hint atomic.Pointer[commitHint]
+	// leaderTerm is the term of the last leader that was heard, also if raft refused it; 0 if none was.
+	leaderTerm atomic.Uint64
 	// refused is when a refused RPC was last logged; nil if none was.
 	refused atomic.Pointer[time.Time]
 
