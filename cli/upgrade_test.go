@@ -50,6 +50,23 @@ func TestUpgrade_Finish_SaysTheOutcome(t *testing.T) {
 	}
 }
 
+func TestUpgrade_Finish_NamesAMemberThatDiedMeanwhile(t *testing.T) {
+	const finished = `{"id":"1","cluster":"c1","leader":"1","level":2,"members":[` +
+		`{"id":"1","name":"n1","voter":true,"reached":true,"level":2,"level_max":2},{"id":"2","name":"n2","voter":true}]}`
+	inBubble(t, func(t *testing.T) {
+		node := mustServe(t, &fake{reply: done}, func(c *respapi.Config) {
+			c.FinishUpgrade = func(context.Context) error { return nil }
+			c.Status = func(context.Context) any { return json.RawMessage(finished) }
+		})
+		for command, named := range map[string]bool{"finish": true, "status": false} {
+			got := run(t, "", "upgrade", command, "--addr", node)
+			if got.exit != 0 || strings.Contains(got.out, "\nn2 may not have recorded the level") != named {
+				t.Errorf("upgrade %s: %+v", command, got)
+			}
+		}
+	})
+}
+
 func TestUpgrade_Check(t *testing.T) {
 	testkit.Long(t)
 	for rows, want := range map[string]string{
