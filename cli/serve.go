@@ -34,8 +34,9 @@ func aloneWait(addr string) time.Duration {
 	return 6 * time.Second
 }
 
-func (p *program) serveCommand() *cobra.Command {
+func (p *program) serveCommand() (cmd *cobra.Command) {
 	return p.serveWith(func(s *serverFlags, ctx context.Context) error {
+		cmd.Root().ResetCommands() // the other commands would take a tenth of an idle node's heap
 		p.shareWithService(s.config.Dir)
 		return s.run(ctx)
 	})

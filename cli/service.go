@@ -20,7 +20,7 @@ type windowsService struct {
 
 // serviceName matches what is valid as the name of a service and of a source of events, and needs no quotes.
 // A repetition such as {1,80} would take milliseconds to compile at each start of the program.
-var serviceName = regexp.MustCompile(`^[\pL\d_.-]+$`)
+const serviceName = `^[\pL\d_.-]+$`
 
 // serviceCommand exists on all systems, so that an operation SERVICE has the same command on each.
 func (p *program) serviceCommand() *cobra.Command {
@@ -63,7 +63,7 @@ the Application log in Event Viewer, or to --log-file.`,
 		GroupID: groupServer,
 		Hidden:  runtime.GOOS != "windows",
 		PersistentPreRunE: func(*cobra.Command, []string) error {
-			if !serviceName.MatchString(s.name) || utf8.RuneCountInString(s.name) > 80 {
+			if !regexp.MustCompile(serviceName).MatchString(s.name) || utf8.RuneCountInString(s.name) > 80 {
 				return usage("--service-name is %q: it can have up to 80 letters, digits and the characters . - _", s.name)
 			}
 			return nil

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -24,16 +25,17 @@ const (
 )
 
 var (
-	validName = regexp.MustCompile(`^[A-Za-z0-9_.@-]{1,64}$`)
+	// validName and validHash are compiled on first use, since counted repetitions take 40 KB.
+	validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9_.@-]{1,64}$`) })
 	// validHash matches SHA-256, or PBKDF2 with its salt.
-	validHash = regexp.MustCompile(`^(pbkdf2:[A-Z2-7]{26}:)?[0-9a-f]{64}$`)
+	validHash = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(pbkdf2:[A-Z2-7]{26}:)?[0-9a-f]{64}$`) })
 	// validOperation matches a rule for a category or an operation.
 	validOperation = regexp.MustCompile(`^[+-](@all|@read|@write|@admin|[a-z0-9._-]+)$`)
 )
 
 // CheckName returns an error if no user can have a name.
 func CheckName(name string) error {
-	if !validName.MatchString(name) {
+	if !validName().MatchString(name) {
 		return errors.New("a user name must consist of 1 to 64 letters, digits and the characters _ . @ -")
 	}
 	return nil
@@ -83,7 +85,7 @@ func (u *User) apply(rule string) error {
 	}
 	switch rule[0] {
 	case '#':
-		if !validHash.MatchString(rule[1:]) {
+		if !validHash().MatchString(rule[1:]) {
 			return errors.New("a password hash must be 64 lower-case hex digits")
 		}
 		u.NoPass, u.Hashes = false, append(without(u.Hashes, rule[1:]), rule[1:])

@@ -321,7 +321,7 @@ func hasManifest(o Options) (bool, error) {
 
 // openEmpty returns an empty store in memory that stands for the directory.
 func openEmpty(o Options) (*Store, error) {
-	s, err := Open(Options{FS: vfs.NewMem(), Dir: "empty", Log: o.Log})
+	s, err := Open(Options{FS: vfs.NewMem(), Dir: "empty", Log: o.Log, CacheBytes: 64 << 10}) // the cache also sizes the memtable
 	if err != nil {
 		return nil, err
 	}
