@@ -399,6 +399,9 @@ func (m *Member) describeFailure(class transport.Failure, err error) string {
 	if who != m.Peer {
 		who += " at " + m.Peer
 	}
+	if class == transport.Silent && transport.IsAlive(transport.NodeID(m.ID), err) {
+		return fmt.Sprintf("%s answers with an error: %v", who, cause)
+	}
 	return fmt.Sprintf("%s: %v", peers.DescribeFailure(class, who), cause)
 }
 

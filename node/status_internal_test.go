@@ -3,7 +3,24 @@ package node
 import (
 	"strings"
 	"testing"
+
+	"github.com/quorate/quorate/internal/replication/transport"
 )
+
+func TestMember_DescribeFailure_OfAMemberThatAnswers(t *testing.T) {
+	m := Member{ID: "a", Name: "n1", Peer: "n1:7302"}
+	for err, want := range map[error]string{
+		&transport.RefusedError{Reason: transport.WrongVersion, Node: "a"}: "n1 at n1:7302 answers with an error",
+		&transport.RefusedError{Reason: transport.NotAccepting, Node: "a"}: "n1 at n1:7302 answers with an error",
+		&transport.RemoteError{Text: "busy"}:                               "n1 at n1:7302 answers with an error: busy",
+		&transport.RefusedError{Reason: transport.WrongNode, Node: "b"}:    "n1 at n1:7302 does not answer",
+		transport.ErrUnsent:                                                "n1 at n1:7302 does not answer",
+	} {
+		if got := m.describeFailure(transport.Silent, err); !strings.HasPrefix(got, want) {
+			t.Errorf("%v is described as %q, want %q", err, got, want)
+		}
+	}
+}
 
 // A member of release v0.2.0 reports only its role and term.
 func TestStatus_MarkNonFollowers(t *testing.T) {
