@@ -49,7 +49,7 @@ type Configurations struct {
 	group *Group
 	// committed is the newest committed one; nil until one is known.
 	committed atomic.Pointer[Configuration]
-	// demoting is the argument of Demote while that runs, and otherwise nil.
+	// demoting is the argument of Demote or Remove while that runs, and otherwise nil.
 	demoting atomic.Pointer[transport.NodeID]
 
 	// mu guards contacts.
@@ -134,6 +134,8 @@ func (c *Configurations) Demote(ctx context.Context, id transport.NodeID) error 
 // Remove removes a member other than this node. A leader that removes itself would lead until that
 // is committed, and leave the others without one (raft.go: leaderLoop).
 func (c *Configurations) Remove(ctx context.Context, id transport.NodeID) error {
+	c.demoting.Store(&id)
+	defer c.demoting.Store(nil)
 	_, err := c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
 		return r.RemoveServer(raft.ServerID(id), previous, c.group.config.ElectionTimeout)
 	})

@@ -1,6 +1,7 @@
 package raftgroup_test
 
 import (
+	"context"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -50,20 +51,26 @@ func TestObserver_WithAVote_FollowsAnyLeader(t *testing.T) {
 }
 
 // The leader reaches only the member whose vote it takes, and is then lost. The three others are a majority of the four voters.
-func TestDemote_LeaderIsLost_TheOthersElect(t *testing.T) {
-	inCluster(t, 4, func(t *testing.T, c *cluster) {
-		c.lead(0)
-		members := &c.nodes[0].group.Configurations
-		if err := members.Promote(t.Context(), member(3).ID); err != nil {
-			t.Fatal(err)
-		}
-		c.converge(c.mustAdd(0, 1))
-		c.net.Cut(host(0), host(1))
-		c.net.Cut(host(0), host(2))
-		if err := members.Demote(t.Context(), member(3).ID); err == nil {
-			t.Fatal("the demotion is committed without a majority")
-		}
-		c.stop(0)
-		c.mustAdd(c.leader(), 1)
-	})
+func TestDemoteOrRemove_LeaderIsLost_TheOthersElect(t *testing.T) {
+	for name, change := range map[string]func(*raftgroup.Configurations, context.Context, transport.NodeID) error{
+		"demote": (*raftgroup.Configurations).Demote, "remove": (*raftgroup.Configurations).Remove,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 4, func(t *testing.T, c *cluster) {
+				c.lead(0)
+				members := &c.nodes[0].group.Configurations
+				if err := members.Promote(t.Context(), member(3).ID); err != nil {
+					t.Fatal(err)
+				}
+				c.converge(c.mustAdd(0, 1))
+				c.net.Cut(host(0), host(1))
+				c.net.Cut(host(0), host(2))
+				if err := change(members, t.Context(), member(3).ID); err == nil {
+					t.Fatal("the change is committed without a majority")
+				}
+				c.stop(0)
+				c.mustAdd(c.leader(), 1)
+			})
+		})
+	}
 }
