@@ -19,6 +19,7 @@ import (
 
 	"github.com/quorate/quorate/bench/internal/host"
 	"github.com/quorate/quorate/bench/internal/program"
+	"github.com/quorate/quorate/bench/internal/report"
 	"github.com/quorate/quorate/bench/internal/shop"
 )
 
@@ -87,5 +88,5 @@ func run(ctx context.Context, p plan) (err error) {
 	if len(all.Measurements) == 0 {
 		return errors.New("-only matches no measurement: try 'serial' or 'dragonboat'")
 	}
-	return all.write(p.Out)
+	return report.Publish(p.Out, "commands", all.markdown(), all)
 }

@@ -79,14 +79,3 @@ func cell(rounds []measurement, figure int) string {
 	}
 	return fmt.Sprintf("%s (%s to %s)", median, report.Three(slices.Min(values)), report.Three(slices.Max(values)))
 }
-
-// write prints the report and saves its files in a folder.
-func (r *results) write(folder string) error {
-	page := r.markdown()
-	fmt.Print(page)
-	raw, err := report.JSON(r)
-	if err != nil {
-		return err
-	}
-	return report.Save(folder, map[string][]byte{"commands.md": []byte(page), "commands.json": raw})
-}

@@ -29,6 +29,7 @@ import (
 	"github.com/quorate/quorate/bench/internal/cluster"
 	"github.com/quorate/quorate/bench/internal/host"
 	"github.com/quorate/quorate/bench/internal/program"
+	"github.com/quorate/quorate/bench/internal/report"
 )
 
 func main() {
@@ -87,7 +88,7 @@ func run(ctx context.Context, w config) error {
 	if len(all.Outcomes) == 0 {
 		return errors.Join(ctx.Err(), errors.New("no scenario ran"))
 	}
-	err = errors.Join(all.write(w.Out), ctx.Err())
+	err = errors.Join(report.Publish(w.Out, "strain", all.markdown(), all), ctx.Err())
 	if slices.ContainsFunc(all.Outcomes, func(o outcome) bool { return o.Error != "" }) {
 		err = errors.Join(err, errors.New("a scenario failed: see the report"))
 	}

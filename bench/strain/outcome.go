@@ -104,14 +104,3 @@ func (o outcome) markdown(b *strings.Builder) {
 }
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
-
-// write prints the report and saves its files in a folder.
-func (r *results) write(folder string) error {
-	page := r.markdown()
-	fmt.Print(page)
-	raw, err := report.JSON(r)
-	if err != nil {
-		return err
-	}
-	return report.Save(folder, map[string][]byte{"strain.md": []byte(page), "strain.json": raw})
-}

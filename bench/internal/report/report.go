@@ -70,6 +70,16 @@ func JSON(figures any) ([]byte, error) {
 	return append(raw, '\n'), nil
 }
 
+// Publish prints a page, and saves it in a folder as name.md, beside the figures as name.json.
+func Publish(folder, name, page string, figures any) error {
+	fmt.Print(page)
+	raw, err := JSON(figures)
+	if err != nil {
+		return err
+	}
+	return Save(folder, map[string][]byte{name + ".md": []byte(page), name + ".json": raw})
+}
+
 // Save writes files, by name, into a folder, and creates it if necessary.
 func Save(folder string, files map[string][]byte) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
