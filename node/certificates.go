@@ -14,9 +14,8 @@ import (
 const (
 	// certificateNotice is the longest time for which the end of a certificate is announced.
 	certificateNotice = 7 * 24 * time.Hour
-	// automatedLifetimeMax is the longest lifetime of a certificate that nobody would renew by hand. Public CAs issue
-	// certificates for six days.
-	automatedLifetimeMax = 7 * 24 * time.Hour
+	// automatedLifetimeMax is the longest lifetime of a certificate that nobody would renew by hand.
+	automatedLifetimeMax = 3 * 24 * time.Hour
 	// chainLengthMax and subjectCharsMax bound a chain to 5 KiB of JSON. The status of a member must fit 64 KiB.
 	chainLengthMax, subjectCharsMax = 8, 80
 )

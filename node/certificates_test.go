@@ -20,8 +20,6 @@ func TestConcerns_CertificateChain(t *testing.T) {
 	}{
 		"a day, due for renewal":       {[]node.Certificate{cert(day, 5*time.Hour)}, ""},
 		"a day, not renewed":           {[]node.Certificate{cert(day, 3*time.Hour)}, "the peer certificate of n1 expires"},
-		"six days, due for renewal":    {[]node.Certificate{cert(160*time.Hour, 2*day)}, ""},
-		"six days, not renewed":        {[]node.Certificate{cert(160*time.Hour, day)}, "the peer certificate of n1 expires"},
 		"a year, eight days left":      {[]node.Certificate{cert(365*day, 8*day)}, ""},
 		"a CA that outlasts its leaf":  {[]node.Certificate{cert(day, day), cert(365*day, 6*day)}, `"CN=issuer", which the peer certificate of n1 needs, expires`},
 		"an intermediate that is over": {[]node.Certificate{cert(365*day, 99*day), cert(day, -day), cert(999*day, 99*day)}, "needs, has expired"},
