@@ -78,7 +78,7 @@ func (c *Config) isObserver(s raft.Server) bool {
 }
 
 // awaitDemotion holds back the entry that takes the vote of a member from that member, until it is committed. It returns false
-// if this node stops replicating to the member meanwhile, as it does after a removal.
+// if this node stops replicating to the member meanwhile, as it does after a removal. It must follow prepareAppend, which adds entries.
 //
 // With that entry, the member no longer campaigns (raft.go: runFollower), and refuses its vote to those that lack the entry. If it
 // alone had received the entry from a leader that is then lost, the other voters might never elect a successor.

@@ -2,6 +2,7 @@ package raftgroup_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -55,22 +56,29 @@ func TestDemoteOrRemove_LeaderIsLost_TheOthersElect(t *testing.T) {
 	for name, change := range map[string]func(*raftgroup.Configurations, context.Context, transport.NodeID) error{
 		"demote": (*raftgroup.Configurations).Demote, "remove": (*raftgroup.Configurations).Remove,
 	} {
-		t.Run(name, func(t *testing.T) {
-			inCluster(t, 4, func(t *testing.T, c *cluster) {
-				c.lead(0)
-				members := &c.nodes[0].group.Configurations
-				if err := members.Promote(t.Context(), member(3).ID); err != nil {
-					t.Fatal(err)
-				}
-				c.converge(c.mustAdd(0, 1))
-				c.net.Cut(host(0), host(1))
-				c.net.Cut(host(0), host(2))
-				if err := change(members, t.Context(), member(3).ID); err == nil {
-					t.Fatal("the change is committed without a majority")
-				}
-				c.stop(0)
-				c.mustAdd(c.leader(), 1)
+		for _, lag := range []int{0, 1100} { // the append to a member that lags has more entries than raft has put in it
+			t.Run(fmt.Sprint(name, " with a lag of ", lag), func(t *testing.T) {
+				inCluster(t, 4, func(t *testing.T, c *cluster) {
+					c.lead(0)
+					members := &c.nodes[0].group.Configurations
+					if err := members.Promote(t.Context(), member(3).ID); err != nil {
+						t.Fatal(err)
+					}
+					c.converge(c.mustAdd(0, 1))
+					if lag > 0 {
+						c.net.Cut(host(0), host(3))
+						c.mustAdd(0, lag)
+						defer time.AfterFunc(time.Millisecond, func() { c.net.Heal(host(0), host(3)) }).Stop()
+					}
+					c.net.Cut(host(0), host(1))
+					c.net.Cut(host(0), host(2))
+					if err := change(members, t.Context(), member(3).ID); err == nil {
+						t.Fatal("the change is committed without a majority")
+					}
+					c.stop(0)
+					c.mustAdd(c.leader(), 1)
+				})
 			})
-		})
+		}
 	}
 }

@@ -62,11 +62,14 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if err := p.transport.stall.Err(); err != nil {
 		return nil, err
 	}
-	if len(req.Entries) > 0 && (!p.awaitCapacity() || !p.transport.awaitDemotion(raft.ServerID(p.to.ID), req)) {
+	if len(req.Entries) > 0 && !p.awaitCapacity() {
 		return nil, raft.ErrPipelineShutdown
 	}
 	if err := p.transport.prepareAppend(req); err != nil {
 		return nil, err
+	}
+	if !p.transport.awaitDemotion(raft.ServerID(p.to.ID), req) {
+		return nil, raft.ErrPipelineShutdown
 	}
 	body := wire.EncodeAppend(req, p.transport.lastIndex())
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, bytes: len(body), done: make(chan struct{})}

@@ -30,11 +30,11 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 	if t.isCostlyGuess(id, req) {
 		req.Entries = nil // raft sends them next if the member accepts this append
 	}
-	if !t.awaitDemotion(id, req) {
-		return nil, raft.ErrNotLeader
-	}
 	if err := t.prepareAppend(req); err != nil {
 		return nil, err
+	}
+	if !t.awaitDemotion(id, req) {
+		return nil, raft.ErrNotLeader
 	}
 	ctx, stop := t.whileReplicating(id, req.Term)
 	defer stop()
@@ -62,8 +62,7 @@ func (t *raftTransport) isCostlyGuess(id raft.ServerID, req *raft.AppendEntriesR
 	return t.config.WAL.BytesAfter(req.PrevLogEntry) > guessBytesMax
 }
 
-// whileReplicating returns a context that ends soon after this node has stopped replicating to a member in a term. The
-// delay lets a removed member receive the entry that removes it.
+// whileReplicating returns a context that ends soon after this node has stopped replicating to a member in a term.
 func (t *raftTransport) whileReplicating(id raft.ServerID, term uint64) (context.Context, context.CancelFunc) {
 	return t.while(t.config.ElectionTimeout/2, func(context.Context) bool { return t.replicatesTo(id, term) })
 }
