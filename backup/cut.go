@@ -32,37 +32,25 @@ func lower(a, b logtime.State) logtime.State {
 	return a
 }
 
-// storedClocks yields the offsets that backups and steps of the clocks have recorded, each with the last entry before it.
+// storedClocks yields the offsets that backups and steps of the clocks have recorded, each with the last entry before it. It omits
+// the clocks from before the oldest backup.
 func (h *history) storedClocks(yield func(uint64, logtime.State) bool) {
 	for _, b := range h.backups {
-		if !yield(b.Index, b.clock) {
+		if b.clock.Time != 0 && !yield(b.Index, b.clock) {
 			return
 		}
 	}
 	for _, c := range h.record.clockSteps() {
-		if !yield(c.Index, c.clock()) {
+		if c.Index >= h.backups[0].Index && !yield(c.Index, c.clock()) {
 			return
 		}
 	}
 }
 
-// lowestAround returns the lowest stored offsets before an entry, and from there on.
-func (h *history) lowestAround(index uint64) (earlier, later logtime.State) {
-	for at, clock := range h.storedClocks {
-		if at < index {
-			earlier = lower(earlier, clock)
-		} else {
-			later = lower(later, clock)
-		}
-	}
-	return earlier, later
-}
-
 // mayBeBehind reports whether an entry has a lower offset than an earlier one, as it has while the clocks are behind.
 func (h *history) mayBeBehind(e datedEntry) bool {
-	own := wallClocks{offset: e.Offset, at: e.Time}
 	for at, clock := range h.storedClocks {
-		if at < e.index && own.ahead(clock) > 0 {
+		if at < e.index && aheadOf(clock, e.State) > 0 {
 			return true
 		}
 	}
@@ -75,8 +63,13 @@ func (p *restorePlan) agrees(e datedEntry) bool {
 	if e.Time == 0 || p.clocks.offset == 0 || p.clocks.ahead(e.State) != 0 {
 		return false
 	}
-	earlier, later := p.history.lowestAround(e.index)
-	return p.clocks.ahead(lower(earlier, e.lowest)) >= 0 || p.clocks.ahead(later) >= 0
+	before, after := p.clocks.ahead(e.lowest) < 0, false
+	for at, clock := range p.history.storedClocks {
+		isLower := p.clocks.ahead(clock) < 0
+		before = before || isLower && at < e.index
+		after = after || isLower && at >= e.index
+	}
+	return !before || !after
 }
 
 // firstAgreed returns the first entry for which a backup or a checkpoint shows that it is agreed. Later backups do not
@@ -128,7 +121,7 @@ func (p *restorePlan) isBefore(e datedEntry) bool {
 	case ahead > 0: // either the clocks were wrong then, or they are now
 		return e.Time.Date(e.Offset).Before(limit) || e.index <= p.clocks.index && (e.agreed || p.clocks.measured && e.fallen >= logtime.StepMin)
 	case ahead < 0 && (e.agreed || p.history.mayBeBehind(e)):
-		return e.Time.Date(p.clocks.offset).Before(limit)
+		return e.Time.Date(e.Offset).Add(-ahead).Before(limit)
 	}
 	return true
 }
@@ -149,8 +142,15 @@ func (p *restorePlan) isAfter(e datedEntry) bool {
 // mayBeEarlier reports whether an entry is before the point by a lower offset that may have been the true one. That is possible
 // if the entry's own offset is an error, and log time has missed an outage since, which has raised the newest offset.
 func (p *restorePlan) mayBeEarlier(e datedEntry) bool {
-	own, low := wallClocks{offset: e.Offset, at: e.Time}, lower(e.lowest, lower(p.history.lowestAround(e.index)))
-	return own.ahead(low) < 0 && p.clocks.ahead(low) < 0 && e.Time.Date(low.Offset).Add(logtime.StepMin).Before(p.at.Time)
+	isEarlierBy := func(low logtime.State) bool {
+		return aheadOf(low, e.State) < 0 && p.clocks.ahead(low) < 0 && e.Time.Date(low.Offset).Add(logtime.StepMin).Before(p.at.Time)
+	}
+	for _, clock := range p.history.storedClocks {
+		if isEarlierBy(clock) {
+			return true
+		}
+	}
+	return isEarlierBy(e.lowest)
 }
 
 // isInStep reports whether the clocks were set ahead between two entries, and one of these is on the other side of the point by

@@ -24,6 +24,8 @@ type wallClocks struct {
 	index  uint64
 	// measured is false if offset is only an upper bound.
 	measured bool
+	// steps is record.ClockSteps.
+	steps []checkpoint
 }
 
 // measuredClocks returns what the newest checkpoint says of the wall clocks.
@@ -32,7 +34,7 @@ func (h *history) measuredClocks() wallClocks {
 	if c.Offset == 0 {
 		return wallClocks{}
 	}
-	return wallClocks{c.Offset, c.clock().Time, c.Index, true}
+	return wallClocks{c.Offset, c.clock().Time, c.Index, true, h.record.ClockSteps}
 }
 
 // readClocks is measuredClocks, but also works for the checkpoints of releases up to v0.4.0. It takes the offset of the last write
@@ -77,11 +79,33 @@ func (h *history) readClocks(ctx context.Context, store Store) wallClocks {
 
 // ahead returns by how much the date of an entry is ahead of the newest wall clocks, or 0 if drift can explain the difference.
 func (w wallClocks) ahead(written logtime.State) time.Duration {
-	ahead := written.Offset.Ahead(w.offset)
-	if written.Time == 0 || ahead.Abs() < logtime.StepMin+w.at.Sub(written.Time).Abs()/driftShare {
+	return aheadOf(written, w.near(written.Time))
+}
+
+// aheadOf returns by how much one offset is above another, or 0 if the drift between their log times can explain the difference.
+func aheadOf(a, b logtime.State) time.Duration {
+	ahead := a.Offset.Ahead(b.Offset)
+	if a.Time == 0 || ahead.Abs() < logtime.StepMin+b.Time.Sub(a.Time).Abs()/driftShare {
 		return 0
 	}
 	return ahead
+}
+
+// near returns the newest offset as it would have been measured close to a log time: that of the closest step, plus all later
+// steps. So an old error is not mistaken for drift.
+func (w wallClocks) near(t logtime.Time) logtime.State {
+	newest := logtime.State{Time: w.at, Offset: w.offset}
+	closest, stepped := newest, logtime.Offset(0)
+	for i, c := range slices.Backward(w.steps) {
+		if i%2 == 0 {
+			stepped += w.steps[i+1].Offset - c.Offset
+		}
+		then := logtime.State{Time: c.clock().Time, Offset: c.Offset + stepped}
+		if then.Time.Sub(t).Abs() < closest.Time.Sub(t).Abs() && aheadOf(then, newest) == 0 { // otherwise a change was not recorded
+			closest = then
+		}
+	}
+	return closest
 }
 
 // date returns when an entry was written at the latest, or the zero time if it has no log time.

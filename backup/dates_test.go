@@ -28,7 +28,7 @@ func (m *marks) write(c *cluster, count int) {
 	for range count {
 		c.put("key", fmt.Sprintf("%06d", len(*m)))
 		time.Sleep(3 * time.Second)
-		*m = append(*m, time.Now().Add(c.missed))
+		*m = append(*m, time.Now().Add(c.missed+time.Duration(c.skipped.Load())))
 		time.Sleep(3 * time.Second)
 	}
 }
@@ -158,13 +158,14 @@ func TestOpenAt_AfterAClockError(t *testing.T) {
 // The clocks go wrong and are corrected, and log time misses outages, in any order. Each restore is right or refused.
 func TestOpenAt_AfterRandomClockSteps(t *testing.T) {
 	lengths := []time.Duration{5 * time.Second, 8 * time.Second, 13 * time.Second, time.Minute, 8 * time.Hour}
-	for seed := range seeds.From(t, testkit.Size[uint64](4, 20, 200)) {
+	for seed := range seeds.From(t, testkit.Size[uint64](8, 30, 300)) {
 		inSite(t, func(s *site) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			every := []time.Duration{7 * time.Second, 50 * time.Second, time.Hour}[random.IntN(3)]
+			ages := random.IntN(2) == 0
 			initial := time.Duration(random.IntN(2)) * 100 * time.Second // no outages add up to it
 			s.step(initial)
-			c := s.launchOne(backup.Schedule{Every: every, Keep: 2 * time.Hour}, nil)
+			c := s.launchOne(backup.Schedule{Every: every, Keep: year}, nil)
 			var all marks
 			all.write(c, random.IntN(3))
 			s.step(-initial)
@@ -183,9 +184,17 @@ func TestOpenAt_AfterRandomClockSteps(t *testing.T) {
 				} else {
 					s.step(sign * by)
 					all.write(c, random.IntN(4))
+					if ages {
+						time.Sleep(16 * time.Second) // a heartbeat sees the error
+					}
 					s.step(-sign * by)
 				}
 				settle()
+				if ages && random.IntN(2) == 0 { // drift would explain 13 minutes
+					t.Logf("seed %d: 90 days pass", seed)
+					s.skip(90 * 24 * time.Hour)
+					settle()
+				}
 			}
 			c.stop(c.members...)
 			if got := all.restore(s); strings.Contains(got, "+") {

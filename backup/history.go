@@ -184,9 +184,16 @@ func (h *history) completeUntil(b storedBackup, s span) time.Time {
 	}
 	// The last one counts, and not the latest: the clocks may have been set back since the others.
 	for _, c := range slices.Backward(h.record.Checkpoints) {
-		if b.Index <= c.Index && c.Index <= s.last {
-			return c.Time.Add(-max(h.measuredClocks().ahead(c.clock()), 0))
+		if b.Index > c.Index || c.Index > s.last {
+			continue
 		}
+		var ahead time.Duration // of a checkpoint before a gap
+		for _, step := range h.record.ClockSteps {
+			if step.Index > c.Index {
+				ahead = max(ahead, aheadOf(c.clock(), step.clock()))
+			}
+		}
+		return c.Time.Add(-ahead)
 	}
 	return b.name.made
 }

@@ -46,7 +46,8 @@ type record struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Checkpoints has the newest checkpoint last, after one for each gap in the archived log.
 	Checkpoints []checkpoint `json:"checkpoints,omitempty"`
-	// ClockSteps has the checkpoints before and after each step of the wall clocks, oldest first. Releases up to v0.4.0 omit it.
+	// ClockSteps has pairs of checkpoints, from before and after each step of the wall clocks, oldest first.
+	// Releases up to v0.4.0 omit it.
 	ClockSteps []checkpoint `json:"clock_steps,omitempty"`
 	// Verified is the name of the newest backup that was read back.
 	Verified string `json:"verified,omitempty"`
@@ -84,8 +85,8 @@ func (c checkpoint) clock() logtime.State {
 // dropCheckpointsBefore drops the checkpoints that the entries from an index on do not need.
 func (r *record) dropCheckpointsBefore(index uint64) {
 	r.Checkpoints = slices.DeleteFunc(r.Checkpoints, func(c checkpoint) bool { return c.Index < index })
-	for len(r.ClockSteps) > 1 && r.ClockSteps[1].Index < index {
-		r.ClockSteps = r.ClockSteps[1:]
+	for len(r.ClockSteps) >= 4 && r.ClockSteps[3].Index < index { // the last step before the entry is still in force
+		r.ClockSteps = r.ClockSteps[2:]
 	}
 }
 
@@ -141,7 +142,13 @@ func decodeRecord(text []byte) (*record, error) {
 		return nil, errors.New("the record of the history is damaged, or was edited")
 	}
 	r := new(record)
-	return r, json.Unmarshal(file.History, r)
+	if err := json.Unmarshal(file.History, r); err != nil {
+		return nil, err
+	}
+	if len(r.ClockSteps)%2 != 0 {
+		return nil, errors.New("the record of the history has half a step of the clocks")
+	}
+	return r, nil
 }
 
 func writeRecord(ctx context.Context, store Store, name string, r *record) error {

@@ -46,22 +46,24 @@ func TestRecord_Format(t *testing.T) {
 	}
 }
 
-// The checkpoint before a gap must not vouch for the time by which its clocks were ahead.
+// The checkpoint before a gap must not vouch for the time by which its clocks were ahead, also after a missed outage.
 func TestHistory_CompleteUntil_AfterAClockError(t *testing.T) {
 	at := time.Date(2026, 12, 21, 19, 0, 0, 0, time.UTC)
 	offset := logtime.Offset(at.Add(-time.Minute).UnixNano())
-	h := &history{record: &record{Checkpoints: []checkpoint{
-		{Index: 20, Time: at.Add(time.Hour), Offset: offset + logtime.Offset(time.Hour)},
-		{Index: 30, Time: at.Add(2 * time.Hour), Offset: offset},
-	}}}
-	if got := h.completeUntil(storedBackup{}, span{last: 20, resumes: 25}); !got.Equal(at) {
-		t.Errorf("the log is complete until %v, want %v", got, at)
+	wrong := checkpoint{Index: 20, Time: at.Add(time.Hour), Offset: offset + logtime.Offset(time.Hour)}
+	corrected := checkpoint{Index: 30, Time: at.Add(time.Minute), Offset: offset}
+	missed := checkpoint{Index: 40, Time: at.Add(2 * time.Hour), Offset: wrong.Offset}
+	for _, steps := range [][]checkpoint{{wrong, corrected}, {wrong, corrected, corrected, missed}} {
+		h := &history{record: &record{Checkpoints: []checkpoint{wrong, steps[len(steps)-1]}, ClockSteps: steps}}
+		if got := h.completeUntil(storedBackup{}, span{last: 20, resumes: 25}); !got.Equal(at) {
+			t.Errorf("after %d steps, the log is complete until %v, want %v", len(steps)/2, got, at)
+		}
 	}
 }
 
 func TestRecord_DropCheckpointsBefore_KeepsTheStepInForce(t *testing.T) {
 	all := []checkpoint{{Index: 5}, {Index: 6}, {Index: 20}, {Index: 21}}
-	for index, dropped := range map[uint64]int{6: 0, 7: 1, 20: 1, 22: 3} {
+	for index, dropped := range map[uint64]int{6: 0, 21: 0, 22: 2} {
 		r := record{ClockSteps: all}
 		r.dropCheckpointsBefore(index)
 		if !reflect.DeepEqual(r.ClockSteps, all[dropped:]) {
