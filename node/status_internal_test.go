@@ -14,7 +14,7 @@ func TestMember_DescribeFailure_OfAMemberThatAnswers(t *testing.T) {
 		&transport.RefusedError{Reason: transport.NotAccepting, Node: "a"}: "n1 at n1:7302 answers with an error",
 		&transport.RemoteError{Text: "busy"}:                               "n1 at n1:7302 answers with an error: busy",
 		&transport.RefusedError{Reason: transport.WrongNode, Node: "b"}:    "n1 at n1:7302 does not answer",
-		transport.ErrUnsent:                                                "n1 at n1:7302 does not answer",
+		transport.ErrUnsent: "n1 at n1:7302 does not answer",
 	} {
 		if got := m.describeFailure(transport.Silent, err); !strings.HasPrefix(got, want) {
 			t.Errorf("%v is described as %q, want %q", err, got, want)
