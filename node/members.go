@@ -93,9 +93,11 @@ func (n *Node) RESPAddrs() []string {
 		return nil // those with which the cluster began may have been replaced
 	}
 	var voters, others []string
+	own := n.dir.Identity()
 	for _, m := range n.Members() {
 		switch {
 		case m.RESP == "", m.isObserver():
+		case own.Removed && m.ID == string(own.Node): // its own log lacks the entry that removes it
 		case m.Voter:
 			voters = append(voters, m.RESP)
 		default:
