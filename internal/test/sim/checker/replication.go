@@ -40,7 +40,9 @@ var _ = feature.Register(feature.Feature{Name: "catch-up", Class: feature.ClassC
 			}
 			// One append or snapshot may also consist of small values, but has no more bytes than the whole log.
 			receiving := time.Duration(min(received-last.received, w.EntryBytes.Load())) * time.Second / time.Duration(w.Plan.SlowestRate())
-			limit := plan.ServeMax + 20*o.Slowest + max(receiving, w.Plan.TransferTime(world.StateOf[world.LargeValues](w).Offered.Load()))
+			// The leader's link also carries its replies, which take up to a third of it while blocked clients retry.
+			sending := w.Plan.TransferTime(world.StateOf[world.LargeValues](w).Offered.Load()) * 3 / 2
+			limit := plan.ServeMax + 20*o.Slowest + max(receiving, sending)
 			catchUpCheck.On(w, stuckFollower{i, o.Now - last.at, limit, mebibytes(received - last.received)})
 		}
 	}
