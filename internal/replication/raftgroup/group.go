@@ -119,6 +119,8 @@ type Group struct {
 	changes   leaderpolicy.Changes
 	contact   contact
 	unaware   unawareLeader
+	// slowCommit may be nil. Only snapshotLoop sets it.
+	slowCommit atomic.Pointer[slowCommit]
 
 	// probing is held while the disk is probed. It guards probed, which is when that last ended.
 	probing chanmutex.Mutex

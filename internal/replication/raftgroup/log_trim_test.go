@@ -64,3 +64,35 @@ func TestGroup_LogIsNotReadForItsAge(t *testing.T) {
 		}
 	})
 }
+
+// Watches and the archive can read an entry only once it is committed, which may take longer than its retention.
+func TestGroup_RetentionCountsFromASlowCommit(t *testing.T) {
+	const retention = 2 * time.Second
+	blockers := []*syncBlocker{{}, {}, {}}
+	inClusterOf(t, 3, func(i int, config *raftgroup.Config, w *wal.Options) {
+		config.SnapshotEntries, config.TrailingEntries, config.LogRetention = 10, 1, retention
+		config.RetainedBytesMax = func() int64 { return 1 << 30 }
+		w.FS = errorfs.Wrap(w.FS, blockers[i])
+	}, func(t *testing.T, c *cluster) {
+		c.lead(0)
+		c.converge(c.mustAdd(0, 1))
+		log := c.nodes[0].log
+		slow := log.LastIndex() + 1
+		first, second := blockers[1].block(), blockers[2].block()
+		done := c.addAsync(0)
+		time.Sleep(retention + time.Second)
+		first(nil)
+		second(nil)
+		if got := <-done; got.err != nil {
+			t.Fatal(got.err)
+		}
+		for _, kept := range []bool{true, false} {
+			c.mustAdd(0, 20)
+			time.Sleep(retention / 2)
+			if first := log.FirstIndex(); first <= slow != kept {
+				t.Errorf("the log begins at %d, and entry %d must be kept: %t", first, slow, kept)
+			}
+			time.Sleep(retention)
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
+	"math"
 	"sort"
 	"time"
 
@@ -35,6 +36,7 @@ func (g *Group) snapshotLoop() {
 		if i == nil || g.Err() != nil || !g.maySnapshot() {
 			continue
 		}
+		g.noteSlowCommit()
 		if g.config.WAL.Damage() != nil {
 			g.repairLog(i)
 		}
@@ -44,7 +46,7 @@ func (g *Group) snapshotLoop() {
 			logBytes = min(logBytes, g.config.LogBytesThatFit())
 		}
 		keptBytes := logBytes / 2
-		if quiet.shouldShrink(&g.config) {
+		if quiet.shouldShrink(g) {
 			keptBytes = logBytes / quietKeptShare
 		} else if !asked && !g.snapshotDue(i.raft.AppliedIndex(), logBytes) && !g.truncationDue(resumed, logBytes) {
 			continue
@@ -126,7 +128,8 @@ type quietLog struct {
 
 // shouldShrink reports whether the log is quiet, and has more bytes past their retention than the state has. A member
 // that needs them is then better served by a snapshot.
-func (q *quietLog) shouldShrink(config *Config) bool {
+func (q *quietLog) shouldShrink(g *Group) bool {
+	config := &g.config
 	if time.Since(q.checked) < quietTime {
 		return false
 	}
@@ -136,7 +139,7 @@ func (q *quietLog) shouldShrink(config *Config) bool {
 	if q.old == q.last || log.Bytes() < least || log.BytesAfter(before) > config.LogBytes/quietGrowthShare {
 		return false
 	}
-	old := limitToOld(config, q.last)
+	old := g.limitToOld(q.last)
 	if old == q.old || log.Bytes()-log.BytesAfter(old) < least {
 		return false
 	}
@@ -173,10 +176,35 @@ func trailingEntries(config *Config, keptBytes int64) uint64 {
 	return count
 }
 
+// slowCommit is the first entry that has waited long for a majority, and when an entry was last seen waiting.
+type slowCommit struct {
+	index uint64
+	seen  time.Time
+}
+
+// noteSlowCommit lets the retention of a leader's entry begin anew while the entry has waited for a tenth of it. An entry has the time of
+// its append, so on a slow link it could otherwise leave the log before a watch or the archive has read it.
+func (g *Group) noteSlowCommit() {
+	index := g.applied.Index() + 1
+	e, found := g.config.WAL.Summary(index)
+	if !found || !g.IsLeader() || time.Since(time.Unix(0, e.TimeMax)) < g.config.LogRetention/10 {
+		return
+	}
+	g.slowCommit.Store(&slowCommit{min(index, g.firstSlowCommit()), time.Now()})
+}
+
+// firstSlowCommit returns the first entry that is kept for its slow commit, or the highest index.
+func (g *Group) firstSlowCommit() uint64 {
+	if slow := g.slowCommit.Load(); slow != nil && time.Since(slow.seen) < g.config.LogRetention {
+		return slow.index
+	}
+	return math.MaxUint64
+}
+
 // limitToOld returns up to which entry, at most to, all are older than Config.LogRetention. Those that do
 // not fit Config.RetainedBytesMax count as old.
-func limitToOld(config *Config, to uint64) uint64 {
-	log := config.WAL
+func (g *Group) limitToOld(to uint64) uint64 {
+	config, log, slow := &g.config, g.config.WAL, g.firstSlowCommit()
 	first := log.FirstIndex()
 	if config.LogRetention <= 0 || to < first {
 		return to
@@ -185,7 +213,7 @@ func limitToOld(config *Config, to uint64) uint64 {
 	old := sort.Search(int(to-first+1), func(i int) bool {
 		index := first + uint64(i)
 		e, found := log.Summary(index)
-		return !found || e.TimeMax >= since && log.BytesAfter(index-1) <= most
+		return !found || (e.TimeMax >= since || index >= slow) && log.BytesAfter(index-1) <= most
 	})
 	return first + uint64(old) - 1
 }
