@@ -53,7 +53,8 @@ func (r *Reader) Warning() string { return r.warning }
 
 // OpenAt opens the state of a service at a point, for node.Restore, node.Config.Restore or node.ExportRows. It
 // changes nothing in the store. The Reader gives exactly that state, or an error that says what is missing.
-// It begins with an earlier backup if the newest one before the point is in History.Suspect. If it cannot, the Reader has a Warning.
+// It begins with an earlier backup if the newest one before the point is in History.Suspect. If that backup is suspect too,
+// the Reader has a Warning.
 func OpenAt(ctx context.Context, store Store, service string, at Point) (*Reader, error) {
 	plan, err := planRestore(ctx, store, service, at)
 	if err != nil {

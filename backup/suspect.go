@@ -59,21 +59,25 @@ func (h *history) suspectNames() (names []string) {
 	return names
 }
 
-// avoidSuspect returns the backup from which to restore instead of base, which may be base itself. If that is suspect, it also
-// returns a warning.
+// avoidSuspect returns the backup from which to restore instead of base: the last sound one up to base, or else the earliest
+// from which the log leads to base. If the result is suspect, it also returns a warning.
 func (h *history) avoidSuspect(ctx context.Context, store Store, base storedBackup) (_ storedBackup, warning string, _ error) {
 	suspect := h.suspects()
 	at := slices.IndexFunc(h.backups, func(b storedBackup) bool { return b.name == base.name })
+	// Damage stays until it is repaired, so an earlier backup is the better choice even if it is suspect too. All are suspect
+	// if a member has never passed a comparison, such as one that joins while the others differ.
+	for ; at > 0 && suspect[at]; at-- {
+		reaches, err := h.logReaches(ctx, store, h.backups[at-1], h.backups[at].Index)
+		if err != nil {
+			return base, "", err
+		}
+		if !reaches {
+			break
+		}
+	}
+	base = h.backups[at]
 	if !suspect[at] {
 		return base, "", nil
-	}
-	for at >= 0 && suspect[at] {
-		at--
-	}
-	if at >= 0 {
-		if reaches, err := h.logReaches(ctx, store, h.backups[at], base.Index); reaches || err != nil {
-			return h.backups[at], "", err
-		}
 	}
 	return base, fmt.Sprintf("the backup %s is suspect: a member may have had damaged rows when it was made, and the log does not lead here from a sound backup; "+
 		"check the restored rows, or restore a moment that backup list shows outside the suspect backups", base.name), nil

@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"log/slog"
@@ -57,14 +58,20 @@ func TestOpenAt_AvoidsSuspectBackups(t *testing.T) {
 		}
 		expect("with the whole log", sound[len(sound)-1], false)
 
+		// A member that joins while the others differ has no time at which it was sound.
+		holds, withJoined := []byte(`{"holds":{`), []byte(`{"holds":{"joined":{"differed":true},`)
+		s.editRecords(func(history []byte) []byte { return bytes.Replace(history, holds, withJoined, 1) })
+		expect("without a sound backup", all[0], true)
+		s.editRecords(func(history []byte) []byte { return bytes.Replace(history, withJoined, holds, 1) })
+
 		segments := s.bucket.names(".qlog")
 		needed := segments[len(segments)-2]
 		s.must("damage a segment", store.Put(s.context(), needed, func(w io.Writer) error {
 			_, err := io.WriteString(w, "noise")
 			return err
 		}))
-		expect("with a damaged segment", all[len(all)-1], true)
+		expect("with a damaged segment", all[len(sound)], true)
 		s.must("delete it", store.Delete(s.context(), needed))
-		expect("with a gap", all[len(all)-1], true)
+		expect("with a gap", all[len(sound)], true)
 	})
 }
