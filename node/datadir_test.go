@@ -2,6 +2,8 @@ package node_test
 
 import (
 	"errors"
+	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -14,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -158,11 +161,37 @@ func TestDataDir_FlippedBitInIdentity_IsRefused(t *testing.T) {
 	})
 }
 
+func TestDataDir_FlippedBitInVersion_IsDamage(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := used(t)
+		for name, before := range map[string]string{"data/node.json": `"version": `, "data/snapshot": "QRTNOTE"} {
+			sound := readFile(t, c.disks[0], name)
+			for bit := range 8 {
+				data := []byte(sound)
+				data[strings.Index(sound, before)+len(before)] ^= 1 << bit
+				writeFile(t, c.disks[0], name, string(data))
+				if _, err := node.Start(kv.Service, c.config(0)); err == nil || errors.Is(err, level.ErrNewer) || !strings.Contains(err.Error(), "damaged") {
+					t.Fatalf("with bit %d of the version in %s flipped, Start returned %v", bit, name, err)
+				}
+			}
+			writeFile(t, c.disks[0], name, sound)
+		}
+	})
+}
+
+// withChecksum corrects the checksum of an edited node.json.
+func withChecksum(identity string) string {
+	before, _, _ := strings.Cut(identity, `"checksum": `)
+	before += `"checksum": `
+	return fmt.Sprintf("%s\"%08x\"\n}\n", before, crc32.ChecksumIEEE([]byte(before)))
+}
+
 func TestDataDir_NewerVersion_IsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := used(t)
 		text := readFile(t, c.disks[0], "data/node.json")
-		writeFile(t, c.disks[0], "data/node.json", strings.Replace(text, `"version": 2`, `"version": 4, "raised_by": "v9.1.0", "moved": "of another type"`, 1))
+		newer := strings.Replace(text, `"version": 2`, `"version": 4, "raised_by": "v9.1.0", "moved": "of another type"`, 1)
+		writeFile(t, c.disks[0], "data/node.json", withChecksum(newer))
 		refused(t, c, kv.Service, c.config(0), "is at cluster level 4, and this release supports up to level 3: run a newer version")
 		writeFile(t, c.disks[0], "data/node.json", text[:len(text)/2])
 		refused(t, c, kv.Service, c.config(0), "damaged")

@@ -186,9 +186,12 @@ func TestLevel_NewerFormat_IsNotCalledDamaged(t *testing.T) {
 			parts := bytes.Split(bytes.Clone(data), []byte(magic))
 			for _, after := range parts[1:] {
 				after[0] += 7 // also of a digit
-				if strings.HasPrefix(magic, "quor") {
-					after[4]++ // or the checksum of the log would show that only the version is damaged
+				if strings.HasPrefix(magic, "quor") || magic == "QRTNOTE" {
+					after[4]++ // or the checksum would show that only the version is damaged
 				}
+			}
+			if magic == `"version": ` {
+				return []byte(withChecksum(string(bytes.Join(parts, []byte(magic)))))
 			}
 			return bytes.Join(parts, []byte(magic))
 		}

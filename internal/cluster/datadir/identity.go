@@ -56,7 +56,7 @@ type Identity struct {
 	InitialMembers []InitialMember `json:"initial_members,omitempty"`
 	// Starts is the starts of the node with this directory, including the current one.
 	Starts Starts `json:"starts"`
-	// Checksum is the CRC-32 of the file before this value, in hex.
+	// Checksum is the CRC-32 of the file before this value, in hex. No level may change that rule.
 	Checksum string `json:"checksum"`
 }
 
@@ -100,7 +100,9 @@ func (d *Dir) parseIdentity(data []byte) (Identity, error) {
 	}
 	var id Identity
 	err := json.Unmarshal(data, &id)
-	if id.Version > d.LevelMax { // other fields may have other types then
+	sound := id.Checksum == checksumOf(data, id.Checksum)
+	// Every level has this checksum, so a higher version without it is damage. Other fields may have other types.
+	if sound && id.Version > d.LevelMax {
 		return Identity{}, fatal.Permanent(level.Unsupported("the data", id.Version, d.LevelMax, id.RaisedBy))
 	}
 	if err != nil {
@@ -109,7 +111,7 @@ func (d *Dir) parseIdentity(data []byte) (Identity, error) {
 	if id.Version < 1 || id.Node == "" || id.Peer == "" && id.Starts.Count > 0 {
 		return Identity{}, damageError{error: errors.New("it is damaged: it has no node id")}
 	}
-	if id.Checksum != checksumOf(data, id.Checksum) {
+	if !sound {
 		return Identity{}, damageError{error: errors.New("it is damaged: its checksum does not match")}
 	}
 	return id, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -60,10 +61,10 @@ func decodeMeta(data []byte, group uint64) (*snapshotMeta, error) {
 	if len(data) < metaHead+4 || string(data[:len(metaMagic)]) != metaMagic {
 		return nil, errors.New("not a snapshot file")
 	}
-	if version := int(data[len(metaMagic)]); version > NoteVersion {
+	if version := int(data[len(metaMagic)]); version > NoteVersion && !onlyVersionDamaged(data) {
 		return nil, level.NewerFormat("the file "+metaFile, version, NoteVersion)
 	} else if version != NoteVersion {
-		return nil, errors.New("no version")
+		return nil, errors.New("wrong version")
 	}
 	body, sum := data[:len(data)-4], binary.LittleEndian.Uint32(data[len(data)-4:])
 	if crc32.Checksum(body, castagnoli) != sum {
@@ -79,6 +80,13 @@ func decodeMeta(data []byte, group uint64) (*snapshotMeta, error) {
 	}
 	return &snapshotMeta{index: u(1), term: u(2), flushed: u(3), generation: u(4),
 		configurationIndex: u(5), configuration: configuration}, nil
+}
+
+// onlyVersionDamaged reports whether the checksum of a file would match with this release's version.
+func onlyVersionDamaged(data []byte) bool {
+	repaired := slices.Clone(data[:len(data)-4])
+	repaired[len(metaMagic)] = NoteVersion
+	return crc32.Checksum(repaired, castagnoli) == binary.LittleEndian.Uint32(data[len(repaired):])
 }
 
 // raftMeta returns the metadata as raft expects it.

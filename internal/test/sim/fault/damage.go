@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"math/rand/v2"
@@ -162,13 +161,12 @@ func inLog(r *rand.Rand, fs vfs.FS) (string, int64) {
 	return s.Path, s.Offset + r.Int64N(s.Bytes)
 }
 
-// inIdentity chooses a byte of node.json after its version. A file with a higher version belongs to a newer release.
+// inIdentity chooses a byte of node.json.
 func inIdentity(r *rand.Rand, fs vfs.FS) (string, int64) {
 	const path = disk.DataDir + "/node.json"
 	data, _ := disk.ReadAll(fs, path)
-	from := bytes.IndexByte(data, ',')
-	if from < 0 {
+	if len(data) == 0 {
 		return "", 0
 	}
-	return path, int64(from + r.IntN(len(data)-from))
+	return path, int64(r.IntN(len(data)))
 }

@@ -14,10 +14,9 @@ const (
 	noLimit limit = ""
 
 	// The repair needs the operator.
-	noSoundMajority  limit = "no majority of independent, sound voters remains"
-	editedByDamaged  limit = "a damaged leader has edited the row, so no member has the right value"
-	mayBeUnmounted   limit = "a part of the directory is missing, and its volume may not be mounted"
-	mayBeNewerFormat limit = "the version of a file is higher, as if a newer release had written it"
+	noSoundMajority limit = "no majority of independent, sound voters remains"
+	editedByDamaged limit = "a damaged leader has edited the row, so no member has the right value"
+	mayBeUnmounted  limit = "a part of the directory is missing, and its volume may not be mounted"
 
 	// Wrong contents may stay.
 	computedFromIt limit = "a command on the damaged leader has stored a whole row that depends on the damage"
@@ -44,8 +43,6 @@ func (in *incident) needsOperator() limit {
 		return noSoundMajority
 	case in.victim.node == nil && s.File == disk.Missing && (path.Base(in.file.Path) == "node.json" || strings.HasPrefix(in.file.Path, disk.LogDir)):
 		return mayBeUnmounted
-	case in.victim.node == nil && s.File == disk.Flipped && strings.Contains(in.victim.err.Error(), "newer release"):
-		return mayBeNewerFormat
 	}
 	return noLimit
 }
