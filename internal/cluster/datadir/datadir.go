@@ -160,26 +160,24 @@ var ErrRemovedWithoutJoin = fmt.Errorf("%w: start it with --join to let it join 
 func (d *Dir) loadOrPrepare(o Owner) (Identity, error) {
 	id, err := d.Load()
 	if errors.Is(err, os.ErrNotExist) {
-		return d.prepare(o)
+		return d.prepare(o, Identity{})
 	}
 	if err != nil {
 		return Identity{}, fmt.Errorf("read %s: %w", IdentityFile, err)
 	}
 	if id.Cluster == "" && d.has(incompleteFile) {
-		return d.prepare(o)
+		return d.prepare(o, id)
 	}
 	if id.Removed {
 		if !o.CanJoin {
 			return Identity{}, ErrRemovedWithoutJoin
 		}
-		if err := d.setAside(id.Node); err != nil {
+		if err := d.setAside(asidePrefix+string(id.Node), vfs.Copy); err != nil {
 			return Identity{}, err
 		}
 		d.log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
 			"which is deleted when space is short: rename the folder to keep it", "file", d.join(asidePrefix+string(id.Node)))
-		next, err := d.prepare(o)
-		next.JoinAt = id.JoinAt
-		return next, err
+		return d.prepare(o, id)
 	}
 	if err := d.Check(id, o.Service); err != nil {
 		return Identity{}, fatal.Permanent(err)
@@ -228,8 +226,8 @@ func (d *Dir) has(prefix string) bool {
 }
 
 // prepare makes an empty directory for a new node. An incomplete directory is made again: its node has
-// not voted or acknowledged anything yet.
-func (d *Dir) prepare(o Owner) (Identity, error) {
+// not voted or acknowledged anything yet. previous is the identity that the directory had; it may be empty.
+func (d *Dir) prepare(o Owner, previous Identity) (Identity, error) {
 	unfinished := d.CheckRestoreFinished()
 	if unfinished != nil && (o.Restore == NoRestore || unfinished != errUnfinishedRestore) {
 		return Identity{}, unfinished
@@ -271,7 +269,15 @@ func (d *Dir) prepare(o Owner) (Identity, error) {
 		}
 	}
 	node := cmp.Or(transport.NodeID(d.platform.NodeID), transport.NewNodeID())
-	return Identity{Version: level.First, Service: o.Service, Node: node, Peer: o.Advertise, Name: o.Name}, nil
+	id := Identity{Version: level.First, Service: o.Service, Node: node, Peer: o.Advertise, Name: o.Name}
+	id.Seeks = cmp.Or(previous.Seeks, previous.Cluster)
+	id.JoinAt = previous.JoinAt
+	if previous.Node == "" {
+		return id, nil
+	}
+	// One write replaces the previous identity. So no crash or failed start leaves a directory that has forgotten its cluster.
+	d.SetIdentity(&id)
+	return id, d.Update(func(*Identity) {})
 }
 
 // Begin saves a new start, and completes a new directory unless it awaits a restore.

@@ -42,8 +42,10 @@ type Identity struct {
 	// not, or when the cluster was recovered without this node: it takes no part in it any more.
 	Since   uint64 `json:"since,omitempty"`
 	Removed bool   `json:"removed,omitempty"`
-	// JoinAt is the address of a member that a removed observer has last heard of. It passes to the next identity in the
-	// directory, until that is in a cluster: the addresses in node.Config.Join may all be lost or replaced.
+	// Seeks is the cluster that a removed node belonged to, and JoinAt the address of a node in which that cluster continues:
+	// the addresses in node.Config.Join may all be lost or replaced. Both pass to the next identity in the directory, until
+	// that is in a cluster. Release v0.5.0 has only JoinAt, and only for an observer.
+	Seeks  string `json:"seeks,omitempty"`
 	JoinAt string `json:"join_at,omitempty"`
 	// Rival is true while the node refuses calls because another cluster has its address; see peers/foreign.go.
 	Rival bool `json:"rival,omitempty"`

@@ -5,17 +5,17 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/quorate/quorate/internal/replication/integrity"
-	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // asidePrefix begins the names of directories with the data of a removed node; see old_data.go.
 const asidePrefix = "removed-"
 
-// setAside moves the data of a removed node into a directory of its own. node.json goes last, so that
-// the next start continues after a crash.
-func (d *Dir) setAside(removed transport.NodeID) error {
-	aside := asidePrefix + string(removed)
+// setAside moves the data of a node into a folder. node.json goes last, so that the next start continues after a crash.
+// takeIdentity renames that file, or copies it if the next identity is to replace it.
+func (d *Dir) setAside(aside string, takeIdentity func(fs vfs.FS, from, to string) error) error {
 	if err := d.fs.MkdirAll(d.join(aside), 0o700); err != nil {
 		return err
 	}
@@ -31,10 +31,10 @@ func (d *Dir) setAside(removed transport.NodeID) error {
 			return err
 		}
 	}
-	if err := d.fs.Rename(d.join(IdentityFile), d.fs.PathJoin(d.path, aside, IdentityFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := takeIdentity(d.fs, d.join(IdentityFile), d.fs.PathJoin(d.path, aside, IdentityFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := d.sync(d.path); err != nil {
+	if err := errors.Join(d.sync(d.join(aside)), d.sync(d.path)); err != nil {
 		return err
 	}
 	old := OldData{Dir: d.path, Platform: d.platform, Log: d.log}
@@ -49,7 +49,7 @@ func (d *Dir) continueRejoin() error {
 	if rejoin == nil || rejoin.Moved {
 		return nil
 	}
-	if err := d.setAside(rejoin.Aside); err != nil {
+	if err := d.setAside(asidePrefix+string(rejoin.Aside), vfs.FS.Rename); err != nil {
 		return err
 	}
 	rejoin = new(*rejoin)

@@ -101,7 +101,7 @@ func (b *bootstrap) run(ctx context.Context) error {
 // others returns the addresses to ask: those of Config.Join and of other nodes that form a cluster.
 func (b *bootstrap) others(infos []memberInfo) []string {
 	addrs := slices.Concat(b.config.Join, b.former)
-	if addr := b.dir.Identity().JoinAt; addr != "" && b.config.NeverVote {
+	if addr := b.dir.Identity().JoinAt; addr != "" {
 		addrs = append(addrs, addr)
 	}
 	for _, info := range infos {
@@ -124,6 +124,8 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 			continue
 		}
 		switch {
+		case addr == self.JoinAt && !slices.Contains(b.config.Join, addr) && b.ignoresRemembered(info, infos):
+			continue
 		case info.Node == self.Node && info.Peer != self.Peer:
 			return false, nil, copyError(addr, self.Node)
 		case info.Service != self.Service:
@@ -156,6 +158,9 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 	if len(missing) == 0 && b.dir.Journal.Record().Rejoin != nil {
 		missing = []string{"this node repairs itself from its cluster, and none of the other nodes has that cluster any more: keep its data directory, and restore a backup"}
 	}
+	if self.Seeks != "" && !b.config.NeverVote {
+		missing = append(missing, "this node was in a cluster, so it forms no new cluster: start that cluster, or add one of its members to --join")
+	}
 	if len(missing) == 0 && b.config.NeverVote {
 		missing = []string{"no node in --join is in a cluster, and an observer forms none: start the voters"}
 	}
@@ -164,6 +169,16 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 		return false, missing, nil
 	}
 	return b.form(found)
+}
+
+// ignoresRemembered reports whether the node at Identity.JoinAt does not count: the address has changed hands, or the
+// operator has sent a removed voter to another cluster.
+func (b *bootstrap) ignoresRemembered(info memberInfo, all []memberInfo) bool {
+	seeks := b.dir.Identity().Seeks
+	if info.Cluster == seeks {
+		return !b.config.NeverVote && slices.ContainsFunc(all, func(other memberInfo) bool { return other.Cluster != "" && other.Cluster != seeks })
+	}
+	return seeks != "" && datadir.RecoveredFrom(info.Lineage, seeks) == nil
 }
 
 // copyError is the error of a node that has found another one with its id.
@@ -289,7 +304,7 @@ func (b *bootstrap) enter(cluster string, initial []datadir.InitialMember, admit
 	b.records.learn(admitted.Profiles, "")
 	err := b.dir.Update(func(id *datadir.Identity) {
 		id.Cluster, id.Since, id.InitialMembers, id.Lineage = cluster, admitted.Since, initial, admitted.Lineage
-		id.JoinAt = ""
+		id.Seeks, id.JoinAt = "", ""
 		id.RaiseLevel(admitted.Level)
 	})
 	if err == nil {

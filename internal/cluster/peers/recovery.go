@@ -175,5 +175,5 @@ func (r *Recovery) stopSuperseded(by memberInfo, at *datadir.Ancestor) {
 	if (own.Recovery != nil || r.config.NeverVote) && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && r.config.HasOthers() {
 		err = fmt.Errorf("%w: its cluster was recovered from the log of the node at %s", fatal.ErrRestart, by.Peer)
 	}
-	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { r.config.markRemoved(id, by.Peer) })))
+	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { markRemoved(id, by.Peer) })))
 }

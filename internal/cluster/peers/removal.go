@@ -89,15 +89,14 @@ func (r *removal) stop(joinAt string) {
 	case r.config.NeverVote && (dismissed == nil || time.Since(*dismissed) > removalInterval):
 		err = fmt.Errorf("%w: its cluster has forgotten this observer while it was out of reach", fatal.ErrRestart)
 	}
-	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { r.config.markRemoved(id, joinAt) })))
+	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { markRemoved(id, joinAt) })))
 }
 
-// markRemoved notes that this node takes no part in its cluster any more. An observer also notes where it can join again.
-func (c Config) markRemoved(id *datadir.Identity, joinAt string) {
+// markRemoved notes that this node takes no part in its cluster any more, and where it can join again.
+func markRemoved(id *datadir.Identity, joinAt string) {
 	id.Removed = true
-	if c.NeverVote {
-		id.JoinAt = cmp.Or(joinAt, id.JoinAt)
-	}
+	id.Seeks = id.Cluster
+	id.JoinAt = cmp.Or(joinAt, id.JoinAt)
 }
 
 // removalClaims is which configuration, without this node, each member named last.

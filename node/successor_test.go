@@ -1,0 +1,133 @@
+package node_test
+
+import (
+	"errors"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate/node"
+)
+
+// These tests follow the nodes of a cluster that continues as another one, or without them.
+
+// mustAllHave waits until all running nodes serve in one cluster, and checks its counter hits.
+func (c *observed) mustAllHave(hits int64) {
+	c.t.Helper()
+	c.reopen()
+	cluster := ""
+	for i, n := range c.nodes {
+		if n == nil {
+			continue
+		}
+		if cluster == "" {
+			cluster = n.Cluster()
+		}
+		if got := c.read(i, "hits"); got != hits || n.Cluster() != cluster {
+			c.t.Errorf("%s has %d hits in cluster %s, want %d in %s", host(i), got, n.Cluster(), hits, cluster)
+		}
+	}
+}
+
+// startUntil starts a node, and waits until it has stopped with an error.
+func (c *observed) startUntil(i int, want error) {
+	c.t.Helper()
+	c.start(i)
+	c.await(host(i)+" stops", func() bool { return c.nodes[i].Err() != nil })
+	if err := c.nodes[i].Close(c.t.Context()); !errors.Is(err, want) {
+		c.t.Fatalf("%s stops with %v, want %v", host(i), err, want)
+	}
+	c.nodes[i] = nil
+}
+
+func TestRecover_ObserverWins_VotersJoinIt(t *testing.T) {
+	inObserved(t, 3, 1, nil, func(c *observed) {
+		c.stop(0)
+		c.inc(3, "hits")
+		c.converged()
+		c.isolate(0)
+		c.start(0)
+		c.wipe(1)
+		c.wipe(2)
+		c.heal()
+		time.Sleep(5 * time.Second)
+		if found := c.recover(0); found.Newest != "n3" {
+			c.t.Fatalf("%s continues", found.Newest)
+		}
+		c.start(1)
+		c.start(2)
+		c.mustAllHave(1)
+	})
+}
+
+// The voters know only each other from Config.Join. Nothing may make them forget where their cluster continues.
+func TestRecover_VotersReturn_FormNoCluster(t *testing.T) {
+	for name, between := range map[string]func(c *observed){
+		"at once": func(*observed) {},
+		"after starts that fail": func(c *observed) {
+			for i := range 3 {
+				config := c.config(i)
+				config.Listen = func(string) (net.Listener, error) { return nil, errors.New("the port is in use") }
+				refused(c.t, c.cluster, c.service, config, "the port is in use")
+			}
+		},
+		"after starts without the observer": func(c *observed) {
+			c.stop(3)
+			for range 2 {
+				for i := range 3 {
+					c.start(i)
+				}
+				c.mustWait(0, "forms no new cluster")
+				c.close()
+			}
+			c.start(3)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inObserved(t, 3, 1, nil, func(c *observed) {
+				c.inc(3, "hits")
+				c.converged()
+				for i := range 3 {
+					c.stop(i)
+				}
+				c.recover(3)
+				c.reopen()
+				for i := range 3 {
+					c.startUntil(i, node.ErrRecovered)
+				}
+				between(c)
+				for i := range 3 {
+					c.start(i)
+				}
+				c.mustAllHave(1)
+			})
+		})
+	}
+}
+
+// The operator's list decides where a removed voter goes, and the address that it remembers only helps.
+func TestMembers_RemovedVoter_JoinsTheClusterInItsList(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		join := []string{addr(0), addr(1)}
+		c.change = func(i int, config *node.Config) {
+			config.Join = join
+			if i == 2 {
+				config.Join, config.Alone = nil, true
+			}
+		}
+		for i := range 3 {
+			c.start(i)
+		}
+		c.ready()
+		noError(t, c.removeWithin(0, 1, time.Minute))
+		c.gone(1, c.nodes[1])
+		join = []string{addr(2)}
+		c.start(1)
+		c.ready()
+		if c.nodes[1].Cluster() != c.nodes[2].Cluster() {
+			t.Error("the removed node has not joined the other cluster")
+		}
+	})
+}
