@@ -2,7 +2,9 @@ package node_test
 
 import (
 	"errors"
+	"fmt"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -130,4 +132,36 @@ func TestMembers_RemovedVoter_JoinsTheClusterInItsList(t *testing.T) {
 			t.Error("the removed node has not joined the other cluster")
 		}
 	})
+}
+
+// A new member knows no voters before its first entry. That does not mean that they are lost.
+func TestRecover_OnAMemberWithoutData_IsNeitherAdvisedNorDone(t *testing.T) {
+	for _, neverVote := range []bool{true, false} {
+		inBubble(t, func(t *testing.T) {
+			c := newObserved(t, 3, 1, func(_ int, config *node.Config) { config.RecoverCommand = recoverCommand })
+			defer c.close()
+			c.neverVote[3] = neverVote
+			for i := range 3 {
+				c.start(i)
+			}
+			c.ready()
+			for i := range 3 {
+				c.net.Delay(host(i), host(3), func() time.Duration { return 50 * time.Millisecond })
+			}
+			c.start(3)
+			for c.nodes[3].Cluster() == "" {
+				time.Sleep(time.Millisecond)
+			}
+			c.isolate(3)
+			time.Sleep(10 * time.Second)
+			if advice := c.nodes[3].Status(t.Context()).IfLostForGood; advice != "" {
+				t.Errorf("the advice is %q", advice)
+			}
+			if _, err := c.nodes[3].Recover(t.Context()); !strings.Contains(fmt.Sprint(err), "has no data yet") {
+				t.Errorf("Recover = %v", err)
+			}
+			c.heal()
+			c.mustAllHave(0)
+		})
+	}
 }

@@ -75,7 +75,7 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 				if cause := d.presence.describeMissing(); cause != "" {
 					log = log.With("error", cause)
 				}
-				if command := d.presence.advice(); command != "" {
+				if command := d.presence.advice(); command != "" && d.hasData() {
 					log = log.With("if_lost_for_good", command)
 				}
 				switch refusal := d.replica.LeaderRefusal(); {

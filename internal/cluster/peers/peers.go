@@ -122,7 +122,12 @@ func (p *Protocols) CanServe() error {
 }
 
 // RecoveryAdvice returns Config.RecoverCommand while a majority of the voters is lost, and otherwise "".
-func (p *Protocols) RecoveryAdvice() string { return p.presence.advice() }
+func (p *Protocols) RecoveryAdvice() string {
+	if !p.hasData() {
+		return ""
+	}
+	return p.presence.advice()
+}
 
 // startsOf returns the starts of a node and the end of its log, for the handshake.
 func startsOf(dir *datadir.Dir, r *replica.Replica) transport.Starts {

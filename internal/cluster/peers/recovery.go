@@ -126,6 +126,8 @@ func (r *Recovery) decide(infos []memberInfo) (missing string, err error) {
 		return r.describeAll(waiting), nil
 	case !newest:
 		return "the survivor with the newest log", nil
+	case end.Index == 0:
+		return "a survivor with data", nil
 	case r.replica.Data().Unusable() != nil:
 		return "this node has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost on another survivor", nil
 	}

@@ -45,6 +45,9 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		end = data.LogEnd()
 		return datadir.History{Dir: d, Data: data}.CheckLogEnd()
 	})
+	if err == nil && end.Index == 0 {
+		return found, errors.New("this node has no data yet; ask another member")
+	}
 	if err == nil {
 		return planAlone(d, end, confirmed)
 	}

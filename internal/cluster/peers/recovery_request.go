@@ -80,6 +80,9 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 	if self.Cluster == "" {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "this node has not joined a cluster yet")
 	}
+	if !r.hasData() {
+		return found, nil, quorate.Errorf(quorate.CodeFailed, "this node has no data yet; ask another member")
+	}
 	members := r.Members()
 	addrs := make([]string, len(members))
 	for i, m := range members {

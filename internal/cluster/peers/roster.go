@@ -136,6 +136,13 @@ func (r *Roster) Members() []raftgroup.Member {
 	return members
 }
 
+// hasData reports whether the log of this node has reached the entry that made it a member. Until then it knows no members,
+// or those of earlier times.
+func (r *Roster) hasData() bool {
+	id := r.dir.Identity()
+	return r.replica.LogEnd().Index >= id.Since || len(id.InitialMembers) > 0
+}
+
 // describeAll returns the names and addresses of members.
 func (r *Roster) describeAll(ids []transport.NodeID) string {
 	var texts []string
