@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
@@ -164,4 +165,69 @@ func TestRecover_OnAMemberWithoutData_IsNeitherAdvisedNorDone(t *testing.T) {
 			c.mustAllHave(0)
 		})
 	}
+}
+
+func TestRestore_Observers_JoinAndKeepTheirData(t *testing.T) {
+	for _, voters := range []int{1, 3} {
+		inObserved(t, voters, 2, nil, func(c *observed) {
+			running, away := voters, voters+1
+			c.inc(0, "hits")
+			backup := c.mustBackup(0)
+			c.inc(0, "hits")
+			c.converged()
+			c.stop(away)
+			for i := range voters {
+				c.wipe(i)
+			}
+			_, err := node.Restore(c.service, c.config(0), bytes.NewReader(backup))
+			noError(c.t, err)
+			for i := range voters {
+				c.start(i)
+			}
+			c.mustAllHave(1)
+			c.start(away)
+			c.mustAllHave(1)
+			for _, i := range []int{running, away} {
+				if kept := c.folders(i, "kept-"); len(kept) != 1 || len(c.folders(i, "removed-")) != 0 || c.fileIn(i, kept[0], "node.json") == "" {
+					c.t.Errorf("%s keeps %v", host(i), kept)
+				}
+			}
+		})
+	}
+}
+
+// The other voters may only be out of reach.
+func TestRestore_AtOneOfThreeAddresses_TakesNoObserver(t *testing.T) {
+	inObserved(t, 3, 1, nil, func(c *observed) {
+		backup, production := c.mustBackup(0), c.nodes[0].Cluster()
+		c.wipe(0)
+		c.stop(1)
+		c.stop(2)
+		_, err := node.Restore(c.service, c.config(0), bytes.NewReader(backup))
+		noError(c.t, err)
+		c.start(0)
+		time.Sleep(30 * time.Second)
+		if err := c.nodes[3].Err(); err != nil || c.nodes[3].Cluster() != production {
+			c.t.Errorf("the observer has left its cluster: %v", err)
+		}
+	})
+}
+
+func TestRecover_ObserverWithLaterWrites_JoinsAndKeepsThem(t *testing.T) {
+	inObserved(t, 3, 1, nil, func(c *observed) {
+		c.stop(0)
+		c.inc(1, "hits")
+		c.converged()
+		c.stop(3)
+		c.wipe(1)
+		c.wipe(2)
+		c.start(0)
+		c.recover(0)
+		c.reopen()
+		c.start(3)
+		c.mustAllHave(0)
+		if kept := c.folders(3, "kept-"); len(kept) != 1 {
+			c.t.Errorf("the observer keeps %v", kept)
+		}
+	})
 }

@@ -172,11 +172,17 @@ func (d *Dir) loadOrPrepare(o Owner) (Identity, error) {
 		if !o.CanJoin {
 			return Identity{}, ErrRemovedWithoutJoin
 		}
-		if err := d.setAside(asidePrefix+string(id.Node), vfs.Copy); err != nil {
+		folder := cmp.Or(id.Keep, asidePrefix+string(id.Node))
+		if err := d.setAside(folder, vfs.Copy); err != nil {
 			return Identity{}, err
 		}
-		d.log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
-			"which is deleted when space is short: rename the folder to keep it", "file", d.join(asidePrefix+string(id.Node)))
+		if id.Keep == "" {
+			d.log.Warn("this node was removed from its cluster and joins as a new member; the cluster does not need its old data, "+
+				"which is deleted when space is short: rename the folder to keep it", "file", d.join(folder))
+		} else {
+			d.log.Warn("this node joins the successor of its cluster; its old data may have writes that are missing there, "+
+				"and stays until you delete it", "file", d.join(folder))
+		}
 		return d.prepare(o, id)
 	}
 	if err := d.Check(id, o.Service); err != nil {

@@ -42,11 +42,13 @@ type Identity struct {
 	// not, or when the cluster was recovered without this node: it takes no part in it any more.
 	Since   uint64 `json:"since,omitempty"`
 	Removed bool   `json:"removed,omitempty"`
-	// Seeks is the cluster that a removed node belonged to, and JoinAt the address of a node in which that cluster continues:
+	// Seeks is the cluster that a removed node looks for, and JoinAt the address of a node in which that cluster continues:
 	// the addresses in node.Config.Join may all be lost or replaced. Both pass to the next identity in the directory, until
 	// that is in a cluster. Release v0.5.0 has only JoinAt, and only for an observer.
 	Seeks  string `json:"seeks,omitempty"`
 	JoinAt string `json:"join_at,omitempty"`
+	// Keep is the folder for the data of a removed node, if that has to stay until an operator deletes it; see old_data.go.
+	Keep string `json:"keep,omitempty"`
 	// Rival is true while the node refuses calls because another cluster has its address; see peers/foreign.go.
 	Rival bool `json:"rival,omitempty"`
 	// Recovery is set while the cluster is recovered without a majority.

@@ -16,7 +16,8 @@ import (
 // A node that joins again after its removal keeps its old data in removed-ID, for a person who wants to look at it.
 // The cluster needs none of it. The folder belongs to the node, which deletes it as soon as space is short, and
 // leaves alone a folder that was given any other name. The same holds for a damaged state in damaged-TIME. But a state
-// that was replaced while no sound majority existed is in kept-TIME, which only an operator deletes.
+// that was replaced while no sound majority existed is in kept-TIME, which only an operator deletes. So is the data
+// of a node that follows its cluster to a successor which may lack some of its writes.
 
 const (
 	damagedPrefix = "damaged-"
@@ -28,6 +29,9 @@ const (
 func isAside(name string) bool {
 	return strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, damagedPrefix) || strings.HasPrefix(name, keptPrefix)
 }
+
+// KeptFolder returns the name of a folder that only an operator deletes.
+func KeptFolder(now time.Time) string { return keptPrefix + now.UTC().Format(folderTime) }
 
 // OldData manages those folders in one data directory.
 type OldData struct {

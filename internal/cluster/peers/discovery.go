@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/cadence"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -137,12 +138,35 @@ func (d *discovery) search(ctx context.Context) (missing []string, leader transp
 			wrong = append(wrong, fmt.Errorf("the node at %s is in the cluster %s, and this node is in the cluster %s", m.Addr, cluster, self.Cluster))
 		}
 	}
+	if restored := d.restoredAtJoin(addrs, infos); restored != nil && len(missing) == others && d.replica.Status().Leader.ID == "" {
+		err := fmt.Errorf("%w: its cluster was restored from a backup, as cluster %s", fatal.ErrRestart, restored.Cluster)
+		return missing, leader, errors.Join(err, d.dir.Update(func(id *datadir.Identity) {
+			markRemoved(id, restored.Peer)
+			id.Keep = datadir.KeptFolder(d.config.Platform.Now())
+		}))
+	}
 	if len(wrong) > 1 && len(wrong) == others {
 		const advice = "to join them, as after a restore, move this node's data directory away and start the node again; " +
 			"keep that directory, which may be the last copy of the earlier cluster"
 		return missing, leader, fatal.Permanent(fmt.Errorf("%w\n%s", errors.Join(wrong...), advice))
 	}
 	return missing, leader, nil
+}
+
+// restoredAtJoin returns a node of a restore of this observer's cluster, if that restore has most addresses in Config.Join.
+func (d *discovery) restoredAtJoin(addrs []string, infos []memberInfo) (restored *memberInfo) {
+	count := 0
+	for i, info := range infos {
+		descends := slices.ContainsFunc(info.Lineage, func(a datadir.Ancestor) bool { return a.Cluster == d.dir.Identity().Cluster })
+		if descends && slices.Contains(d.config.Join, addrs[i]) {
+			restored = &infos[i]
+			count++
+		}
+	}
+	if !d.config.NeverVote || count <= len(d.config.Join)/2 {
+		return nil
+	}
+	return restored
 }
 
 // pingAll asks all other members whether they are there. Followers have no other reason to connect to

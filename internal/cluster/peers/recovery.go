@@ -161,8 +161,8 @@ func (info memberInfo) newerThan(other memberInfo) bool {
 	return order > 0 || order == 0 && info.Node > other.Node
 }
 
-// stopSuperseded stops the node, because its cluster continues as another one. A survivor or an observer that has nothing which
-// the new cluster lacks joins that by itself.
+// stopSuperseded stops the node, because its cluster continues as another one. An observer, and a survivor that has nothing
+// which the new cluster lacks, join that by themselves.
 func (r *Recovery) stopSuperseded(by memberInfo, at *datadir.Ancestor) {
 	own, end := r.dir.Identity(), r.replica.LogEnd()
 	if own.Removed {
@@ -174,8 +174,14 @@ func (r *Recovery) stopSuperseded(by memberInfo, at *datadir.Ancestor) {
 	}
 	err := fmt.Errorf("%w on %s: the node at %s continues from entry %d of term %d, as cluster %s; this node has kept its data, and %s; start it again with --join to join as a new member",
 		fatal.ErrRecovered, notation.FormatTime(at.When.Truncate(time.Second)), by.Peer, at.Index, at.Term, by.Cluster, more)
-	if (own.Recovery != nil || r.config.NeverVote) && end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) <= 0 && r.config.HasOthers() {
+	hasMore := end.Compare(raftgroup.LogEnd{Term: at.Term, Index: at.Index}) > 0
+	if (own.Recovery != nil && !hasMore || r.config.NeverVote) && r.config.HasOthers() {
 		err = fmt.Errorf("%w: its cluster was recovered from the log of the node at %s", fatal.ErrRestart, by.Peer)
 	}
-	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) { markRemoved(id, by.Peer) })))
+	r.config.Fail(errors.Join(err, r.dir.Update(func(id *datadir.Identity) {
+		markRemoved(id, by.Peer)
+		if hasMore && r.config.NeverVote {
+			id.Keep = datadir.KeptFolder(r.config.Platform.Now())
+		}
+	})))
 }

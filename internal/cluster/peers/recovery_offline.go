@@ -55,7 +55,7 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 	if !errors.Is(err, wal.ErrCorrupt) || len(KnownAddrs(Config{}, d)) > 0 {
 		return found, err
 	}
-	damage, folder := err, "kept-"+p.Now().UTC().Format("20060102T150405.000Z")
+	damage, folder := err, datadir.KeptFolder(p.Now())
 	err = localdata.Rescue(config, folder, func(end raftgroup.LogEnd, members int) (_ bool, err error) {
 		// An intact file is newer evidence than a log whose end may be lost.
 		if others, err := loadMembers(d); members > 1 && (others == nil || err != nil) {

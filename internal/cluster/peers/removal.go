@@ -96,6 +96,7 @@ func (r *removal) stop(joinAt string) {
 func markRemoved(id *datadir.Identity, joinAt string) {
 	id.Removed = true
 	id.Seeks = id.Cluster
+	id.Keep = ""
 	id.JoinAt = cmp.Or(joinAt, id.JoinAt)
 }
 
