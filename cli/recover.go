@@ -67,7 +67,7 @@ continues from its own log, regardless of what other members have.`,
 				return printed(err)
 			}
 			switch {
-			case !yes && dir != "" && len(found.Members) == 1:
+			case !yes && dir != "" && (len(found.Members) == 1 || damageOf(found) != ""):
 				_, err = fmt.Fprintf(p.out, "\nNothing was changed. To continue from there:\n\n  %s recover%s --yes\n", p.typed(), again)
 			case !yes:
 				_, err = fmt.Fprintf(p.out, "\nNothing was changed. If the lost members cannot come back:\n\n  %s recover%s --yes\n", p.typed(), again)
@@ -160,6 +160,19 @@ It has every write that was acknowledged before
 The recovery keeps the damaged log in wal/kept-TIME, until you delete it.
 `
 
+const observerMayHaveMore = `An observer that runs may have the later writes: if there is one, recover with its --addr instead.
+`
+
+// damageOf returns the damage to the log of a stopped node; "" if there is none.
+func damageOf(found node.Recovery) string {
+	for _, m := range found.Members {
+		if !m.Lost {
+			return m.Error
+		}
+	}
+	return ""
+}
+
 const observerContinues = `
 %s is an observer. After the recovery it votes until three other voters have joined.
 Start those with %s in --join, or they form an empty cluster of their own.
@@ -188,8 +201,12 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	if offline && len(found.Members) == 1 && found.Members[0].Error != "" {
-		_, err := fmt.Fprintf(w, damagedLogLoss, escape(found.Members[0].Error), escape(found.Newest), notation.FormatTime(found.Complete.Truncate(time.Millisecond)))
+	if damage := damageOf(found); offline && damage != "" {
+		loss := damagedLogLoss
+		if len(found.Members) > 1 {
+			loss += observerMayHaveMore
+		}
+		_, err := fmt.Fprintf(w, loss, escape(damage), escape(found.Newest), notation.FormatTime(found.Complete.Truncate(time.Millisecond)))
 		return err
 	}
 	why := "has the newest surviving log."

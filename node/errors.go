@@ -37,7 +37,7 @@ func (c Config) explain(err error) error {
 			"otherwise put back its newest copy, or restore a backup", err, c.Dir))
 	case decided && stop.Refusal != "":
 		return c.adviseRejoin(fmt.Errorf("%w; %s", err, stop.Refusal))
-	case errors.Is(err, wal.ErrCorrupt) && len(c.knownAddrs()) > 0:
+	case errors.Is(err, wal.ErrCorrupt) && !c.isAlone():
 		return fmt.Errorf("%w to repair it: %w", ErrRestart, err)
 	case datadir.IsDamage(err):
 		return c.adviseRestore(err)
@@ -80,7 +80,11 @@ func (c Config) adviseToWait(damage error) error {
 
 // adviseRestore is for damage that no other member can repair.
 func (c Config) adviseRestore(damage error) error {
-	return fatal.Permanent(fmt.Errorf("%w; no other member can repair it: restore a backup into an empty data directory, and keep %s until that has worked", damage, c.Dir))
+	advice := fmt.Sprintf("restore a backup into an empty data directory, and keep %s until that has worked", c.Dir)
+	if len(c.knownAddrs()) > 0 && c.isAlone() {
+		advice = "if an observer runs, it may have all writes, so run recover on it and then start this node again; otherwise " + advice
+	}
+	return fatal.Permanent(fmt.Errorf("%w; no other member can repair it: %s", damage, advice))
 }
 
 // ErrRemoved is wrapped by the error of a node that was removed from its cluster. When it is started

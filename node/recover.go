@@ -89,7 +89,7 @@ func publicRecovery(found peers.RecoveryReport) Recovery {
 
 // RecoverDirectory is like Recover, for the data directory of a stopped node. That node becomes the only
 // survivor: it recovers the cluster at its next start, unless the cluster has a leader by then. This also
-// works for a node that was removed. Unless confirmed is true, nothing is changed. If the node is the only member and
+// works for a node that was removed. Unless confirmed is true, nothing is changed. If no other member may vote and
 // its log is damaged, it continues from its state and the intact entries that follow it; see Survivor.Error.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found Recovery, err error) {
 	report, err := peers.RecoverDirectory(service, dir, confirmed)

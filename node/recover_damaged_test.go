@@ -5,12 +5,14 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -28,10 +30,13 @@ func TestRecoverDirectory_SavesASingleNodeWithADamagedLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage func(dir string) error
 		saved  int
+		// observed is true if the node has had an observer, which is gone.
+		observed bool
 	}{
-		"an entry":     {flip("middle"), 2},
-		"the vote":     {func(dir string) error { return os.Remove(filepath.Join(dir, "wal", "vote")) }, 4},
-		"all segments": {func(dir string) error { return os.Remove(filepath.Join(dir, "wal", "0000000000000001.wal")) }, 1},
+		"an entry":                           {flip("middle"), 2, false},
+		"an entry, with a departed observer": {flip("middle"), 2, true},
+		"the vote":                           {func(dir string) error { return os.Remove(filepath.Join(dir, "wal", "vote")) }, 4, false},
+		"all segments":                       {func(dir string) error { return os.Remove(filepath.Join(dir, "wal", "0000000000000001.wal")) }, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			must := func(err error) {
@@ -40,16 +45,22 @@ func TestRecoverDirectory_SavesASingleNodeWithADamagedLog(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			net := memnet.New()
 			open := func(dir string) (*node.Node, error) {
-				net := memnet.New()
 				config := node.Config{Dir: dir, Peer: addr(0), Alone: true, Listen: net.Listen, Dial: net.Host(host(0)).Dial}
-				return node.Open(t.Context(), kv.Service, platform.With(config, platform.Platform{SegmentBytes: 128 << 10}))
+				return node.Open(testkit.Context(t), kv.Service, platform.With(config, platform.Platform{SegmentBytes: 128 << 10}))
 			}
 			// The copy has the state of the first session and the log of the second one, as after a crash.
 			live, dir := t.TempDir(), t.TempDir()
 			for session, written := range [][]kv.Key{keys[:1], keys[1:]} {
 				n, err := open(live)
 				must(err)
+				if c.observed && session == 0 {
+					config := node.Config{Dir: t.TempDir(), Peer: addr(1), Join: []string{addr(0)}, NeverVote: true, Listen: net.Listen, Dial: net.Host(host(1)).Dial}
+					observer, err := node.Open(t.Context(), kv.Service, platform.With(config, platform.Platform{SegmentBytes: 128 << 10}))
+					must(err)
+					must(observer.Close(t.Context()))
+				}
 				for _, key := range written {
 					_, err := quorate.Do(t.Context(), n, kv.Inc{Key: key})
 					must(err)
@@ -64,8 +75,9 @@ func TestRecoverDirectory_SavesASingleNodeWithADamagedLog(t *testing.T) {
 			must(c.damage(dir))
 
 			for _, confirmed := range []bool{false, true} {
-				if _, err := open(dir); !errors.Is(err, node.ErrPermanent) {
-					t.Fatalf("Open = %v, want a refusal", err)
+				_, err := open(dir)
+				if !errors.Is(err, node.ErrPermanent) || !strings.Contains(err.Error(), "recover --data-dir") {
+					t.Fatalf("Open = %v, want a refusal that names the rescue", err)
 				}
 				found, err := node.RecoverDirectory(kv.Service, dir, confirmed)
 				if err != nil || found.Members[0].Error == "" || found.Complete.IsZero() {

@@ -20,25 +20,28 @@ import (
 
 func (c Config) knownAddrs() []string { return peers.KnownAddrs(c.peers(), c.directory()) }
 
+func (c Config) isAlone() bool { return peers.IsAlone(c.peers(), c.directory()) }
+
 // planRejoin handles damage that keeps a node from starting. It returns nil if the next start joins as a new member, and
 // otherwise the error for the operator.
 func (c Config) planRejoin(damage error, service string) error {
-	addrs := c.knownAddrs()
-	if len(addrs) == 0 && errors.Is(damage, wal.ErrCorrupt) {
-		return fmt.Errorf("%w; or run `quorate recover --data-dir %s`, which shows what the state and the rest of the log can save",
-			c.adviseRestore(damage), shellword.Or(c.Dir, "DIR"))
-	}
-	if len(addrs) == 0 {
-		return c.adviseRestore(damage)
-	}
 	d := c.directory()
 	if err := d.Lock(); err != nil {
 		return errors.Join(damage, err)
 	}
 	defer d.Close()
 	id, _ := d.Load() // it may be the damaged file
-	if !peers.AwaitSoundMajority(c.peers(), addrs, service, id) {
+	// The only voter asks too, because one of its observers may have recovered the cluster.
+	addrs := c.knownAddrs()
+	switch {
+	case len(addrs) > 0 && peers.AwaitSoundMajority(c.peers(), addrs, service, id):
+	case !c.isAlone():
 		return c.adviseToWait(damage)
+	case errors.Is(damage, wal.ErrCorrupt):
+		return fmt.Errorf("%w; or run `quorate recover --data-dir %s`, which shows what the state and the rest of the log can save",
+			c.adviseRestore(damage), shellword.Or(c.Dir, "DIR"))
+	default:
+		return c.adviseRestore(damage)
 	}
 	d.OpenJournal()
 	record, now := d.Journal.Record(), c.platform.Now()

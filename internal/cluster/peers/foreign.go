@@ -111,7 +111,7 @@ func (g *ForeignGuard) awaitClaim(ctx context.Context, wait time.Duration, count
 	for {
 		select {
 		case dial := <-g.dials:
-			if members := g.replica.Members(); len(members) > 1 && g.hasPossibleVoters(members) {
+			if members := g.replica.Members(); len(members) > 1 && !isAlone(g.dir.Identity().Node, members) {
 				continue
 			}
 			c, err := g.claimOf(ctx, dial)

@@ -3,6 +3,7 @@ package peers
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -15,7 +16,7 @@ import (
 )
 
 // RecoverDirectory plans a recovery whose only survivor is a stopped node. It saves the plan if confirmed is true.
-// The only member of a cluster is recovered even if its log is damaged, with a loss: see localdata.Rescue.
+// The only voter of a cluster is recovered even if its log is damaged, with a loss: see localdata.Rescue.
 func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found RecoveryReport, err error) {
 	if err := platform.CheckOwner(dir); err != nil {
 		return found, fmt.Errorf("data directory %s: %w", dir, err)
@@ -52,20 +53,22 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		return planAlone(d, end, confirmed)
 	}
 	// A member must not get an empty log: it continues under its id if its cluster has a leader.
-	if !errors.Is(err, wal.ErrCorrupt) || len(KnownAddrs(Config{}, d)) > 0 {
+	if !errors.Is(err, wal.ErrCorrupt) || !IsAlone(Config{}, d) {
 		return found, err
 	}
 	damage, folder := err, datadir.KeptFolder(p.Now())
-	err = localdata.Rescue(config, folder, func(end raftgroup.LogEnd, members int) (_ bool, err error) {
-		// An intact file is newer evidence than a log whose end may be lost.
-		if others, err := loadMembers(d); members > 1 && (others == nil || err != nil) {
-			return false, fmt.Errorf("%w; its cluster has %d members: start the node with --join, so that the others repair it", damage, members)
+	err = localdata.Rescue(config, folder, func(end raftgroup.LogEnd, votes map[string]bool) (_ bool, err error) {
+		// An intact file is newer evidence than a log whose end may be lost. But a member may still vote despite its setting.
+		others, intact := storedMembers(d)
+		if !intact && len(votes) > 1 || slices.ContainsFunc(others, func(m raftgroup.Member) bool { return votes[string(m.ID)] }) {
+			return false, fmt.Errorf("%w; its cluster has %d members: start the node with --join, so that the others repair it", damage, len(votes))
 		}
 		if end.Index == 0 {
 			return false, fmt.Errorf("%w; the state is empty, so nothing can be saved: restore a backup", damage)
 		}
 		found, err = planAlone(d, end, confirmed)
-		found.Members[0].Error = damage.Error()
+		own := slices.IndexFunc(found.Members, func(s Survivor) bool { return !s.Lost })
+		found.Members[own].Error = damage.Error()
 		return confirmed, err
 	})
 	return found, err

@@ -46,11 +46,6 @@ func (r *Roster) knowsPossibleVoters() bool {
 	return slices.ContainsFunc(r.records.profiles(), func(p Profile) bool { return !p.NeverVote })
 }
 
-// hasPossibleVoters reports whether some members include another one that is no observer.
-func (r *Roster) hasPossibleVoters(members []raftgroup.Member) bool {
-	return slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID != r.dir.Identity().Node && !m.Observer })
-}
-
 // memberProfiles returns the profiles that this node passes on: those of the other members, or all while it knows no
 // configuration. Otherwise the nodes would keep teaching each other the profiles of former members.
 func (r *Roster) memberProfiles() []Profile {

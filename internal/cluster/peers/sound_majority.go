@@ -16,22 +16,46 @@ import (
 // majorityWait is how long a node that is too damaged to start looks for a sound majority: enough for an election.
 const majorityWait = 3 * time.Second
 
-// KnownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
-func KnownAddrs(c Config, d *datadir.Dir) []string {
+// storedMembers returns the other members, as far as the files of a damaged directory still tell. members.json does not say
+// who votes, so a member with Config.NeverVote counts as an observer. intact is false if that file is missing or damaged.
+func storedMembers(d *datadir.Dir) (members []raftgroup.Member, intact bool) {
 	id, _ := d.Load()
-	members, err := loadMembers(d)
-	addrs := slices.Clone(c.Join)
-	var observers []string
-	for _, m := range members {
-		if m.Profile.NeverVote {
-			observers = append(observers, m.Profile.Peer)
-		} else {
-			addrs = append(addrs, m.Profile.Peer)
+	records, err := loadMembers(d)
+	for _, r := range records {
+		if r.Profile.Peer != "" {
+			members = append(members, raftgroup.Member{Member: transport.Member{ID: r.Node, Addr: r.Profile.Peer}, Observer: r.Profile.NeverVote})
 		}
 	}
 	for _, m := range id.InitialMembers {
-		if m.Node != id.Node && (len(members) == 0 || err != nil) {
-			addrs = append(addrs, m.Peer)
+		if m.Node != id.Node && (len(records) == 0 || err != nil) {
+			members = append(members, raftgroup.Member{Member: transport.Member{ID: m.Node, Addr: m.Peer}})
+		}
+	}
+	return members, records != nil && err == nil
+}
+
+// isAlone reports whether no other member may vote. Observers come and go, so they change nothing for the only voter.
+func isAlone(self transport.NodeID, members []raftgroup.Member) bool {
+	return !slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID != self && !m.Observer })
+}
+
+// IsAlone reports whether neither the configuration nor the files of a stopped node name another node that may vote.
+func IsAlone(c Config, d *datadir.Dir) bool {
+	members, _ := storedMembers(d)
+	return !c.HasOthers() && isAlone("", members)
+}
+
+// KnownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
+func KnownAddrs(c Config, d *datadir.Dir) []string {
+	id, _ := d.Load()
+	members, _ := storedMembers(d)
+	addrs := slices.Clone(c.Join)
+	var observers []string
+	for _, m := range members {
+		if m.Observer {
+			observers = append(observers, m.Addr)
+		} else {
+			addrs = append(addrs, m.Addr)
 		}
 	}
 	slices.Sort(addrs)

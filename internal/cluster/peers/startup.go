@@ -188,7 +188,7 @@ func (p *Protocols) checkSiblings(others []memberInfo) error {
 func (p *Protocols) compareMembers() {
 	members := p.Members()
 	switch {
-	case p.config.Alone && p.hasPossibleVoters(members):
+	case p.config.Alone && !isAlone(p.dir.Identity().Node, members):
 		p.config.Log.Warn("--alone is ignored: the data directory belongs to a cluster with several members")
 	case p.config.HasOthers() && len(members) == 1 && len(p.dir.Identity().Lineage) == 0:
 		p.config.Log.Warn("the data directory holds a single-node cluster: the nodes in --join can join it, but it does not join them; "+

@@ -11,9 +11,9 @@ import (
 )
 
 // Rescue continues from the state of a node whose log cannot be opened, and from the intact entries that follow the state.
-// It passes the last entry that this saves and the number of members to confirm, and changes nothing unless confirm returns true.
+// It passes the last entry that this saves and the votes of the members to confirm, and changes nothing unless confirm returns true.
 // It then moves the log into a folder in LogDir. The node has lost its vote and its configuration, so it must begin a new history.
-func Rescue(c Config, folder string, confirm func(end raftgroup.LogEnd, members int) (bool, error)) (err error) {
+func Rescue(c Config, folder string, confirm func(end raftgroup.LogEnd, votes map[string]bool) (bool, error)) (err error) {
 	c = New(c).config
 	fs := c.Platform.FS
 	log := wal.Options{FS: fs, Dir: fs.PathJoin(c.Dir, LogDir), Group: c.Group}
@@ -22,11 +22,11 @@ func Rescue(c Config, folder string, confirm func(end raftgroup.LogEnd, members 
 		if end, err = raftgroup.EndOfRemains(log, readOnly, readOnly.State().Meta()); err != nil {
 			return err
 		}
-		members, err := readOnly.CountMembers(log)
+		votes, err := readOnly.RemainingVotes(log)
 		if err != nil {
 			return err
 		}
-		if confirmed, err := confirm(end, members); err != nil || !confirmed {
+		if confirmed, err := confirm(end, votes); err != nil || !confirmed {
 			return cmp.Or(err, errInspected)
 		}
 		return nil

@@ -7,8 +7,9 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// CountMembers returns the size of the newest configuration in the snapshot and in what is left of a damaged log.
-func (s *Store) CountMembers(log wal.Options) (int, error) {
+// RemainingVotes returns the members of the newest configuration in the snapshot and in what is left of a damaged log, and
+// whether each votes.
+func (s *Store) RemainingVotes(log wal.Options) (map[string]bool, error) {
 	_, servers := s.Configuration()
 	err := wal.ReadRemains(log, s.Index(), func(e wal.Entry) error {
 		if raft.LogType(e.Kind) == raft.LogConfiguration {
@@ -16,7 +17,11 @@ func (s *Store) CountMembers(log wal.Options) (int, error) {
 		}
 		return nil
 	})
-	return len(servers), err
+	votes := make(map[string]bool)
+	for _, server := range servers {
+		votes[string(server.ID)] = server.Suffrage == raft.Voter
+	}
+	return votes, err
 }
 
 // AdoptRemains merges what is left of a damaged log, which ends at an index and a term, and makes the state a snapshot
