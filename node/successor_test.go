@@ -231,3 +231,13 @@ func TestRecover_ObserverWithLaterWrites_JoinsAndKeepsThem(t *testing.T) {
 		}
 	})
 }
+
+// The only member that can confirm the removal is the remaining voter.
+func TestMembers_Removed_StopsBesideADepartedObserver(t *testing.T) {
+	inObserved(t, 2, 1, nil, func(c *observed) {
+		c.makeLeader(0)
+		c.stop(2)
+		noError(c.t, c.removeWithin(0, 1, time.Minute))
+		c.gone(1, c.nodes[1])
+	})
+}

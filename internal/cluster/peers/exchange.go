@@ -59,6 +59,14 @@ func (info *memberInfo) mayHave(id transport.NodeID) bool {
 	return info.Configuration.Index == 0 || info.Configuration.Has(id)
 }
 
+// voters returns the voters of the cluster. Release v0.3.0 does not name them, so all of its members count.
+func (info *memberInfo) voters() []transport.NodeID {
+	if len(info.Voters) == 0 {
+		return info.Configuration.Members
+	}
+	return info.Voters
+}
+
 // leaderAddr returns the address of the leader that the sender follows; "" if there is none.
 func (info *memberInfo) leaderAddr() string {
 	if at := slices.IndexFunc(info.Profiles, func(p Profile) bool { return p.Node == info.Leader }); at >= 0 {

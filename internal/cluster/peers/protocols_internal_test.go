@@ -29,7 +29,7 @@ func TestRemovalClaims_Believe_NeedsTwoMembersThatAgree(t *testing.T) {
 		} {
 			time.Sleep(step.after)
 			without := raftgroup.Configuration{Index: step.index, Members: []transport.NodeID{"a", "b"}}
-			if got := claims.believe(step.by, without); got != step.want {
+			if got := claims.believe(step.by, without, 2); got != step.want {
 				t.Errorf("step %d, %+v: got %v", i, step, got)
 			}
 		}

@@ -42,7 +42,7 @@ func (r *removal) observe(own *datadir.Identity, info memberInfo) {
 	}
 	// A node that starts believes a single member, so that removed nodes never elect each other. If it
 	// was wrong, the node joins anew.
-	if !r.replica.Status().Started || r.claims.believe(info.Node, info.Configuration) {
+	if !r.replica.Status().Started || r.claims.believe(info.Node, info.Configuration, len(info.voters())) {
 		r.stop(cmp.Or(info.leaderAddr(), info.Peer))
 	}
 }
@@ -112,8 +112,8 @@ type removalClaim struct {
 }
 
 // believe reports whether a node that runs can believe a member that names such a configuration,
-// because another one names the same or there is none.
-func (r *removalClaims) believe(by transport.NodeID, c raftgroup.Configuration) bool {
+// because another one names the same, or there is no second voter. Observers may be gone for good.
+func (r *removalClaims) believe(by transport.NodeID, c raftgroup.Configuration, voters int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.by == nil {
@@ -129,5 +129,5 @@ func (r *removalClaims) believe(by transport.NodeID, c raftgroup.Configuration) 
 			agree++
 		}
 	}
-	return agree >= min(2, len(c.Members)) && c.Has(by)
+	return agree >= min(2, voters) && c.Has(by)
 }

@@ -136,10 +136,7 @@ func (info memberInfo) leadsClusterOf(own datadir.Identity, service string) bool
 // hasSoundMajority reports whether a majority of the voters of a leader is among some nodes, knows no damage of its own, and
 // has the log up to an end. Until then, the damaged node may have one of the only two copies of an entry.
 func hasSoundMajority(leader memberInfo, infos []memberInfo, damaged transport.NodeID, end raftgroup.LogEnd) bool {
-	voters := leader.Voters
-	if len(voters) == 0 { // release v0.3.0
-		voters = leader.Configuration.Members
-	}
+	voters := leader.voters()
 	sound := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool {
 		return id == damaged || !slices.ContainsFunc(infos, func(info memberInfo) bool {
 			return info.Node == id && info.Cluster == leader.Cluster && !info.Damaged && info.End.Compare(end) >= 0
