@@ -37,7 +37,7 @@ cut off by a network failure stops as soon as it reaches the new cluster, and an
 writes that it acknowledged in the meantime are lost.
 
 With --data-dir, the command prepares a stopped node. When restarted, that node
-continues from its own log, regardless of what other members have.`,
+continues from its own log, unless it reaches a leader, or a member with a newer log.`,
 		Example: "  " + p.name + " recover --lost n2 --lost n3 --yes",
 		GroupID: groupServer,
 		Args:    noWords,
@@ -178,6 +178,12 @@ const observerContinues = `
 Start those with %s in --join, or they form an empty cluster of their own.
 `
 
+// stoppedContinues replaces observerContinues for a stopped node, whose directory does not have its settings.
+const stoppedContinues = `
+If %s is an observer, it votes until three other voters have joined.
+Start new voters with %s in --join, or they form an empty cluster of their own.
+`
+
 const unresolvedCaveat = `
 A member whose name does not resolve counts as lost, but may still be running.
 Make sure that its machine is gone.
@@ -211,11 +217,15 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	}
 	why := "has the newest surviving log."
 	if offline {
-		why = "continues from its own log, regardless of other members."
+		why = "continues from its own log, unless it reaches a leader, or a member with a newer log."
 	}
 	_, err := fmt.Fprintf(w, "%s\n%s %s\n%s\n", caveat, escape(found.Newest), why, describeLoss(found))
 	for _, m := range found.Members {
-		if m.Observer && !m.Lost && m.Name == found.Newest && err == nil {
+		switch {
+		case m.Lost, m.Name != found.Newest, err != nil:
+		case offline && len(found.Members) > 1:
+			_, err = fmt.Fprintf(w, stoppedContinues, escape(m.Name), m.Peer)
+		case m.Observer:
 			_, err = fmt.Fprintf(w, observerContinues, escape(m.Name), m.Peer)
 		}
 	}
