@@ -90,6 +90,8 @@ func (s *Service) table(name string) *Table {
 		return rawTable
 	case s.listsTables():
 		return s.tables[name]
+	case checkName(name) != nil:
+		return nil
 	}
 	candidates, listed := fromCatalog(name)
 	if len(candidates) == 0 {
@@ -102,7 +104,8 @@ func (s *Service) table(name string) *Table {
 }
 
 // storedTable returns the table that converts the rows under a name, and the declaration that retires it, if any.
-// The rows of a table that the service does not have keep their stored bytes. It returns nil for an invalid name.
+// The rows of a table that the service does not have keep their stored bytes. The table is never nil, even
+// for a name that no table can have, so that any key of the state can be printed.
 func (s *Service) storedTable(name string) (*Table, *route) {
 	if m := s.retired[name]; m != nil {
 		return m.from, m

@@ -38,9 +38,10 @@ func exportRange(view *Handle, within keyRange, write func(line []byte) error) e
 	for stateKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
 		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
 			name, _, _ := strings.Cut(string(stateKey), "\x00")
-			if t, retired = view.service.storedTable(name); t == nil {
+			if checkName(name) != nil || len(name) == len(stateKey) {
 				return Errorf(CodeInternal, "the key %.64q belongs to no table", stateKey)
 			}
+			t, retired = view.service.storedTable(name)
 		}
 		var err error
 		if retired == nil || retired.chain.table != nil {
@@ -146,7 +147,8 @@ func importRow(tx *Handle, line []byte) error {
 		return importLink(tx, fields.StoredKey, fields.StoredRow)
 	case retired != nil && retired.chain.table == nil && (key != nil || row != nil):
 		return ErrNoRow
-	case t == nil, tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
+	case t != rawTable && checkName(t.name) != nil,
+		tx.service.table(fields.Table) == nil && retired == nil && (key != nil || row != nil):
 		return fmt.Errorf("there is no table %.64q in the service %s: if it was renamed, moved or dropped, use a release with that declaration", fields.Table, tx.service.name)
 	case t == rawTable && key == nil && len(fields.StoredKey) == 0:
 		return errors.New("a raw key must not be empty")

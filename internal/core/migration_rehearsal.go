@@ -76,9 +76,10 @@ func (s *Service) indexOfEntry(entry []byte) *Index {
 
 // DescribeKey names a row, or a key that it has claimed in a rehearsal.
 func DescribeKey(s *Service, key []byte) string {
-	if key[0] == 0 {
-		x := s.indexOfEntry(key)
-		return fmt.Sprintf("key %s of the unique index %q", showKey(x.key, x.keyType, key[len(x.prefix):]), x.Name)
+	if bytes.HasPrefix(key, []byte(index.Prefix)) {
+		if x := s.indexOfEntry(key); x != nil && bytes.HasPrefix(key, []byte(x.prefix)) {
+			return fmt.Sprintf("key %s of the unique index %q", showKey(x.key, x.keyType, key[len(x.prefix):]), x.Name)
+		}
 	}
 	name, _, _ := bytes.Cut(key, []byte{0})
 	table, _ := s.storedTable(string(name))

@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
@@ -89,7 +88,8 @@ func NameRow(s *Service, row Row) string {
 	return t.rowName(row.Key)
 }
 
-// KeyText returns a stored key of a table as JSON, in the form that DecodeLine accepts.
+// KeyText returns a stored key of a table as JSON, in the form that DecodeLine accepts. Quorate's own records
+// and raw keys have the table "", and their keys are quoted Go strings.
 func KeyText(s *Service, table string, key []byte) string {
 	t, _ := s.storedTable(table)
 	return t.keyText(append([]byte(t.prefix), key...))
@@ -168,9 +168,6 @@ func ShowRow(view *Handle, row Row) (line []byte, partial bool, err error) {
 // ShowKey returns the JSON of a key of the state that belongs to a table, as package rows takes it.
 func ShowKey(s *Service, table string, stateKey []byte) string {
 	t, _ := s.storedTable(table)
-	if !strings.HasPrefix(string(stateKey), t.prefix) {
-		return strconv.Quote(string(stateKey))
-	}
 	return t.keyText(stateKey)
 }
 

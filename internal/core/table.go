@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -66,11 +67,8 @@ func checkName(name string) error {
 	return nil
 }
 
-// untypedTable returns a table whose rows keep their stored bytes, or nil if no table can have the name.
+// untypedTable returns a table whose rows keep their stored bytes. It does not check the name.
 func untypedTable(name string) *Table {
-	if checkName(name) != nil {
-		return nil
-	}
 	return &Table{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: rowjson.Untyped{}}
 }
 
@@ -124,8 +122,12 @@ func (t *Table) rowName(rowKey []byte) string {
 const keyTextBytesMax = KeyBytesMax * 3 / 2
 
 // keyText returns the key of a row as JSON, from which parseKey returns exactly that key. People paste it into a shell.
+// A key of the state that is no row, such as a user's record, is returned as a quoted Go string.
 func (t *Table) keyText(rowKey []byte) string {
-	key := rowKey[len(t.prefix):]
+	key, isRow := bytes.CutPrefix(rowKey, []byte(t.prefix))
+	if !isRow || t.name == "" {
+		return strconv.Quote(string(key))
+	}
 	if text, exact := bytes.CutPrefix(t.json.AppendKey(nil, key, rowjson.ForExport), []byte(`,"key":`)); exact {
 		if inert := shellword.JSON(string(text)); len(inert) <= keyTextBytesMax {
 			return inert
