@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/core"
 )
 
@@ -22,12 +23,16 @@ const entryTime = "2006-01-02T15:04:05.000000Z"
 
 func (p *program) backupLogCommand() *cobra.Command {
 	var since moment
+	var withLeases bool
 	cmd := &cobra.Command{
 		Use:   "log LOCATION",
 		Short: "List archived writes, to choose a point for restore --until",
 		Long: `List the archived log entries in LOCATION, a directory or s3://BUCKET/PREFIX that holds regular
-backups. Each line shows an entry's number, its time, and the tables and keys that it wrote.
-Pass the number or the time to restore --until to restore the state before that entry.`,
+backups. Each line shows an entry's number, its time, and all tables and keys that it wrote.
+Pass the number or the time to restore --until to restore the state before that entry.
+
+The keys follow "set", "delete" or "expire". Here "expire" means that the row was given a
+TTL, as by the command expire. A row whose TTL has ended is listed under "delete".`,
 		Example: "  " + p.name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",
 		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {
@@ -37,8 +42,12 @@ Pass the number or the time to restore --until to restore the state before that 
 			}
 			out := bufio.NewWriter(p.out)
 			history := ""
+			// In a service without package lease, a table with such a name is the user's.
+			hidesLeases := !withLeases && (*core.Service)(p.service).HasTable(acl.LockTable)
 			for e, err := range backup.Entries(cmd.Context(), store, p.service.Name(), backup.Point(since)) {
-				e.Changes = slices.DeleteFunc(e.Changes, func(c backup.Change) bool { return strings.HasPrefix(c.Table, "lease.") })
+				if hidesLeases {
+					e.Changes = slices.DeleteFunc(e.Changes, func(c backup.Change) bool { return strings.HasPrefix(c.Table, "lease.") })
+				}
 				if err == nil && len(e.Changes) == 0 && e.Level == 0 {
 					continue
 				}
@@ -59,13 +68,12 @@ Pass the number or the time to restore --until to restore the state before that 
 	}
 	cmd.Flags().Var(&since, "since", "start at this log entry or time")
 	cmd.Flags().StringVar(&since.History, "history", "", "id of the cluster whose log is listed (default: all)")
+	cmd.Flags().BoolVar(&withLeases, "leases", false, "also list the writes to sessions, locks and their entries")
 	return cmd
 }
 
-// keysShown is how many keys of a log entry are printed.
-const keysShown = 8
-
-// describeEntry returns a line with the keys that an entry has written, and whether it raises the level.
+// describeEntry returns a line with the keys that an entry has written, and whether it raises the level. The line has
+// every key, however long it gets, because people search it for a key and trust an empty result.
 func describeEntry(service *quorate.Service, e backup.Entry) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d  %s", e.Index, e.Time.Format(entryTime))
@@ -73,15 +81,13 @@ func describeEntry(service *quorate.Service, e backup.Entry) string {
 		fmt.Fprintf(&text, "  finish the upgrade to level %d", e.Level)
 	}
 	var action backup.Action
-	for _, change := range e.Changes[:min(len(e.Changes), keysShown)] {
+	for _, change := range e.Changes {
 		if change.Action != action {
 			action = change.Action
 			fmt.Fprintf(&text, "  %s", action)
 		}
-		fmt.Fprintf(&text, " %s %s", change.Table, printableJSON(core.KeyText((*core.Service)(service), change.Table, change.Key)))
-	}
-	if len(e.Changes) > keysShown {
-		fmt.Fprintf(&text, " and %d more", len(e.Changes)-keysShown)
+		key := core.KeyText((*core.Service)(service), change.Table, change.Key)
+		fmt.Fprintf(&text, " %s %s", printableJSON(change.Table), printableJSON(key))
 	}
 	return text.String()
 }
