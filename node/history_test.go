@@ -241,8 +241,9 @@ func TestRestore_RowsHeader_Refused(t *testing.T) {
 	testkit.Long(t)
 	const ancestor = `{"cluster":"875a7b9134ec69e85d064c3e5e047820"}`
 	for header, want := range map[string]string{
-		`{"revision":9007199254740992}`:              "exact in JSON",
-		`{"revision":1,"lineage":[{"cluster":"x"}]}`: "line 1: lineage",
+		`{"revision":9007199254740992}`:                                                               "exact in JSON",
+		`{"revision":1,"lineage":[{"cluster":"x"}]}`:                                                  "line 1: lineage",
+		`{"revision":1,"lineage":[{"when":"2027-01-04 01:08:20"}]}`:                                   "has no time zone",
 		`{"revision":1,"lineage":[{"cluster":"875a7b9134ec69e85d064c3e5e047820","term":4294967297}]}`: "the term 4294967297",
 		`{"revision":1,"lineage":[{"cluster":"875a7b9134ec69e85d064c3e5e047820","term":4294967296}]}`: "too close to the highest term",
 		`{"revision":1,"lineage":[` + strings.Repeat(ancestor+",", 16) + ancestor + `]}`:              "17 ancestors",

@@ -142,6 +142,32 @@ func TestExportRows_Restore(t *testing.T) {
 	})
 }
 
+// A program that edits exported rows may write every date with a space instead of the T.
+func TestRestore_Rows_DatesWithASpace(t *testing.T) {
+	const rows = `{"revision":4,"lineage":[{"cluster":"875a7b9134ec69e85d064c3e5e047820","term":3,"index":7,` +
+		`"when":"1999-01-04 01:08:20.09Z","forked":"1999-01-04 02:08:21+01:00"}]}
+{"table":"parcels","key":{"country":"DE","number":5},"row":{"sent":"1999-01-01 12:30:00.5+02:00"}}
+{"table":"weights","key":"1999-01-01 10:00:00Z","row":17,"expires":"2100-01-01 00:00:00Z"}`
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.close()
+		c.service = post
+		if _, err := node.Restore(post, c.config(0), strings.NewReader(rows)); err != nil {
+			t.Fatal(err)
+		}
+		c.start(0)
+		c.ready()
+		got := exportRows(t, post, c.mustBackup(0))
+		for _, want := range []string{
+			`"when":"1999-01-04T01:08:20.09Z"`, `"sent":"1999-01-01T10:30:00.5Z"`, `"key":"1999-01-01T10:00:00Z"`, `"expires":"2100-01-01T00:00:00Z"`,
+		} {
+			if !strings.Contains(got, want) {
+				t.Errorf("there is no %s in\n%s", want, got)
+			}
+		}
+	})
+}
+
 func TestRestore_Rows_Refused(t *testing.T) {
 	testkit.Long(t)
 	good := `{"table":"by owner","key":"ann","row":null}` + "\n"
@@ -149,6 +175,7 @@ func TestRestore_Rows_Refused(t *testing.T) {
 	for _, tt := range []struct{ line, want string }{ // each after a good line
 		{`{"table":"by owner","key":"ann","row":null}`, "line 2: table by owner has a row with this key already"},
 		{`{"table":"letters","key":"ann","row":null}`, `there is no table "letters" in the service post`},
+		{`{"table":"by\u0000owner","stored_key":"YQ==","stored_row":"YQ=="}`, "there is no table"},
 		{`{"table":"by owner","row":null}`, "a line needs table, key and row"},
 		{`{"table":"by owner","key":1,"row":null}`, "key"},
 		{`{"table":"by owner","key":"bob","row":null,"ttl":5}`, "ttl"},

@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
@@ -45,9 +46,43 @@ func ExportRows(h datadir.History, backup io.Reader, w io.Writer) error {
 
 // rowsHeader is the first line of exported rows. Release v0.2.0 requires that it begins with the revision.
 type rowsHeader struct {
-	Revision headerRevision     `json:"revision"`
-	Lineage  []datadir.Ancestor `json:"lineage,omitempty"`
-	Users    userRules          `json:"users,omitempty"`
+	Revision headerRevision `json:"revision"`
+	Lineage  headerLineage  `json:"lineage,omitempty"`
+	Users    userRules      `json:"users,omitempty"`
+}
+
+// headerLineage has its times in any form that the expiry of a row may have: a program that edits the rows may rewrite all dates.
+type headerLineage []datadir.Ancestor
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *headerLineage) UnmarshalJSON(raw []byte) error {
+	var given []struct {
+		datadir.Ancestor
+		When   headerTime `json:"when"`
+		Forked headerTime `json:"forked"`
+	}
+	if err := json.Unmarshal(raw, &given); err != nil {
+		return fmt.Errorf("lineage: %w", err)
+	}
+	*l = nil
+	for _, a := range given {
+		a.Ancestor.When = time.Time(a.When)
+		a.Ancestor.Forked = time.Time(a.Forked)
+		*l = append(*l, a.Ancestor)
+	}
+	return nil
+}
+
+type headerTime time.Time
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (t *headerTime) UnmarshalText(text []byte) error {
+	parsed, err := notation.Time(string(text))
+	if err != nil {
+		return fmt.Errorf("the time %.40q %w", text, err)
+	}
+	*t = headerTime(parsed)
+	return nil
 }
 
 // headerRevision is a whole number in any notation: some programs write 1846 as 1846.0.

@@ -34,6 +34,11 @@ func Time(text string) (time.Time, error) {
 	return time.Time{}, errors.New("must be a time such as 2026-12-21T14:03:52Z")
 }
 
+// RFC3339 parses a time in JSON. A space may replace the T, as RFC 3339 allows and as databases and Python write it.
+func RFC3339(text string) (time.Time, error) {
+	return time.Parse(time.RFC3339Nano, strings.Replace(text, " ", "T", 1))
+}
+
 // withoutZoneName drops the name of a zone that follows an offset, as in "+0100 CET".
 func withoutZoneName(text string) string {
 	words := strings.Fields(text)

@@ -402,7 +402,7 @@ func timeCodec(t reflect.Type) typeCodec {
 		}
 	}
 	c.fromText = from(notation.Time)
-	fromRFC3339 := from(func(text string) (time.Time, error) { return time.Parse(time.RFC3339Nano, text) })
+	fromRFC3339 := from(notation.RFC3339)
 	c.fromJSON = func(raw json.RawMessage) ([]byte, error) {
 		return fromJSONString(raw, `a time such as "2006-01-02T15:04:05Z"`, fromRFC3339)
 	}
