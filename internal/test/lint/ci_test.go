@@ -29,10 +29,19 @@ func newMachine(t *testing.T) machine {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range strings.Fields("go redis-server redis-cli curl node gcc shellcheck") {
+	for _, name := range strings.Fields("go redis-server redis-cli curl node nginx gcc shellcheck") {
 		m.install(t, name, "")
 	}
 	if err := os.CopyFS(filepath.Join(m.repository, ".ci"), os.DirFS(filepath.Join(root, ".ci"))); err != nil {
+		t.Fatal(err)
+	}
+	// An absolute path would find the program of the real machine, which may lack it.
+	path := filepath.Join(m.repository, ".ci", "steps")
+	steps, err := os.ReadFile(path)
+	if err == nil {
+		err = os.WriteFile(path, []byte(strings.ReplaceAll(string(steps), "/usr/sbin/", "")), 0o600)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	m.edit(t, "node/node.go", "go func() {}()")
