@@ -5,11 +5,8 @@ package chaos
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,68 +16,20 @@ import (
 
 const exitUsage = 2
 
-// toolLine is a line of testdata/tools.txt.
-type toolLine struct {
-	text     string
-	varies   bool
-	variable string // stores the output, if not empty
-}
-
-// toolResult is what a line has done.
-type toolResult struct {
-	toolLine
-	exit     int
-	out, log string
-}
-
-func toolScript(t *testing.T) (script []toolLine) {
-	content, err := os.ReadFile("testdata/tools.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for text := range strings.Lines(string(content)) {
-		var line toolLine
-		line.text, line.varies = strings.CutPrefix(strings.TrimSpace(text), "~")
-		if variable, rest, ok := strings.Cut(line.text, "= "); ok {
-			line = toolLine{text: rest, varies: true, variable: variable}
-		}
-		if line.text != "" && text[0] != '#' {
-			script = append(script, line)
-		}
-	}
-	return script
-}
+func toolScript(t *testing.T) []toolLine { return readScript(t, "testdata/tools.txt") }
 
 // runTool runs a script with one program, against a new cluster of another program.
 func runTool(t *testing.T, tool, nodes string, script []toolLine) (results []toolResult) {
 	c := newCluster(t, settings{program: nodes, resp: true, election: time.Second})
 	defer c.close()
 	first := c.nodes[0].config
-	variables := map[string]string{"PROGRAM": tool, "HTTP": first.HTTP, "PEER0": first.Peer, "PEER2": c.nodes[2].config.Peer}
+	r := scriptRunner{
+		on: c, program: tool,
+		env:       []string{"QUORATE_ADDR=" + first.RESP, "QUORATE_TIMEOUT=" + testkit.Timeout.String()},
+		variables: map[string]string{"PROGRAM": tool, "HTTP": first.HTTP, "PEER0": first.Peer, "PEER2": c.nodes[2].config.Peer},
+	}
 	for _, line := range script {
-		words := strings.Fields(line.text)
-		if words[0] == "kill" {
-			i, err := strconv.Atoi(words[1])
-			c.must(err)
-			c.kill(i)
-			results = append(results, toolResult{toolLine: line})
-			continue
-		}
-		for i := range words {
-			words[i] = os.Expand(words[i], func(name string) string { return variables[name] })
-		}
-		var out, log strings.Builder
-		cmd := exec.CommandContext(testkit.Context(t), tool, words...)
-		if at := slices.Index(cmd.Args, "<"); at >= 0 {
-			cmd.Args, cmd.Stdin = cmd.Args[:at], strings.NewReader(cmd.Args[at+1])
-		}
-		cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &out, &log
-		cmd.Env = []string{"QUORATE_ADDR=" + first.RESP, "QUORATE_TIMEOUT=" + testkit.Timeout.String()}
-		if err := cmd.Run(); cmd.ProcessState == nil {
-			t.Fatal(err)
-		}
-		variables[line.variable] = strings.TrimSpace(out.String())
-		results = append(results, toolResult{line, cmd.ProcessState.ExitCode(), c.numberMembers(out.String()), log.String()})
+		results = append(results, r.run(line))
 	}
 	return results
 }
@@ -93,21 +42,11 @@ func (c *cluster) numberMembers(output string) string {
 	return output
 }
 
-// remoteCommands returns the commands of a program, from the given one down, that have the flag --addr.
-func remoteCommands(t *testing.T, program string, command ...string) (found []string) {
-	complete := func(word string) string {
-		out, err := exec.Command(program, slices.Concat([]string{"__complete"}, command, []string{word})...).Output()
-		if err != nil {
-			t.Fatalf("complete %s: %v", command, err)
-		}
-		return string(out)
-	}
-	if strings.Contains(complete("--addr"), "--addr\t") {
-		found = append(found, strings.Join(command, " "))
-	}
-	for line := range strings.Lines(complete("")) {
-		if name, _, ok := strings.Cut(line, "\t"); ok && name != "help" && name[0] != '-' {
-			found = append(found, remoteCommands(t, program, append(slices.Clip(command), name)...)...)
+// remoteCommands returns the commands of a program that have the flag --addr.
+func remoteCommands(t *testing.T, program string) (found []string) {
+	for _, command := range commandsOf(t, program) {
+		if strings.Contains(complete(t, program, command, "--addr"), "--addr\t") {
+			found = append(found, command)
 		}
 	}
 	return found

@@ -4,6 +4,7 @@ package chaos
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
@@ -118,4 +120,57 @@ func TestUpgrade_NeverVoteBesideOlderVoters(t *testing.T) {
 	if log, err := os.ReadFile(c.nodes[2].log); err != nil || strings.Contains(string(log), "cannot be read") {
 		t.Errorf("v0.4.0 does not read a file (%v):\n%s", err, log)
 	}
+}
+
+// Observers of each release follow voters of this release, and the reverse, through an upgrade and a rollback under load.
+// Each side opens the data directory of the other's observer.
+func TestUpgrade_WithObserversOfEachRelease(t *testing.T) {
+	testkit.ForReleases(t, level.LargeRows, func(t *testing.T, r testkit.Release) {
+		if !r.HasObservers() {
+			t.Skip("the release has no observers")
+		}
+		old := r.Program(t)
+		c := newCluster(t, settings{program: old, resp: true, snapshot: 16, trailing: 8})
+		load := c.startIncrements()
+		early, late := c.addNode(old, neverVote), c.addNode(old, neverVote)
+		mustObserve := func(observers ...int) {
+			t.Helper()
+			for _, i := range observers {
+				c.waitReady(i)
+				write := call{path: "/inc", body: keyBody("through"), id: rand.Text(), timeout: testkit.Timeout}
+				testkit.WaitFor(t, fmt.Sprint("a write through node ", i), func() error {
+					if a, out := c.post(t.Context(), c.http, i, write); out != acknowledged {
+						return fmt.Errorf("it gets %v", a)
+					}
+					return nil
+				})
+			}
+			c.mustHaveVoters(len(c.nodes))
+		}
+		replace := func(i int, program string) {
+			t.Helper()
+			c.stop(i)
+			load.progress()
+			c.nodes[i].program = program
+			c.start(i)
+		}
+		mustObserve(early, late)
+		replace(early, binary)
+		mustObserve(early, late)
+		for i := range clusterSize {
+			load.install(i, binary)
+			mustObserve(early, late)
+		}
+		mustObserve(c.addNode(old, neverVote)) // it joins a leader of this release
+		replace(late, binary)
+		replace(early, old)
+		load.install(0, old)
+		mustObserve(early, late)
+		mustObserve(c.addNode(binary, neverVote)) // it joins a leader of the older release
+		load.stop()
+		c.waitConverged()
+		if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
+			t.Errorf("the counter is %s after %s calls", got, want)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,6 +68,19 @@ func (r Release) Levels() []int {
 		return []int{levelOfLargeRows - 1, levelOfLargeRows}
 	}
 	return []int{r.Level}
+}
+
+// isInTheMiddle reports whether the release lies between the oldest release with cluster levels and the newest release.
+// A slow step tests those, so that the quick steps build and run three releases however many there are.
+func (r Release) isInTheMiddle(all []Release) bool {
+	oldest := slices.IndexFunc(all, func(other Release) bool { return other.Level > 0 })
+	at := slices.Index(all, r)
+	return oldest < at && at < len(all)-1
+}
+
+// HasObservers reports whether the release has --never-vote.
+func (r Release) HasObservers() bool {
+	return !slices.Contains([]string{"v0.1.0", "v0.2.0", "v0.3.0", "v0.4.0"}, r.Name)
 }
 
 // ForLevels runs a subtest for each release that has cluster levels, at each of its Levels.
