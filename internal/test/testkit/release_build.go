@@ -9,7 +9,8 @@ import (
 )
 
 // Program returns the path of the release's quorate program. It is built from git history and kept in the user's
-// cache directory, since it never changes. Program skips the test in the small size.
+// cache directory, since it never changes. Program skips the test in the small size, and for a middle release unless the
+// size is soak.
 func (r Release) Program(t testing.TB) string {
 	t.Helper()
 	source := r.source(t)
@@ -24,7 +25,7 @@ func (r Release) Program(t testing.TB) string {
 }
 
 // Build builds a user's program, which is one Go file, with the release's library and returns its path. It skips
-// the test in the small size.
+// the test as Program does.
 func (r Release) Build(t testing.TB, file string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), Executable("program"))
@@ -50,6 +51,9 @@ func Executable(name string) string {
 func (r Release) source(t testing.TB) string {
 	t.Helper()
 	Long(t)
+	if r.isInTheMiddle(Releases(t)) && !Soaking() {
+		t.Skipf("the tests with %s run with -tags=long,soak", r.Name)
+	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		cache = t.TempDir()

@@ -18,3 +18,16 @@ func TestParseReleases(t *testing.T) {
 		}
 	}
 }
+
+func TestRelease_IsInTheMiddle(t *testing.T) {
+	all := Releases(t)
+	var quick []string
+	for _, r := range all {
+		if !r.isInTheMiddle(all) {
+			quick = append(quick, r.Name)
+		}
+	}
+	if want := []string{"v0.1.0", "v0.2.0", all[len(all)-1].Name}; !slices.Equal(quick, want) {
+		t.Errorf("the quick steps test %q, want %q", quick, want)
+	}
+}
