@@ -189,7 +189,7 @@ func openRecording(t *testing.T, from string, clusterLevel int) {
 			}
 			wantLevel := clusterLevel
 			if filepath.Ext(name) == ".jsonl" { // an export has no level, and goes into a new cluster
-				wantLevel = max(clusterLevel, level.Usual)
+				wantLevel = level.Max
 			}
 			_, addr := openStored(t, dir, wantLevel, info.MadeAt) // replies are kept for an hour
 			if name == "export.jsonl" {

@@ -26,12 +26,12 @@ func (c *cluster) backupFor(reader int) ([]byte, error) {
 	return backup.Bytes(), err
 }
 
-// mustHaveFormat checks what each kind of caller gets for a state of level 2 that needs the given format.
+// mustHaveFormat checks what each kind of caller gets for a state that needs the given format.
 func (c *cluster) mustHaveFormat(needed int) {
 	c.t.Helper()
 	time.Sleep(time.Second) // until the background work has ended
 	content := mustVerify(c.t, c.mustBackup(0)).ContentHash
-	for reader, want := range map[int]int{level.Undeclared: needed, 1: 1, 2: 2, 3: 2} {
+	for reader, want := range map[int]int{level.Undeclared: needed, 1: 1, 2: 2, 3: 3, 4: 4} {
 		backup, err := c.backupFor(reader)
 		if want < needed {
 			if quorate.CodeOf(err) != quorate.CodeFailed || !strings.Contains(err.Error(), "v0.3.0") || len(backup) > 0 {
@@ -116,7 +116,7 @@ func TestBackup_OlderCaller_RestoresAtTheLevelOfTheCluster(t *testing.T) {
 		defer again.close()
 		again.start(0)
 		again.ready()
-		if hits, reached := again.read(0, "hits"), again.nodes[0].Status(t.Context()).Level; hits != 2 || reached != 2 {
+		if hits, reached := again.read(0, "hits"), again.nodes[0].Status(t.Context()).Level; hits != 2 || reached != level.Max {
 			t.Errorf("the restored cluster has %d hits at level %d", hits, reached)
 		}
 

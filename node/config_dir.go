@@ -7,7 +7,6 @@ import (
 	"os"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/backupfile"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 )
@@ -29,7 +28,6 @@ func (c Config) openDirectory(service *quorate.Service, restore datadir.Intent) 
 
 // identify reads or creates the identity in an open directory. After an error, the directory is closed.
 func (c Config) identify(dir *datadir.Dir, service *quorate.Service, restore datadir.Intent) error {
-	dir.LevelWanted = min(dir.LevelMax, level.Wanted(service.SizeLimit()))
 	return dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers(), Restore: restore})
 }
 

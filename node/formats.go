@@ -43,6 +43,7 @@ func Formats() map[string]int {
 		"user":        implied,
 		"audit":       implied,
 		"reply":       statemachine.ReplyVersion,
+		"echo":        implied,
 		"session":     statemachine.SessionVersion,
 		"fingerprint": implied,
 

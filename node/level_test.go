@@ -24,8 +24,12 @@ import (
 )
 
 // withReleases makes each node support the level that levels holds for it at its start. Nodes after the third join.
-func withReleases(t *testing.T, levels []int) *cluster {
+func withReleases(t *testing.T, levels []int) *cluster { return newClusterOf(t, kv.Service, levels) }
+
+// newClusterOf is withReleases for any service.
+func newClusterOf(t *testing.T, service *quorate.Service, levels []int) *cluster {
 	c := newCluster(t, len(levels))
+	c.service = service
 	c.change = func(i int, config *node.Config) {
 		config.Name, config.Join = host(i), config.Join[:3]
 		platform.Of(config).LevelMax = levels[i]
@@ -160,7 +164,7 @@ func TestLevel_NewCluster_BeginsAtTheHighest(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()
 		// The backup has the level of the state, before any write.
-		if u, backup := c.nodes[0].Status(t.Context()).Upgrade(), c.mustBackup(1); u.Level != level.Usual || u.FinishDue || backup[len("QBACKUP")] != level.Usual {
+		if u, backup := c.nodes[0].Status(t.Context()).Upgrade(), c.mustBackup(1); u.Level != level.Max || u.FinishDue || backup[len("QBACKUP")] != level.Max {
 			t.Errorf("%+v, with a backup that begins with %q", u, backup[:8])
 		}
 	})
@@ -185,7 +189,7 @@ func TestLevel_NewerFormat_IsNotCalledDamaged(t *testing.T) {
 		raise := func(data []byte, magic string) []byte {
 			parts := bytes.Split(bytes.Clone(data), []byte(magic))
 			for _, after := range parts[1:] {
-				after[0] += 7 // also of a digit
+				after[0] += 5 // also of a digit
 				if strings.HasPrefix(magic, "quor") || magic == "QRTNOTE" {
 					after[4]++ // or the checksum would show that only the version is damaged
 				}

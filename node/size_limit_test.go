@@ -31,11 +31,12 @@ func (c *cluster) mustHaveLarge(i int) {
 
 func TestSizeLimit_RaisedInAnExistingCluster(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		ctx, limits := t.Context(), []int{2 << 20, 2 << 20, 0}
+		ctx, limits, levels := t.Context(), []int{2 << 20, 2 << 20, 0}, []int{level.Max, level.Max, level.Usual}
 		c := newCluster(t, 3)
 		defer c.close()
 		c.change = func(i int, config *node.Config) {
 			config.Name, config.ArgsBytesMax, config.SnapshotEntries, config.TrailingEntries = host(i), limits[i], 4, 1
+			platform.Of(config).LevelMax = levels[i]
 		}
 		for i := range 3 {
 			c.start(i)
@@ -52,8 +53,9 @@ func TestSizeLimit_RaisedInAnExistingCluster(t *testing.T) {
 				return err
 			}), "upgrade finish")
 		}
-		wantErrorWith(t, "FinishUpgrade", c.nodes[0].FinishUpgrade(ctx), "level 3 needs a release with a raised size limit on n2")
+		wantErrorWith(t, "FinishUpgrade", c.nodes[0].FinishUpgrade(ctx), "level 4 needs a newer release on n2")
 		limits[2] = 2 << 20
+		levels[2] = level.Max
 		c.startAgain(2)
 		if err := c.nodes[1].FinishUpgrade(ctx); err != nil {
 			t.Fatal(err)
@@ -72,7 +74,13 @@ func TestSizeLimit_RaisedInAnExistingCluster(t *testing.T) {
 		c.start(2)
 		c.converged()
 		c.mustHaveLarge(2)
-		c.mustSayOfUpgrade(2, "level 3, the highest that the members support")
+		c.mustSayOfUpgrade(2, "level 4, the highest that the members support")
+
+		// The row is still there, so a caller of level 2 gets no backup that it could not restore.
+		limits[0] = 0
+		c.startAgain(0)
+		_, err := c.backupFor(level.Usual)
+		wantErrorWith(t, "Backup", err, "upgrade the caller")
 	})
 }
 
@@ -102,7 +110,7 @@ func TestSizeLimit_BackupAndRows(t *testing.T) {
 			c.start(0)
 			c.ready()
 			c.mustHaveLarge(0)
-			c.mustSayOfUpgrade(0, "level 3, the highest that the members support")
+			c.mustSayOfUpgrade(0, "level 4, the highest that the members support")
 		}
 	})
 }

@@ -183,7 +183,7 @@ type Member struct {
 	// StateHash is the hash of the state at AppliedIndex.
 	StateHash string `json:"state_hash,omitempty"`
 	// Level is the level of the cluster that the member has recorded, and LevelMax the highest level that its
-	// release supports. A member offers level 3 only if it has a raised size limit, or is at that level.
+	// release supports. A member of v0.4.0 or v0.5.0 offers level 3 only if it has a raised size limit, or is at that level.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
 	// ClockOffsetMS is a lower bound, in milliseconds, on how far the member's wall clock is ahead of this node's,
@@ -445,7 +445,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	reply.SizeLimit, reply.ElectionTimeoutMS = n.service.SizeLimit(), n.config.ElectionTimeout.Milliseconds()
 	reply.WaitingTables = n.waiting.recent()
 	reply.Certificates, reply.Chains = n.ownCertificates()
-	reply.LevelMax = max(n.dir.LevelWanted, reply.Level)
+	reply.LevelMax = n.dir.LevelMax
 	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
 		reply.Backups = backups
 	} else {

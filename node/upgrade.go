@@ -63,7 +63,7 @@ func (s Status) Upgrade() Upgrade {
 		u.Summary = "level 1; the node that answers runs Quorate release v0.2.0, which knows no other level"
 	case u.FinishDue:
 		u.Summary = fmt.Sprintf("level %d; all members support level %d, so upgrade finish is due", u.Level, u.LevelMax)
-	case len(u.Older) > 0 && u.LevelMax == level.LargeRows:
+	case len(u.Older) > 0 && u.LevelMax == level.LargeRows: // the status of v0.4.0 or v0.5.0
 		u.Summary = fmt.Sprintf("level %d; level %d needs a release with a raised size limit on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
 	case len(u.Older) > 0:
 		u.Summary = fmt.Sprintf("level %d; level %d needs a newer release on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
@@ -107,7 +107,7 @@ func (n *Node) FinishUpgrade(ctx context.Context) error {
 // tryFinish makes one attempt to finish the upgrade, and returns the level that is reached if it succeeds.
 func (n *Node) tryFinish(ctx context.Context, status Status) (int, error) {
 	switch u := status.Upgrade(); {
-	case u.Level >= max(u.LevelMax, n.dir.LevelWanted):
+	case u.Level >= max(u.LevelMax, n.dir.LevelMax):
 		return u.Level, nil
 	case len(u.Older) > 0:
 		return 0, quorate.Errorf(quorate.CodeFailed, "the cluster stays at %s", u.Summary)

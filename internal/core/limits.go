@@ -101,7 +101,7 @@ func SizeAdviceFor(sizeLimit int) string {
 }
 
 // LevelAdvice replaces SizeAdvice if the service has a higher limit than its cluster level allows.
-const LevelAdvice = "; the size limit of the service needs cluster level 3: set it on every member, then run upgrade finish"
+const LevelAdvice = "; the size limit of the service needs cluster level 3 or higher: upgrade every member, then run upgrade finish"
 
 // RowLimit returns the size of the largest row that a service with a size limit may store in this context, and the advice for a larger row.
 func (at *ApplyContext) RowLimit(sizeLimit int) (bytes int, advice string) {

@@ -8,8 +8,9 @@
 //	level 2   release v0.3.0; the level itself is recorded: in node.json, the state, log entries and backups;
 //	          streams and databases 1 to 15 can be stored
 //	level 3   release v0.4.0; rows and cached replies can be larger than 1,025 KiB
+//	level 4   a stored reply leaves out what it repeats of the arguments of its call
 //
-// A cluster goes to level 3 only if its service has raised the size limit, so other clusters keep working with release v0.3.0.
+// Releases v0.4.0 and v0.5.0 offer level 3 only if their service has raised the size limit. Later releases always offer Max.
 //
 // The level is part of the replicated state (storage.Meta), and a log entry raises it. docs/internals/formats.md lists
 // the formats.
@@ -23,24 +24,18 @@ import (
 const (
 	// First is the level of data and of nodes that name none.
 	First = 1
-	// Usual is the level of a new cluster whose service has SizeLimitUsual.
+	// Usual is the level of a new cluster of releases v0.3.0 to v0.5.0 whose service has SizeLimitUsual.
 	Usual = 2
 	// LargeRows is the first level at which a higher size limit applies.
 	LargeRows = 3
+	// Echoes is the first level at which a stored reply may be an echo (entry.EchoEncoder).
+	Echoes = 4
 	// Max is the highest level that this release supports.
-	Max = 3
+	Max = 4
 )
 
 // SizeLimitUsual is the size limit that every release supports.
 const SizeLimitUsual = 1 << 20
-
-// Wanted returns the level for a service with a size limit.
-func Wanted(sizeLimit int) int {
-	if sizeLimit > SizeLimitUsual {
-		return LargeRows
-	}
-	return Usual
-}
 
 // ErrNewer is wrapped by the errors for data of a newer release. Such data is not damaged, and must be
 // kept as it is.
@@ -59,6 +54,8 @@ func Needs(level int, example string) string {
 		release += ", built with Quorate v0.3.0 or later"
 	case LargeRows:
 		release += ", built with a release of Quorate after v0.3.0"
+	case Echoes:
+		release += ", built with a release of Quorate after v0.5.0"
 	}
 	if example == "" || example == "(devel)" {
 		return release

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // The replies to calls that a follower has forwarded are lost if the leader dies before they are
@@ -14,7 +15,8 @@ import (
 //	│ varint │       │
 //	└────────┴───────┘
 //
-// The tag is the number that the follower gave the call, less that of the previous call, less 1.
+// The tag is the number that the follower gave the call, less that of the previous call, less 1. From cluster
+// level 4 on, the reply may be an echo (echo.go).
 //
 // Example: the calls 6 and 7 were answered with nothing, at the revisions 17 and 18:
 //
@@ -31,29 +33,36 @@ var errNotKept = &quorate.Error{Code: quorate.CodeTooLarge, OutcomeUnknown: true
 	Message: "the leader changed, and its reply was too large to be kept in the log"}
 
 // AppendForwarded appends the reply to the call with a tag to dst. Previous is the tag of the call
-// before it, 0 for the first one.
-func AppendForwarded(dst []byte, previous, tag uint64, reply quorate.Reply) []byte {
+// before it, 0 for the first one. If echoes is not nil, it shortens the reply by the arguments of the call.
+func AppendForwarded(dst []byte, previous, tag uint64, reply quorate.Reply, echoes *EchoEncoder, args [][]byte) []byte {
 	dst = binary.AppendVarint(dst, int64(tag-previous-1))
 	from := len(dst)
-	if dst = AppendReply(dst, reply); len(dst)-from > forwardedReplyBytesMax {
+	dst = AppendReply(dst, reply)
+	if echoes != nil {
+		dst = echoes.Shorten(dst, from, args)
+	}
+	if len(dst)-from > forwardedReplyBytesMax {
 		dst = AppendReply(dst[:from], quorate.Reply{Revision: reply.Revision, Err: errNotKept})
 	}
 	return dst
 }
 
-// ReadForwarded decodes Header.Forwarded. It puts the replies to the calls with the tags first,
-// first+1 and so on into replies.
-func ReadForwarded(data []byte, first uint64, replies []quorate.Reply) error {
-	r := reader{data: data}
+// ReadForwarded decodes Header.Forwarded. It puts the replies to calls, which have the tags first,
+// first+1 and so on, into replies.
+func ReadForwarded(data []byte, first uint64, calls []quorate.Call, replies []quorate.Reply) error {
+	r := reader{data: data, dryRun: true}
 	for tag := uint64(0); r.left() > 0; {
 		tag += uint64(r.varint()) + 1
 		from := r.at
-		r.dryRun = true
-		r.reply()
-		r.dryRun = false
+		if _, isEcho := r.echo(); !isEcho {
+			r.reply()
+		}
 		if i := tag - first; i < uint64(len(replies)) && r.err == nil {
-			r.at = from
-			replies[i] = r.reply()
+			reply, err := ReadStoredReply(data[from:r.at], bridge.Raw(&calls[i]).Args)
+			if err != nil {
+				return err
+			}
+			replies[i] = reply
 		}
 	}
 	return r.err

@@ -15,7 +15,7 @@ import (
 func appendForwarded(tags []uint64, replies []quorate.Reply) (data []byte) {
 	previous := uint64(0)
 	for i, tag := range tags {
-		data = entry.AppendForwarded(data, previous, tag, replies[i])
+		data = entry.AppendForwarded(data, previous, tag, replies[i], nil, nil)
 		previous = tag
 	}
 	return data
@@ -37,7 +37,7 @@ func TestReadForwarded_FindsTheCallsOfOneNode(t *testing.T) {
 	}
 	replies[4] = quorate.Reply{Revision: 5, Err: quorate.Errorf(quorate.CodeConflict, "no")}
 	found := make([]quorate.Reply, 4)
-	if err := entry.ReadForwarded(appendForwarded(tags, replies), own, found); err != nil {
+	if err := entry.ReadForwarded(appendForwarded(tags, replies), own, make([]quorate.Call, len(found)), found); err != nil {
 		t.Fatal(err)
 	}
 	mustBeSame(t, found, []quorate.Reply{replies[3], replies[4], replies[6], {}})
@@ -51,7 +51,7 @@ func TestAppendForwarded_LargeReply_IsUnknown(t *testing.T) {
 			t.Errorf("a reply of %d bytes takes %d, over the limit of %d", size, len(data), entry.ForwardedBytesMax)
 		}
 		found := make([]quorate.Reply, 1)
-		if err := entry.ReadForwarded(data, 9, found); err != nil || quorate.OutcomeUnknown(found[0].Err) == kept || found[0].Revision != 4 {
+		if err := entry.ReadForwarded(data, 9, make([]quorate.Call, 1), found); err != nil || quorate.OutcomeUnknown(found[0].Err) == kept || found[0].Revision != 4 {
 			t.Errorf("a reply of %d bytes became %v %v", size, found[0], err)
 		}
 	}
@@ -63,7 +63,7 @@ func FuzzReadForwarded(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte, first uint64) {
 		testkit.CheckDecodeAlloc(t, data, func() (held int) {
 			var found [3]quorate.Reply
-			if err := entry.ReadForwarded(data, first, found[:]); err != nil {
+			if err := entry.ReadForwarded(data, first, make([]quorate.Call, len(found)), found[:]); err != nil {
 				return 0
 			}
 			for _, reply := range found {

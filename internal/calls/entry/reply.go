@@ -33,6 +33,7 @@ const (
 	replyValue   = 0
 	replyError   = 1
 	replyWithAge = 2 // a value with an age
+	replyEcho    = 3 // only in the log and the state: see echo.go
 )
 
 // Outcomes of an error.

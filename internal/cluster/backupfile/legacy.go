@@ -19,12 +19,15 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// The backup command verifies what it receives, and may be older than the node. A state of level 2 that uses no
-// feature of that level is also a valid state of level 1, so an older caller gets it in the format of level 1. A
-// cluster is at level 3 only in order to use its feature, so that state has no older format.
+// The backup command verifies what it receives, and may be older than the node. A state that uses no feature of its level
+// is also a valid state of a lower level, so an older caller gets it in the format of that level.
+//
+// The echoes of level 4 do not count as such a feature. Nearly every state has some, and a refusal would stop every older
+// backup job. They cannot be made whole without the calls, so they stay in the backup. An older release that restores it
+// stores them without reading them, and answers their retries with an unknown outcome: no call runs twice.
 
-// This fails to compile at level 4, which backupLevel does not know.
-const _ = uint(3 - level.Max)
+// This fails to compile at level 5, which backupLevel does not know.
+const _ = uint(4 - level.Max)
 
 // backupLevel returns the level in whose format the caller of Write gets a state.
 func backupLevel(ctx context.Context, state *storage.View, service *quorate.Service, log *slog.Logger) (int, error) {
@@ -32,11 +35,19 @@ func backupLevel(ctx context.Context, state *storage.View, service *quorate.Serv
 	if own <= max(reader, level.First) {
 		return own, nil
 	}
-	if own == level.LargeRows && reader == level.Undeclared {
-		return own, nil // an older command names the format that it cannot read
+	if reader == level.LargeRows {
+		return reader, nil
 	}
-	if own == level.LargeRows {
-		return 0, errOlderCaller(reader, own, "a raised size limit")
+	large, err := needsLargeRows(ctx, service, state)
+	switch {
+	case err != nil:
+		return 0, err
+	case large && reader == level.Undeclared:
+		return level.LargeRows, nil // an older command names the format that it cannot read
+	case large:
+		return 0, errOlderCaller(reader, level.LargeRows, "a raised size limit")
+	case reader == level.Usual:
+		return reader, nil
 	}
 	found, err := findLevel2(ctx, service, state)
 	if err = errors.Join(err, state.Err()); err != nil {
@@ -47,17 +58,43 @@ func backupLevel(ctx context.Context, state *storage.View, service *quorate.Serv
 		return level.First, nil
 	}
 	if reader != level.Undeclared {
-		return 0, errOlderCaller(reader, own, found)
+		return 0, errOlderCaller(reader, level.Usual, found)
 	}
 	// A refusal would also stop the backup command of v0.3.0.
 	log.Warn("sending a backup of format 2; if the caller is the backup command of Quorate v0.2.0, it will fail: upgrade it to v0.3.0 or later",
 		"reason", "the state has "+found)
-	return own, nil
+	return level.Usual, nil
 }
 
-func errOlderCaller(reader, own int, feature string) error {
+func errOlderCaller(reader, needed int, feature string) error {
 	return quorate.Errorf(quorate.CodeFailed, "the caller reads backups up to cluster level %d, but the state has %s: upgrade the caller to %s",
-		reader, feature, level.Needs(own, ""))
+		reader, feature, level.Needs(needed, ""))
+}
+
+// needsLargeRows reports whether a state belongs to a cluster with a raised size limit. If the limit is not raised now, it may
+// read all keys, because the limit may have been lowered again. It pauses as the backup does.
+func needsLargeRows(ctx context.Context, service *quorate.Service, state *storage.View) (bool, error) {
+	switch {
+	case state.Meta().Level() < level.LargeRows:
+		return false, nil
+	case service.SizeLimit() > level.SizeLimitUsual:
+		return true, nil
+	}
+	began := time.Now()
+	for _, space := range []storage.Space{storage.Data, storage.Replies, storage.Sessions} {
+		for _, value := range state.BeginRead().Scan(space, nil, nil).All() {
+			if ctx.Err() != nil {
+				return false, ctx.Err()
+			}
+			if len(value) > quorate.RowBytesMax {
+				return true, nil
+			}
+			if pauseAfterWork(began) {
+				began = time.Now()
+			}
+		}
+	}
+	return false, state.Err()
 }
 
 // findLevel2 describes the first data in a state that needs cluster level 2, or returns "" if there is none.

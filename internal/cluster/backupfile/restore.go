@@ -42,7 +42,7 @@ func RestoreState(h datadir.History, backup io.Reader) (info Info, lineage []dat
 	var snapshot io.Reader = stream
 	var header Header
 	if hasRows(stream) {
-		if err := dir.RaiseLevel(dir.LevelWanted); err != nil { // rows have no level, so this is as any new cluster
+		if err := dir.RaiseLevel(dir.LevelMax); err != nil { // rows have no level, so this is as any new cluster
 			return info, nil, err
 		}
 		rows, err := loadRows(data, stream)

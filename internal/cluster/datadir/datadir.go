@@ -62,10 +62,9 @@ type Dir struct {
 	fs       vfs.FS
 	path     string
 	lock     io.Closer
-	// LevelMax is the highest level that this release supports. LevelWanted is the level at which this node would begin
-	// a cluster, and to which it would upgrade one: see level.Wanted.
-	LevelMax, LevelWanted int
-	saved                 atomic.Pointer[Identity]
+	// LevelMax is the highest level that this release supports.
+	LevelMax int
+	saved    atomic.Pointer[Identity]
 	// updating is held while Update writes. It is a channel, because that takes time.
 	updating chan struct{}
 	// known has a *knownFile for each name.
@@ -77,7 +76,7 @@ type Dir struct {
 // unless Open or OpenJournal is called.
 func At(path string, p platform.Platform, log *slog.Logger) *Dir {
 	p.FS = reread.Classify(p.FS, p.FS.PathJoin(path, IdentityFile), p.FS.PathJoin(path, localdata.LogDir, "vote"))
-	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, LevelWanted: min(p.LevelMax, level.Usual), updating: make(chan struct{}, 1)}
+	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: make(chan struct{}, 1)}
 }
 
 // ErrInUse is wrapped by the error of Lock if the lock has another holder.

@@ -249,7 +249,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 	var ids []transport.NodeID
 	var initial []datadir.InitialMember
 	var profiles []Profile
-	common := b.dir.LevelWanted
+	common := b.dir.LevelMax
 	for _, info := range found {
 		common = min(common, cmp.Or(info.LevelWanted, info.levelMax()))
 		ids = append(ids, info.Node)

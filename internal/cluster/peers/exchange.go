@@ -25,7 +25,7 @@ type memberInfo struct {
 	// v0.2.0 sends neither. They are no part of the profile, because that release passes profiles on without them.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
-	// LevelWanted is datadir.Dir.LevelWanted. Up to release v0.3.0 it is the same as LevelMax, and is not sent.
+	// LevelWanted is the level at which the node would begin a cluster. Only v0.4.0 and v0.5.0 send it; otherwise it is LevelMax.
 	LevelWanted int `json:"level_wanted,omitempty"`
 	// First is the ids of the members with which the cluster was formed.
 	First []transport.NodeID `json:"first,omitempty"`
@@ -91,7 +91,7 @@ const askTimeout = time.Second
 // info returns the memberInfo of this node.
 func (e *exchange) info() memberInfo {
 	id := e.dir.Identity()
-	info := memberInfo{Profile: e.Own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.LevelMax, LevelWanted: e.dir.LevelWanted}
+	info := memberInfo{Profile: e.Own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.LevelMax}
 	if id.Cluster == "" {
 		info.Join, info.Restores = e.config.Join, e.config.Restore != nil
 		if sees := e.sees.Load(); sees != nil {

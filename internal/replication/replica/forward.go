@@ -57,7 +57,7 @@ func (r *router) forward(ctx context.Context, leader transport.Member, calls []q
 	sent := r.track(calls)
 	replies = r.send(ctx, leader, calls, sent)
 	if slices.ContainsFunc(replies, retry.Lost) {
-		r.findLost(ctx, sent, replies)
+		r.findLost(ctx, sent, calls, replies)
 	}
 	return replies
 }

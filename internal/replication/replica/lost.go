@@ -42,7 +42,7 @@ func (r *router) track(calls []quorate.Call) sentCalls {
 
 // findLost replaces lost replies by those in the log. If ctx ends before the outcome is known, they
 // stay.
-func (r *router) findLost(ctx context.Context, sent sentCalls, replies []quorate.Reply) {
+func (r *router) findLost(ctx context.Context, sent sentCalls, calls []quorate.Call, replies []quorate.Reply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.proposer.retries, cancel)()
@@ -57,7 +57,7 @@ func (r *router) findLost(ctx context.Context, sent sentCalls, replies []quorate
 			forwarded, revision, err = statemachine.Forwarded(e, revision)
 		}
 		if err == nil {
-			err = entry.ReadForwarded(forwarded, sent.tag, logged)
+			err = entry.ReadForwarded(forwarded, sent.tag, calls, logged)
 		}
 		if err != nil {
 			return

@@ -26,8 +26,9 @@ import (
 //	│              │ 16 bytes    │ entry.AppendReply  │
 //	└──────────────┴─────────────┴────────────────────┘
 //
-// The fingerprint is the first half of the SHA-256 of the call without its id. The RepliesByAge space
-// has the id under log time and revision, both big-endian, so the oldest reply comes first.
+// The fingerprint is the first half of the SHA-256 of the call without its id. From cluster level 4 on, the reply may be an
+// echo of the arguments that the fingerprint covers, so a retry that matches the fingerprint has the missing bytes. The
+// RepliesByAge space has the id under log time and revision, both big-endian, so the oldest reply comes first.
 
 const (
 	// ReplyVersion is the version of the format above.
@@ -118,11 +119,15 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 	if reply = r.invoke(call); r.refused {
 		return reply, nil
 	}
-	record = r.encodeReply(fp, reply)
-	// A larger reply than usual takes its room in the entry from the writes of its call.
+	record = r.wholeRecord(fp, reply)
+	// A larger reply than usual takes its room in the entry from the writes of its call. The limit applies to the whole
+	// reply, so that a refusal does not depend on its content.
 	limit, _ := r.at.RowLimit(r.machine.service.SizeLimit())
 	if len(record) <= min(limit, quorate.RowBytesMax+callBytesMax-(r.batch.Bytes()-before)) {
-		return reply, record
+		if echoes := r.echoEncoder(); echoes != nil {
+			record = echoes.Shorten(record, replyHeaderBytes, r.hashedArgs(call))
+		}
+		return reply, r.copyToBatch(record)
 	}
 	op, _ := bridge.Lookup(r.machine.service, call)
 	switch {
@@ -153,14 +158,19 @@ func (r *runner) copyToBatch(data []byte) []byte {
 // bufBytesMax is the size up to which scratch.buf is reused.
 const bufBytesMax = 64 << 10
 
-// encodeReply returns the record of a reply.
+// encodeReply returns the record of a whole reply, in memory that the batch may keep.
 func (r *runner) encodeReply(fp fingerprint, reply quorate.Reply) []byte {
+	return r.copyToBatch(r.wholeRecord(fp, reply))
+}
+
+// wholeRecord returns the record of a whole reply. It is valid until the next record or fingerprint is encoded.
+func (r *runner) wholeRecord(fp fingerprint, reply quorate.Reply) []byte {
 	if cap(r.buf) > bufBytesMax {
 		r.buf = nil
 	}
 	r.buf = append(append(r.buf[:0], ReplyVersion), fp[:]...)
 	r.buf = entry.AppendReply(r.buf, reply)
-	return r.copyToBatch(r.buf)
+	return r.buf
 }
 
 // cachedReply decodes a record, if it belongs to a call with this fingerprint.
@@ -168,8 +178,14 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	if len(known) < replyHeaderBytes || known[0] != ReplyVersion {
 		return quorate.Reply{Err: r.unreadable(entry.ErrNewer)}
 	}
-	reply, err := entry.ReadReply(known[replyHeaderBytes:])
-	if first := fingerprint(known[1:replyHeaderBytes]); first != fp && !r.matchesLegacy(call, first, reply.Revision) {
+	first := fingerprint(known[1:replyHeaderBytes])
+	list, matches := r.hashedArgs(call), first == fp
+	if !matches {
+		list, matches = r.matchLegacy(call, first)
+	}
+	// Without a match there are no arguments, so an echo fails and is never completed from another call.
+	reply, err := entry.ReadStoredReply(known[replyHeaderBytes:], list)
+	if !matches && (err != nil || !r.matchesFirstRelease(call, first, reply.Revision)) {
 		return r.refuse(quorate.Errorf(quorate.CodeIDReused, "this call id belongs to another call"))
 	}
 	if err != nil {
@@ -237,21 +253,26 @@ func (r *runner) ageKeyAt(t logtime.Time) []byte {
 // fingerprint identifies the content of a call.
 type fingerprint [fingerprintBytes]byte
 
-// fingerprint returns the fingerprint of a call. It is that of release v0.2.0, whose nodes and clients leave out an empty
-// map or slice: a retry may come through one of them.
+// fingerprint returns the fingerprint of a call.
 func (r *runner) fingerprint(call *quorate.Call) fingerprint {
+	return r.fingerprintWith(call, r.hashedArgs(call))
+}
+
+// hashedArgs returns the arguments that the fingerprint of a call covers. They have the form of release v0.2.0, whose nodes
+// and clients leave out an empty map or slice: a retry may come through one of them.
+func (r *runner) hashedArgs(call *quorate.Call) [][]byte {
 	list := bridge.Raw(call).Args
 	if !args.MayHaveEmptyCollections(list) {
-		return r.fingerprintWith(call, list)
+		return list
 	}
 	var codec args.Codec
 	if op, ok := bridge.Lookup(r.machine.service, call); ok {
 		codec = bridge.Signature(op).Codec
 	}
 	if shorter, err := args.WithoutEmptyCollections(codec, list); err == nil {
-		list = shorter
+		return shorter
 	}
-	return r.fingerprintWith(call, list)
+	return list
 }
 
 // fingerprintWith returns the fingerprint of a call with the given arguments.

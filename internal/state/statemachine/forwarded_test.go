@@ -44,7 +44,7 @@ func TestForwarded_TellsWhatTookEffect(t *testing.T) {
 	for _, e := range r.log[1:] {
 		data, after, err := statemachine.Forwarded(e, revision)
 		must(t, err)
-		must(t, entry.ReadForwarded(data, 7, found))
+		must(t, entry.ReadForwarded(data, 7, make([]quorate.Call, len(found)), found))
 		revision = after
 	}
 	if found[0].Value.Int() != 3 || found[1].Revision != 0 || found[2].Value.Int() != 4 || revision != r.machine.Meta().Revision {

@@ -9,10 +9,14 @@ import (
 // migratedBelow is above the revision of every reply of release v0.1.0. A migrated state continues above it.
 const migratedBelow = 1 << 40
 
-// matchesLegacy reports whether another release can have given a call this fingerprint. That release may have
-// known that an argument is not a map.
-func (r *runner) matchesLegacy(call *quorate.Call, known fingerprint, revision uint64) bool {
-	return r.fingerprintWith(call, bridge.Raw(call).Args) == known || r.matchesFirstRelease(call, known, revision)
+// matchLegacy reports whether another release can have given a call this fingerprint, and returns the arguments that it
+// covers. That release may have known that an argument is not a map.
+func (r *runner) matchLegacy(call *quorate.Call, known fingerprint) (list [][]byte, matches bool) {
+	list = bridge.Raw(call).Args
+	if r.fingerprintWith(call, list) != known {
+		return nil, false
+	}
+	return list, true
 }
 
 // matchesFirstRelease reports whether release v0.1.0 can have given a call this fingerprint. A migrated state has

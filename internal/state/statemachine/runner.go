@@ -96,6 +96,8 @@ type scratch struct {
 	key, buf []byte
 	// callBuf holds the call that fingerprint encodes.
 	callBuf [1]quorate.Call
+	// echoes is used through runner.echoEncoder.
+	echoes entry.EchoEncoder
 }
 
 // newRunner begins an entry: it advances log time, deletes expired keys and evicts old replies.
@@ -150,7 +152,7 @@ func (r *runner) isFull() bool {
 // answer adds the reply to the next call.
 func (r *runner) answer(reply quorate.Reply) {
 	if raw := bridge.Raw(&r.calls[len(r.replies)]); raw.Term != 0 {
-		r.forwarded = entry.AppendForwarded(r.forwarded, r.lastTag, raw.Tag, reply)
+		r.forwarded = entry.AppendForwarded(r.forwarded, r.lastTag, raw.Tag, reply, r.echoEncoder(), raw.Args)
 		r.lastTag = raw.Tag
 	}
 	r.replies = append(r.replies, reply)

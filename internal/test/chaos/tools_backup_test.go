@@ -48,7 +48,7 @@ func TestTools_Backup_RestoresWhole(t *testing.T) {
 		if out, err := c.command(old, "backup", file).CombinedOutput(); err != nil {
 			t.Fatalf("backup: %v: %s", err, out)
 		}
-		for program, want := range map[string]int{binary: level.Usual, old: min(r.Level, level.Usual)} {
+		for program, want := range map[string]int{binary: level.Max, old: r.Level} {
 			again := restoredAlone(t, program, file)
 			if program == old && r.Name == "v0.3.0" { // see docs/releases/v0.3.0.md#the-command-line-of-v030
 				again.mustRun(old, "upgrade", "finish")
@@ -68,13 +68,13 @@ func TestTools_Backup_RestoresWhole(t *testing.T) {
 	})
 }
 
-// With current nodes at level 3, the command line of each release writes, reads, exports, imports and backs up a large
+// With current nodes and a raised size limit, the command line of each release writes, reads, exports, imports and backs up a large
 // value. Both releases restore that backup.
 func TestTools_OfLevel3_KeepLargeValues(t *testing.T) {
 	testkit.ForReleases(t, level.LargeRows, func(t *testing.T, r testkit.Release) {
 		old, env := r.Program(t), testkit.EnvAt(level.LargeRows)
 		c := newCluster(t, settings{env: env, resp: true})
-		c.mustBeAtLevel(0, level.LargeRows)
+		c.mustBeAtLevel(0, level.Max)
 		exported, backup := filepath.Join(c.dir, "keys.jsonl"), filepath.Join(c.dir, "state.qbk")
 		c.putLarge(old, "large")
 		for writer, reader := range map[string]string{old: binary, binary: old} {
@@ -85,9 +85,9 @@ func TestTools_OfLevel3_KeepLargeValues(t *testing.T) {
 			c.must(os.Remove(exported))
 		}
 		c.mustRun(old, "backup", backup)
-		for _, program := range []string{binary, old} {
+		for program, want := range map[string]int{binary: level.Max, old: r.Level} {
 			again := restoredAlone(t, program, backup, env...)
-			again.mustBeAtLevel(0, level.LargeRows)
+			again.mustBeAtLevel(0, want)
 			again.mustHaveLarge(program, "large")
 		}
 	})

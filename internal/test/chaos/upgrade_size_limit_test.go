@@ -72,7 +72,7 @@ func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 	}
 	c.mustRefuse(c.command(old, "backup", filepath.Join(c.dir, "old.qbk")), 1, "cluster level 3")
 	c.killAll()
-	c.mustRefuse(exec.Command(old, c.nodes[0].config.args()...), 9, "cluster level 3")
+	c.mustRefuse(exec.Command(old, c.nodes[0].config.args()...), 9, "cluster level 4")
 }
 
 // A node of v0.3.0 or older refuses a trace, from a client and from a follower. The call must succeed without it.

@@ -136,7 +136,17 @@ func TestUpgrade_FromEachRelease(t *testing.T) {
 		old := r.Program(t)
 		c := newCluster(t, settings{program: old, env: testkit.EnvAt(clusterLevel), resp: true, snapshot: 16, trailing: 8})
 		load := c.startIncrements()
-		var largeKeys []string
+		var largeKeys, repeated []string
+		// The reply to a put repeats its value. Leaders of both releases must find it in the replies of either.
+		putAndRetry := func() {
+			t.Helper()
+			repeated = append(repeated, fmt.Sprint("a-value-and-an-id-", len(repeated)))
+			for _, value := range repeated {
+				if got := c.mustRun(old, "put", "repeated", value, "--id", value, "-o", "raw"); got != value {
+					t.Fatalf("the put of %s returns %q", value, got)
+				}
+			}
+		}
 		install := func(i int, program string) {
 			t.Helper()
 			if clusterLevel >= level.LargeRows {
@@ -147,6 +157,7 @@ func TestUpgrade_FromEachRelease(t *testing.T) {
 			load.install(i, program)
 			c.mustBeAtLevel(i, clusterLevel)
 			c.mustHaveLarge(old, largeKeys...)
+			putAndRetry()
 		}
 		for i := range c.nodes {
 			install(i, binary)
@@ -155,10 +166,12 @@ func TestUpgrade_FromEachRelease(t *testing.T) {
 		c.mustBeAtLevel(1, clusterLevel)
 		install(0, binary)
 		c.mustRun(binary, "upgrade", "finish")
+		putAndRetry()
+		putAndRetry()
 		load.progress()
 		load.stop()
 		c.waitConverged()
-		c.mustBeAtLevel(0, max(clusterLevel, level.Usual))
+		c.mustBeAtLevel(0, level.Max)
 		if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
 			t.Errorf("the counter is %s after %s calls", got, want)
 		}
@@ -171,7 +184,7 @@ func TestUpgrade_FinishOfLevel2(t *testing.T) {
 	c := newCluster(t, settings{program: old, resp: true, snapshot: 16, trailing: 8})
 	load := c.startIncrements()
 	load.install(0, binary)
-	c.mustRefuse(c.command(binary, "upgrade", "finish"), 1, "level 2 needs a newer release on")
+	c.mustRefuse(c.command(binary, "upgrade", "finish"), 1, "level 4 needs a newer release on")
 	load.install(1, binary)
 	load.install(2, binary)
 	load.install(0, old)
@@ -180,7 +193,7 @@ func TestUpgrade_FinishOfLevel2(t *testing.T) {
 	c.mustRun(binary, "members", "--wait", "healthy")
 	for _, command := range [][]string{{"status"}, {"members"}, {"upgrade", "status"}} {
 		testkit.WaitFor(t, "finish is due", func() error {
-			if out := c.mustRun(binary, command...); !strings.Contains(out, "level 1; all members support level 2, so upgrade finish is due") {
+			if out := c.mustRun(binary, command...); !strings.Contains(out, "level 1; all members support level 4, so upgrade finish is due") {
 				return fmt.Errorf("%s prints %s", command, out)
 			}
 			return nil
@@ -202,7 +215,7 @@ func TestUpgrade_FinishOfLevel2(t *testing.T) {
 	load.progress()
 	c.start(leader)
 	var finished node.Upgrade
-	if err := finish.Wait(); err != nil || json.Unmarshal([]byte(out.String()), &finished) != nil || finished.Level != 2 {
+	if err := finish.Wait(); err != nil || json.Unmarshal([]byte(out.String()), &finished) != nil || finished.Level != level.Max {
 		t.Fatalf("upgrade finish: %v: %s", err, out.String())
 	}
 	c.waitReady(leader)
@@ -219,7 +232,7 @@ func TestUpgrade_FinishOfLevel2(t *testing.T) {
 	c.mustRefuse(exec.Command(old, "restore", after, "--data-dir", filepath.Join(c.dir, "after")), 1, "the backup has format 2")
 	joiner := c.nodes[0].config
 	joiner.Dir, joiner.HTTP, joiner.RESP, joiner.Peer = filepath.Join(c.dir, "joiner"), testkit.FreeAddr(t), "", testkit.FreeAddr(t)
-	c.mustRefuse(exec.Command(old, joiner.args()...), 9, "cluster level 2, which needs a release newer than 6dd6c22")
+	c.mustRefuse(exec.Command(old, joiner.args()...), 9, "cluster level 4, which needs a release newer than 6dd6c22")
 	c.killAll()
 	for _, p := range c.nodes {
 		c.mustRefuse(exec.Command(old, p.config.args()...), 9, "it has layout version 2 and this program supports 1: run a newer version")
@@ -248,11 +261,11 @@ func TestUpgrade_WaitingCallTakesOverLeadership(t *testing.T) {
 	}
 }
 
-// anyRecordsLevel reports whether a node has begun to record level 2.
+// anyRecordsLevel reports whether a node has begun to record the highest level.
 func (c *cluster) anyRecordsLevel() bool {
 	return slices.ContainsFunc(c.nodes, func(p *process) bool {
 		begun, _ := os.ReadFile(filepath.Join(p.config.Dir, "node.json.new"))
 		done, _ := os.ReadFile(filepath.Join(p.config.Dir, "node.json"))
-		return strings.Contains(string(begun)+string(done), `"version": 2`)
+		return strings.Contains(string(begun)+string(done), fmt.Sprintf(`"version": %d`, level.Max))
 	})
 }

@@ -19,11 +19,11 @@ import (
 func checkLevel(w *world.World, l *world.Process, s node.Status) {
 	switch u := w.UpgradeNow(); {
 	case s.Cluster == "":
-	case !w.Plan.Levels && s.Level != level.Wanted(w.Plan.SizeLimit()):
+	case !w.Plan.Levels && s.Level != level.Max:
 		w.Fail("level", "n%d of a new cluster is at level %d", l.Machine.Index, s.Level)
 	case w.Plan.Levels && u.Open == 0 && s.Level != level.First:
 		w.Fail("level", "n%d is at level %d, although the upgrade was not finished", l.Machine.Index, s.Level)
-	case u.Revision > 0 && s.Revision >= u.Revision && s.Level != level.Wanted(w.Plan.SizeLimit()):
+	case u.Revision > 0 && s.Revision >= u.Revision && s.Level != level.Max:
 		w.Fail("level", "n%d has revision %d at level %d, although the upgrade was finished before revision %d", l.Machine.Index, s.Revision, s.Level, u.Revision)
 	}
 }
