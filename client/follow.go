@@ -16,6 +16,8 @@ import (
 //	restored from its own, in one or more steps  once no node of its own answers: it may be a rehearsal
 //	restored from an ancestor of its own         the same, if it began later: its revisions are higher
 //
+// A restore counts only at an address that a name server confirms: see greet.
+//
 // An open connection for calls counts as an answer: the refresh of the members ends it if its node is silent.
 //
 // Only a new connection for calls makes that decision. If a refresh finds that a node has changed its cluster, or a

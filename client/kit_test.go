@@ -59,6 +59,7 @@ type fakeNode struct {
 	members []string
 
 	frames   atomic.Int64
+	logins   atomic.Int64
 	accepted atomic.Int64
 	open     atomic.Int64 // connections
 
@@ -168,12 +169,21 @@ func (d *fakeNode) handle(nc net.Conn) {
 		}
 		for _, call := range calls {
 			if string(call[0]) == "AUTH" {
+				d.logins.Add(1)
 				known = string(call[1]) == d.password
 				if !known {
 					_, _ = nc.Write(resp.AppendError(nil, "WRONGPASS", "invalid username-password pair or user is disabled."))
 					continue
 				}
 				_, _ = nc.Write(resp.AppendSimple(nil, "OK"))
+				continue
+			}
+			if string(call[1]) == "BELONGS-TO" {
+				answer := resp.AppendError(nil, "ERR", "unknown subcommand")
+				if id := string(call[2]); id == d.cluster || slices.Contains(d.members, id) {
+					answer = resp.AppendBulk(nil, id)
+				}
+				_, _ = nc.Write(answer)
 				continue
 			}
 			if !known {

@@ -142,7 +142,8 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
 	login := c.credentials()
-	made, err := handshake(wire, preface, resp.AppendAuth(nil, login.user, login.password), bridge.Shapes(c.service))
+	hello := resp.AppendAuth(nil, login.user, login.password)
+	made, err := c.greet(ctx, n, wire, preface, hello)
 	if err == nil && !stop() {
 		err = context.Cause(ctx)
 	}
@@ -156,6 +157,45 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 	made.login = login
 	made.monitor = monitor
 	return made, nil
+}
+
+// greet performs the handshake. A remembered address may have changed hands. So unless a name server confirms the address, it
+// leads only to the client's own cluster or to its recovery, no other server gets a password in the clear, and no refusal is final.
+func (c *Client) greet(ctx context.Context, n *node, wire net.Conn, preface string, hello []byte) (*greeted, error) {
+	c.mu.Lock()
+	own, addr := c.cluster, n.addr
+	// The first dial has waited for its lookup, or the command line has just looked the name up and checks the cluster itself.
+	isFirst := own == nil && n.failures == 0
+	c.mu.Unlock()
+	if isFirst || c.config.dialer.IsConfirmed(addr, wire) {
+		return handshake(wire, preface, hello, bridge.Shapes(c.service))
+	}
+	if own == nil || len(hello) > 0 && c.config.TLS == nil {
+		if err := c.recognize(ctx, addr, wire, preface, own); err != nil {
+			return nil, err
+		}
+	}
+	made, err := handshake(wire, preface, hello, bridge.Shapes(c.service))
+	_, rejected := errors.AsType[rejection](err)
+	if rejected || err == nil && own != nil && made.cluster.id != own.id && !made.cluster.recoveredFrom(own.id) {
+		if err := c.config.dialer.Confirm(ctx, addr, wire); err != nil {
+			return nil, err
+		}
+	}
+	return made, err
+}
+
+// recognize returns nil if a server says, before a login, that it is in the client's cluster, if any, or in its recovery.
+// Otherwise a name server must confirm its address.
+func (c *Client) recognize(ctx context.Context, addr string, wire net.Conn, preface string, own *cluster) error {
+	if own != nil {
+		_, _ = wire.Write(resp.AppendCall([]byte(preface), "QUORATE", []byte("BELONGS-TO"), []byte(own.id))) // if it fails, so does the read
+		answer, err := resp.NewReplyReader(wire, resp.DefaultReplyLimits()).Read()
+		if err != nil || answer.Text() == own.id || answer.Text() == errNoRoom.Error() {
+			return handshakeError(answer, err)
+		}
+	}
+	return c.config.dialer.Confirm(ctx, addr, wire)
 }
 
 // dialError is an error of Config.Dial, as opposed to a refusal by a node.

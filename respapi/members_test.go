@@ -47,6 +47,9 @@ func TestQuorate_Members(t *testing.T) {
 	c := mustDial(t, address)
 	for _, tt := range []struct{ command, answer string }{
 		{"QUORATE CLUSTER", "*4 $2 c1 $7 n1:7301 $7 n2:7301 $2 c0"},
+		{"QUORATE BELONGS-TO c1", "$2 c1"},
+		{"QUORATE BELONGS-TO c0", "$2 c0"},
+		{"QUORATE BELONGS-TO c2", "_"},
 		{"QUORATE REMOVE-MEMBER n3", "+OK"},
 		{"QUORATE MAKE-LEADER n2 60000", "+OK"},
 		{"QUORATE REMOVE-MEMBER n9", "-TRYAGAIN n5 is catching up; nothing was removed"},

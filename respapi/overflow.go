@@ -29,7 +29,7 @@ var (
 	// fullError is the answer to a client over the limit.
 	fullError = resp.AppendError(nil, errFull.Prefix, errFull.Text)
 	// upkeepCommands is what a connection for upkeep may send.
-	upkeepCommands = []string{"auth", "quorate|cluster", "quorate|shapes", "quorate|execute", "quorate|poll"}
+	upkeepCommands = []string{"auth", "quorate|belongs-to", "quorate|cluster", "quorate|shapes", "quorate|execute", "quorate|poll"}
 )
 
 // overflowConn is a connection over the limit. It is closed early if there are too many of them.

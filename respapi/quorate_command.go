@@ -20,6 +20,10 @@ func quorateCommands() map[string]*command {
 		"QUORATE": {
 			docs: NewDocs("quorate", -2, "noscript", "server", "A container for Quorate commands"),
 			subcommands: map[string]*command{
+				"BELONGS-TO": {
+					docs:    NewDocs("quorate|belongs-to", 3, "noscript", "server", "Returns the given id if the node is in that cluster or in its recovery, and otherwise nil"),
+					handler: quorateBelongsTo, noAuth: true, noMulti: true,
+				},
 				"EXECUTE": {
 					docs:    NewDocs("quorate|execute", 4, "write", "server", "Runs calls in the binary format of Quorate's clients"),
 					handler: addFrame, noMulti: true, batched: true,
@@ -89,6 +93,16 @@ func quorateCluster(c *conn, _ [][]byte) {
 		answer = append(answer, resp.BulkValue(field))
 	}
 	c.reply(resp.ArrayValue(answer...))
+}
+
+// quorateBelongsTo answers QUORATE BELONGS-TO <cluster>. It needs no login, so that a client can check before it sends a
+// password, and it tells no id that the client does not know.
+func quorateBelongsTo(c *conn, args [][]byte) {
+	if id := string(args[2]); id == c.server.member.Cluster() || slices.Contains(c.server.member.Ended(), id) {
+		c.reply(resp.BulkValue(id))
+		return
+	}
+	c.reply(resp.Value{})
 }
 
 // quorateHealth answers QUORATE HEALTH [PROGRESS] from memory. With PROGRESS the answer is an array, by which the Go

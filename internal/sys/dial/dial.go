@@ -8,7 +8,8 @@
 //   - An address that is silent delays the next one by staggerDelay. One that has failed comes last the next time.
 //   - An error of the lookup is a *LookupError.
 //
-// An address is no identity: the caller checks who answers, and calls Avoid if that is the wrong server.
+// An address is no identity: the caller checks who answers, and calls Avoid if that is the wrong server. A remembered address
+// may have changed hands, so a server that the caller does not recognize counts only after Confirm.
 package dial
 
 import (
@@ -175,6 +176,7 @@ func (d *Dialer) connectAny(ctx context.Context, n *name, port string, answered 
 			running--
 			if result.err == nil {
 				d.moveLast(n, tried[:slices.Index(tried, result.ip)]...)
+				n.translated.Store(remoteIP(result.conn) != result.ip)
 				return result.conn, nil
 			}
 			if failure == nil || rank(result.err) > rank(failure) {

@@ -207,3 +207,34 @@ func TestLookupError_HasNoLocalPort(t *testing.T) {
 		t.Errorf("the error is %q, want %q", err, want)
 	}
 }
+
+func TestConfirm_NeedsACurrentAnswer(t *testing.T) {
+	inWorld(t, func(w *world) {
+		check := func(atOnce, confirmed bool) {
+			w.Helper()
+			conn := w.reaches("a", soon)
+			if got, err := w.IsConfirmed("db:1", conn), w.Confirm(w.Context(), "db:1", conn); got != atOnce || (err == nil) != confirmed {
+				w.Errorf("confirmed immediately: %t, and after waiting: %v", got, err)
+			}
+		}
+		w.names.Set("db", "a")
+		check(true, true)
+		w.names.Fail(time.Second, false)
+		check(false, true)
+		w.names.Set("db")
+		check(false, false)
+		w.names.Set("db", "b")
+		check(false, false)
+	})
+}
+
+func TestConfirm_TranslatedAddress(t *testing.T) {
+	inWorld(t, func(w *world) {
+		connect := w.Network.Connect
+		w.Network.Connect = func(ctx context.Context, _ string) (net.Conn, error) { return connect(ctx, "b:1") }
+		w.names.Set("db", "balancer")
+		if err := w.Confirm(w.Context(), "db:1", w.reaches("b", 0)); err != nil {
+			w.Error(err)
+		}
+	})
+}

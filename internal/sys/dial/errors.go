@@ -11,6 +11,7 @@ import (
 var (
 	errPending = errors.New("no name server has answered yet")
 	errGone    = errors.New("the name has no address any more")
+	errMoved   = errors.New("the name has other addresses now")
 	errLate    = errors.New("the name server has answered too late")
 )
 

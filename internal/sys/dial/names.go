@@ -3,9 +3,11 @@ package dial
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -25,6 +27,8 @@ type name struct {
 	addrs, avoided []string
 	// err is the error of the last lookup that has ended.
 	err error
+	// translated is true if connections report another address than was dialed, as behind some load balancers.
+	translated atomic.Bool
 	// done is closed when the pending lookup ends; nil if there is none. began and cancel belong to the newest lookup.
 	done   chan struct{}
 	began  time.Time
@@ -176,6 +180,48 @@ func (d *Dialer) HasMoved(addr string, conn net.Conn) (moved bool) {
 		moved = len(n.addrs) > 0 && !slices.Contains(n.addrs, remoteIP(conn))
 	})
 	return moved
+}
+
+// IsConfirmed reports whether Confirm would return nil without waiting.
+func (d *Dialer) IsConfirmed(addr string, conn net.Conn) bool {
+	_, doubt := d.doubt(addr, conn)
+	return doubt == nil
+}
+
+// Confirm returns nil if a name server says that addr leads to the other end of a new connection, or if addr needs no lookup.
+// It waits for the lookup of that dial as long as for a connection.
+func (d *Dialer) Confirm(ctx context.Context, addr string, conn net.Conn) error {
+	pending, doubt := d.doubt(addr, conn)
+	if doubt != nil && pending != nil {
+		select {
+		case <-pending:
+			_, doubt = d.doubt(addr, conn)
+		case <-time.After(TimeoutOf(ctx)):
+		case <-ctx.Done():
+		}
+	}
+	if doubt == nil {
+		return nil
+	}
+	host, _ := d.split(addr)
+	return &LookupError{Host: host, Err: doubt, Last: fmt.Errorf("%s may belong to another server now", remoteIP(conn))}
+}
+
+// doubt returns why the other end of a new connection is only a remembered address, and the pending lookup, if any.
+func (d *Dialer) doubt(addr string, conn net.Conn) (pending <-chan struct{}, doubt error) {
+	d.withName(addr, func(n *name) {
+		pending = n.done
+		switch {
+		case n.err != nil:
+			doubt = n.err
+		case pending != nil:
+			// Each dial begins or joins a lookup. So if none is pending, the last answer is newer than the dial.
+			doubt = errPending
+		case !slices.Contains(n.addrs, remoteIP(conn)) && !n.translated.Load():
+			doubt = errMoved
+		}
+	})
+	return pending, doubt
 }
 
 func remoteIP(conn net.Conn) string {
