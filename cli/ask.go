@@ -89,7 +89,7 @@ func (r *clientFlags) askEach(ctx context.Context, timeout time.Duration, comman
 }
 
 // ask sends a command over a new connection, after greet unless that is nil.
-func (d *dialer) ask(ctx context.Context, addr string, greet func(wire net.Conn, addr string) error, command []byte) (resp.Value, error) {
+func (d *dialer) ask(ctx context.Context, addr string, greet func(ctx context.Context, wire net.Conn, addr string) error, command []byte) (resp.Value, error) {
 	wire, err := d.dial(ctx, addr)
 	if err != nil {
 		return resp.Value{}, unsentError{err}
@@ -102,7 +102,7 @@ func (d *dialer) ask(ctx context.Context, addr string, greet func(wire net.Conn,
 		}
 	}()
 	if greet != nil {
-		if err := greet(wire, addr); err != nil {
+		if err := greet(ctx, wire, addr); err != nil {
 			return resp.Value{}, unsentError{exchangeError(ctx, addr, err)}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/node"
 )
 
@@ -82,8 +83,13 @@ func (r *clientFlags) httpAdvice() string {
 func (r *clientFlags) connectHTTP(ctx context.Context, m node.Member, within time.Duration) (*http.ClientConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
+	var confirm func() error
 	transport := http.Transport{
-		DialContext:     dialHTTP(r.network, r.timeout),
+		DialContext: func(dialing context.Context, _, addr string) (net.Conn, error) {
+			wire, err := r.network.Dial(dial.WithConnectTimeout(dialing, r.timeout), addr)
+			confirm = func() error { return r.network.Confirm(ctx, addr, wire) }
+			return wire, err
+		},
 		TLSClientConfig: r.tls, ResponseHeaderTimeout: within,
 	}
 	base, err := url.Parse(r.memberURL(m, "")) // a mounted API has a path
@@ -94,7 +100,7 @@ func (r *clientFlags) connectHTTP(ctx context.Context, m node.Member, within tim
 	if err != nil {
 		return nil, err
 	}
-	if err := r.identifyHTTP(ctx, conn, m); err != nil {
+	if err := r.identifyHTTP(ctx, conn, m, confirm); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return conn, nil

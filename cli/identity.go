@@ -58,8 +58,18 @@ type strangerError string
 func (e strangerError) Error() string { return string(e) }
 
 // identifyRESP logs in on a new connection to a Redis port, and checks the cluster.
-func (r *clientFlags) identifyRESP(wire net.Conn, addr string) error {
+func (r *clientFlags) identifyRESP(ctx context.Context, wire net.Conn, addr string) error {
 	user, password := r.login()
+	if id := r.cluster.get(); id != "" && password != "" && r.tls == nil && !r.network.IsConfirmed(addr, wire) {
+		// A remembered address may belong to another server, which must not get the password.
+		answer, err := exchange(wire, nil, resp.AppendCall(nil, "QUORATE", []byte("BELONGS-TO"), []byte(id)))
+		if err == nil && answer.Text() != id {
+			err = r.network.Confirm(ctx, addr, wire)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	answer, err := exchange(wire, resp.AppendAuth(nil, user, password), resp.AppendCall(nil, "QUORATE", []byte("CLUSTER")))
 	switch {
 	case err != nil:
@@ -86,7 +96,7 @@ func (r *clientFlags) keepCluster(connect connectFunc) connectFunc {
 		ctx, cancel := context.WithTimeout(ctx, dial.TimeoutOf(ctx))
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { _ = wire.Close() })()
-		if err := r.identifyRESP(wire, addr); err != nil {
+		if err := r.identifyRESP(ctx, wire, addr); err != nil {
 			r.network.Avoid(addr, wire)
 			_ = wire.Close() // the error says more
 			return nil, err
@@ -96,7 +106,8 @@ func (r *clientFlags) keepCluster(connect connectFunc) connectFunc {
 }
 
 // identifyHTTP checks that the server on a connection is a member, or any node of the cluster if the member has no id.
-func (r *clientFlags) identifyHTTP(ctx context.Context, conn *http.ClientConn, m node.Member) error {
+// confirm is dial.Dialer.Confirm for that connection.
+func (r *clientFlags) identifyHTTP(ctx context.Context, conn *http.ClientConn, m node.Member, confirm func() error) error {
 	cluster := r.cluster.get()
 	if cluster == "" && m.ID == "" {
 		return nil
@@ -104,6 +115,11 @@ func (r *clientFlags) identifyHTTP(ctx context.Context, conn *http.ClientConn, m
 	// The first question has no password. Only a node of release v0.4.0 or older hides from it that its cluster is another one.
 	code, found, err := r.askIdentity(ctx, conn, m, false)
 	if code == http.StatusUnauthorized {
+		if found.Cluster == "" && r.tls == nil { // any server may have a remembered address
+			if err := confirm(); err != nil {
+				return err
+			}
+		}
 		code, found, err = r.askIdentity(ctx, conn, m, true)
 	}
 	switch {

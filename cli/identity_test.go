@@ -2,7 +2,9 @@ package cli_test
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -10,10 +12,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -116,6 +122,60 @@ func TestIdentity_AddressChangesHands_ChangesNothing(t *testing.T) {
 			if got.exit == 0 || !strings.Contains(got.log, `is in cluster "near", but this command began with cluster far`) {
 				t.Errorf("%s: %+v", line, got)
 			}
+		})
+	}
+}
+
+// overheard is a connection that calls a function with all that it sends.
+type overheard struct {
+	net.Conn
+	hear func(sent string)
+}
+
+func (o overheard) Write(b []byte) (int, error) {
+	o.hear(string(b))
+	return o.Conn.Write(b)
+}
+
+// The name disappears while the command reads the status.
+func TestIdentity_RememberedAddress_OnlyItsClusterGetsThePassword(t *testing.T) {
+	for _, c := range []struct {
+		line, next string
+		want       bool
+	}{{"members make-leader n1", "far", true}, {"members make-leader n1", "near", false}, {"verify", "near", false}} {
+		inBubble(t, func(t *testing.T) {
+			named := func(addr string) string { return strings.Replace(addr, "127.0.0.1", "db", 1) }
+			api := named(serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })))
+			var names memnet.Names
+			names.Set("db", "127.0.0.1")
+			var next atomic.Pointer[string]
+			addr := mustServe(t, inCluster{&fake{reply: done}, func() string { return *cmp.Or(next.Load(), new("far")) }}, func(config *respapi.Config) {
+				config.Users = auth.New(nil, auth.Config{Password: "secret"})
+				config.Status = func(context.Context) any {
+					names.Set("db")
+					next.Store(&c.next)
+					return map[string]any{"cluster": "far", "members": []any{map[string]any{"id": "1", "name": "n1", "reached": true, "http": api}}}
+				}
+			})
+			var reached, sent atomic.Bool
+			b, _ := bubbleOf(t)
+			connect := func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := b.network.Host("client").Dial(ctx, addr)
+				if err != nil || next.Load() == nil {
+					return conn, err
+				}
+				reached.Store(true)
+				return overheard{conn, func(text string) {
+					sent.CompareAndSwap(false, strings.Contains(text, "secret") || strings.Contains(text, "Authorization"))
+				}}, nil
+			}
+			var log strings.Builder
+			args := append(strings.Fields(c.line), "--addr", named(addr), "--password-file", mustWrite(t, "password", "secret"))
+			cli.Run(t.Context(), kv.Service, args, nil, new(strings.Builder), &log, cli.OnVirtualTime(connect), cli.WithLookup(names.Lookup))
+			if !reached.Load() || sent.Load() != c.want {
+				t.Errorf("%+v: connected: %t, password sent: %t: %s", c, reached.Load(), sent.Load(), &log)
+			}
+			time.Sleep(time.Second) // the servers learn of the closed connections
 		})
 	}
 }
