@@ -97,7 +97,7 @@ func (a *admitter) admit(ctx context.Context, info memberInfo) (since uint64, er
 // wasMember reports whether a node that wants to join has been a member: it was met as one, or it has a
 // vote, which it got for a log that it does not have any more.
 func (a *admitter) wasMember(id transport.NodeID) bool {
-	return a.records.hasMet(id) || slices.ContainsFunc(a.replica.Members(), func(m raftgroup.Member) bool { return m.ID == id && m.Voter })
+	return a.records.HasMet(id) || slices.ContainsFunc(a.replica.Members(), func(m raftgroup.Member) bool { return m.ID == id && m.Voter })
 }
 
 // checkNew returns why a node cannot join now. It asks again until it can.

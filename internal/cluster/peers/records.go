@@ -212,8 +212,8 @@ func (m *memberRecords) saveSoon() {
 	}
 }
 
-// hasMet reports whether a node has taken part in the cluster.
-func (m *memberRecords) hasMet(id transport.NodeID) bool {
+// HasMet implements transport.RollbackDetector.
+func (m *memberRecords) HasMet(id transport.NodeID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	a := m.members[id]

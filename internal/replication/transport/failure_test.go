@@ -138,3 +138,30 @@ func TestProbe_LeavesAStaleAddress(t *testing.T) {
 		check("new:1")
 	})
 }
+
+func TestProbe_AnotherCluster_CountsOnlyAtAConfirmedAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*memnet.Names)
+		want   transport.Failure
+	}{
+		"a slow name server":  {func(n *memnet.Names) { n.Fail(time.Second, false) }, ""},
+		"a dead name server":  {func(n *memnet.Names) { n.Fail(0, true) }, transport.Unresolved},
+		"a name that is gone": {func(n *memnet.Names) { n.Set("db") }, transport.Unresolved},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, names := newWorld(), new(memnet.Names)
+			port, to := w.withNames(t, names), transport.Member{Addr: "db:1"}
+			names.Set("db", "old")
+			port.Knock(t.Context(), to)
+			time.Sleep(time.Minute)
+			c.change(names)
+			w.mustStart(t, "old:1", func(p *transport.Transport) {
+				p.Handle(transport.Probe, whoami, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
+			}).cluster = transport.NewClusterID()
+			_, err := port.Call(t.Context(), to, transport.Probe, whoami, nil)
+			if class, _ := transport.FailureOf(err); class != c.want {
+				t.Errorf("with %s: %q: %v", name, class, err)
+			}
+		})
+	}
+}

@@ -62,7 +62,7 @@ func (h hello) checkReply(reply helloReply) Reason {
 var errHungUp = errors.New("it closed the connection; if the node is running, does it have a secret that this node lacks?")
 
 // handshake does the dialer's half of the handshake.
-func (t *Transport) handshake(conn net.Conn, to Member, class Class) error {
+func (t *Transport) handshake(ctx context.Context, conn net.Conn, to Member, class Class) error {
 	self := t.self()
 	request := hello{class: class, group: self.group, cluster: self.cluster, from: self.member, wanted: to.ID, starts: t.config.RollbackDetector.Starts()}
 	bytes, err := request.append(nil)
@@ -82,6 +82,13 @@ func (t *Transport) handshake(conn net.Conn, to Member, class Class) error {
 	}
 	if err := checkCertified(conn, answer.node); err != nil {
 		return err
+	}
+	if to.ID == "" && !answer.cluster.IsZero() && answer.cluster != self.cluster && !t.config.RollbackDetector.HasMet(answer.node) {
+		// Nodes join another cluster, or stop, because it answers at an address. A remembered address may have changed
+		// hands, for example to the rehearsal of a restore.
+		if err := t.dialer.Confirm(ctx, to.Addr, conn); err != nil {
+			return err
+		}
 	}
 	refused := &RefusedError{Reason: request.checkReply(answer), Addr: to.Addr, Cluster: answer.cluster, Node: answer.node,
 		WantedCluster: request.cluster, WantedNode: request.wanted, Message: answer.message}
@@ -156,7 +163,7 @@ func (t *Transport) connect(ctx context.Context, to Member, class Class, secure 
 				return err
 			}
 		}
-		return t.handshake(conn, to, class)
+		return t.handshake(ctx, conn, to, class)
 	})
 	t.reportHandshake(to, err)
 	if err != nil {

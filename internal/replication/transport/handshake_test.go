@@ -421,7 +421,9 @@ func (j *judge) objectTo(id transport.NodeID) {
 	j.objects = id
 }
 
-func (j *judge) Starts() transport.Starts            { return transport.Starts{Count: 3, LastIndex: 7} }
+func (j *judge) Starts() transport.Starts     { return transport.Starts{Count: 3, LastIndex: 7} }
+func (j *judge) HasMet(transport.NodeID) bool { return true }
+
 func (j *judge) StoredIndex(transport.NodeID) uint64 { return 7 }
 
 func (j *judge) Check(from transport.NodeID, class transport.Class, starts transport.Starts, _ uint64) error {

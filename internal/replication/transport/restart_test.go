@@ -12,6 +12,7 @@ import (
 type startNumber uint64
 
 func (n startNumber) Starts() transport.Starts          { return transport.Starts{Count: uint64(n)} }
+func (startNumber) HasMet(transport.NodeID) bool        { return false }
 func (startNumber) StoredIndex(transport.NodeID) uint64 { return 0 }
 func (startNumber) Refused(*transport.RefusedError)     {}
 

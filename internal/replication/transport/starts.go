@@ -94,6 +94,8 @@ type RollbackDetector interface {
 	// dialed: then its starts may be older than those received on another connection. On all
 	// classes but Probe the member is about to take part, so its starts are remembered.
 	Check(from NodeID, class Class, starts Starts, stored uint64) error
+	// HasMet reports whether a node has taken part in the cluster.
+	HasMet(NodeID) bool
 	// Refused is called when another member refuses this node as Outdated.
 	Refused(by *RefusedError)
 }
@@ -102,6 +104,7 @@ type RollbackDetector interface {
 type noDetector struct{}
 
 func (noDetector) Starts() Starts                            { return Starts{} }
+func (noDetector) HasMet(NodeID) bool                        { return false }
 func (noDetector) StoredIndex(NodeID) uint64                 { return 0 }
 func (noDetector) Check(NodeID, Class, Starts, uint64) error { return nil }
 func (noDetector) Refused(*RefusedError)                     {}
