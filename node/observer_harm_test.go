@@ -153,6 +153,38 @@ func TestObserver_ManyTakeTheirSnapshotsInTurn(t *testing.T) {
 	})
 }
 
+func TestObserver_SlowSnapshots_DelayAnotherOnlyForTheirTurns(t *testing.T) {
+	for _, slow := range []int{1, 2} {
+		inBubble(t, func(t *testing.T) {
+			c := newObserved(t, 3, slow+1, shortLog)
+			defer c.close()
+			for i := range 3 {
+				c.start(i)
+			}
+			c.ready()
+			c.putRandom(0, 20, 50<<10)
+			c.truncateLogs()
+			near := 3 + slow
+			for i := 3; i < near; i++ {
+				c.net.LimitBandwidth(host(i), 20<<10) // 50 s
+				c.start(i)
+				time.Sleep(2 * time.Second)
+			}
+			c.start(near)
+			time.Sleep(time.Duration(slow) * 15 * time.Second)
+			if err := c.nodes[near].Health(); err != nil || c.nodes[3].Health() == nil {
+				t.Errorf("behind %d slow observers: %v; the first of them: %v", slow, err, c.nodes[3].Health())
+			}
+			time.Sleep(time.Minute)
+			for i := 3; i < near; i++ {
+				if err := c.nodes[i].Health(); err != nil {
+					t.Errorf("the slow observer %d: %v", i, err)
+				}
+			}
+		})
+	}
+}
+
 func TestObserver_ThatVanishesInItsTurn_BlocksNoOther(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newObserved(t, 3, 3, shortLog)

@@ -13,11 +13,12 @@ import (
 )
 
 // Observers often start together, and their snapshots would share the leader's disk and link with the commits. So they get
-// them one after the other. Other members never wait: the cluster may need their votes.
+// them one after the other. A long transfer may be limited by its receiver's link, so it continues beside the next one when its
+// turn is over. Other members never wait: the cluster may need their votes.
 
 const (
-	// turnTime is how long an observer keeps its position without asking. It exceeds the longest pause before raft's next
-	// attempt, 10 s (replication.go: replicateTo).
+	// turnTime is how long an observer keeps its position without asking, and so how long a transfer delays the next one.
+	// It exceeds the longest pause before raft's next attempt, 10 s (replication.go: replicateTo).
 	turnTime = 12 * time.Second
 	// turnPollsPerTimeout is how often a waiting observer checks its position within an election timeout.
 	turnPollsPerTimeout = 20
@@ -27,11 +28,10 @@ var errWaitedForTurn = errors.New("the snapshot has waited for those of other ob
 
 // snapshotQueue orders the observers that need a snapshot. The zero value is empty.
 type snapshotQueue struct {
-	// mu guards the fields below.
+	// mu guards waiting.
 	mu sync.Mutex
-	// waiting has each observer at most once, and it is the turn of the first. sending is true while the first receives.
+	// waiting has each observer at most once, and it is the turn of the first.
 	waiting []waitingObserver
-	sending bool
 }
 
 type waitingObserver struct {
@@ -39,8 +39,8 @@ type waitingObserver struct {
 	asked time.Time
 }
 
-// ask queues an observer unless it is queued, and reports whether it is its turn. With send, the turn then lasts until leave.
-func (q *snapshotQueue) ask(id raft.ServerID, send bool) bool {
+// ask queues an observer unless it is queued, and reports whether it is its turn.
+func (q *snapshotQueue) ask(id raft.ServerID) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	at := q.position(id)
@@ -48,12 +48,10 @@ func (q *snapshotQueue) ask(id raft.ServerID, send bool) bool {
 		at, q.waiting = len(q.waiting), append(q.waiting, waitingObserver{id: id})
 	}
 	q.waiting[at].asked = time.Now()
-	for !q.sending && time.Since(q.waiting[0].asked) > turnTime {
+	for time.Since(q.waiting[0].asked) > turnTime {
 		q.waiting = q.waiting[1:]
 	}
-	first := q.waiting[0].id == id
-	q.sending = q.sending || first && send
-	return first
+	return q.waiting[0].id == id
 }
 
 // leave takes an observer out of the queue.
@@ -61,7 +59,7 @@ func (q *snapshotQueue) leave(id raft.ServerID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if at := q.position(id); at >= 0 {
-		q.waiting, q.sending = slices.Delete(q.waiting, at, at+1), q.sending && at > 0
+		q.waiting = slices.Delete(q.waiting, at, at+1)
 	}
 }
 
@@ -73,13 +71,13 @@ func (q *snapshotQueue) position(id raft.ServerID) int {
 // takeTurn returns nil if a member may receive a snapshot now; the caller then calls leave. Otherwise it waits for the member's
 // turn and returns an error, so that raft opens a current snapshot. A waiting observer pins no files and holds no log.
 func (t *raftTransport) takeTurn(id raft.ServerID, term uint64, snapshot io.Reader) error {
-	if !t.isObserver(id) || t.snapshots.ask(id, true) {
+	if !t.isObserver(id) || t.snapshots.ask(id) {
 		return nil
 	}
 	if reader, ok := snapshot.(io.Closer); ok {
 		_ = reader.Close() // raft closes it again
 	}
-	for !t.snapshots.ask(id, false) {
+	for !t.snapshots.ask(id) {
 		if !t.pause(id, term, t.config.ElectionTimeout/turnPollsPerTimeout) || t.isSilent(id) {
 			t.snapshots.leave(id)
 			t.awaitContact(id, term)
