@@ -140,7 +140,7 @@ func (a *admitter) checkNew(info memberInfo) error {
 // checkReleases returns an error if a new node and a member would be an observer and a possible leader that it has to refuse.
 func checkReleases(joining, member Profile) error {
 	switch {
-	case joining.NeverVote && !member.KnowsObservers && member.Start > 0: // without a profile, its release is unknown
+	case joining.NeverVote && !member.KnowsObservers && !member.NeverVote && member.Start > 0: // without a profile, its release is unknown
 		return errOlderMember(member.Title())
 	case member.NeverVote && !joining.KnowsObservers:
 		return fmt.Errorf("member %s has --never-vote, which the release of this node does not know: upgrade this node, or remove all observers first", member.Title())

@@ -25,8 +25,8 @@ func (p Profile) relayed() Profile {
 // withObserverFields returns the profile with the fields that releases up to v0.4.0 drop when they pass it on, taken from
 // another copy of it.
 func (p Profile) withObserverFields(other Profile) Profile {
-	if !p.KnowsObservers {
-		p.NeverVote, p.KnowsObservers = other.NeverVote, other.KnowsObservers
+	if !p.KnowsObservers && other.KnowsObservers {
+		p.NeverVote, p.KnowsObservers = other.NeverVote, true
 	}
 	return p
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -33,7 +34,8 @@ type Profile struct {
 	Backups bool `json:"backups,omitempty"`
 	// Addrs is Config.Addrs.
 	Addrs Addrs `json:"addrs,omitempty"`
-	// NeverVote is Config.NeverVote. KnowsObservers is true if the release has that setting.
+	// NeverVote is Config.NeverVote. KnowsObservers is true if the release has that setting. Otherwise NeverVote is true
+	// if the member was an observer before.
 	NeverVote      bool `json:"never_vote,omitempty"`
 	KnowsObservers bool `json:"knows_observers,omitempty"`
 }
@@ -79,6 +81,12 @@ func (m *memberRecords) learn(profiles []Profile, from transport.NodeID) {
 			// Another member may pass on a profile from before the member had formed the cluster or met a namesake.
 			p.Moved, p.Renamed = p.Moved || a.Profile.Moved, p.Renamed || a.Profile.Renamed
 			p = p.withObserverFields(a.Profile)
+		}
+		if !p.KnowsObservers {
+			// An observer that is rolled back to v0.4.0 or older cannot say what it is. It still comes and goes, so it stays
+			// an observer. Such a release cannot ask to give up a vote either.
+			votes := slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == p.Node && m.Voter })
+			p.NeverVote = (p.NeverVote || a.Profile.NeverVote) && !votes
 		}
 		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p.isCopyOf(a.refuted) || p == a.Profile.relayed()) {
 			continue

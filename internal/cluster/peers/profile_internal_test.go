@@ -60,12 +60,28 @@ func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
 		{"old", Profile{Start: 1}, true},
 		{"old", Profile{Start: 1, Renamed: true}, true},
 		{"new", Profile{Start: 2, KnowsObservers: true}, false},
+		{"new", Profile{Start: 2, NeverVote: true}, false}, // it has that start only from an older release
+		{"member", Profile{Start: 3, NeverVote: true, KnowsObservers: true}, true},
+		{"member", Profile{Start: 4}, true}, // it is rolled back
+		{"old", Profile{Start: 5}, true},
+		{"member", Profile{Start: 5}, true},
+		{"member", Profile{Start: 6, KnowsObservers: true}, false},
+		{"member", Profile{Start: 8}, false},
+		{"new", Profile{Start: 8, NeverVote: true}, true}, // this node has missed start 7
+		{"member", Profile{Start: 8}, true},
 	} {
 		step.told.Node = "member"
 		records.learn([]Profile{step.told}, step.from)
 		if got := records.profile("member"); got.NeverVote != step.want {
 			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
 		}
+	}
+	records.current = func() []raftgroup.Member {
+		return []raftgroup.Member{{Member: transport.Member{ID: "member"}, Voter: true}}
+	}
+	records.learn([]Profile{{Node: "member", Start: 9}}, "member")
+	if records.profile("member").NeverVote {
+		t.Error("a voter of an older release asks to give up its vote")
 	}
 }
 

@@ -80,7 +80,7 @@ func TestCheckReleases_NoObserverBesideAnOlderRelease(t *testing.T) {
 		joining, member Profile
 		refused         bool
 	}{
-		{observer, older, true}, {older, observer, true},
+		{observer, older, true}, {older, observer, true}, {observer, Profile{Start: 1, NeverVote: true}, false},
 		{observer, newer, false}, {observer, observer, false}, {observer, Profile{}, false}, {older, newer, false}, {newer, older, false},
 	} {
 		if err := checkReleases(tt.joining, tt.member); (err != nil) != tt.refused {

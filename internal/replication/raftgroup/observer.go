@@ -66,7 +66,7 @@ func (g *Group) admitHeartbeat(term uint64, aware bool) error {
 
 // heartbeatMethod returns the method for the heartbeats to a member.
 func (c *Config) heartbeatMethod(to raft.ServerID) transport.Method {
-	if c.NeverVotes(transport.NodeID(to)) {
+	if c.NeverVotes(transport.NodeID(to)) && c.KnowsObservers(transport.NodeID(to)) {
 		return transport.MethodObserverHeartbeat
 	}
 	return transport.MethodHeartbeat

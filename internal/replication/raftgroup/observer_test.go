@@ -20,6 +20,7 @@ func TestObserver_RefusesALeaderThatDoesNotKnowItsSetting(t *testing.T) {
 	change := func(i int, config *raftgroup.Config, _ *wal.Options) {
 		config.NeverVote = i == 3
 		config.NeverVotes = func(id transport.NodeID) bool { return id == observer && known.Load() }
+		config.KnowsObservers = config.NeverVotes
 	}
 	inClusterOf(t, 4, change, func(t *testing.T, c *cluster) {
 		leader := c.leader()

@@ -75,7 +75,7 @@ func (r *Replica) groupConfig(members Members, clocks clocksync.Syncer, disk *di
 	return raftgroup.Config{
 		Self: members.Self, InitialMembers: members.Initial, Locate: members.Locate,
 		SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
-		NeverVote: members.NeverVotes(members.Self), NeverVotes: members.NeverVotes,
+		NeverVote: members.NeverVotes(members.Self), NeverVotes: members.NeverVotes, KnowsObservers: members.KnowsObservers,
 		RPC: r.rpc, WAL: d.WAL, Snapshots: d.Snapshots, Machine: d.Machine, Log: c.Data.Log, Failed: c.Data.Failed, Counters: r.counters.Counters,
 		PrepareTerm: func(ctx context.Context, term uint64, others []transport.Member) error {
 			err := clocks.OpenTerm(ctx, term, d.Machine.Meta().Clock, others)

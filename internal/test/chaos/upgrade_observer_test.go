@@ -174,3 +174,31 @@ func TestUpgrade_WithObserversOfEachRelease(t *testing.T) {
 		}
 	})
 }
+
+// v0.4.0 ignores the variable, and any two learners would get a vote.
+func TestUpgrade_RolledBackObserversGetNoVote(t *testing.T) {
+	old := testkit.ReleaseNamed(t, "v0.4.0").Program(t)
+	c := newCluster(t, settings{resp: true})
+	load := c.startIncrements()
+	observers := []int{c.addNode(binary, neverVote), c.addNode(binary, neverVote)}
+	for _, i := range observers {
+		c.waitReady(i)
+		c.stop(i)
+		c.nodes[i].program = old
+		c.start(i)
+		c.waitReady(i)
+	}
+	for i := range clusterSize { // each voter leads, after it has read the profiles from its disk
+		load.install(i, binary)
+		for range 10 {
+			load.progress()
+		}
+		c.mustHaveVoters(5)
+		for _, m := range c.currentStatus(c.leader()).Members {
+			if m.NeverVote == m.Voter {
+				t.Fatalf("the leader may promote a former observer: %+v", m)
+			}
+		}
+	}
+	c.waitReady(c.addNode(binary, neverVote))
+}
