@@ -157,7 +157,6 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 	for i, member := range members {
 		s := memberState{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
 		s.neverVotes, s.older = m.config.NeverVotes(s.id), !m.config.KnowsObservers(s.id)
-		s.unknown = member.Addr == ""
 		if s.notReady == Damaged {
 			s.notReady, s.damaged = "", true
 		}

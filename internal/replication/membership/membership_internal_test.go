@@ -21,7 +21,6 @@ import (
 //	n  never votes
 //	o  runs a release that does not know that setting
 //	!  is damaged
-//	u  has no known profile
 //
 // The first one is the leader.
 func seatsOf(line string) (seats []memberState) {
@@ -45,8 +44,6 @@ func seatsOf(line string) (seats []memberState) {
 				s.older = true
 			case '!':
 				s.damaged = true
-			case 'u':
-				s.unknown = true
 			case 'r':
 				s.replaced = true
 			case 'R':
@@ -110,7 +107,7 @@ func TestMembership_Next(t *testing.T) {
 		{"but not before its time", "av bv cv dn-", time.Hour, change{}},
 		{"and never if nothing is replaced", "av bv cv dn-", never, change{}},
 		{"unless another node took its place", "av bv cv dn-r en", never, change{forget: "d"}},
-		{"a member that nobody knows is forgotten", "av bv cv du-", time.Second, change{forget: "d"}},
+		{"a member whose setting nobody knows is forgotten", "av bv cv do-", time.Second, change{forget: "d"}},
 		{"the voters come first", "av bv cn- ds", time.Second, change{promote: "d"}},
 
 		{"one of four voters gives up its vote", "av bv cv dvn", never, change{demote: "d"}},

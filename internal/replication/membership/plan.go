@@ -63,8 +63,6 @@ type memberState struct {
 	replaced, succeeded bool
 	// neverVotes is true if the member has that setting, and older if its release is not known to have it.
 	neverVotes, older bool
-	// unknown is true if this node has no profile of the member, and so no address.
-	unknown bool
 }
 
 func (s memberState) isObserver() bool { return s.neverVotes && !s.voter }
@@ -91,8 +89,9 @@ func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) 
 
 // next returns the next change that needs nobody to ask for it.
 func (m *Manager) next(states []memberState) change {
-	// An observer whose profile was lost with the previous leader would otherwise stay forever.
-	gone := slices.IndexFunc(states, func(s memberState) bool { return !s.voter && (s.neverVotes || s.unknown) && m.isLost(s) })
+	// A member whose setting is unknown may be an observer, which would otherwise stay forever. Its profile may have been lost
+	// with the previous leader, or stored without the setting by an older release.
+	gone := slices.IndexFunc(states, func(s memberState) bool { return !s.voter && (s.neverVotes || s.older) && m.isLost(s) })
 	next := m.nextOfVoters(states)
 	if next == (change{}) && gone >= 0 {
 		next.forget = states[gone].id

@@ -202,3 +202,40 @@ func TestUpgrade_RolledBackObserversGetNoVote(t *testing.T) {
 	}
 	c.waitReady(c.addNode(binary, neverVote))
 }
+
+// v0.4.0 stores the profile of an observer without its setting.
+func TestUpgrade_ObserverThatLeftDuringARollbackIsForgotten(t *testing.T) {
+	old := testkit.ReleaseNamed(t, "v0.4.0").Program(t)
+	c := newCluster(t, settings{resp: true})
+	observer := c.addNode(binary, neverVote)
+	c.waitReady(observer)
+	c.stop(observer)
+	for _, program := range []string{old, binary} {
+		for i := range clusterSize {
+			c.stop(i)
+		}
+		for i := range clusterSize {
+			c.nodes[i].program = program
+			if program == binary {
+				c.nodes[i].env = []string{"QUORATE_REPLACE_AFTER=5s"}
+			}
+			c.start(i)
+		}
+		for i := range clusterSize {
+			c.waitReady(i)
+			testkit.WaitFor(t, "the older release has written the profiles", func() error {
+				members, err := os.ReadFile(filepath.Join(c.nodes[i].config.Dir, "members.json"))
+				if program == old && strings.Contains(string(members), "never_vote") {
+					return fmt.Errorf("they are %s", members)
+				}
+				return err
+			})
+		}
+	}
+	testkit.WaitFor(t, "the observer is forgotten", func() error {
+		if members := c.currentStatus(c.leader()).Members; len(members) != clusterSize {
+			return fmt.Errorf("the members are %+v", members)
+		}
+		return nil
+	})
+}
