@@ -151,6 +151,8 @@ func printVerification(w io.Writer, v node.Verification) error {
 	}
 	fmt.Fprintln(table)
 	switch c := v.Comparison; {
+	case c == nil && v.Incomplete == "" && len(v.Members) > 1:
+		fmt.Fprintln(table, "the contents were not compared: the only voter and its observers could not compare theirs")
 	case c == nil:
 		fmt.Fprintf(table, "the contents were not compared: %s\n", escape(cmp.Or(v.Incomplete, "the cluster has one member")))
 	case len(c.Differences) == 0:

@@ -47,6 +47,7 @@ func TestVerify_Results(t *testing.T) {
 		{[]string{sound}, "table", 0, "NAME  FILES\nn1    sound\nn2    sound\n\nthe contents of n1, n2 are equal, up to entry 7\n", ""},
 		{[]string{older, `503 {}`, sound}, "json", 0, sound[4:] + "\n", ""},
 		{[]string{`200 {"members":[{"name":"n1"}]}`}, "table", 0, "the cluster has one member", ""},
+		{[]string{`200 {"members":[{"name":"n1"},{"name":"n2"}]}`}, "table", 0, "the only voter and its observers could not", ""},
 		{[]string{damaged}, "table", 1, `damaged: bad\u001b[2J`, `table k\u000av differs from the majority on n1`},
 		{[]string{damaged}, "json", 1, damaged[4:], `"code":"failed"`},
 		{[]string{`200 {"members":[{"name":"n1","error":"it is down"}],"incomplete":"alone"}`}, "table", 1, "not verified: it is down", "not compared: alone"},

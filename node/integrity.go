@@ -150,7 +150,8 @@ func (n *Node) namesOf(ids []transport.NodeID) (names []string) {
 // Verification is the result of Node.Verify.
 type Verification struct {
 	Members []VerifiedMember `json:"members"`
-	// Comparison is nil if the cluster has one member, or if Incomplete says why the contents were not compared.
+	// Comparison is nil if the only voter has no other member to compare with, or if Incomplete says why the contents were not
+	// compared.
 	Comparison *Comparison `json:"comparison,omitempty"`
 	Incomplete string      `json:"incomplete,omitempty"`
 	// Copies has each member's copy of the first eight rows in which the members differ without a majority.

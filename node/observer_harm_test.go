@@ -229,6 +229,24 @@ func TestObserver_DecidesNoDispute(t *testing.T) {
 	})
 }
 
+// Screens complete each command of the form `quorate ...` with the address of the node that they have asked.
+func TestObserver_BesideADamagedOnlyVoter_IsNamedForTheRecovery(t *testing.T) {
+	withObserver := func(i int, config *node.Config) {
+		config.NeverVote, config.VerifyInterval = i == 1, -1
+		if i == 0 {
+			config.Alone, config.Join = true, nil
+		}
+	}
+	inFilledCluster(t, 2, withObserver, func(c *cluster) {
+		c.rot(0, 5)
+		_, _ = c.nodes[0].Verify(c.t.Context()) // it finds the damage
+		c.await("the voter gives its advice", func() bool {
+			damage := c.nodes[0].Integrity().Damage
+			return damage != nil && strings.HasSuffix(damage.Next, "`recover` with the --addr of the observer "+host(1))
+		})
+	})
+}
+
 func TestObserver_WithWrongContents_IsOutvotedByTheVoters(t *testing.T) {
 	inFilledWithObservers(t, 3, 4, func(c *cluster) {
 		for i := 3; i < 6; i++ {

@@ -117,7 +117,9 @@ func (m *Monitor) repair(known knownDamage) bool {
 			"if all copies are damaged, restore a backup")
 		return false
 	case slices.Equal(idsOf(withoutObservers(members)), []transport.NodeID{m.parts.Self}):
-		m.setNext(kind, "all other members are observers, which cannot lead: stop this node, keep its data directory, and run `quorate recover` on an observer")
+		// Without the name of the program, so that no screen completes the command with the address of this node.
+		m.setNext(kind, "all other members are observers, which cannot lead: stop this node, keep its data directory, "+
+			"and run the command `recover` with the --addr of the observer "+m.parts.Name(sound[0]))
 		return false
 	case group.Leader().ID == "" || group.IsLeader():
 		m.setNext(kind, "the node waits until another member leads")
