@@ -49,9 +49,9 @@ func (c *Client) findCluster(now time.Time) (wait time.Duration, err error) {
 	for _, n := range c.nodes {
 		switch {
 		case len(n.conns) == 0:
-		case first == nil, n.cluster.goesOnFrom(first.cluster.id):
+		case first == nil, n.cluster.history().HasEnded(first.cluster.id):
 			first = n
-		case first.cluster.goesOnFrom(n.cluster.id): // it is about to stop
+		case first.cluster.history().HasEnded(n.cluster.id): // it is about to stop
 		case n.cluster.id != first.cluster.id:
 			return 0, clusterConflict{first, n}
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/quorate/quorate/internal/base/lineage"
 )
 
 // A restore or a recovery gives a cluster another id. The client follows its cluster to a successor at one of the
@@ -30,22 +32,9 @@ import (
 // errOtherCluster ends a connection whose node is in another cluster than at the handshake.
 var errOtherCluster = errors.New("the node now belongs to another cluster")
 
-// succeeds reports whether a cluster is a later history of another one.
-func (c *cluster) succeeds(other *cluster) bool {
-	switch {
-	case c.id == other.id, slices.Contains(other.Ancestors, c.id):
-		return false
-	case c.goesOnFrom(other.id), slices.Contains(c.Ancestors, other.id):
-		return true
-	}
-	related := slices.ContainsFunc(c.Ancestors, func(id string) bool { return slices.Contains(other.Ancestors, id) })
-	return related && c.Revision > other.Revision
-}
-
-// recoveredFrom reports whether only recoveries lead from the cluster with an id to this one.
-func (c *cluster) recoveredFrom(id string) bool {
-	later := c.Ancestors[slices.Index(c.Ancestors, id)+1:]
-	return c.goesOnFrom(id) && !slices.ContainsFunc(later, func(id string) bool { return !c.goesOnFrom(id) })
+// history returns what package lineage compares.
+func (c *cluster) history() lineage.History {
+	return lineage.History{Cluster: c.id, Ancestors: c.Ancestors, Recovered: c.ended, Revision: c.Revision}
 }
 
 // follow changes to the cluster that a node has named, if that has replaced the cluster of the client.
@@ -53,14 +42,14 @@ func (c *Client) follow(n *node, named *cluster) {
 	c.mu.Lock()
 	own, nodes := c.cluster, slices.Clone(c.nodes)
 	c.mu.Unlock()
-	if own == nil || !named.succeeds(own) {
+	if own == nil || !named.history().Continues(own.history()) {
 		return
 	}
 	others := slices.DeleteFunc(nodes, func(other *node) bool { return other == n })
 	hasPriority := func(found *cluster) bool {
-		return found.id == own.id || found.id != named.id && found.recoveredFrom(own.id) || found.succeeds(named)
+		return found.id == own.id || found.id != named.id && found.history().IsRecoveryOf(own.id) || found.history().Continues(named.history())
 	}
-	if !named.recoveredFrom(own.id) && c.anyNames(others, hasPriority) {
+	if !named.history().IsRecoveryOf(own.id) && c.anyNames(others, hasPriority) {
 		return
 	}
 	c.mu.Lock()
@@ -68,7 +57,7 @@ func (c *Client) follow(n *node, named *cluster) {
 	if c.cluster.id != own.id {
 		return // another connection was faster
 	}
-	if !named.recoveredFrom(own.id) && slices.ContainsFunc(c.nodes, func(n *node) bool { return len(n.conns) > 0 }) {
+	if !named.history().IsRecoveryOf(own.id) && slices.ContainsFunc(c.nodes, func(n *node) bool { return len(n.conns) > 0 }) {
 		return // one address may lead to both clusters
 	}
 	c.cluster = named

@@ -96,9 +96,6 @@ type cluster struct {
 	sizeLimit int
 }
 
-// goesOnFrom reports whether a cluster with an id goes on as this one.
-func (c *cluster) goesOnFrom(id string) bool { return slices.Contains(c.ended, id) }
-
 // readCluster reads the answer of a node: the id of its cluster, then addresses, ids of clusters that have
 // ended, its descent and its leader.
 func readCluster(answer resp.Value) (c cluster, err error) {

@@ -177,7 +177,7 @@ func (c *Client) greet(ctx context.Context, n *node, wire net.Conn, preface stri
 	}
 	made, err := handshake(wire, preface, hello, bridge.Shapes(c.service))
 	_, rejected := errors.AsType[rejection](err)
-	if rejected || err == nil && own != nil && made.cluster.id != own.id && !made.cluster.recoveredFrom(own.id) {
+	if rejected || err == nil && own != nil && made.cluster.id != own.id && !made.cluster.history().IsRecoveryOf(own.id) {
 		if err := c.config.dialer.Confirm(ctx, addr, wire); err != nil {
 			return nil, err
 		}

@@ -146,7 +146,7 @@ func (c *Client) dialWaiting(ctx context.Context, n *node, cluster string) (*wai
 	}
 	if wire.cluster.id != cluster {
 		_ = wire.Close() // the error says more
-		if wire.cluster.recoveredFrom(cluster) {
+		if wire.cluster.history().IsRecoveryOf(cluster) {
 			c.redial(n)
 		}
 		return nil, errors.New(describeOther(wire.cluster.id, cluster))
