@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/cluster/peers"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
@@ -16,7 +16,7 @@ const behindEntries = 10_000
 
 // The next steps for members that may well be running.
 const (
-	correctCredentials = "Correct the credentials: " + peers.CredentialsAdvice + ". A node reads changed files without a restart."
+	correctCredentials = "Correct the credentials: " + peerinfo.CredentialsAdvice + ". A node reads changed files without a restart."
 	checkNames         = "Check the names and the name servers, and start any node that has stopped. A name that does not resolve is no proof that its node is lost."
 )
 

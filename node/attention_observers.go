@@ -3,7 +3,7 @@ package node
 import (
 	"slices"
 
-	"github.com/quorate/quorate/internal/cluster/peers"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 )
 
 // The rules of concernRules for members with Config.NeverVote.
@@ -52,9 +52,9 @@ func voteKept(s *Status, m *Member) []Concern {
 	reason, next := "the change is under way", "Wait a few seconds. A leader first hands over, after ten election timeouts."
 	switch voters, _ := s.countVoters(); {
 	case older != nil:
-		reason, next = "the release of "+peers.JoinNames(older)+" does not know that setting", "Upgrade all voters."
+		reason, next = "the release of "+peerinfo.JoinNames(older)+" does not know that setting", "Upgrade all voters."
 	case failing != nil:
-		reason, next = peers.JoinNames(failing)+" cannot serve", "Start, repair or remove "+peers.JoinNames(failing)+"."
+		reason, next = peerinfo.JoinNames(failing)+" cannot serve", "Start, repair or remove "+peerinfo.JoinNames(failing)+"."
 	case voters <= votersWanted:
 		reason, next = "fewer than three voters would remain", "Add nodes without --never-vote, or restart it without that setting."
 	}

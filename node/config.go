@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/sys/platform"
@@ -149,7 +150,7 @@ type Config struct {
 	// platform is the disk and the clocks of the node.
 	platform platform.Platform
 	// addrs is Addrs, once the configuration has its defaults.
-	addrs peers.Addrs
+	addrs peerinfo.Addrs
 	// withoutLog is true if Log has its default.
 	withoutLog bool
 	// logQueue is the queue of Log, unless the caller has one.
@@ -201,7 +202,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Advertise = advertised(c.Peer)
 	}
 	var err error
-	if c.addrs, err = peers.EncodeAddrs(c.Addrs); err != nil {
+	if c.addrs, err = peerinfo.EncodeAddrs(c.Addrs); err != nil {
 		return c, err
 	}
 	return c, c.check()

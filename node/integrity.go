@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/cluster/datadir"
-	"github.com/quorate/quorate/internal/cluster/peers"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -200,7 +200,7 @@ func (d Difference) String() string {
 	if len(d.Members) == 0 {
 		return fmt.Sprintf("table %s differs, and no majority agrees%s", d.Table, listKeys(d.Keys))
 	}
-	return fmt.Sprintf("table %s differs from the majority on %s", d.Table, peers.JoinNames(d.Members))
+	return fmt.Sprintf("table %s differs from the majority on %s", d.Table, peerinfo.JoinNames(d.Members))
 }
 
 // Verify compares the contents of all members, and makes them reread their files. It works on every node and while the
@@ -227,7 +227,7 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 		case err != nil && integrity.IsOlderRelease(err):
 			m.Error = "it runs release v0.3.0 or an older one"
 		case err != nil:
-			m.Error = peers.Cause(err).Error()
+			m.Error = peerinfo.Cause(err).Error()
 		case !verified:
 			m.Error = "it has joined meanwhile"
 		}

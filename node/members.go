@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 )
@@ -75,7 +76,7 @@ func (n *Node) MakeLeader(ctx context.Context, member string) error {
 func (m Member) isObserver() bool { return m.NeverVote && !m.Voter }
 
 // memberOf returns what its profile says of a member.
-func memberOf(p peers.Profile, voter bool) Member {
+func memberOf(p peerinfo.Profile, voter bool) Member {
 	return Member{
 		ID: string(p.Node), Name: p.Title(), Peer: p.Peer, HTTP: p.HTTP, RESP: p.RESP, Addrs: p.Addrs.Decode(), Version: p.Version,
 		Voter: voter, NeverVote: p.NeverVote, Backups: p.Backups,

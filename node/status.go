@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -391,7 +392,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 
 // describeFailure returns why the member was not reached, in a sentence.
 func (m *Member) describeFailure(class transport.Failure, err error) string {
-	cause := peers.Cause(err)
+	cause := peerinfo.Cause(err)
 	if _, dialed := errors.AsType[*net.OpError](err); class == transport.Silent && !dialed && errors.Is(err, context.DeadlineExceeded) {
 		cause = context.DeadlineExceeded // without the address
 	}
@@ -402,7 +403,7 @@ func (m *Member) describeFailure(class transport.Failure, err error) string {
 	if class == transport.Silent && transport.IsAlive(transport.NodeID(m.ID), err) {
 		return fmt.Sprintf("%s answers with an error: %v", who, cause)
 	}
-	return fmt.Sprintf("%s: %v", peers.DescribeFailure(class, who), cause)
+	return fmt.Sprintf("%s: %v", peerinfo.DescribeFailure(class, who), cause)
 }
 
 // ContentHash reads the whole state. It returns a hash over every key and value, and the index of the last

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/cluster/peers"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -18,7 +18,7 @@ func (s Status) Describe() string {
 	parts := []string{s.describeVoters()}
 	for _, class := range []Failure{FailureUnresolved, FailureRejected} {
 		if names := s.failing(class); names != nil {
-			parts = append(parts, peers.DescribeFailure(transport.Failure(class), names...))
+			parts = append(parts, peerinfo.DescribeFailure(transport.Failure(class), names...))
 		}
 	}
 	if slowest := s.slowestVoter(); slowest != nil {
@@ -69,7 +69,7 @@ func (s Status) describeVoters() string {
 	voters, reached := s.countVoters()
 	answer := fmt.Sprintf("%d of %d voters answer", reached, voters)
 	if names := s.notReadyVoters(); len(names) > 0 {
-		answer += " but " + peers.JoinNames(names) + " cannot serve"
+		answer += " but " + peerinfo.JoinNames(names) + " cannot serve"
 	}
 	switch spare := s.Tolerance(); {
 	case voters == 0:

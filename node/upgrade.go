@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -68,7 +69,7 @@ func (s Status) Upgrade() Upgrade {
 	case len(u.Older) > 0:
 		u.Summary = fmt.Sprintf("level %d; level %d needs a newer release on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
 	case u.Level < u.LevelMax && len(u.Silent) == 0:
-		u.Summary = fmt.Sprintf("level %d; level %d must wait until %s can serve", u.Level, u.LevelMax, peers.JoinNames(u.NotReady))
+		u.Summary = fmt.Sprintf("level %d; level %d must wait until %s can serve", u.Level, u.LevelMax, peerinfo.JoinNames(u.NotReady))
 	case u.Level < u.LevelMax:
 		u.Summary = fmt.Sprintf("level %d; level %d needs an answer from %s", u.Level, u.LevelMax, strings.Join(u.Silent, ", "))
 	default:

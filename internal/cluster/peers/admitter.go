@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -20,7 +21,7 @@ type admission struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// Since is the index of a configuration that has the member.
 	Since    uint64             `json:"since"`
-	Profiles []Profile          `json:"profiles"`
+	Profiles []peerinfo.Profile `json:"profiles"`
 	Lineage  []datadir.Ancestor `json:"lineage,omitempty"`
 	// Level is the level of the cluster.
 	Level int `json:"level,omitempty"`
@@ -40,14 +41,14 @@ func (a *admitter) serveJoin(_ context.Context, _ transport.Member, body []byte,
 	accepted := a.replica.Calls().RunUntilClosing(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
-		var info memberInfo
+		var info peerinfo.Info
 		err := json.Unmarshal(body, &info)
 		if err == nil && a.wasMember(info.Node) {
 			reply(json.Marshal(admission{Outdated: true}))
 			return
 		}
 		if err == nil {
-			err = info.check()
+			err = checkInfo(&info)
 		}
 		var since uint64
 		if err == nil {
@@ -67,7 +68,7 @@ func (a *admitter) serveJoin(_ context.Context, _ transport.Member, body []byte,
 
 // admit adds a node as a learner, and returns the index of a configuration that has it. It admits one node at a time,
 // so that no two get the same name.
-func (a *admitter) admit(ctx context.Context, info memberInfo) (since uint64, err error) {
+func (a *admitter) admit(ctx context.Context, info peerinfo.Info) (since uint64, err error) {
 	if err := a.checkReachable(ctx, info); err != nil {
 		return 0, err
 	}
@@ -85,11 +86,11 @@ func (a *admitter) admit(ctx context.Context, info memberInfo) (since uint64, er
 		return 0, err
 	}
 	if info.NeverVote { // it must never count as a learner
-		a.records.learn([]Profile{info.Profile}, info.Node)
+		a.records.learn([]peerinfo.Profile{info.Profile}, info.Node)
 	}
-	since, err = manager.AddLearner(ctx, info.Node, info.levelMax())
+	since, err = manager.AddLearner(ctx, info.Node, info.HighestLevel())
 	if err == nil || quorate.OutcomeUnknown(err) { // a member without a profile could be neither reached nor replaced
-		a.records.learn([]Profile{info.Profile}, info.Node)
+		a.records.learn([]peerinfo.Profile{info.Profile}, info.Node)
 	}
 	return since, err
 }
@@ -101,7 +102,7 @@ func (a *admitter) wasMember(id transport.NodeID) bool {
 }
 
 // checkNew returns why a node cannot join now. It asks again until it can.
-func (a *admitter) checkNew(info memberInfo) error {
+func (a *admitter) checkNew(info peerinfo.Info) error {
 	members, silent := a.replica.Members(), a.replica.Silent()
 	if a.replica.Status().Role != raftgroup.Leader {
 		return errors.New("it is no longer the leader")
@@ -138,7 +139,7 @@ func (a *admitter) checkNew(info memberInfo) error {
 }
 
 // checkReleases returns an error if a new node and a member would be an observer and a possible leader that it has to refuse.
-func checkReleases(joining, member Profile) error {
+func checkReleases(joining, member peerinfo.Profile) error {
 	switch {
 	case joining.NeverVote && !member.KnowsObservers && !member.NeverVote && member.Start > 0: // without a profile, its release is unknown
 		return errOlderMember(member.Title())
@@ -154,13 +155,13 @@ func errOlderMember(name string) error {
 }
 
 // checkReachable returns an error if this node cannot reach a node at the address that it advertises.
-func (a *admitter) checkReachable(ctx context.Context, info memberInfo) error {
+func (a *admitter) checkReachable(ctx context.Context, info peerinfo.Info) error {
 	body, err := json.Marshal(a.info())
 	if err == nil {
 		_, err = a.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, transport.MethodMemberInfo, body)
 	}
 	if err != nil {
-		return fmt.Errorf("the leader cannot reach this node at %s (%w): name an address with --advertise at which the others reach it", info.Peer, Cause(err))
+		return fmt.Errorf("the leader cannot reach this node at %s (%w): name an address with --advertise at which the others reach it", info.Peer, peerinfo.Cause(err))
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
@@ -99,7 +100,7 @@ func (b *bootstrap) run(ctx context.Context) error {
 }
 
 // others returns the addresses to ask: those of Config.Join and of other nodes that form a cluster.
-func (b *bootstrap) others(infos []memberInfo) []string {
+func (b *bootstrap) others(infos []peerinfo.Info) []string {
 	addrs := slices.Concat(b.config.Join, b.former)
 	if addr := b.dir.Identity().JoinAt; addr != "" {
 		addrs = append(addrs, addr)
@@ -113,14 +114,14 @@ func (b *bootstrap) others(infos []memberInfo) []string {
 
 // try joins or forms a cluster if the replies of the others allow it. Otherwise it returns what is
 // missing.
-func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (done bool, missing []string, err error) {
+func (b *bootstrap) try(ctx context.Context, infos []peerinfo.Info, errs []error) (done bool, missing []string, err error) {
 	self := b.dir.Identity()
-	found := []memberInfo{b.info()} // each node once, also if it has several addresses
-	var in *memberInfo              // a node in a cluster
+	found := []peerinfo.Info{b.info()} // each node once, also if it has several addresses
+	var in *peerinfo.Info              // a node in a cluster
 	for i, info := range infos {
 		addr := b.addrs[i]
 		if errs[i] != nil {
-			missing = append(missing, describeError(addr, errs[i]))
+			missing = append(missing, peerinfo.DescribeError(addr, errs[i]))
 			continue
 		}
 		switch {
@@ -139,7 +140,7 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 		case info.Cluster != in.Cluster:
 			return false, nil, fatal.Permanent(fmt.Errorf("the addresses in --join belong to two clusters: the node at %s is in %s, and the one at %s in %s", in.Peer, in.Cluster, info.Peer, info.Cluster))
 		}
-		if !slices.ContainsFunc(found, func(other memberInfo) bool { return other.Node == info.Node }) {
+		if !slices.ContainsFunc(found, func(other peerinfo.Info) bool { return other.Node == info.Node }) {
 			found = append(found, info)
 		}
 	}
@@ -173,10 +174,10 @@ func (b *bootstrap) try(ctx context.Context, infos []memberInfo, errs []error) (
 
 // ignoresRemembered reports whether the node at Identity.JoinAt does not count: the address has changed hands, or the
 // operator has sent a removed voter to another cluster.
-func (b *bootstrap) ignoresRemembered(info memberInfo, all []memberInfo) bool {
+func (b *bootstrap) ignoresRemembered(info peerinfo.Info, all []peerinfo.Info) bool {
 	seeks := b.dir.Identity().Seeks
 	if info.Cluster == seeks {
-		return !b.config.NeverVote && slices.ContainsFunc(all, func(other memberInfo) bool { return other.Cluster != "" && other.Cluster != seeks })
+		return !b.config.NeverVote && slices.ContainsFunc(all, func(other peerinfo.Info) bool { return other.Cluster != "" && other.Cluster != seeks })
 	}
 	return seeks != "" && datadir.RecoveredFrom(info.Lineage, seeks) == nil
 }
@@ -188,14 +189,14 @@ func copyError(addr string, id transport.NodeID) error {
 
 // join takes over the cluster of another node if this node is in it, and otherwise asks its leader
 // to add this node.
-func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err error) {
+func (b *bootstrap) join(ctx context.Context, in peerinfo.Info) (done bool, err error) {
 	self := b.dir.Identity()
 	profiles := append(in.Profiles, in.Profile)
 	if slices.Contains(in.First, self.Node) {
 		var initial []datadir.InitialMember
 		for _, id := range in.First {
 			m := datadir.InitialMember{Node: id}
-			if at := slices.IndexFunc(profiles, func(p Profile) bool { return p.Node == id }); at >= 0 {
+			if at := slices.IndexFunc(profiles, func(p peerinfo.Profile) bool { return p.Node == id }); at >= 0 {
 				m.Peer = profiles[at].Peer
 			}
 			initial = append(initial, m)
@@ -205,7 +206,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	if err := b.checkName(ctx, in); err != nil {
 		return false, err
 	}
-	at := slices.IndexFunc(profiles, func(p Profile) bool { return p.Node == in.Leader })
+	at := slices.IndexFunc(profiles, func(p peerinfo.Profile) bool { return p.Node == in.Leader })
 	if in.Leader == "" || at < 0 {
 		return false, fmt.Errorf("the cluster of the node at %s has no leader: a majority of its members must run before it can accept a new member", in.Peer)
 	}
@@ -213,7 +214,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 	defer cancel()
 	leader := transport.Member{ID: in.Leader, Addr: profiles[at].Peer}
 	if err := b.replica.ShapeGuard().CheckLeader(ctx, b.port, leader); err != nil {
-		return false, Cause(err)
+		return false, peerinfo.Cause(err)
 	}
 	body, err := json.Marshal(b.info())
 	if err != nil {
@@ -232,7 +233,7 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 		err = json.Unmarshal(answer, &admitted)
 	}
 	if err != nil {
-		return false, Cause(err)
+		return false, peerinfo.Cause(err)
 	}
 	if admitted.Outdated {
 		return false, fmt.Errorf("%w, from before the node joined its cluster: delete it, and the node joins as a new member", fatal.ErrOutdated)
@@ -241,17 +242,17 @@ func (b *bootstrap) join(ctx context.Context, in memberInfo) (done bool, err err
 }
 
 // form forms a cluster with nodes that are in none, once all of them see the same ones.
-func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err error) {
+func (b *bootstrap) form(found []peerinfo.Info) (done bool, missing []string, err error) {
 	self := b.dir.Identity()
 	listed := len(found)
-	found = slices.DeleteFunc(found, func(info memberInfo) bool { return info.NeverVote })
-	slices.SortFunc(found, func(a, b memberInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
+	found = slices.DeleteFunc(found, func(info peerinfo.Info) bool { return info.NeverVote })
+	slices.SortFunc(found, func(a, b peerinfo.Info) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	var ids []transport.NodeID
 	var initial []datadir.InitialMember
-	var profiles []Profile
+	var profiles []peerinfo.Profile
 	common := b.dir.LevelMax
 	for _, info := range found {
-		common = min(common, cmp.Or(info.LevelWanted, info.levelMax()))
+		common = min(common, cmp.Or(info.LevelWanted, info.HighestLevel()))
 		ids = append(ids, info.Node)
 		initial = append(initial, datadir.InitialMember{Node: info.Node, Peer: info.Peer})
 		info.Moved, info.Renamed = true, true // as ProfileOf says of an initial member
@@ -274,7 +275,7 @@ func (b *bootstrap) form(found []memberInfo) (done bool, missing []string, err e
 		return false, []string{err.Error()}, nil
 	}
 	b.sees.Store(&ids)
-	first := found[max(0, slices.IndexFunc(found, func(info memberInfo) bool { return info.Restores }))]
+	first := found[max(0, slices.IndexFunc(found, func(info peerinfo.Info) bool { return info.Restores }))]
 	for _, info := range found {
 		if info.Node != self.Node && !slices.Equal(info.Sees, ids) {
 			missing = append(missing, fmt.Sprintf("%s does not see all members yet", info.Peer))

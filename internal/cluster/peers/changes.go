@@ -100,14 +100,14 @@ func (c *Changes) leaving() []transport.NodeID {
 func (c *Changes) findMember(ctx context.Context, text string) (transport.NodeID, error) {
 	find := func() (ids []transport.NodeID) {
 		for _, m := range c.Members() {
-			if c.Profile(m.ID).is(text) {
+			if c.Profile(m.ID).Is(text) {
 				ids = append(ids, m.ID)
 			}
 		}
 		if len(ids) > 0 {
 			return ids
 		}
-		return slices.DeleteFunc(c.leaving(), func(id transport.NodeID) bool { return !c.Profile(id).is(text) })
+		return slices.DeleteFunc(c.leaving(), func(id transport.NodeID) bool { return !c.Profile(id).Is(text) })
 	}
 	ids := find()
 	if len(ids) == 0 { // its newest profile may be known elsewhere

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/pki"
@@ -18,7 +19,7 @@ import (
 type Config struct {
 	// The fields of node.Config with the same names, with their defaults.
 	Name, Peer, Advertise, HTTP, RESP string
-	Addrs                             Addrs
+	Addrs                             peerinfo.Addrs
 	Join                              []string
 	Alone, NeverVote                  bool
 	AloneWait, AloneAfter             time.Duration

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/notation"
@@ -154,7 +155,7 @@ func (d *discovery) search(ctx context.Context) (missing []string, leader transp
 }
 
 // restoredAtJoin returns a node of a restore of this observer's cluster, if that restore has most addresses in Config.Join.
-func (d *discovery) restoredAtJoin(addrs []string, infos []memberInfo) (restored *memberInfo) {
+func (d *discovery) restoredAtJoin(addrs []string, infos []peerinfo.Info) (restored *peerinfo.Info) {
 	count := 0
 	for i, info := range infos {
 		descends := slices.ContainsFunc(info.Lineage, func(a datadir.Ancestor) bool { return a.Cluster == d.dir.Identity().Cluster })

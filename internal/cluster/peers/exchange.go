@@ -3,95 +3,31 @@ package peers
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/cluster/datadir"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// memberInfo is what two nodes tell each other about themselves and their cluster. They need not be
-// in one.
-type memberInfo struct {
-	Profile
-	Service string `json:"service"`
-	// Cluster is empty until the node is in one.
-	Cluster string `json:"cluster,omitempty"`
-	// Level is the level of that cluster, and LevelMax the highest one that the node supports. Release
-	// v0.2.0 sends neither. They are no part of the profile, because that release passes profiles on without them.
-	Level    int `json:"level,omitempty"`
-	LevelMax int `json:"level_max,omitempty"`
-	// LevelWanted is the level at which the node would begin a cluster. Only v0.4.0 and v0.5.0 send it; otherwise it is LevelMax.
-	LevelWanted int `json:"level_wanted,omitempty"`
-	// First is the ids of the members with which the cluster was formed.
-	First []transport.NodeID `json:"first,omitempty"`
-	// Configuration is the newest one that is known to be committed.
-	Configuration raftgroup.Configuration `json:"configuration,omitzero"`
-	Leader        transport.NodeID        `json:"leader,omitempty"`
-	// Voters is those of the newest configuration. Damaged is true if the state of the node is damaged or suspect. Release
-	// v0.3.0 sends neither.
-	Voters  []transport.NodeID `json:"voters,omitempty"`
-	Damaged bool               `json:"damaged,omitempty"`
-	// Profiles is those of the other members.
-	Profiles []Profile `json:"profiles,omitempty"`
-	// Lineage and Recovery are as in node.json. End is the end of the log; if Frozen is true, that does
-	// not change.
-	Lineage  []datadir.Ancestor    `json:"lineage,omitempty"`
-	Recovery *datadir.RecoveryPlan `json:"recovery,omitempty"`
-	End      raftgroup.LogEnd      `json:"end,omitzero"`
-	Frozen   bool                  `json:"frozen,omitempty"`
-	// Legacy is as in node.json.
-	Legacy *datadir.LegacyChoice `json:"migration,omitempty"`
-	// Join is the addresses with which a node in no cluster was started. Sees is the ids of all
-	// nodes at those addresses, and its own, if all of them answered.
-	Join []string           `json:"join,omitempty"`
-	Sees []transport.NodeID `json:"sees,omitempty"`
-	// Restores is true if such a node has Config.Restore.
-	Restores bool `json:"restores,omitempty"`
-}
-
-// mayHave reports whether a node is a member of the cluster, or the sender knows no configuration yet.
-func (info *memberInfo) mayHave(id transport.NodeID) bool {
-	return info.Configuration.Index == 0 || info.Configuration.Has(id)
-}
-
-// voters returns the voters of the cluster. Release v0.3.0 does not name them, so all of its members count.
-func (info *memberInfo) voters() []transport.NodeID {
-	if len(info.Voters) == 0 {
-		return info.Configuration.Members
-	}
-	return info.Voters
-}
-
-// leaderAddr returns the address of the leader that the sender follows; "" if there is none.
-func (info *memberInfo) leaderAddr() string {
-	if at := slices.IndexFunc(info.Profiles, func(p Profile) bool { return p.Node == info.Leader }); at >= 0 {
-		return info.Profiles[at].Peer
-	}
-	return ""
-}
-
-// exchange exchanges memberInfo with other nodes. Each protocol is a type of its own on top of it.
+// exchange exchanges peerinfo.Info with other nodes. Each protocol is a type of its own on top of it.
 type exchange struct {
 	*Roster
 	port *transport.Transport
-	// learn is called with each valid memberInfo of another node, from a request or a reply.
-	learn func(memberInfo)
-	// sees is memberInfo.Sees.
+	// learn is called with each valid peerinfo.Info of another node, from a request or a reply.
+	learn func(peerinfo.Info)
+	// sees is peerinfo.Info.Sees.
 	sees atomic.Pointer[[]transport.NodeID]
 }
 
 // askTimeout bounds one request.
 const askTimeout = time.Second
 
-// info returns the memberInfo of this node.
-func (e *exchange) info() memberInfo {
+// info returns the peerinfo.Info of this node.
+func (e *exchange) info() peerinfo.Info {
 	id := e.dir.Identity()
-	info := memberInfo{Profile: e.Own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.LevelMax}
+	info := peerinfo.Info{Profile: e.Own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.LevelMax}
 	if id.Cluster == "" {
 		info.Join, info.Restores = e.config.Join, e.config.Restore != nil
 		if sees := e.sees.Load(); sees != nil {
@@ -114,12 +50,12 @@ func (e *exchange) info() memberInfo {
 	return info
 }
 
-// serve replies with the memberInfo of this node, and learns from that of the caller.
+// serve replies with the peerinfo.Info of this node, and learns from that of the caller.
 func (e *exchange) serve(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	var info memberInfo
+	var info peerinfo.Info
 	err := json.Unmarshal(body, &info)
 	if err == nil {
-		err = info.check()
+		err = checkInfo(&info)
 	}
 	if err != nil {
 		reply(nil, err)
@@ -127,14 +63,14 @@ func (e *exchange) serve(_ context.Context, _ transport.Member, body []byte, rep
 	}
 	e.learn(info)
 	e.noteUnstartable(info)
-	reply(json.Marshal(e.info().replyTo(info)))
+	reply(json.Marshal(replyTo(info, e.info())))
 }
 
-// askAll exchanges memberInfo with the nodes at some addresses, all at once.
-func (e *exchange) askAll(ctx context.Context, addrs []string) ([]memberInfo, []error) {
+// askAll exchanges peerinfo.Info with the nodes at some addresses, all at once.
+func (e *exchange) askAll(ctx context.Context, addrs []string) ([]peerinfo.Info, []error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	infos, errs := make([]memberInfo, len(addrs)), make([]error, len(addrs))
+	infos, errs := make([]peerinfo.Info, len(addrs)), make([]error, len(addrs))
 	body, err := json.Marshal(e.info())
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
@@ -148,23 +84,20 @@ func (e *exchange) askAll(ctx context.Context, addrs []string) ([]memberInfo, []
 	return infos, errs
 }
 
-func (e *exchange) ask(ctx context.Context, to transport.Member, body []byte) (info memberInfo, err error) {
+func (e *exchange) ask(ctx context.Context, to transport.Member, body []byte) (info peerinfo.Info, err error) {
 	if info, err = askForInfo(ctx, e.port, to, body); err == nil {
 		e.learn(info)
 	}
 	return info, err
 }
 
-// levelMax returns the highest level that the release of a node supports.
-func (info memberInfo) levelMax() int { return max(info.LevelMax, level.First) }
-
-func askForInfo(ctx context.Context, port *transport.Transport, to transport.Member, body []byte) (info memberInfo, err error) {
+func askForInfo(ctx context.Context, port *transport.Transport, to transport.Member, body []byte) (info peerinfo.Info, err error) {
 	answer, err := port.Call(ctx, to, transport.Probe, transport.MethodMemberInfo, body)
 	if err == nil {
 		err = json.Unmarshal(answer, &info)
 	}
 	if err == nil {
-		err = info.check()
+		err = checkInfo(&info)
 	}
 	return info, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/sys/ports"
 )
 
@@ -71,9 +72,9 @@ func (g *ForeignGuard) Refusal() error {
 
 // claim is what a member of a rival says.
 type claim struct {
-	by memberInfo
+	by peerinfo.Info
 	// member is the member of the rival that has the address of this node.
-	member Profile
+	member peerinfo.Profile
 }
 
 // claimOf asks a node that has dialed this one for its members. It returns nil if that node is no member of a rival.
@@ -81,17 +82,17 @@ type claim struct {
 func (g *ForeignGuard) claimOf(ctx context.Context, dial foreignDial) (*claim, error) {
 	infos, errs := g.askAll(ctx, []string{dial.by.Addr})
 	if errs[0] != nil {
-		return nil, fmt.Errorf("the node at %s, which has dialed this node, does not answer (%w)", dial.by.Addr, Cause(errs[0]))
+		return nil, fmt.Errorf("the node at %s, which has dialed this node, does not answer (%w)", dial.by.Addr, peerinfo.Cause(errs[0]))
 	}
 	return claimIn(infos[0], g.dir.Identity()), nil
 }
 
 // claimIn returns the claim of another node to the address of this node, or nil.
-func claimIn(info memberInfo, own *datadir.Identity) *claim {
+func claimIn(info peerinfo.Info, own *datadir.Identity) *claim {
 	if info.Cluster == "" || info.Cluster == own.Cluster || info.Service != own.Service || datadir.RecoveredFrom(own.Lineage, info.Cluster) != nil {
 		return nil
 	}
-	at := slices.IndexFunc(info.Profiles, func(p Profile) bool { return p.Peer == own.Peer && info.mayHave(p.Node) })
+	at := slices.IndexFunc(info.Profiles, func(p peerinfo.Profile) bool { return p.Peer == own.Peer && info.MayHave(p.Node) })
 	if at < 0 {
 		return nil
 	}
@@ -156,7 +157,7 @@ func (g *ForeignGuard) findFormerCluster(ctx context.Context) (addrs []string, e
 	g.config.Log.Warn("--alone is ignored: a cluster has a member with the address of this node, so this node joins it; replace --alone with --join",
 		"other_cluster", c.by.Cluster, "other_peer", c.by.Peer)
 	for _, p := range append(c.by.Profiles, c.by.Profile) {
-		if c.by.mayHave(p.Node) { // the address of a removed member may belong to another cluster
+		if c.by.MayHave(p.Node) { // the address of a removed member may belong to another cluster
 			addrs = append(addrs, p.Peer)
 		}
 	}

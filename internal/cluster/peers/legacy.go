@@ -4,11 +4,12 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 )
 
 // replyTo returns the info for a node that has asked for it. Release v0.2.0 knows no levels, and would try to
 // join forever. It does stop at a cluster of another service, and prints the name of that service.
-func (info memberInfo) replyTo(asker memberInfo) memberInfo {
+func replyTo(asker, info peerinfo.Info) peerinfo.Info {
 	if asker.Cluster == "" && asker.LevelMax == 0 && info.Level > level.First {
 		// This text is part of the handshake, so it names v0.2.0 by its commit.
 		info.Service += fmt.Sprintf(" at cluster level %d, which needs a release newer than 6dd6c22", info.Level)
@@ -17,14 +18,14 @@ func (info memberInfo) replyTo(asker memberInfo) memberInfo {
 }
 
 // relayed returns the profile without the fields that came with v0.3.0 and v0.4.0, which v0.2.0 drops when it passes it on.
-func (p Profile) relayed() Profile {
+func relayed(p peerinfo.Profile) peerinfo.Profile {
 	p.Backups, p.Addrs = false, ""
 	return p
 }
 
 // withObserverFields returns the profile with the fields that releases up to v0.4.0 drop when they pass it on, taken from
 // another copy of it.
-func (p Profile) withObserverFields(other Profile) Profile {
+func withObserverFields(p, other peerinfo.Profile) peerinfo.Profile {
 	if !p.KnowsObservers && other.KnowsObservers {
 		p.NeverVote, p.KnowsObservers = other.NeverVote, true
 	}
@@ -32,7 +33,7 @@ func (p Profile) withObserverFields(other Profile) Profile {
 }
 
 // isCopyOf reports whether the profile is another one, as any release passes it on.
-func (p Profile) isCopyOf(original Profile) bool {
+func isCopyOf(p, original peerinfo.Profile) bool {
 	p.NeverVote, p.KnowsObservers = original.NeverVote, original.KnowsObservers
-	return p == original || p == original.relayed()
+	return p == original || p == relayed(original)
 }

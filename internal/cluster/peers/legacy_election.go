@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
-	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -35,9 +35,6 @@ type legacyElection struct {
 	presence *presence
 }
 
-// hasChosenState reports whether a member has the state that was chosen, or a later one.
-func (info memberInfo) hasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
-
 // chooseState returns when this migrated node may take part in raft.
 func (s *legacyElection) chooseState(ctx context.Context) error {
 	defer s.presence.awaited.Store(nil)
@@ -45,7 +42,7 @@ func (s *legacyElection) chooseState(ctx context.Context) error {
 	defer ticker.Stop()
 	for round := 1; ; round++ {
 		own := s.info()
-		if own.hasChosenState() {
+		if own.HasChosenState() {
 			return s.dir.Update(func(id *datadir.Identity) { id.Legacy = nil })
 		}
 		if own.Legacy.Supports == own.Node {
@@ -60,8 +57,8 @@ func (s *legacyElection) chooseState(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		infos = slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Cluster != own.Cluster })
-		if slices.ContainsFunc(infos, memberInfo.hasChosenState) {
+		infos = slices.DeleteFunc(infos, func(info peerinfo.Info) bool { return info.Cluster != own.Cluster })
+		if slices.ContainsFunc(infos, peerinfo.Info.HasChosenState) {
 			s.config.Log.Info("the migrated cluster continues with the state of another member, which replaces the state of this node")
 			return nil
 		}
@@ -95,15 +92,15 @@ func (s *legacyElection) describeAwaited(own *datadir.LegacyChoice, addrs []stri
 	}
 	for i, err := range errs {
 		if err != nil {
-			missing = append(missing, describeError(addrs[i], err))
+			missing = append(missing, peerinfo.DescribeError(addrs[i], err))
 		}
 	}
 	return missing
 }
 
 // nextSupport returns the member that this node supports after it has heard from other nodes of its cluster.
-func nextSupport(own memberInfo, infos []memberInfo) transport.NodeID {
-	members := map[transport.NodeID]memberInfo{own.Node: own}
+func nextSupport(own peerinfo.Info, infos []peerinfo.Info) transport.NodeID {
+	members := map[transport.NodeID]peerinfo.Info{own.Node: own}
 	for _, info := range infos {
 		if info.Legacy != nil && info.Node != own.Node && slices.Contains(own.First, info.Node) {
 			members[info.Node] = info
@@ -120,7 +117,7 @@ func nextSupport(own memberInfo, infos []memberInfo) transport.NodeID {
 		switch {
 		case info.Legacy.Supports == own.Node:
 			votes++
-		case info.Legacy.Supports == "" && info.newerThan(newest):
+		case info.Legacy.Supports == "" && info.NewerThan(newest):
 			newest = info
 		}
 	}

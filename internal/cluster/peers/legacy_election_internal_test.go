@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
@@ -17,15 +18,15 @@ func TestNextSupport(t *testing.T) {
 	testkit.Long(t)
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		members := make([]memberInfo, 2+random.IntN(6))
+		members := make([]peerinfo.Info, 2+random.IntN(6))
 		var ids []transport.NodeID
 		for i := range members {
 			ids = append(ids, transport.NodeID(fmt.Sprint(i)))
 		}
 		for i := range members {
-			members[i] = memberInfo{Profile: Profile{Node: ids[i]}, First: ids, Legacy: &datadir.LegacyChoice{Term: random.Uint64N(3), Index: random.Uint64N(3)}}
+			members[i] = peerinfo.Info{Profile: peerinfo.Profile{Node: ids[i]}, First: ids, Legacy: &datadir.LegacyChoice{Term: random.Uint64N(3), Index: random.Uint64N(3)}}
 		}
-		step := func(i int, heard []memberInfo) {
+		step := func(i int, heard []peerinfo.Info) {
 			if m := *members[i].Legacy; m.Supports != ids[i] {
 				m.Supports = nextSupport(members[i], heard)
 				members[i].Legacy = &m
@@ -34,13 +35,13 @@ func TestNextSupport(t *testing.T) {
 		said := slices.Clone(members)
 		for range random.IntN(40) {
 			i := random.IntN(len(members))
-			step(i, slices.DeleteFunc(slices.Clone(said), func(memberInfo) bool { return random.IntN(3) == 0 }))
+			step(i, slices.DeleteFunc(slices.Clone(said), func(peerinfo.Info) bool { return random.IntN(3) == 0 }))
 			late := random.IntN(len(members))
 			said[late] = members[late]
 		}
 		running := random.Perm(len(members))[:len(members)/2+1]
 		for range 3 * len(members) {
-			var heard []memberInfo
+			var heard []peerinfo.Info
 			for _, i := range running {
 				heard = append(heard, members[i])
 			}
@@ -51,11 +52,11 @@ func TestNextSupport(t *testing.T) {
 				}
 			}
 		}
-		winners := slices.DeleteFunc(slices.Clone(members), func(m memberInfo) bool { return m.Legacy.Supports != m.Node })
+		winners := slices.DeleteFunc(slices.Clone(members), func(m peerinfo.Info) bool { return m.Legacy.Supports != m.Node })
 		if len(winners) != 1 {
 			t.Fatalf("seed %d: %d winners", seed, len(winners))
 		}
-		notNewer := slices.DeleteFunc(slices.Clone(members), func(m memberInfo) bool {
+		notNewer := slices.DeleteFunc(slices.Clone(members), func(m peerinfo.Info) bool {
 			a, b := m.Legacy, winners[0].Legacy
 			return a.Term > b.Term || a.Term == b.Term && a.Index > b.Index
 		})

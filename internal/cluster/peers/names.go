@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -21,7 +22,7 @@ import (
 // or the address later, have a place of their own: the cluster would shrink if they replaced the other one.
 func (r *Roster) successors(id transport.NodeID) (ids []transport.NodeID) {
 	all := append(r.records.profiles(), r.Own())
-	at := slices.IndexFunc(all, func(p Profile) bool { return p.Node == id })
+	at := slices.IndexFunc(all, func(p peerinfo.Profile) bool { return p.Node == id })
 	if at < 0 {
 		return nil
 	}
@@ -40,7 +41,7 @@ func (r *Roster) successors(id transport.NodeID) (ids []transport.NodeID) {
 }
 
 // noteNamesake takes the profile of a node of this cluster that runs.
-func (r *Roster) noteNamesake(other Profile) {
+func (r *Roster) noteNamesake(other peerinfo.Profile) {
 	if other.Name == "" || other.Name != r.config.Name || !r.isMember(other.Node) {
 		return
 	}
@@ -66,7 +67,7 @@ type duplicateError struct{ error }
 
 // findDuplicate returns an error if two of the nodes that would form a cluster have the same name or address. It is a
 // duplicateError if this node is one of the two.
-func (b *bootstrap) findDuplicate(found []memberInfo) (err error) {
+func (b *bootstrap) findDuplicate(found []peerinfo.Info) (err error) {
 	self := b.dir.Identity().Node
 	for i, first := range found {
 		for _, second := range found[:i] {
@@ -90,11 +91,11 @@ func (b *bootstrap) findDuplicate(found []memberInfo) (err error) {
 // checkName returns an error while a member of the cluster that this node wants to join has its name, and is not lost.
 // A member that has answered this node counts as lost only after Config.ReplaceAfter, since it may be restarting.
 // An observer counts as lost immediately: replacing it costs no vote.
-func (b *bootstrap) checkName(ctx context.Context, in memberInfo) error {
+func (b *bootstrap) checkName(ctx context.Context, in peerinfo.Info) error {
 	self := b.dir.Identity()
-	var holder Profile
+	var holder peerinfo.Profile
 	for _, p := range append(in.Profiles, in.Profile) {
-		if p.Name == "" || p.Name != self.Name || p.Node == self.Node || !in.mayHave(p.Node) {
+		if p.Name == "" || p.Name != self.Name || p.Node == self.Node || !in.MayHave(p.Node) {
 			continue
 		}
 		holder = p

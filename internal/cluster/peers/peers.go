@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -80,7 +81,7 @@ func (p *Protocols) register() {
 }
 
 // learn passes what another node says to each protocol that it concerns.
-func (p *Protocols) learn(info memberInfo) {
+func (p *Protocols) learn(info peerinfo.Info) {
 	id := p.dir.Identity()
 	if id.Cluster == "" || info.Node == id.Node {
 		return

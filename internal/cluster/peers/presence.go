@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -118,7 +119,7 @@ func (p *presence) report(id transport.NodeID, s *silence, class transport.Failu
 	log := p.log.With("member", p.describe(id), "silent", s.duration(), "error", err)
 	switch class {
 	case transport.Rejected:
-		log.Warn("a member answers, but the credentials are rejected; " + CredentialsAdvice)
+		log.Warn("a member answers, but the credentials are rejected; " + peerinfo.CredentialsAdvice)
 	case transport.Unresolved:
 		log.Warn("the name of a member does not resolve; check the name and the name servers")
 	default:
@@ -151,14 +152,14 @@ func (p *presence) describeMissing() string {
 	for _, class := range []transport.Failure{transport.Silent, transport.Unresolved, transport.Rejected} {
 		if members := byClass[class]; members != nil {
 			slices.Sort(members)
-			parts = append(parts, DescribeFailure(class, members...))
+			parts = append(parts, peerinfo.DescribeFailure(class, members...))
 		}
 	}
 	switch {
 	case byClass[transport.Rejected] != nil:
-		parts = append(parts, CredentialsAdvice)
+		parts = append(parts, peerinfo.CredentialsAdvice)
 	case byClass[transport.Unresolved] != nil:
-		parts = append(parts, namesAdvice)
+		parts = append(parts, peerinfo.NamesAdvice)
 	}
 	return strings.Join(parts, "; ")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -33,11 +34,11 @@ func TestMemberRecords_Learn_KeepsNewerFields(t *testing.T) {
 		{from: "member", start: 2, backups: true, want: true},
 		{from: "member", start: 3},
 	} {
-		told := Profile{Node: "member", Start: step.start, Backups: step.backups}
+		told := peerinfo.Profile{Node: "member", Start: step.start, Backups: step.backups}
 		if step.backups {
 			told.Addrs = `{"grpc":"n1:7310"}`
 		}
-		records.learn([]Profile{told}, step.from)
+		records.learn([]peerinfo.Profile{told}, step.from)
 		if got := records.profile("member"); got.Backups != step.want || (got.Addrs != "") != step.want {
 			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
 		}
@@ -52,26 +53,26 @@ func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
 	}
 	for i, step := range []struct {
 		from transport.NodeID
-		told Profile
+		told peerinfo.Profile
 		want bool
 	}{
-		{"old", Profile{Start: 1}, false},
-		{"new", Profile{Start: 1, NeverVote: true, KnowsObservers: true}, true},
-		{"old", Profile{Start: 1}, true},
-		{"old", Profile{Start: 1, Renamed: true}, true},
-		{"new", Profile{Start: 2, KnowsObservers: true}, false},
-		{"new", Profile{Start: 2, NeverVote: true}, false}, // it has that start only from an older release
-		{"member", Profile{Start: 3, NeverVote: true, KnowsObservers: true}, true},
-		{"member", Profile{Start: 4}, true}, // it is rolled back
-		{"old", Profile{Start: 5}, true},
-		{"member", Profile{Start: 5}, true},
-		{"member", Profile{Start: 6, KnowsObservers: true}, false},
-		{"member", Profile{Start: 8}, false},
-		{"new", Profile{Start: 8, NeverVote: true}, true}, // this node has missed start 7
-		{"member", Profile{Start: 8}, true},
+		{"old", peerinfo.Profile{Start: 1}, false},
+		{"new", peerinfo.Profile{Start: 1, NeverVote: true, KnowsObservers: true}, true},
+		{"old", peerinfo.Profile{Start: 1}, true},
+		{"old", peerinfo.Profile{Start: 1, Renamed: true}, true},
+		{"new", peerinfo.Profile{Start: 2, KnowsObservers: true}, false},
+		{"new", peerinfo.Profile{Start: 2, NeverVote: true}, false}, // it has that start only from an older release
+		{"member", peerinfo.Profile{Start: 3, NeverVote: true, KnowsObservers: true}, true},
+		{"member", peerinfo.Profile{Start: 4}, true}, // it is rolled back
+		{"old", peerinfo.Profile{Start: 5}, true},
+		{"member", peerinfo.Profile{Start: 5}, true},
+		{"member", peerinfo.Profile{Start: 6, KnowsObservers: true}, false},
+		{"member", peerinfo.Profile{Start: 8}, false},
+		{"new", peerinfo.Profile{Start: 8, NeverVote: true}, true}, // this node has missed start 7
+		{"member", peerinfo.Profile{Start: 8}, true},
 	} {
 		step.told.Node = "member"
-		records.learn([]Profile{step.told}, step.from)
+		records.learn([]peerinfo.Profile{step.told}, step.from)
 		if got := records.profile("member"); got.NeverVote != step.want {
 			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
 		}
@@ -79,7 +80,7 @@ func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
 	records.current = func() []raftgroup.Member {
 		return []raftgroup.Member{{Member: transport.Member{ID: "member"}, Voter: true}}
 	}
-	records.learn([]Profile{{Node: "member", Start: 9}}, "member")
+	records.learn([]peerinfo.Profile{{Node: "member", Start: 9}}, "member")
 	if records.profile("member").NeverVote {
 		t.Error("a voter of an older release asks to give up its vote")
 	}
@@ -88,17 +89,17 @@ func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
 // A node reads only membersBytesMax of the file, and 64 KiB of a message.
 func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	byName := make(map[string]string)
-	for i := range addrsMax {
+	for i := range peerinfo.AddrsMax {
 		byName[string(rune('a'+i))] = strings.Repeat("x", 24)
 	}
-	largest, err := EncodeAddrs(byName)
+	largest, err := peerinfo.EncodeAddrs(byName)
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := datadir.At("/", platform.Platform{FS: vfs.NewMem()}, nil)
 	records := &memberRecords{dir: dir, members: make(map[transport.NodeID]*memberRecord)}
 	for range knownMax {
-		p := Profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
+		p := peerinfo.Profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
 		p.NeverVote, p.KnowsObservers = true, true
 		p.Name = strings.Repeat("n", ProfileBytesMax-p.Size())
 		records.members[p.Node] = &memberRecord{Node: p.Node, Profile: p, Start: math.MaxUint64, ID: transport.NewStartID(), Index: math.MaxUint64}
@@ -110,7 +111,7 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	if err != nil || len(loaded) != knownMax || loaded[0].Profile != records.members[loaded[0].Node].Profile {
 		t.Errorf("loaded %d records, %v", len(loaded), err)
 	}
-	info := memberInfo{Profile: loaded[0].Profile, Profiles: records.profiles()[:membersMax+membership.ObserversMax-1]}
+	info := peerinfo.Info{Profile: loaded[0].Profile, Profiles: records.profiles()[:membersMax+membership.ObserversMax-1]}
 	for _, p := range info.Profiles {
 		info.Configuration.Members = append(info.Configuration.Members, p.Node)
 	}
@@ -120,8 +121,8 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 }
 
 func TestProfile_FromAnotherNode_LimitsAddrs(t *testing.T) {
-	var p Profile
-	if err := json.Unmarshal([]byte(`{"addrs":{"a":"`+strings.Repeat("x", addrsBytesMax)+`"}}`), &p); err == nil {
+	var p peerinfo.Profile
+	if err := json.Unmarshal([]byte(`{"addrs":{"a":"`+strings.Repeat("x", peerinfo.AddrsBytesMax)+`"}}`), &p); err == nil {
 		t.Errorf("a profile with %d bytes of addresses is accepted", len(p.Addrs))
 	}
 }

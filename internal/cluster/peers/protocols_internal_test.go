@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -38,16 +39,16 @@ func TestRemovalClaims_Believe_NeedsTwoMembersThatAgree(t *testing.T) {
 
 func TestClaimIn_OnlyAnotherClusterOfTheServiceWithThisAddress(t *testing.T) {
 	own := &datadir.Identity{Service: "bank", Cluster: "own", Peer: "a:1", Lineage: []datadir.Ancestor{{Cluster: "ended", Recovered: true}}}
-	for name, change := range map[string]func(*memberInfo){
-		"a rival":               func(*memberInfo) {},
-		"no cluster":            func(info *memberInfo) { info.Cluster = "" },
-		"this cluster":          func(info *memberInfo) { info.Cluster = "own" },
-		"the recovered cluster": func(info *memberInfo) { info.Cluster = "ended" },
-		"another service":       func(info *memberInfo) { info.Service = "shop" },
-		"another address":       func(info *memberInfo) { info.Profiles[0].Peer = "b:1" },
-		"a removed member":      func(info *memberInfo) { info.Configuration.Index = 9 },
+	for name, change := range map[string]func(*peerinfo.Info){
+		"a rival":               func(*peerinfo.Info) {},
+		"no cluster":            func(info *peerinfo.Info) { info.Cluster = "" },
+		"this cluster":          func(info *peerinfo.Info) { info.Cluster = "own" },
+		"the recovered cluster": func(info *peerinfo.Info) { info.Cluster = "ended" },
+		"another service":       func(info *peerinfo.Info) { info.Service = "shop" },
+		"another address":       func(info *peerinfo.Info) { info.Profiles[0].Peer = "b:1" },
+		"a removed member":      func(info *peerinfo.Info) { info.Configuration.Index = 9 },
 	} {
-		info := memberInfo{Service: "bank", Cluster: "other", Profiles: []Profile{{Node: "x", Peer: "a:1"}}}
+		info := peerinfo.Info{Service: "bank", Cluster: "other", Profiles: []peerinfo.Profile{{Node: "x", Peer: "a:1"}}}
 		change(&info)
 		if got := claimIn(info, own); (got != nil) != (name == "a rival") {
 			t.Errorf("%s: the claim is %+v", name, got)
@@ -74,14 +75,14 @@ func TestRecoveryReport_Confirm(t *testing.T) {
 }
 
 func TestCheckReleases_NoObserverBesideAnOlderRelease(t *testing.T) {
-	older, newer := Profile{Start: 1}, Profile{Start: 1, KnowsObservers: true}
-	observer := Profile{Start: 1, KnowsObservers: true, NeverVote: true}
+	older, newer := peerinfo.Profile{Start: 1}, peerinfo.Profile{Start: 1, KnowsObservers: true}
+	observer := peerinfo.Profile{Start: 1, KnowsObservers: true, NeverVote: true}
 	for _, tt := range []struct {
-		joining, member Profile
+		joining, member peerinfo.Profile
 		refused         bool
 	}{
-		{observer, older, true}, {older, observer, true}, {observer, Profile{Start: 1, NeverVote: true}, false},
-		{observer, newer, false}, {observer, observer, false}, {observer, Profile{}, false}, {older, newer, false}, {newer, older, false},
+		{observer, older, true}, {older, observer, true}, {observer, peerinfo.Profile{Start: 1, NeverVote: true}, false},
+		{observer, newer, false}, {observer, observer, false}, {observer, peerinfo.Profile{}, false}, {older, newer, false}, {newer, older, false},
 	} {
 		if err := checkReleases(tt.joining, tt.member); (err != nil) != tt.refused {
 			t.Errorf("%+v joins %+v: %v", tt.joining, tt.member, err)

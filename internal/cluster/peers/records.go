@@ -18,6 +18,7 @@ import (
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -44,7 +45,7 @@ const (
 // memberRecord is what a node remembers of a member.
 type memberRecord struct {
 	Node    transport.NodeID `json:"node"`
-	Profile Profile          `json:"profile,omitzero"`
+	Profile peerinfo.Profile `json:"profile,omitzero"`
 	// Start is the number of the newest start that this node has met, and ID its id.
 	Start uint64            `json:"start,omitempty"`
 	ID    transport.StartID `json:"id,omitzero"`
@@ -60,7 +61,7 @@ type memberRecord struct {
 	refused transport.StartID
 	reason  string
 	// refuted is a profile that the member itself has corrected. Other nodes may still pass it on.
-	refuted Profile
+	refuted peerinfo.Profile
 }
 
 // stored returns the last index that the member surely has in its log.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -12,7 +13,7 @@ import (
 func someRecords() (records []memberRecord) {
 	for _, peer := range []string{"a:1", "b:2"} {
 		id := transport.NewNodeID()
-		profile := Profile{Node: id, Start: 3, Name: "<é>", Peer: peer, Addrs: `{"x":"y"}`}
+		profile := peerinfo.Profile{Node: id, Start: 3, Name: "<é>", Peer: peer, Addrs: `{"x":"y"}`}
 		records = append(records, memberRecord{Node: id, Profile: profile, Start: 3, ID: transport.NewStartID(), Index: 17})
 	}
 	return records
@@ -44,9 +45,9 @@ func TestMembersFile_RecordsWithoutChecksumsAreRead(t *testing.T) {
 
 func TestHasSoundMajority_NeedsVotersThatHaveCaughtUp(t *testing.T) {
 	end := raftgroup.LogEnd{Term: 2, Index: 10}
-	leader := memberInfo{Profile: Profile{Node: "a"}, Voters: []transport.NodeID{"a", "b", "c"}, End: end}
+	leader := peerinfo.Info{Profile: peerinfo.Profile{Node: "a"}, Voters: []transport.NodeID{"a", "b", "c"}, End: end}
 	for has, want := range map[raftgroup.LogEnd]bool{end: true, {Term: 2, Index: 9}: false, {Term: 1, Index: 20}: false, {Term: 2, Index: 11}: true} {
-		if got := hasSoundMajority(leader, []memberInfo{leader, {Profile: Profile{Node: "b"}, End: has}}, "c", end); got != want {
+		if got := hasSoundMajority(leader, []peerinfo.Info{leader, {Profile: peerinfo.Profile{Node: "b"}, End: has}}, "c", end); got != want {
 			t.Errorf("with a follower at %+v the majority is sound: %v", has, got)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/text/notation"
@@ -41,7 +42,7 @@ type Recovery struct {
 var errRecovering = fmt.Errorf("%w: its cluster has lost the majority and is being recovered", fatal.ErrRestart)
 
 // follow follows the plan of another node, unless one of the two has a leader.
-func (r *Recovery) follow(info memberInfo) {
+func (r *Recovery) follow(info peerinfo.Info) {
 	if info.Recovery == nil || info.Leader != "" || r.replica.Status().Leader.ID != "" {
 		return
 	}
@@ -100,13 +101,13 @@ func (r *Recovery) run(ctx context.Context) error {
 }
 
 // leads reports whether a node considers itself the leader of this cluster.
-func (r *Recovery) leads(info memberInfo) bool {
+func (r *Recovery) leads(info peerinfo.Info) bool {
 	return info.Cluster == r.dir.Identity().Cluster && info.Leader != "" && info.Leader == info.Node
 }
 
 // decide makes this node the first member of a new cluster if it has the newest log of all survivors.
 // Otherwise it returns what is missing.
-func (r *Recovery) decide(infos []memberInfo) (missing string, err error) {
+func (r *Recovery) decide(infos []peerinfo.Info) (missing string, err error) {
 	self, own := r.dir.Identity(), r.info()
 	newest, waiting, end := true, slices.Clone(self.Recovery.Survivors), own.End
 	for _, info := range append(infos, own) {
@@ -118,7 +119,7 @@ func (r *Recovery) decide(infos []memberInfo) (missing string, err error) {
 			waiting = append(waiting, info.Node) // it has just heard of the plan
 		default:
 			waiting = slices.DeleteFunc(waiting, func(id transport.NodeID) bool { return id == info.Node })
-			newest = newest && !info.newerThan(own)
+			newest = newest && !info.NewerThan(own)
 		}
 	}
 	switch {
@@ -148,22 +149,9 @@ func (r *Recovery) decide(infos []memberInfo) (missing string, err error) {
 	return "", nil
 }
 
-// newerThan reports whether a node has a newer log than another one. Of two equal ones, the log of a node that may vote
-// counts as newer, and then the id decides.
-func (info memberInfo) newerThan(other memberInfo) bool {
-	order := info.End.Compare(other.End)
-	if order == 0 && !info.hasChosenState() {
-		order = info.Legacy.Compare(other.Legacy) // all provisional states end at the same entry
-	}
-	if order == 0 && info.NeverVote != other.NeverVote {
-		return other.NeverVote
-	}
-	return order > 0 || order == 0 && info.Node > other.Node
-}
-
 // stopSuperseded stops the node, because its cluster continues as another one. An observer, and a survivor that has nothing
 // which the new cluster lacks, join that by themselves.
-func (r *Recovery) stopSuperseded(by memberInfo, at *datadir.Ancestor) {
+func (r *Recovery) stopSuperseded(by peerinfo.Info, at *datadir.Ancestor) {
 	own, end := r.dir.Identity(), r.replica.LogEnd()
 	if own.Removed {
 		return

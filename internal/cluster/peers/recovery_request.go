@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/dial"
 )
@@ -113,7 +114,7 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 			voters++
 		}
 		if err != nil {
-			member.Error = Cause(err).Error()
+			member.Error = peerinfo.Cause(err).Error()
 			member.Failure, _ = transport.FailureOf(err)
 			member.Lost = !r.presence.isAlive(m.ID, err)
 			doubts = append(doubts, r.doubt(member, err, lost))
@@ -122,7 +123,7 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 			if m.Voter {
 				answer++
 			}
-			if info.newerThan(newest) {
+			if info.NewerThan(newest) {
 				newest = info
 			}
 			// The newest log has what is committed in any other.
@@ -144,7 +145,7 @@ func (r *Recovery) Plan(ctx context.Context, lost []string) (found RecoveryRepor
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "the only survivor cannot use its state: keep its data directory, and restore a backup: %v", err)
 	}
 	// After a migration, a majority needs the member whose state was chosen.
-	stranded := newest.Legacy != nil && !newest.hasChosenState()
+	stranded := newest.Legacy != nil && !newest.HasChosenState()
 	if answer > voters/2 && self.Recovery == nil && !stranded {
 		return found, nil, quorate.Errorf(quorate.CodeFailed, "%d of %d voters answer, which is a majority: there is nothing to recover", answer, voters)
 	}
@@ -160,7 +161,7 @@ func (r *Recovery) doubt(m Survivor, err error, lost []string) error {
 	who := r.describe(transport.NodeID(m.ID))
 	switch {
 	case m.Failure == transport.Rejected:
-		return quorate.Errorf(quorate.CodeFailed, "%s is not lost: it answers, but the credentials are rejected (%s); %s", who, m.Error, CredentialsAdvice)
+		return quorate.Errorf(quorate.CodeFailed, "%s is not lost: it answers, but the credentials are rejected (%s); %s", who, m.Error, peerinfo.CredentialsAdvice)
 	case !m.Lost && m.Failure == transport.Unresolved:
 		return quorate.Errorf(quorate.CodeFailed, "%s is not lost: it reaches this node, but its name does not resolve here (%s); check the name and the name servers", who, m.Error)
 	case !m.Lost:

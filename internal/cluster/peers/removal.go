@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -36,14 +37,14 @@ type removal struct {
 }
 
 // observe stops this node if the configuration of another member shows that it was removed.
-func (r *removal) observe(own *datadir.Identity, info memberInfo) {
+func (r *removal) observe(own *datadir.Identity, info peerinfo.Info) {
 	if !own.RemovedIn(info.Configuration) {
 		return
 	}
 	// A node that starts believes a single member, so that removed nodes never elect each other. If it
 	// was wrong, the node joins anew.
-	if !r.replica.Status().Started || r.claims.believe(info.Node, info.Configuration, len(info.voters())) {
-		r.stop(cmp.Or(info.leaderAddr(), info.Peer))
+	if !r.replica.Status().Started || r.claims.believe(info.Node, info.Configuration, len(info.KnownVoters())) {
+		r.stop(cmp.Or(info.LeaderAddr(), info.Peer))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -30,7 +31,7 @@ type Roster struct {
 func (r *Roster) StoredIndex(id transport.NodeID) uint64 { return r.records.StoredIndex(id) }
 
 // Own returns the profile of this node.
-func (r *Roster) Own() Profile { return ProfileOf(r.config, r.dir.Identity()) }
+func (r *Roster) Own() peerinfo.Profile { return ProfileOf(r.config, r.dir.Identity()) }
 
 // neverVotes reports whether a member, which may be this node, has Config.NeverVote.
 func (r *Roster) neverVotes(id transport.NodeID) bool {
@@ -43,14 +44,14 @@ func (r *Roster) neverVotes(id transport.NodeID) bool {
 // knowsPossibleVoters reports whether this node has the profile of another node that may vote. Observers join by themselves, so
 // they do not show that a cluster has grown as an operator intended.
 func (r *Roster) knowsPossibleVoters() bool {
-	return slices.ContainsFunc(r.records.profiles(), func(p Profile) bool { return !p.NeverVote })
+	return slices.ContainsFunc(r.records.profiles(), func(p peerinfo.Profile) bool { return !p.NeverVote })
 }
 
 // memberProfiles returns the profiles that this node passes on: those of the other members, or all while it knows no
 // configuration. Otherwise the nodes would keep teaching each other the profiles of former members.
-func (r *Roster) memberProfiles() []Profile {
+func (r *Roster) memberProfiles() []peerinfo.Profile {
 	members, committed := r.replica.Members(), r.replica.Configuration()
-	return slices.DeleteFunc(r.records.profiles(), func(p Profile) bool {
+	return slices.DeleteFunc(r.records.profiles(), func(p peerinfo.Profile) bool {
 		return len(members) > 0 && !committed.Has(p.Node) && !slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == p.Node })
 	})
 }
@@ -88,7 +89,7 @@ func (r *Roster) locate(id transport.NodeID) string {
 }
 
 // Profile returns the newest profile of a member, which may be this node.
-func (r *Roster) Profile(id transport.NodeID) Profile {
+func (r *Roster) Profile(id transport.NodeID) peerinfo.Profile {
 	if own := r.Own(); own.Node == id {
 		return own
 	}
@@ -155,13 +156,4 @@ func Votes(members []raftgroup.Member) (count int) {
 		}
 	}
 	return count
-}
-
-// JoinNames returns one or more names in the form "a, b and c".
-func JoinNames(names []string) string {
-	last := len(names) - 1
-	if last == 0 {
-		return names[0]
-	}
-	return strings.Join(names[:last], ", ") + " and " + names[last]
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -70,7 +71,7 @@ func KnownAddrs(c Config, d *datadir.Dir) []string {
 // AwaitSoundMajority reports whether the cluster of a damaged node has a leader and a sound majority without it. The identity
 // is empty if it cannot be read.
 func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Identity) bool {
-	stranger := Profile{Node: transport.NewNodeID(), Peer: c.Advertise}
+	stranger := peerinfo.Profile{Node: transport.NewNodeID(), Peer: c.Advertise}
 	network := c.tracedNetwork()
 	port := transport.New(transport.Config{
 		Dial: network.Connect, Lookup: network.Lookup, Group: datadir.Group, TLS: c.PeerTLS, AlsoPlain: c.AlsoPlain,
@@ -80,14 +81,14 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 	})
 	port.Start()
 	defer port.Close()
-	body, _ := json.Marshal(memberInfo{Profile: stranger, Service: service, LevelMax: c.Platform.LevelMax, Damaged: true}) // it has only texts
+	body, _ := json.Marshal(peerinfo.Info{Profile: stranger, Service: service, LevelMax: c.Platform.LevelMax, Damaged: true}) // it has only texts
 	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
 	defer cancel()
 	ends := make(map[string]raftgroup.LogEnd) // by cluster: where the log of a leader ended when it first answered
 	for {
 		infos := askForInfos(ctx, port, addrs, body)
 		for _, leader := range infos {
-			if !leader.leadsClusterOf(own, service) {
+			if !leadsClusterOf(leader, own, service) {
 				continue
 			}
 			if _, known := ends[leader.Cluster]; !known {
@@ -99,7 +100,7 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 		}
 		for _, info := range infos { // the list may name only some of the members
 			for _, p := range info.Profiles {
-				if len(addrs) < knownMax && p.Peer != c.Advertise && info.mayHave(p.Node) && !slices.Contains(addrs, p.Peer) {
+				if len(addrs) < knownMax && p.Peer != c.Advertise && info.MayHave(p.Node) && !slices.Contains(addrs, p.Peer) {
 					addrs = append(slices.Clip(addrs), p.Peer)
 				}
 			}
@@ -111,10 +112,10 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 }
 
 // askForInfos returns the valid replies of the nodes at some addresses.
-func askForInfos(ctx context.Context, port *transport.Transport, addrs []string, body []byte) []memberInfo {
+func askForInfos(ctx context.Context, port *transport.Transport, addrs []string, body []byte) []peerinfo.Info {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	infos := make([]memberInfo, len(addrs))
+	infos := make([]peerinfo.Info, len(addrs))
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
 		asking.Go(func() {
@@ -124,21 +125,21 @@ func askForInfos(ctx context.Context, port *transport.Transport, addrs []string,
 		})
 	}
 	asking.Wait()
-	return slices.DeleteFunc(infos, func(info memberInfo) bool { return info.Node == "" })
+	return slices.DeleteFunc(infos, func(info peerinfo.Info) bool { return info.Node == "" })
 }
 
 // leadsClusterOf reports whether a node leads the cluster of an identity, or a cluster that was recovered from it.
-func (info memberInfo) leadsClusterOf(own datadir.Identity, service string) bool {
+func leadsClusterOf(info peerinfo.Info, own datadir.Identity, service string) bool {
 	return info.Leader == info.Node && info.Service == service &&
 		(own.Cluster == "" || info.Cluster == own.Cluster || datadir.RecoveredFrom(info.Lineage, own.Cluster) != nil)
 }
 
 // hasSoundMajority reports whether a majority of the voters of a leader is among some nodes, knows no damage of its own, and
 // has the log up to an end. Until then, the damaged node may have one of the only two copies of an entry.
-func hasSoundMajority(leader memberInfo, infos []memberInfo, damaged transport.NodeID, end raftgroup.LogEnd) bool {
-	voters := leader.voters()
+func hasSoundMajority(leader peerinfo.Info, infos []peerinfo.Info, damaged transport.NodeID, end raftgroup.LogEnd) bool {
+	voters := leader.KnownVoters()
 	sound := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool {
-		return id == damaged || !slices.ContainsFunc(infos, func(info memberInfo) bool {
+		return id == damaged || !slices.ContainsFunc(infos, func(info peerinfo.Info) bool {
 			return info.Node == id && info.Cluster == leader.Cluster && !info.Damaged && info.End.Compare(end) >= 0
 		})
 	})
@@ -156,7 +157,7 @@ func (r *Roster) IsUnstartable(id transport.NodeID) bool {
 }
 
 // noteUnstartable takes the question of AwaitSoundMajority, which shows that the data of a member is damaged.
-func (e *exchange) noteUnstartable(info memberInfo) {
+func (e *exchange) noteUnstartable(info peerinfo.Info) {
 	for _, m := range e.Members() {
 		if info.Cluster == "" && info.Damaged && m.Addr == info.Peer && !m.Observer {
 			e.unstartable.Store(m.ID, time.Now())

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 )
 
 // Run brings the node into its cluster, starts its replica, and keeps in touch with the members until the node closes. It
@@ -150,7 +151,7 @@ func (p *Protocols) announce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.config.ElectionTimeout)
 	defer cancel()
 	infos, errs := p.exchange.askAll(ctx, p.addresses())
-	var answers []memberInfo
+	var answers []peerinfo.Info
 	for i, info := range infos {
 		if errs[i] == nil {
 			answers = append(answers, info)
@@ -161,7 +162,7 @@ func (p *Protocols) announce(ctx context.Context) error {
 
 // checkSiblings returns an error if this node is the only member of its cluster, and other nodes in Config.Join began
 // from the same data: each would serve a state of its own.
-func (p *Protocols) checkSiblings(others []memberInfo) error {
+func (p *Protocols) checkSiblings(others []peerinfo.Info) error {
 	own := p.dir.Identity()
 	if p.knowsPossibleVoters() {
 		return nil

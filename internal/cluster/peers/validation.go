@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -25,8 +26,8 @@ const (
 	removalInterval = time.Minute
 )
 
-// check returns an error if no node without a bug could have sent the info.
-func (info *memberInfo) check() error {
+// checkInfo returns an error if no node without a bug could have sent the info.
+func checkInfo(info *peerinfo.Info) error {
 	lists := [][]transport.NodeID{{info.Node}, info.First, info.Sees, info.Voters, info.Configuration.Members}
 	if info.Recovery != nil {
 		lists = append(lists, info.Recovery.Survivors)

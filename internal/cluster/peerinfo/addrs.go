@@ -1,4 +1,4 @@
-package peers
+package peerinfo
 
 import (
 	"encoding/json"
@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// addrsMax and addrsBytesMax bound node.Config.Addrs, the second as JSON. The bytes count toward ProfileBytesMax, and
+	// AddrsMax and AddrsBytesMax bound node.Config.Addrs, the second as JSON. The bytes count toward ProfileBytesMax, and
 	// each address adds 10 bytes of indentation to members.json: 100 x (1,024 + 16 x 10 + 490 for the rest) = 164 KiB.
-	addrsMax      = 16
-	addrsBytesMax = 512
+	AddrsMax      = 16
+	AddrsBytesMax = 512
 )
 
 // Addrs is node.Config.Addrs as a JSON object with sorted names, or "" if there are none. It is text so that
@@ -22,8 +22,8 @@ func EncodeAddrs(byName map[string]string) (Addrs, error) {
 	if len(byName) == 0 {
 		return "", nil
 	}
-	if len(byName) > addrsMax {
-		return "", fmt.Errorf("%d addresses in Addrs are over the limit of %d", len(byName), addrsMax)
+	if len(byName) > AddrsMax {
+		return "", fmt.Errorf("%d addresses in Addrs are over the limit of %d", len(byName), AddrsMax)
 	}
 	if _, unnamed := byName[""]; unnamed {
 		return "", errors.New("an address in Addrs has no name")
@@ -32,8 +32,8 @@ func EncodeAddrs(byName map[string]string) (Addrs, error) {
 	if err != nil {
 		return "", err
 	}
-	if len(text) > addrsBytesMax {
-		return "", fmt.Errorf("the addresses in Addrs have %d bytes as JSON, over the limit of %d", len(text), addrsBytesMax)
+	if len(text) > AddrsBytesMax {
+		return "", fmt.Errorf("the addresses in Addrs have %d bytes as JSON, over the limit of %d", len(text), AddrsBytesMax)
 	}
 	return Addrs(text), nil
 }

@@ -1,9 +1,10 @@
-package peers
+package peerinfo
 
 import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -13,8 +14,8 @@ import (
 // CredentialsAdvice is the next step after a contact of the class transport.Rejected. The member runs, so it is never a recovery.
 const CredentialsAdvice = "give all nodes the same secret, or valid peer certificates from the same CA"
 
-// namesAdvice is the next step after a contact of the class transport.Unresolved.
-const namesAdvice = "a name that does not resolve is no proof that its node is lost, so check the name and the name servers"
+// NamesAdvice is the next step after a contact of the class transport.Unresolved.
+const NamesAdvice = "a name that does not resolve is no proof that its node is lost, so check the name and the name servers"
 
 // Cause returns the part of an error of a call that does not repeat the address.
 func Cause(err error) error {
@@ -45,8 +46,17 @@ func DescribeFailure(class transport.Failure, who ...string) string {
 	return JoinNames(who) + " " + several
 }
 
-// describeError says how and why the contact with an address has failed.
-func describeError(addr string, err error) string {
+// DescribeError says how and why the contact with an address has failed.
+func DescribeError(addr string, err error) string {
 	class, _ := transport.FailureOf(err)
 	return fmt.Sprintf("%s (%v)", DescribeFailure(class, addr), Cause(err))
+}
+
+// JoinNames returns one or more names in the form "a, b and c".
+func JoinNames(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
 }

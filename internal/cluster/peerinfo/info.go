@@ -1,0 +1,93 @@
+// Package peerinfo has what nodes tell each other about themselves, and the words for a contact that fails. Package peers
+// exchanges it, and package clusterpolicy decides from it.
+package peerinfo
+
+import (
+	"slices"
+
+	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Info is what two nodes tell each other about themselves and their cluster. They need not be
+// in one.
+type Info struct {
+	Profile
+	Service string `json:"service"`
+	// Cluster is empty until the node is in one.
+	Cluster string `json:"cluster,omitempty"`
+	// Level is the level of that cluster, and LevelMax the highest one that the node supports. Release
+	// v0.2.0 sends neither. They are no part of the profile, because that release passes profiles on without them.
+	Level    int `json:"level,omitempty"`
+	LevelMax int `json:"level_max,omitempty"`
+	// LevelWanted is the level at which the node would begin a cluster. Only v0.4.0 and v0.5.0 send it; otherwise it is LevelMax.
+	LevelWanted int `json:"level_wanted,omitempty"`
+	// First is the ids of the members with which the cluster was formed.
+	First []transport.NodeID `json:"first,omitempty"`
+	// Configuration is the newest one that is known to be committed.
+	Configuration raftgroup.Configuration `json:"configuration,omitzero"`
+	Leader        transport.NodeID        `json:"leader,omitempty"`
+	// Voters is those of the newest configuration. Damaged is true if the state of the node is damaged or suspect. Release
+	// v0.3.0 sends neither.
+	Voters  []transport.NodeID `json:"voters,omitempty"`
+	Damaged bool               `json:"damaged,omitempty"`
+	// Profiles is those of the other members.
+	Profiles []Profile `json:"profiles,omitempty"`
+	// Lineage and Recovery are as in node.json. End is the end of the log; if Frozen is true, that does
+	// not change.
+	Lineage  []datadir.Ancestor    `json:"lineage,omitempty"`
+	Recovery *datadir.RecoveryPlan `json:"recovery,omitempty"`
+	End      raftgroup.LogEnd      `json:"end,omitzero"`
+	Frozen   bool                  `json:"frozen,omitempty"`
+	// Legacy is as in node.json.
+	Legacy *datadir.LegacyChoice `json:"migration,omitempty"`
+	// Join is the addresses with which a node in no cluster was started. Sees is the ids of all
+	// nodes at those addresses, and its own, if all of them answered.
+	Join []string           `json:"join,omitempty"`
+	Sees []transport.NodeID `json:"sees,omitempty"`
+	// Restores is true if such a node has Config.Restore.
+	Restores bool `json:"restores,omitempty"`
+}
+
+// MayHave reports whether a node is a member of the cluster, or the sender knows no configuration yet.
+func (info *Info) MayHave(id transport.NodeID) bool {
+	return info.Configuration.Index == 0 || info.Configuration.Has(id)
+}
+
+// KnownVoters returns the voters of the cluster. Release v0.3.0 does not name them, so all of its members count.
+func (info *Info) KnownVoters() []transport.NodeID {
+	if len(info.Voters) == 0 {
+		return info.Configuration.Members
+	}
+	return info.Voters
+}
+
+// LeaderAddr returns the address of the leader that the sender follows; "" if there is none.
+func (info *Info) LeaderAddr() string {
+	if at := slices.IndexFunc(info.Profiles, func(p Profile) bool { return p.Node == info.Leader }); at >= 0 {
+		return info.Profiles[at].Peer
+	}
+	return ""
+}
+
+// HighestLevel returns the highest level that the release of a node supports.
+func (info Info) HighestLevel() int { return max(info.LevelMax, level.First) }
+
+// HasChosenState reports whether a member has the state that was chosen, or a later one.
+func (info Info) HasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
+
+// NewerThan reports whether a node has a newer log than another one. Of two equal ones, the log of a node that may vote
+// counts as newer, and then the id decides.
+func (info Info) NewerThan(other Info) bool {
+	order := info.End.Compare(other.End)
+	if order == 0 && !info.HasChosenState() {
+		order = info.Legacy.Compare(other.Legacy) // all provisional states end at the same entry
+	}
+	if order == 0 && info.NeverVote != other.NeverVote {
+		return other.NeverVote
+	}
+	return order > 0 || order == 0 && info.Node > other.Node
+}

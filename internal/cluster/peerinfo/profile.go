@@ -1,0 +1,45 @@
+package peerinfo
+
+import (
+	"cmp"
+
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// Profile is what a node tells the others about itself. While the node runs, only Renamed may change.
+type Profile struct {
+	Node transport.NodeID `json:"node"`
+	// Start is the number of the start to which the profile belongs. The newest one is right.
+	Start uint64 `json:"start"`
+	Name  string `json:"name,omitempty"`
+	// Peer is Config.Advertise, HTTP and RESP are the fields of Config.
+	Peer string `json:"peer"`
+	HTTP string `json:"http,omitempty"`
+	RESP string `json:"resp,omitempty"`
+	// Version is the version of the program.
+	Version string `json:"version,omitempty"`
+	// Moved and Renamed are true if the member replaces no other member by its address, or by its name.
+	Moved   bool `json:"moved,omitempty"`
+	Renamed bool `json:"renamed,omitempty"`
+	// Backups is true if the node has Config.Backups.
+	Backups bool `json:"backups,omitempty"`
+	// Addrs is Config.Addrs.
+	Addrs Addrs `json:"addrs,omitempty"`
+	// NeverVote is Config.NeverVote. KnowsObservers is true if the release has that setting. Otherwise NeverVote is true
+	// if the member was an observer before.
+	NeverVote      bool `json:"never_vote,omitempty"`
+	KnowsObservers bool `json:"knows_observers,omitempty"`
+}
+
+// Size returns the bytes of the texts of the profile.
+func (p Profile) Size() int {
+	return len(p.Name) + len(p.Peer) + len(p.HTTP) + len(p.RESP) + len(p.Version) + len(p.Addrs)
+}
+
+// Title returns what people call the member.
+func (p Profile) Title() string { return cmp.Or(p.Name, p.Peer, string(p.Node)) }
+
+// Is reports whether text is the name, the id or the address of the member.
+func (p Profile) Is(text string) bool {
+	return text != "" && (text == p.Name || text == string(p.Node) || text == p.Peer)
+}
