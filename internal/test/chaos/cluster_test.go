@@ -41,8 +41,9 @@ type settings struct {
 	snapshot, trailing uint64
 	// own runs this test binary as the nodes, instead of the program.
 	own bool
-	// program is that of a release, which the nodes run at first.
-	program string
+	// program is that of a release, which the nodes run at first. programs has one for each node instead.
+	program  string
+	programs []string
 	// env is the environment of the program.
 	env []string
 	// release is nodeConfig.Release at first. It requires own.
@@ -75,6 +76,9 @@ func newCluster(t testing.TB, s settings) *cluster {
 				SnapshotEntries: cmp.Or(s.snapshot, 8192), TrailingEntries: cmp.Or(s.trailing, 4096),
 			},
 		})
+	}
+	for i, program := range s.programs {
+		c.nodes[i].program = program
 	}
 	if s.resp {
 		for _, p := range c.nodes {
