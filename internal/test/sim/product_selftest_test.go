@@ -14,7 +14,7 @@ import (
 )
 
 // promiseCount is the number of promises in docs/internals/testing.md.
-const promiseCount = 11
+const promiseCount = 12
 
 func TestChecks_AcceptSoundAndRefuseBrokenInput(t *testing.T) {
 	covered := map[int]bool{1: true, 2: true} // see TestSimulation_CheckEffect and TestLinearizable

@@ -110,9 +110,10 @@ func simulate(w *world.World) {
 	feature.Verify(w)
 	action.RestoreBackups(w)
 	lasting.Finish()
-	w.ClosePrograms()
 	blind()
 	<-watch
+	action.RecoverCluster(w)
+	w.ClosePrograms()
 	fault.LoseMajority(w)
 	w.CloseAll()
 	w.Length.Store(int64(w.Now()))

@@ -1,22 +1,27 @@
 package action
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/sim/checker"
+	"github.com/quorate/quorate/internal/test/sim/disk"
+	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
+	"github.com/quorate/quorate/internal/test/sim/plan"
 	"github.com/quorate/quorate/internal/test/sim/workload"
 	"github.com/quorate/quorate/internal/test/sim/world"
 	"github.com/quorate/quorate/node"
 )
 
 // The operator stops the cluster, and restores an earlier moment on new disks at the same addresses. All programs keep
-// running. It is the last action of a run, because the checks of the log know only one cluster.
+// running, and some observers keep their directories. It follows all faults, because the checks of the log know only one cluster.
 var restoreAction = feature.Register(feature.Feature{
 	Name: "restore", Class: feature.ClassAction, Needs: "scheduled-backups",
 	Parts: []quorate.Part{restoredAt},
@@ -45,16 +50,14 @@ func RestoreBackups(w *world.World) {
 			points = append(points, point)
 		}
 	}
-	for _, p := range w.Machines {
-		p.Exclusive(func() { p.CloseNode(5 * time.Second) })
-	}
+	stopAll(w.Machines)
 	checker.CheckMoments(w, a.Random)
 	points = slices.DeleteFunc(points, func(point checker.RestorePoint) bool { return !checker.CheckPoint(w, point) || point.Release == nil })
 	if !w.Plan.Has("restore") || len(points) == 0 {
 		return
 	}
-	seen := w.ReplySeen(0)
-	if err := restore(w, points[0]); err != nil {
+	seen, err := restore(a, points[0])
+	if err != nil {
 		checker.RestoreCheck.On(w, checker.RestoredState{Source: fmt.Sprintf("%+v", points[0]), Err: err})
 		return
 	}
@@ -71,28 +74,124 @@ func RestoreBackups(w *world.World) {
 	again.Finish()
 }
 
-// restore starts a new cluster from a point.
-func restore(w *world.World, point checker.RestorePoint) error {
-	w.LogEvent("the cluster is restored to %+v", point)
-	w.Restored.Store(true)
-	world.StateOf[workload.Contenders](w).RevokeAll()
+// restore starts a new cluster from a point. It returns the highest revision that the old cluster has reported.
+func restore(a *feature.Actor, point checker.RestorePoint) (seen uint64, err error) {
+	w, first := a.World, vfs.NewCrashableMem()
 	r, err := checker.OpenAt(w, point)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	defer r.Close()
-	all := w.Survivors()
-	for _, p := range all {
-		p.Clock.Set(0)
+	_, err = node.Restore(point.Release.Service, world.OnDisk(first), r)
+	r.Close()
+	if err != nil {
+		return 0, err
+	}
+	old := w.FirstCluster()
+	running, away, stale := drawRemains(a, point)
+	if len(running) > 0 { // the checks of the backups have needed a stopped cluster
+		resume(w)
+		stopAll(without(w.Survivors(), running))
+	}
+	w.LogEvent("the cluster is restored to %+v; the observers %v keep running, and %v are away", point, numbers(running), numbers(away))
+	seen = w.ReplySeen(0)
+	w.Restored.Store(true)
+	world.StateOf[workload.Contenders](w).RevokeAll()
+	defer watchSuccessors(w, old)()
+	observers := slices.Concat(running, away)
+	empty := without(w.Survivors(), slices.Concat(observers, stale))
+	wipe := func(p *world.Machine) {
 		p.NeverVote.Store(w.Plan.IsObserver(p.Index))
 		p.SetDisk(vfs.NewCrashableMem())
 		w.Releases().Installed[p.Index].Store(int64(point.Release.Number))
 	}
-	if _, err := node.Restore(point.Release.Service, world.OnDisk(all[0].CurrentDisk()), r); err != nil {
-		return err
+	for _, p := range w.Survivors() {
+		p.Clock.Set(0)
 	}
-	for _, p := range all {
-		p.Exclusive(p.Start)
+	for _, p := range empty {
+		wipe(p)
 	}
-	return nil
+	empty[0].SetDisk(first)
+	startAll(empty)
+	awaitSuccessor(w, empty, old, 0)
+	for _, p := range stale {
+		checkOldVoter(p, old)
+		wipe(p)
+	}
+	startAll(slices.Concat(stale, away))
+	awaitSuccessor(w, w.Survivors(), old, 0)
+	for _, p := range observers {
+		names, _ := p.CurrentDisk().List(disk.DataDir) // without names, the check fails
+		keptCheck.On(w, dataDirectory{p.Index, names})
+	}
+	return seen, nil
+}
+
+// drawRemains returns the machines that keep their directories: observers that run during the restore, observers that return
+// after it, and at most one voter that the operator has overlooked.
+func drawRemains(a *feature.Actor, point checker.RestorePoint) (running, away, stale []*world.Machine) {
+	for _, p := range a.Survivors() {
+		// An older release of the service may be unable to open the directory.
+		if !a.Plan.IsObserver(p.Index) || a.Releases().Installed[p.Index].Load() != int64(point.Release.Number) {
+			continue
+		}
+		switch a.Random.IntN(5) {
+		case 0, 1:
+			running = append(running, p)
+		case 2, 3:
+			away = append(away, p)
+		}
+	}
+	// One node of another cluster stops nobody.
+	if members, _ := a.NewestConfiguration(); len(members.Voters) >= 3 && a.Random.IntN(3) == 0 {
+		if p := a.MachineOf(draw.Pick(a.Random, members.Voters...)); !p.NeverVote.Load() {
+			stale = append(stale, p)
+		}
+	}
+	return running, away, stale
+}
+
+// dataDirectory is the content of the directory of an observer that has joined the restored cluster.
+type dataDirectory struct {
+	Node  int
+	Names []string
+}
+
+var keptCheck = feature.NewCheck(feature.Check[dataDirectory]{
+	Name: "restore-keeps-data", Promise: 12, Rule: "an observer keeps the data that the backup may lack",
+	Holds: func(e dataDirectory) bool {
+		return slices.ContainsFunc(e.Names, func(name string) bool { return strings.HasPrefix(name, "kept-") })
+	},
+	Sound: dataDirectory{Names: []string{"kept-1"}}, Broken: dataDirectory{Names: []string{"removed-1"}},
+})
+
+// oldVoter is how a voter of the replaced cluster has ended beside the restored one.
+type oldVoter struct {
+	Node         int
+	Cluster, Old string
+	Err          error
+}
+
+var oldVoterCheck = feature.NewCheck(feature.Check[oldVoter]{
+	Name: "restore-stops-voter", Promise: 12, Rule: "a voter of the replaced cluster keeps its data, stops and says why",
+	Holds: func(e oldVoter) bool {
+		return e.Cluster == e.Old && errors.Is(e.Err, node.ErrPermanent) && strings.Contains(e.Err.Error(), e.Old)
+	},
+	Sound: oldVoter{Err: node.ErrPermanent}, Broken: oldVoter{Err: node.ErrRestart},
+})
+
+// checkOldVoter starts a voter of the replaced cluster, and waits for its end.
+func checkOldVoter(p *world.Machine, old string) {
+	w := p.World
+	n, host, err := p.StartGhost(p.CurrentDisk(), nil)
+	if err != nil {
+		oldVoterCheck.On(w, oldVoter{p.Index, old, old, err})
+		return
+	}
+	defer host.PowerOff()
+	defer n.Close(world.Canceled())
+	select {
+	case <-n.Done():
+	case <-time.After(plan.RecoverMax + w.Slack()):
+	}
+	oldVoterCheck.On(w, oldVoter{p.Index, n.Cluster(), old, n.Err()})
 }

@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -189,7 +190,7 @@ func (p *Machine) Start() {
 		if files != nil && !d.Faulted.Load() {
 			p.CheckRefusal(files, mem, err)
 		}
-		if l.restartsToRejoin(err) { // the other members have no sound majority now
+		if l.restartsToRejoin(err) || l.leavesForSuccessor(err) { // the other members may have no sound majority now
 			w.Background.Go(p.startLater)
 		} else if l.remedy(err) {
 			p.Start()
@@ -205,6 +206,10 @@ func (p *Machine) Start() {
 		p.forgetState()
 		before = ""
 	}
+	if w.Restored.Load() && before != l.ID { // it has set its data aside
+		p.forgetState()
+		before = ""
+	}
 	state := p.currentState()
 	w.mu.Lock()
 	other := w.Disks[l.ID]
@@ -212,7 +217,7 @@ func (p *Machine) Start() {
 	state.noteStart(l)
 	w.mu.Unlock()
 	w.setStopped(l.ID, false)
-	if other != nil && other != state || before != "" && before != l.ID {
+	if other != nil && other != state && !w.Restored.Load() || before != "" && before != l.ID {
 		w.Fail("members", "n%d starts as %s, before it was %q: an id belongs to one disk", p.Index, l.ID, before)
 	}
 	p.mu.Lock()
@@ -235,9 +240,16 @@ func (p *Machine) forgetState() {
 	p.state = NewDiskState(p.Index)
 }
 
-// remedy reports whether an error of the node is due to its release or to a damaged log. It does what an operator would do.
+// remedy reports whether an error of the node is due to its release, to a damaged log or to a successor of its cluster. It does
+// what an operator would do.
 func (l *Process) remedy(err error) bool {
-	return l.Machine.isTooOld(err) || l.hasWrongRelease(err) || l.restartsToRejoin(err)
+	return l.Machine.isTooOld(err) || l.hasWrongRelease(err) || l.restartsToRejoin(err) || l.leavesForSuccessor(err)
+}
+
+// leavesForSuccessor reports whether a node has stopped because its cluster was restored or recovered. Nobody tends an observer,
+// so it may only ask for a restart.
+func (l *Process) leavesForSuccessor(err error) bool {
+	return l.Machine.World.Restored.Load() && (errors.Is(err, node.ErrRestart) || errors.Is(err, node.ErrRecovered) && !l.NeverVote)
 }
 
 // Program returns the release of the service that runs here.

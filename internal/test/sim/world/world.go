@@ -52,7 +52,7 @@ type World struct {
 	Checking atomic.Bool
 	// Recovered is set when the cluster has recovered from the last fault. Resting is set while the run only waits.
 	Recovered, Resting atomic.Bool
-	// Restored is set when a restore has replaced the cluster. The checks of the log ignore the new cluster.
+	// Restored is set when a restore or a recovery replaces the cluster. The checks of the log ignore the new cluster.
 	Restored atomic.Bool
 	// states holds the values of StateOf, and Logged the product's messages.
 	states, Logged sync.Map
@@ -183,6 +183,13 @@ func (w *World) CloseAll() {
 		p.Exclusive(func() { p.CloseNode(5 * time.Second) })
 	}
 	w.Background.Wait()
+}
+
+// FirstCluster returns the id of the cluster with which the run has begun.
+func (w *World) FirstCluster() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.cluster
 }
 
 // Survivors returns the machines on which a node should run.
