@@ -14,8 +14,6 @@ import (
 const (
 	// certificateNotice is the longest time for which the end of a certificate is announced.
 	certificateNotice = 7 * 24 * time.Hour
-	// automatedLifetimeMax is the longest lifetime of a certificate that nobody would renew by hand.
-	automatedLifetimeMax = 3 * 24 * time.Hour
 	// chainLengthMax and subjectCharsMax bound a chain to 5 KiB of JSON. The status of a member must fit 64 KiB.
 	chainLengthMax, subjectCharsMax = 8, 80
 )
@@ -29,13 +27,9 @@ type Certificate struct {
 }
 
 // notice returns for how long the end of the certificate is announced. Programs renew a certificate after two thirds or four
-// fifths of its lifetime, so only a failed renewal reaches the last sixth. People need days.
+// fifths of its lifetime, so only a failed renewal reaches the last sixth.
 func (c Certificate) notice() time.Duration {
-	lifetime := c.NotAfter.Sub(c.NotBefore)
-	if lifetime <= automatedLifetimeMax {
-		return lifetime / 6
-	}
-	return min(lifetime/3*2, certificateNotice)
+	return min(c.NotAfter.Sub(c.NotBefore)/6, certificateNotice)
 }
 
 // ownCertificates returns Member.Certificates and Member.CertificateChains for this node.
