@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"math"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -28,6 +29,15 @@ func TestAttention_FewInodes_IsDiskLow(t *testing.T) {
 		used.Store(900_000)
 		w.clears()
 	})
+}
+
+func TestConcerns_UnknownInodes_AreNotLow(t *testing.T) {
+	for free, want := range map[int64]int{-1: 0, math.MinInt64: 0, math.MaxUint32: 0, 0: 1, 5: 1} {
+		member := node.Member{Name: "n1", Voter: true, Reached: true, Role: node.Leader, Usage: node.Usage{FreeInodes: free, Inodes: 5e6}}
+		if got := (node.Status{Members: []node.Member{member}}).Concerns(); len(got) != want {
+			t.Errorf("with %d free inodes, the list is %v", free, got)
+		}
+	}
 }
 
 // refusingFS creates no file.

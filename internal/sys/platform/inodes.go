@@ -9,5 +9,8 @@ const inodesWanted = 10_000
 // Wanted returns how many inodes should be free.
 func (i Inodes) Wanted() int64 { return min(inodesWanted, i.Total/10) }
 
-// Low reports whether fewer than Wanted are free.
-func (i Inodes) Low() bool { return i.Total > 0 && i.Free < i.Wanted() }
+// Low reports whether fewer than Wanted are free. A member of release v0.5.0 reports a count that is not valid.
+func (i Inodes) Low() bool { return i.isValid() && i.Free < i.Wanted() }
+
+// isValid reports whether the numbers are a count. For "unknown", btrfs has a total of 0, and CephFS has -1 free.
+func (i Inodes) isValid() bool { return i.Total > 0 && i.Free >= 0 && i.Free <= i.Total }
