@@ -55,8 +55,8 @@ func subjectOf(c node.Concern) string {
 type openConcerns []node.Concern
 
 // observe returns an event for each concern that has ended or begun. The status is settled if it has the leader of the
-// previous status.
-func (open *openConcerns) observe(now time.Time, s node.Status, settled bool) (events []Event) {
+// previous status. wasUp is true if an earlier status had no outage.
+func (open *openConcerns) observe(now time.Time, s node.Status, settled, wasUp bool) (events []Event) {
 	added := slices.Clone(s.Attention)
 	var lasting openConcerns
 	for _, old := range *open {
@@ -76,7 +76,8 @@ func (open *openConcerns) observe(now time.Time, s node.Status, settled bool) (e
 			continue // no member can serve during an election, which has its own event
 		}
 		event := Event{now.UnixMilli(), Bad, c.Cause}
-		if c.Severity == node.Notice {
+		// A monitor starts with its node, so it sees the cluster form and elect a leader. That is no change for the worse.
+		if c.Severity == node.Notice || isOutage(c) && !wasUp {
 			event.Level = Info
 		}
 		if c.Detail != "" {

@@ -60,3 +60,22 @@ func TestMonitor_LastingCondition_IsOneEvent(t *testing.T) {
 		}
 	}
 }
+
+func TestMonitor_Start_IsNoBadNews(t *testing.T) {
+	var m monitor.Monitor
+	observe := func(s node.Status) (bad []monitor.Event) {
+		events := slices.Clone(m.Observe(time.Unix(1, 0), s).Events)
+		return slices.DeleteFunc(events, func(e monitor.Event) bool { return e.Level != monitor.Bad })
+	}
+	// The cluster forms, elects a leader, and applies its log.
+	applying := cluster(1, "n1l")
+	applying.Members[0].NotReady = "it is applying its log"
+	for i, s := range []node.Status{{}, {}, cluster(1, "n1v"), applying, cluster(1, "n1l")} {
+		if bad := observe(s); len(bad) > 0 {
+			t.Fatalf("status %d causes %v", i, bad)
+		}
+	}
+	if bad := observe(cluster(2, "n1v")); len(bad) != 1 {
+		t.Errorf("the loss of the leader causes %v", bad)
+	}
+}

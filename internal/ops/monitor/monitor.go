@@ -71,6 +71,8 @@ type Monitor struct {
 	sampledAt     time.Time
 	rates         map[string]float32 // by member id
 	concerns      openConcerns
+	// wasUp is true once a status had no outage.
+	wasUp bool
 }
 
 // Observe adds the status of a moment, and returns the cluster as it is then.
@@ -84,7 +86,8 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	} else {
 		m.note(changes(now, m.last, status)...)
 	}
-	m.note(m.concerns.observe(now, status, sameLeader(m.last, status))...)
+	m.note(m.concerns.observe(now, status, sameLeader(m.last, status), m.wasUp)...)
+	m.wasUp = m.wasUp || health(status) != Down
 	if now.Sub(m.sampledAt) >= sampleMin {
 		m.sample(now, status)
 	}
