@@ -13,23 +13,23 @@ import (
 // A handler formats a value after the call that logged it may have returned, and the caller may have changed the value by
 // then. So a value that can refer to other memory is formatted at once, as the handlers of package slog would.
 
-// freeze returns an attribute for a handler that shares no memory with the caller.
-func freeze(attr slog.Attr, to slog.Handler) slog.Attr {
+// freeze returns an attribute that shares no memory with the caller.
+func freeze(attr slog.Attr) slog.Attr {
 	attr.Value = attr.Value.Resolve()
 	switch attr.Value.Kind() {
 	case slog.KindGroup:
 		group := slices.Clone(attr.Value.Group())
 		for i := range group {
-			group[i] = freeze(group[i], to)
+			group[i] = freeze(group[i])
 		}
 		attr.Value = slog.GroupValue(group...)
 	case slog.KindAny:
-		attr.Value = slog.AnyValue(freezeAny(attr.Value.Any(), to))
+		attr.Value = slog.AnyValue(freezeAny(attr.Value.Any()))
 	}
 	return attr
 }
 
-func freezeAny(value any, to slog.Handler) (frozen any) {
+func freezeAny(value any) (frozen any) {
 	if kind := reflect.ValueOf(value).Kind(); kind <= reflect.Complex128 || kind == reflect.String { // nil, or a basic type
 		return value
 	}
@@ -52,13 +52,9 @@ func freezeAny(value any, to slog.Handler) (frozen any) {
 			return frozenError{v.Error(), v}
 		}
 	}
-	var f formatted
-	if _, onlyJSON := to.(*slog.JSONHandler); !onlyJSON {
-		f.text = textOf(value)
-	}
-	if _, onlyText := to.(*slog.TextHandler); !onlyText {
-		f.json, f.jsonErr = jsonOf(value)
-	}
+	// Any handler may need both forms: its ReplaceAttr may ask for the other one.
+	f := formatted{text: textOf(value)}
+	f.json, f.jsonErr = jsonOf(value)
 	return f
 }
 

@@ -15,7 +15,7 @@ type handler struct {
 func (h handler) Handle(ctx context.Context, record slog.Record) error {
 	copied := slog.NewRecord(record.Time, record.Level, record.Message, record.PC)
 	record.Attrs(func(attr slog.Attr) bool {
-		copied.AddAttrs(freeze(attr, h.Handler))
+		copied.AddAttrs(freeze(attr))
 		return true
 	})
 	h.queue.addLine(func() {
@@ -28,7 +28,7 @@ func (h handler) Handle(ctx context.Context, record slog.Record) error {
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	frozen := make([]slog.Attr, len(attrs))
 	for i, attr := range attrs {
-		frozen[i] = freeze(attr, h.Handler) // a handler may format them with each record
+		frozen[i] = freeze(attr) // a handler may format them with each record
 	}
 	return handler{h.Handler.WithAttrs(frozen), h.queue}
 }

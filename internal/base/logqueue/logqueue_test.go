@@ -160,3 +160,26 @@ func TestQueue_WritesValuesAsTheyWereLogged(t *testing.T) {
 		})
 	}
 }
+
+func TestQueue_ReplaceAttr_GetsBothForms(t *testing.T) {
+	var out bytes.Buffer
+	replace := func(with func(slog.Value) string) *slog.HandlerOptions {
+		return &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr { return slog.String(a.Key, with(a.Value)) }}
+	}
+	asJSON := func(v slog.Value) string {
+		text, _ := json.Marshal(v.Any())
+		return string(text)
+	}
+	for want, handler := range map[string]slog.Handler{
+		`"list":"[1 2]"`: slog.NewJSONHandler(&out, replace(slog.Value.String)),
+		`list=[1,2]`:     slog.NewTextHandler(&out, replace(asJSON)),
+	} {
+		out.Reset()
+		log, queue := logqueue.Wrap(slog.New(handler))
+		log.Info("line", "list", []int{1, 2})
+		queue.Flush(t.Context())
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the log has %s, want %s", &out, want)
+		}
+	}
+}
