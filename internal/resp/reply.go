@@ -150,6 +150,8 @@ func (r *ReplyReader) ended() (whole bool, err error) {
 		return r.endLength(c)
 	case '*', '~', '%', '>', '|':
 		return r.endCount(c)
+	case 'H': // the status line of HTTP
+		return false, protocolError("this address seems to be an HTTP port: a client needs the Redis port of a node")
 	default:
 		return false, protocolError("unknown type '" + string([]byte{c}) + "' of a reply")
 	}

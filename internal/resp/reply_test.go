@@ -171,7 +171,7 @@ func TestReplyReader_Invalid(t *testing.T) {
 		"~?\r\n":                       "streamed values (~?)",
 		"x\r\n":                        "unknown type 'x'",
 		"\r\n":                         "unknown type '\r'",
-		"HTTP/1.1 400 Bad Request\r\n": "unknown type 'H'",
+		"HTTP/1.1 400 Bad Request\r\n": "an HTTP port: a client needs the Redis port",
 		"\r0\r\n":                      "without a line feed",
 		"+OK\rx":                       "without a line feed",
 		":1\rx":                        "without a line feed",
