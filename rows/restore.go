@@ -90,7 +90,7 @@ func (e *Editor) Restore(ctx context.Context, id quorate.CallID, lines io.Reader
 		batch := nextBatch(items)
 		items = items[len(batch):]
 		var done Report
-		done, err = e.restoreBatch(ctx, stepID(id, len(items), batch, options), batch, options)
+		done, err = e.restoreBatch(ctx, stepID(id, len(items), batch, options), batch, options, progress{report.Restored, len(items)})
 		report.add(done)
 	}
 	if err != nil && report.Restored > 0 {
@@ -184,13 +184,23 @@ func nextBatch(items []item) []item {
 	return items
 }
 
-// batchResult is the result of one transaction. Action is its audit event, if it has stored a row.
+// progress counts the rows that earlier transactions have restored, and the items that are left for later ones.
+type progress struct{ restored, left int }
+
+// batchResult is the result of one transaction. Action names the rows that it has stored, if any.
 type batchResult struct {
 	Report Report
 	Action string
 }
 
-func (e *Editor) restoreBatch(ctx context.Context, id quorate.CallID, batch []item, options RestoreOptions) (Report, error) {
+func (e *Editor) restoreBatch(ctx context.Context, id quorate.CallID, batch []item, options RestoreOptions, at progress) (Report, error) {
+	// Only the first transaction that stores a row has an audit event, or a large restore would displace the whole trail.
+	recorded := at.restored > 0
+	if recorded { // the user may have lost the right since
+		if err := e.admit(ctx); err != nil {
+			return Report{}, err
+		}
+	}
 	first := &batch[0]
 	if first.steps != nil { // a transaction has no time to compare a large collection
 		err := e.db.View(ctx, func(view *quorate.View) error {
@@ -210,10 +220,15 @@ func (e *Editor) restoreBatch(ctx context.Context, id quorate.CallID, batch []it
 		}
 	}
 	result, err := quorate.UpdateOnce(ctx, e.db, id, func(tx *quorate.Tx) (result batchResult, err error) {
-		if result, err = e.storeBatch(tx, batch, options); err == nil && result.Action != "" {
-			err = e.users.Record(ctx, tx, result.Action)
+		result, err = e.storeBatch(tx, batch, options)
+		if err != nil || result.Action == "" || recorded {
+			return result, err
 		}
-		return result, err
+		action := result.Action
+		if at.left > 0 {
+			action += fmt.Sprintf(", and up to %d more in later transactions", at.left)
+		}
+		return result, e.users.Record(ctx, tx, action)
 	})
 	if result.Action != "" {
 		e.users.LogAction(ctx, result.Action)

@@ -178,6 +178,27 @@ func TestEditor_RightsAndAudit(t *testing.T) {
 	})
 }
 
+func TestRestore_ManyTransactions_AreOneAuditEvent(t *testing.T) {
+	onEachRole(t, quorate.Define("bank", quorate.NewCounters[int64]("visits")), func(f fixture) {
+		lines := func(count int) *bytes.Buffer {
+			var text bytes.Buffer
+			for key := range count {
+				fmt.Fprintf(&text, `{"table":"visits","key":%d,"row":1}`+"\n", key)
+			}
+			return &text
+		}
+		f.must(errorOf(f.editor().Restore(f.Context(), "", lines(300), rows.RestoreOptions{})))
+		for range 2 { // its first transaction stores nothing, and the retry changes nothing
+			f.must(errorOf(f.editor().Restore(f.Context(), "second", lines(1000), rows.RestoreOptions{})))
+		}
+		trail, err := auth.New(f.node().Node(), auth.Config{}).Command(f.Context(), "AUDIT")
+		f.must(err)
+		text, err := json.Marshal(trail)
+		f.must(err)
+		f.contains(regexp.MustCompile(`restore \w+ \d+|up to \d+`).FindAllString(string(text), -1), "[restore row 0 up to 44 restore row 300 up to 488]")
+	})
+}
+
 type seat struct {
 	Hall   string
 	Number int64
