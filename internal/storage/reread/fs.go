@@ -86,8 +86,11 @@ func (f *classifyingFile) isWitnessed(witness string) bool {
 	if witness == f.path {
 		return false
 	}
-	_, err := read(f.disk.FS, witness, make([]byte, 1), 0)
-	return err == nil
+	if _, err := read(f.disk.FS, witness, make([]byte, 1), 0); err != nil {
+		return false
+	}
+	// A cached page says nothing about the disk.
+	return readUncached(f.disk.FS, witness) == nil
 }
 
 // mayBeDamage reports whether the error of a read may be caused by the content of the file. It lists the exceptions, because
