@@ -19,7 +19,7 @@ func ExampleNew() {
 	api := httpapi.New(httpapi.Config{Service: kv.Service, Executor: on})
 	mux := http.NewServeMux()
 	mux.Handle("/kv/", http.StripPrefix("/kv", api.Handler()))
-	server := httptest.NewServer(mux)
+	server := httptest.NewServer(httpapi.CheckHost(mux))
 	defer server.Close()
 
 	response, err := http.Post(server.URL+"/kv/inc", "application/json", strings.NewReader(`{"key":"hits"}`))

@@ -17,27 +17,45 @@ import (
 // with auth.As. Serve applies it; in a server of your own, use s.CheckHost(s.Handler()).
 func (s *Server) CheckHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isProbe(r) && !s.hasHost(r.Host) && acl.OriginOf(r.Context()).Login == "" {
-			sendFailure(w, failure{
-				status: http.StatusForbidden,
-				err: *quorate.Errorf(crossOrigin,
-					"%.128q is not a known name of this server: use its IP address, or add the name with --http-host (httpapi.Config.Hosts)", r.Host),
-			})
+		if !isProbe(r) && !hasHost(s.config.Hosts, r.Host) && acl.OriginOf(r.Context()).Login == "" {
+			refuseHost(w, r, "with --http-host (httpapi.Config.Hosts)")
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// hasHost reports whether the header Host names this server. No other site can have an IP address or
+// CheckHost is Server.CheckHost for routes of your own, without its exceptions. It refuses a request with the status 403
+// unless its header Host is an IP address, localhost or one of hosts, which have the form of Config.Hosts.
+//
+// Routes without a login need this check even on loopback: http.CrossOriginProtection does not stop DNS rebinding.
+func CheckHost(next http.Handler, hosts ...string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !hasHost(hosts, r.Host) {
+			refuseHost(w, r, "to the program's host names, as with --http-host (httpapi.CheckHost)")
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// refuseHost answers a request for an unknown host name, and says how to add the name.
+func refuseHost(w http.ResponseWriter, r *http.Request, how string) {
+	sendFailure(w, failure{
+		status: http.StatusForbidden,
+		err:    *quorate.Errorf(crossOrigin, "%.128q is not a known name of this server: use its IP address, or add the name %s", r.Host, how),
+	})
+}
+
+// hasHost reports whether the header Host names a server with these hosts. No other site can have an IP address or
 // localhost as its name. Only programs omit the header.
-func (s *Server) hasHost(header string) bool {
+func hasHost(hosts []string, header string) bool {
 	address := url.URL{Host: header}
 	host := strings.ToLower(strings.TrimSuffix(address.Hostname(), "."))
 	if host == "" || host == "localhost" || strings.HasSuffix(host, ".localhost") {
 		return true
 	}
-	for _, known := range s.config.Hosts {
+	for _, known := range hosts {
 		known = strings.ToLower(strings.TrimSuffix(known, "."))
 		if host == known || strings.HasPrefix(known, ".") && strings.HasSuffix(host, known) {
 			return true

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/internal/sys/tlsconn"
@@ -19,6 +20,13 @@ import (
 // The server does not log clients in on this port, even with Config.Secret or Password. Calls on the node have all
 // rights, unless Serve names a user with Login or auth.As. Addr must therefore be on loopback, unless
 // Authenticates or Config.Insecure is set.
+//
+// Loopback does not keep out the web pages that a browser on the same machine shows, and the server does not inspect the
+// protocol. Refusing their requests is the task of Serve. For HTTP, check the host name and the origin:
+//
+//	handler := httpapi.CheckHost(http.NewCrossOriginProtection().Handler(mux), server.Hosts(ctx)...)
+//
+// A protocol of text lines should close a connection that begins like an HTTP request.
 type Listener struct {
 	// Name identifies the port in errors, in Config.OnStart and in node.Member.Addrs. With package cli, it is the
 	// name of a flag.
@@ -38,6 +46,21 @@ type Listener struct {
 	//
 	// With node.Config.AlsoPlain, the client's first byte selects TLS, so the client must send first.
 	Serve func(ctx context.Context, listener net.Listener, n *node.Node) error
+}
+
+// hostsKey is the key of the host names in the context of a Listener or Task.
+type hostsKey struct{}
+
+// Hosts returns the host names that the server's own HTTP port accepts, for httpapi.CheckHost: see Config.Hosts. ctx must
+// be derived from the context of a Listener or Task. For any other context, the result is empty.
+func Hosts(ctx context.Context) []string {
+	hosts, _ := ctx.Value(hostsKey{}).([]string)
+	return slices.Clone(hosts)
+}
+
+// withHosts returns a context for Hosts.
+func (s *Server) withHosts(ctx context.Context) context.Context {
+	return context.WithValue(ctx, hostsKey{}, s.config.hosts())
 }
 
 // checkListeners returns an error for listeners that cannot run or cannot be told apart.

@@ -6,8 +6,10 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/http"
 	"testing"
 
+	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -83,5 +85,27 @@ func TestListener_IsInAddrs(t *testing.T) {
 	self, want := n.Self(), map[string]string{"own": open["own"], "proxied": "proxy:443"}
 	if !maps.Equal(self.Addrs, want) || self.Peer == open["own"] {
 		t.Errorf("the node is at %s with %v; want another port, and %v", self.Peer, self.Addrs, want)
+	}
+}
+
+func TestHosts_GuardAListener(t *testing.T) {
+	config := onLoopback(t)
+	config.Hosts = []string{"app.example"}
+	config.Listeners = []server.Listener{{Name: "own", Addr: "127.0.0.1:0", Serve: func(ctx context.Context, listener net.Listener, _ *node.Node) error {
+		return http.Serve(listener, httpapi.CheckHost(http.NotFoundHandler(), server.Hosts(ctx)...))
+	}}}
+	n, err := start(t, config).Node(t.Context())
+	must(t, err)
+	for host, want := range map[string]int{"app.example:80": 404, "localhost": 404, "[::1]:80": 404, "page.example": 403, "app.example.page.example": 403} {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Self().Addrs["own"]+"/livez", nil)
+		must(t, err)
+		request.Host = host
+		request.Close = true
+		response, err := http.DefaultClient.Do(request)
+		must(t, err)
+		response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("%s gets the status %d, want %d", host, response.StatusCode, want)
+		}
 	}
 }
