@@ -17,7 +17,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/server"
 )
 
 // serveJSON serves etcd's JSON gateway, which Patroni uses. It translates to a gRPC server in memory, so that it needs
@@ -36,6 +38,7 @@ func serveJSON(ctx context.Context, port net.Listener, n *node.Node) error {
 	if err != nil {
 		return err
 	}
+	routes = httpapi.CheckHost(http.NewCrossOriginProtection().Handler(routes), server.Hosts(ctx)...)
 	s := &http.Server{Handler: http.MaxBytesHandler(routes, 2*quorate.SizeLimitMax), ReadHeaderTimeout: 5 * time.Second}
 	served := make(chan error, 1)
 	go func() {

@@ -28,10 +28,12 @@ func main() {
 	peer := flag.String("peer", "127.0.0.1:8081", "address for connections between nodes")
 	dir := flag.String("data", "reference-data", "data directory")
 	join := flag.String("join", "", "comma-separated peer addresses of all nodes; empty for a single node")
+	hosts := flag.String("hosts", "", "comma-separated host names of the HTTP API, besides those in the addresses")
 	flag.Parse()
 	config := server.Config{
 		Node:      node.Config{Dir: *dir, Peer: *peer, Alone: *join == ""},
 		Listeners: []server.Listener{{Name: "gin", Addr: *addr, Serve: serve}},
+		Hosts:     strings.Split(*hosts, ","),
 		Insecure:  true, // like the demo, it has no login on any address
 		Log:       slog.Default(),
 	}
@@ -48,7 +50,7 @@ func main() {
 // serve answers requests until package server closes the listener, after a signal or because the node has failed. It
 // then finishes the requests in flight.
 func serve(ctx context.Context, listener net.Listener, db *node.Node) error {
-	api := &http.Server{Handler: newRouter(db), ReadTimeout: 15 * time.Second}
+	api := &http.Server{Handler: httpapi.CheckHost(newRouter(db), server.Hosts(ctx)...), ReadTimeout: 15 * time.Second}
 	if err := api.Serve(listener); ctx.Err() == nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/examples/guide/queue"
+	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/server"
 )
 
@@ -24,7 +25,7 @@ func Run(ctx context.Context, web net.Listener, config server.Config) error {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, s) })
-	pages := &http.Server{Handler: mux}
+	pages := &http.Server{Handler: httpapi.CheckHost(mux, config.Hosts...)}
 	go pages.Serve(web)
 	defer pages.Shutdown(context.WithoutCancel(ctx))
 	return s.Run(ctx)

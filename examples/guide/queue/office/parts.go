@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/quorate/quorate/examples/guide/queue"
+	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
@@ -21,7 +22,7 @@ func Serve(ctx context.Context, web, redis net.Listener, config node.Config) (er
 	commands := respapi.New(respapi.Config{Executor: n})
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, n) })
-	pages := &http.Server{Handler: mux}
+	pages := &http.Server{Handler: httpapi.CheckHost(mux)} // add the host names of your site
 
 	failed := make(chan error, 2)
 	go func() { failed <- pages.Serve(web) }()

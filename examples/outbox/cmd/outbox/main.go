@@ -89,6 +89,10 @@ func answer(ctx context.Context, conn net.Conn, n *node.Node) {
 		if err != nil {
 			return
 		}
+		if strings.HasSuffix(string(line), " HTTP/1.1\r\n") { // a web page could put messages into the body of a request
+			fmt.Fprintln(conn, "error: this is not an HTTP port")
+			return
+		}
 		to, body, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
 		reply, err := quorate.Do(context.WithoutCancel(ctx), n, Send{To: to, Body: body})
 		if err != nil {

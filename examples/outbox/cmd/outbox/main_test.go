@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,11 @@ func TestFunctions_Retry(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		if len(ended) > 0 {
 			t.Fatal(<-ended)
+		}
+		page := port.Dial(t)
+		fmt.Fprint(page, "POST / HTTP/1.1\r\nHost: page.example\r\n\r\nbob forged\n")
+		if reply, err := io.ReadAll(page); string(reply) != "error: this is not an HTTP port\n" {
+			t.Errorf("a web page got %q, %v", reply, err)
 		}
 		conn := port.Dial(t)
 		fmt.Fprintln(conn, "bob hello")
