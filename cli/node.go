@@ -157,6 +157,9 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 		log.last = s.lastLine(err)
 		log.close()
 	}()
+	if s.program.ownsSignals { // under Run, the default logger belongs to the calling program too
+		defer log.makeDefault()()
+	}
 	s.config.Log = log.Logger
 	config, err := s.serverConfig()
 	if err != nil {
