@@ -24,13 +24,19 @@ func (r *clientFlags) httpFlag(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&r.httpAddrs, "http-addr", nil, "HTTP addresses of nodes, such as forwarded ports (default: the addresses that the members advertise)")
 }
 
-// checkHTTPAddrs returns an error for an invalid --http-addr, and reduces URLs to host, port and path.
+// checkHTTPAddrs returns an error for an invalid --http-addr, and reduces URLs to host, port and path. The
+// credentials must have been read.
 func (r *clientFlags) checkHTTPAddrs() error {
 	for i, text := range r.httpAddrs {
 		r.httpAddrs[i] = strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(text, "http://"), "https://"), "/")
 		addr, _, _ := strings.Cut(r.httpAddrs[i], "/")
 		if err := checkAddress(addr, defaultHTTP); err != nil {
 			return usage("--http-addr: %v", err)
+		}
+		// The login must not travel in plain text against the user's word. The reverse, http:// with TLS, exposes nothing, and
+		// releases have accepted it.
+		if strings.HasPrefix(text, "https://") && r.tls == nil {
+			return usage("--http-addr: %q needs TLS, which no flag turns on: add --tls-ca or --secret-file, or write the address without https://", text)
 		}
 	}
 	return nil

@@ -127,9 +127,6 @@ func (r *clientFlags) check() (err error) {
 			return usage("%v", err)
 		}
 	}
-	if err := r.checkHTTPAddrs(); err != nil {
-		return err
-	}
 	if r.timeout <= 0 {
 		return usage("--timeout is %v: must be positive", r.timeout)
 	}
@@ -140,6 +137,9 @@ func (r *clientFlags) check() (err error) {
 		return err
 	}
 	if err := r.credentials.read(); err != nil {
+		return err
+	}
+	if err := r.checkHTTPAddrs(); err != nil {
 		return err
 	}
 	r.choosePassword()
