@@ -7,7 +7,9 @@
 // is typed as a duration, such as 90s. If a built-in command already has the name, the operation's
 // command gets the prefix call-: an operation STATUS becomes call-status. Commands added after
 // release v0.2.0, such as upgrade, yield to an operation instead, and are always reachable with the
-// prefix quorate-, as in quorate-upgrade.
+// prefix quorate-, as in quorate-upgrade. If a flag of the client, such as --id or --timeout, has the
+// name of an argument, the argument's flag gets the prefix arg-. A command line that may confuse
+// the two names gets a warning.
 //
 // An operation can return its result in pages: it then has an argument named after, and its
 // result has the fields next and more. Its command prints all pages, or as many rows as a flag --limit says.
@@ -43,6 +45,8 @@ import (
 // environment variable that begins with the name of the service: TICKETS_ADDR is --addr of the
 // service tickets. An interrupt or SIGTERM stops the command gracefully; a second signal stops it immediately.
 // While lock runs a command, signals are forwarded to that command instead.
+//
+// While serve or dev runs, the default logger of package slog writes to the node's log, unless the program has set its own.
 func Main(service *quorate.Service, options ...Option) {
 	// Without this, cobra refuses to run if it is started from the Windows Explorer.
 	cobra.MousetrapHelpText = ""
@@ -78,19 +82,37 @@ func (p *program) run(ctx context.Context, args []string) int {
 	if len(args) > 0 && (args[0] == "completion" || strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)) {
 		root.Use = filepath.Base(p.name) // the shell completes it by this name
 	}
+	asJSON := p.wantsJSON(args)
+	shadowed, isCall := p.shadowedOperation(root, args)
+	if isCall {
+		p.warnings = append(p.warnings, shadowed)
+		if !asJSON {
+			p.reportWarnings(nil, false) // the built-in command may run for long
+		}
+	}
 	root.SetArgs(protectNegatives(root, args))
 	ran, err := root.ExecuteContextC(ctx)
-	if err == nil {
-		return exitOK
-	}
 	f, ok := errors.AsType[*failure](err)
-	if !ok {
+	if err != nil && !ok {
 		f = p.cobraFailure(ran, err) // all other errors are *failure
+	}
+	advice := p.shadowedArguments(ran, args)
+	switch {
+	case f == nil || f.exit != exitUsage:
+		p.warnings = append(p.warnings, advice...)
+	case shadowed != "" && !isCall:
+		f.Message += "; " + shadowed
+	case len(advice) > 0:
+		f.Message += "; " + strings.Join(advice, "; ")
+	}
+	p.reportWarnings(f, asJSON)
+	if f == nil {
+		return exitOK
 	}
 	if strings.Contains(f.Message, " migrate --data-dir ") {
 		f.Message = p.withOwnNames(f.Message)
 	}
-	f.print(p.log, p.wantsJSON(args))
+	f.print(p.log, asJSON)
 	return f.exit
 }
 
@@ -106,6 +128,10 @@ type program struct {
 	wrap      func(quorate.Executor) quorate.Executor // server.Config.Wrap
 	// commandOf has the name of the command of each operation.
 	commandOf map[string]string
+	// calls has the arguments and the command of each operation.
+	calls []*argumentFlags
+	// warnings is what has yet to be said about the command line.
+	warnings []string
 	// yielded has pairs of names: that of a built-in command which an operation has taken, and its reserved name.
 	yielded []string
 	// name is the program as the user typed it.
@@ -185,6 +211,7 @@ serve uses 9 when a restart would not help: see serve --help.`,
 		builtIn = slices.Concat(builtIn, kvCommands) // here they win over operations, as in release v0.2.0
 	}
 	root.AddCommand(p.operationCommands(builtIn)...)
+	p.reserveShadowing(root)
 	p.addYielding(root, kvCommands)
 	p.addExec(root)
 	p.bindEnvironment(root)

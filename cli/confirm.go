@@ -20,14 +20,14 @@ import (
 // them, so a script continues with a warning, and a terminal gets a question. An argument given by its flag is never in doubt.
 
 // confirmSlips makes the command of an operation check its words before it runs.
-func (p *program) confirmSlips(given *argumentFlags, nodes *clientFlags) {
+func (p *program) confirmSlips(given *argumentFlags) {
 	run := given.cmd.RunE
 	given.cmd.RunE = func(cmd *cobra.Command, words []string) error {
 		places := slices.DeleteFunc(slices.Clone(given.flags), func(f *argumentFlag) bool { return !f.isWord() })
 		if len(words) > len(places) { // see switchesAsWords
 			places = given.flags
 		}
-		return p.confirm(cmd.Context(), nodes, p.slip(given, places, words), func() error { return run(cmd, words) })
+		return p.confirm(cmd.Context(), p.slip(given, places, words), func() error { return run(cmd, words) })
 	}
 }
 
@@ -67,13 +67,13 @@ func returnsPages(op *quorate.Operation) bool {
 }
 
 // confirm runs a command unless the user declines it. Without a terminal, the slip is a warning.
-func (p *program) confirm(ctx context.Context, nodes *clientFlags, slip string, run func() error) error {
+func (p *program) confirm(ctx context.Context, slip string, run func() error) error {
 	if slip == "" {
 		return run()
 	}
 	screen := p.screen()
 	if screen == nil {
-		return p.warn(nodes, slip, run)
+		return p.warn(slip, run)
 	}
 	fmt.Fprintf(screen, "%s.\nContinue? [y/N] ", slip)
 	answers := make(chan string, 1)

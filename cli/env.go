@@ -157,8 +157,17 @@ func parsePositiveDuration(text string) (time.Duration, error) {
 // protectNegatives makes negative numbers arguments instead of flags, as in inc hits -5: it moves
 // the flags before them, with -- in between.
 func protectNegatives(root *cobra.Command, args []string) []string {
-	var flags, words []string
-	var negative bool
+	flags, words, negative := splitArgs(root, args)
+	if commands := commandOf(root, words); !negative || len(commands) == 1 && commands[0].HasSubCommands() {
+		return args // after --, cobra finds no subcommand
+	}
+	protected := append([]string{words[0]}, flags...)
+	return append(append(protected, "--"), words[1:]...)
+}
+
+// splitArgs divides a command line into the flags with their values, and the words. negative is true if a word would
+// pass for a flag.
+func splitArgs(root *cobra.Command, args []string) (flags, words []string, negative bool) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		switch {
@@ -178,11 +187,7 @@ func protectNegatives(root *cobra.Command, args []string) []string {
 			words = append(words, arg)
 		}
 	}
-	if commands := commandOf(root, words); !negative || len(commands) == 1 && commands[0].HasSubCommands() {
-		return args // after --, cobra finds no subcommand
-	}
-	protected := append([]string{words[0]}, flags...)
-	return append(append(protected, "--"), words[1:]...)
+	return flags, words, negative
 }
 
 // isNegative reports whether a word begins as a negative number or duration does. No flag is a digit.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -84,7 +83,7 @@ func (p *program) addExec(root *cobra.Command) {
 			if slip != "" {
 				slip += " to the command " + p.commandOf[op.Name()]
 			}
-			return p.confirm(cmd.Context(), nodes, slip, func() error { return p.callOnce(cmd, nodes, op, args) })
+			return p.confirm(cmd.Context(), slip, func() error { return p.callOnce(cmd, nodes, op, args) })
 		},
 	}
 	nodes.addTo(cmd)
@@ -336,7 +335,7 @@ func (c *oldCommand) put(words []string) error {
 		return err
 	}
 	if !c.asStrings && !c.typedSwitch("string") {
-		return c.program.warn(c.nodes, fileWarning(words[1]), func() error { return c.current(words) })
+		return c.program.warn(fileWarning(words[1]), func() error { return c.current(words) })
 	}
 	return c.store(words, "key", "value")
 }
@@ -355,7 +354,7 @@ func (c *oldCommand) mput(words []string) error {
 		for pair := range slices.Chunk(words, 2) {
 			stored = append(stored, pair[1])
 		}
-		return c.program.warn(c.nodes, fileWarning(stored...), func() error { return c.current(words) })
+		return c.program.warn(fileWarning(stored...), func() error { return c.current(words) })
 	}
 	for pair := range slices.Chunk(words, 2) {
 		value, err := c.value(pair[1])
@@ -393,7 +392,7 @@ func (c *oldCommand) cas(words []string) error {
 		fields = []string{"key", "value", "expect"}
 		warning = "cas KEY NEW OLD was cas KEY OLD NEW in release v0.1.0; the unambiguous form is cas KEY NEW --expect OLD"
 	}
-	return c.program.warn(c.nodes, warning, func() error {
+	return c.program.warn(warning, func() error {
 		if old || c.asStrings {
 			return c.store(words, fields...)
 		}
@@ -551,21 +550,4 @@ func fileWarning(words ...string) string {
 		}
 	}
 	return ""
-}
-
-// warn runs a command, and adds a warning on standard error unless that is empty or the command line is
-// invalid. With -o json, standard error remains one JSON object.
-func (p *program) warn(nodes *clientFlags, warning string, run func() error) error {
-	err := run()
-	f, failed := errors.AsType[*failure](err)
-	switch {
-	case warning == "" || failed && f.exit == exitUsage:
-	case nodes.output.value != outputJSON:
-		fmt.Fprintln(p.log, "warning:", warning)
-	case failed:
-		f.Warning = warning
-	default:
-		_ = json.NewEncoder(p.log).Encode(map[string]string{"warning": warning}) // there is nowhere else to report it
-	}
-	return err
 }

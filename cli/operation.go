@@ -26,6 +26,7 @@ func (p *program) operationCommands(others []*cobra.Command) (commands []*cobra.
 		taken[cmd.Name()] = true
 	}
 	p.commandOf = make(map[string]string)
+	p.calls = nil
 	operations := p.service.Operations()
 	for i := range operations {
 		name := commandName(operations[i].Name())
@@ -56,6 +57,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 	}
 	cmd.Flags().SortFlags = false // the arguments first, in their order
 	given := newArgumentFlags(cmd, op, p.in)
+	p.calls = append(p.calls, given)
 	nodes.addTo(cmd)
 	if op.Writes() {
 		nodes.idFlag(cmd)
@@ -84,7 +86,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 	} else {
 		p.acceptOldForms(given, nodes)
 	}
-	p.confirmSlips(given, nodes)
+	p.confirmSlips(given)
 	given.acceptEscapes()
 	return cmd
 }
