@@ -34,6 +34,15 @@ const (
 	CodeInternal         Code = "internal"          // an error inside the node
 )
 
+// ErrClosed is found by errors.Is in the error of a call through a client, node or server that has been closed, or has
+// stopped permanently. The code is still CodeUnavailable, and the outcome of a call that was already sent is still unknown.
+//
+// It concerns only the Executor that the caller holds. A client does not report it for a node that has closed, nor does a
+// server for a node that it restarts.
+var ErrClosed error = errClosed
+
+var errClosed = core.ErrClosed
+
 // CodeOf returns the code of err. It is "" for nil, and CodeInternal if err has no code.
 func CodeOf(err error) Code {
 	if err == nil {
@@ -125,8 +134,13 @@ func (e *Error) Unwrap() error {
 // retryable once its outcome is unknown.
 //
 // Retryable decides by the code. If an operation itself returns a code such as CodeUnavailable, a retry under
-// the same id gets that error again.
+// the same id gets that error again. The exception is ErrClosed from a client, which is not retryable. From a node or a
+// server it is, because another node can serve your client.
 func Retryable(err error, idempotent bool) bool {
+	return retryableByCode(err, idempotent) && !errors.Is(err, core.ErrClientClosed)
+}
+
+func retryableByCode(err error, idempotent bool) bool {
 	unknown := OutcomeUnknown(err)
 	if unknown && !idempotent {
 		return false
@@ -162,7 +176,7 @@ const (
 //
 //	status.Error(codes.Code(quorate.GRPCCode(err, request.Id != "")), err.Error())
 //
-// The code is UNAVAILABLE or RESOURCE_EXHAUSTED if and only if the call is retryable. It is UNKNOWN if the call
+// The code is UNAVAILABLE or RESOURCE_EXHAUSTED if and only if its error code makes the call retryable. It is UNKNOWN if the call
 // may have taken effect and is not retryable. See docs/reference/errors.md for the full mapping.
 func GRPCCode(err error, idempotent bool) uint32 {
 	switch {
@@ -170,7 +184,7 @@ func GRPCCode(err error, idempotent bool) uint32 {
 		return grpcOK
 	case !OutcomeUnknown(err):
 		return grpcCodeOf(CodeOf(err))
-	case Retryable(err, idempotent):
+	case retryableByCode(err, idempotent):
 		return grpcUnavailable
 	}
 	return grpcUnknown
@@ -220,6 +234,9 @@ func (e *Error) Is(target error) bool {
 	t, coded := target.(*Error)
 	if e == nil || coded && t == nil {
 		return false
+	}
+	if target == ErrClosed || target == core.ErrClientClosed {
+		return false // what another process has closed does not concern this one, so only a cause counts
 	}
 	id := identityOf(target)
 	return e.shows(id) || e.wraps != "" && strings.Contains(e.wraps, id.digest())

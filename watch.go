@@ -35,8 +35,8 @@ type Change[K, V any] struct {
 //
 // Watch also yields an error once its node has been unable to serve for about 4 s, or 10 s before the first changes.
 // A client moves to another node instead, and yields an error after 15 s without a usable node. If the loop
-// continues after any of these errors, so does the watch, even if the node or client is closed. The watch ends with
-// the error of ctx or with a permanent error, such as CodeForbidden.
+// continues after any of these errors, so does the watch. The watch ends with the error of ctx or with a permanent
+// error, such as CodeForbidden or ErrClosed.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
 	return typedChanges[K, V](changesOf(ctx, on, t.impl, after, bounds))
 }

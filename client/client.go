@@ -152,7 +152,8 @@ func Open(service *quorate.Service, config Config) (*Client, error) {
 var errClosed = errors.New("the client is closed")
 
 // Close fails the calls in flight, closes the connections and waits for all goroutines of the
-// client. The outcome of a call that was already sent is unknown. The error is always nil.
+// client. The outcome of a call that was already sent is unknown. Those calls and later ones fail with quorate.ErrClosed.
+// The error of Close is always nil.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closed = true

@@ -58,6 +58,9 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	}
 	replies = invalid.Merge(replies)
 	c.recallUnsent(ctx, calls, replies)
+	if c.ctx.Err() != nil {
+		retry.Closed(replies, core.ErrClientClosed)
+	}
 	return legacy.Replies(callreply.WithTypes(c.service, calls, replies))
 }
 

@@ -23,6 +23,9 @@ func (c *Client) SizeLimit(ctx context.Context) (int, error) {
 	ctx, cancel := c.bounded(ctx, new(core.Raw))
 	defer cancel()
 	cn, err := c.pick(ctx, nil, false)
+	if errors.Is(err, errClosed) {
+		return 0, core.WithClosed(new(history).failure(unsent(err)), core.ErrClientClosed)
+	}
 	if err != nil {
 		return 0, new(history).failure(unsent(err))
 	}

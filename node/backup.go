@@ -93,7 +93,7 @@ func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) 
 	if err == nil {
 		err = log.Archive(ctx, w, first, last)
 	}
-	if err != nil && n.Err() != nil {
+	if err != nil && n.ctx.Err() != nil {
 		return n.withStopCause(errClosing)
 	}
 	return err

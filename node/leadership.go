@@ -33,7 +33,7 @@ func (n *Node) RunOnLeader(ctx context.Context, run func(ctx context.Context, te
 // any leader.
 func (n *Node) ConfirmTerm(ctx context.Context, term uint64) error {
 	if err := n.peers.Foreign.Refusal(); err != nil {
-		return err
+		return n.withStopCause(err)
 	}
 	return n.withStopCause(n.replica.ConfirmTerm(ctx, term))
 }

@@ -4,7 +4,7 @@
 //	if err != nil {
 //		return err
 //	}
-//	defer n.Close(ctx)
+//	defer n.Close(context.WithoutCancel(ctx))
 //	hits, err := quorate.Do(ctx, n, kv.Inc{Key: "hits"})
 //
 // A Node owns the data directory, the connections to the other nodes, and the bootstrap of the
@@ -228,9 +228,9 @@ func (n *Node) open() error {
 // stopped returns why the node does not serve any more.
 func (n *Node) stopped() error {
 	if err := n.Err(); err != nil {
-		return fmt.Errorf("the node has stopped: %w", err)
+		return closedError{fmt.Errorf("the node has stopped: %w", err)}
 	}
-	return errors.New("the node is closed")
+	return closedError{errors.New("the node is closed")}
 }
 
 // Service implements quorate.Executor.
@@ -242,11 +242,13 @@ func (n *Node) Service() *quorate.Service { return n.service }
 // takes at most about 5 s if ctx has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	if err := n.peers.Foreign.Refusal(); err != nil {
-		return legacy.Replies(slices.Repeat([]quorate.Reply{{Err: err}}, len(calls)))
+		return legacy.Replies(slices.Repeat([]quorate.Reply{{Err: n.withStopCause(err)}}, len(calls)))
 	}
 	replies := legacy.Replies(n.replica.Execute(ctx, legacy.Calls(n.service, calls)))
 	for i := range replies {
-		replies[i].Err = n.withStopCause(replies[i].Err)
+		if replies[i].Revision == 0 { // otherwise it is the error of the operation
+			replies[i].Err = n.withStopCause(replies[i].Err)
+		}
 	}
 	return replies
 }
@@ -267,15 +269,16 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 // runs on the state of that node, and again if anything that it read has changed before it is
 // committed: use a Command for rows that many callers change concurrently. It also runs again if the
 // leader changes. fn may therefore run several times, and only the last run counts. It must have no
-// other side effects, and must not use the node: a write inside fn fails with CodeInvalid. It is subject
-// to the limits of a Command and to Config.CallTimeout.
+// other side effects. A write through the node inside fn fails with CodeInvalid, and a linearizable read
+// on the goroutine of fn reads the transaction. fn is subject to the limits
+// of a Command and to Config.CallTimeout.
 //
 // An error for which quorate.OutcomeUnknown is true means that the transaction may have been
 // committed; use quorate.UpdateOnce to be able to retry in that case. Update takes at most 5 s if ctx
 // has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error {
 	if err := n.peers.Foreign.Refusal(); err != nil {
-		return err
+		return n.withStopCause(err)
 	}
 	return n.withStopCause(n.replica.Update(ctx, fn))
 }
@@ -283,9 +286,12 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 // View runs fn on a snapshot of the state, which reflects everything that was acknowledged before
 // the call. It works on every node, and does not block other calls: fn may take up to ten minutes,
 // for example to export the state. View returns the error of fn.
+//
+// If ctx ends, so does fn at its next use of a table, and errors.Is finds the error of ctx in the result. Without a
+// deadline in ctx, only the wait for the snapshot is limited to 5 s.
 func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) error {
 	if err := n.peers.Foreign.Refusal(); err != nil {
-		return err
+		return n.withStopCause(err)
 	}
 	return n.withStopCause(n.replica.View(ctx, fn, options...))
 }
@@ -356,7 +362,8 @@ func (n *Node) setErr(err error) bool {
 }
 
 // Close transfers leadership, answers the calls in flight, refuses new calls, and closes the node. Once
-// ctx ends, it stops waiting for the transfer and for the calls. It returns the same error as Err.
+// ctx ends, it stops waiting for the transfer and for the calls. So after a signal has ended a context, pass
+// context.WithoutCancel of it. Close returns the same error as Err, and later calls fail with quorate.ErrClosed.
 func (n *Node) Close(ctx context.Context) error {
 	n.cancel()
 	n.shutdown(ctx)

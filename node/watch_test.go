@@ -104,12 +104,11 @@ func TestWatch_CutOff_YieldsErrorAndGoesOn(t *testing.T) {
 func TestWatch_Close_DoesNotWait(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 1)
-		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		n := c.nodes[0]
 		go func() {
 			var last error
-			for _, last = range kv.Watch(ctx, n, 0) {
+			for _, last = range kv.Watch(t.Context(), n, 0) {
 			}
 			ended <- last
 		}()
@@ -118,8 +117,7 @@ func TestWatch_Close_DoesNotWait(t *testing.T) {
 		if c.close(); time.Since(began) > time.Second {
 			t.Errorf("Close took %v", time.Since(began))
 		}
-		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
+		if err := <-ended; !errors.Is(err, quorate.ErrClosed) || !strings.Contains(err.Error(), "the node is closing") {
 			t.Errorf("the watch ended with %v", err)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/node"
 )
 
@@ -18,11 +19,15 @@ func (s *Server) Service() *quorate.Service { return s.service }
 // ctx names a user with auth.As, and it does not pass through Config.Wrap.
 //
 // These three methods wait while the node starts or restarts: until ctx ends, or for 5 s if ctx has no deadline. They then
-// fail with quorate.CodeUnavailable. After Run has returned they do so immediately, with an error that wraps ErrStopped.
+// fail with quorate.CodeUnavailable. After Run has returned they do so immediately, with an error that wraps ErrStopped
+// and quorate.ErrClosed.
 func (s *Server) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	var replies []quorate.Reply // of the calls that are settled
 	err := s.onNode(ctx, func(n *node.Node) (again bool) {
 		answered := n.Execute(ctx, calls[len(replies):])
+		for i := range answered {
+			answered[i].Err = acrossRestart(n, answered[i].Err)
+		}
 		settled := len(answered)
 		for settled > 0 && refusedForRestart(n, answered[settled-1].Err) { // only the last calls can run again in order
 			settled--
@@ -36,7 +41,7 @@ func (s *Server) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 // Update is node.Node.Update on the node that runs at the moment. See Execute.
 func (s *Server) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (err error) {
 	if missing := s.onNode(ctx, func(n *node.Node) (again bool) {
-		err = n.Update(ctx, fn)
+		err = acrossRestart(n, n.Update(ctx, fn))
 		return refusedForRestart(n, err)
 	}); missing != nil {
 		return missing
@@ -52,9 +57,18 @@ func (s *Server) View(ctx context.Context, fn func(view *quorate.View) error, op
 			called = true
 			return fn(view)
 		}, options...)
+		err = acrossRestart(n, err)
 		return !called && refusedForRestart(n, err)
 	}); missing != nil {
 		return missing
+	}
+	return err
+}
+
+// acrossRestart returns the error of a call through n, which may be nil. If another node replaces n, the server has not closed.
+func acrossRestart(n *node.Node, err error) error {
+	if err != nil && errors.Is(n.Err(), node.ErrRestart) {
+		return core.WithoutClosed(err)
 	}
 	return err
 }
@@ -104,5 +118,8 @@ func (s *Server) noNode(cause error) error {
 		err = quorate.Errorf(quorate.CodeUnavailable, "the node is still starting: retry, or see its log (%w)", cause)
 	}
 	err.OutcomeUnknown = false // the cause may be the error of another call
+	if ended != nil {
+		return core.WithClosed(err, quorate.ErrClosed)
+	}
 	return err
 }

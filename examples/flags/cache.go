@@ -12,7 +12,7 @@ import (
 type Cache struct{ flags atomic.Pointer[map[Key]Flag] }
 
 // Follow keeps the copy up to date through a node or a client. While the cluster has no quorum, the copy
-// keeps its last values. Follow returns when ctx is done, or if the caller may not watch the flags.
+// keeps its last values. Follow returns when ctx is done, when on is closed, or if the caller may not watch the flags.
 func (c *Cache) Follow(ctx context.Context, on quorate.Executor) (err error) {
 	flags := make(map[Key]Flag)
 	for changes, failed := range Current.Watch(ctx, on, 0) {

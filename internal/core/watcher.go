@@ -119,7 +119,7 @@ func (w *watcher) pages(ctx context.Context) iter.Seq2[watchstep.Page, error] {
 // isRetryable reports whether a later step may succeed after an error.
 func isRetryable(err error) bool {
 	code := CodeOf(err)
-	return code == CodeUnavailable || code == CodeOverloaded
+	return (code == CodeUnavailable || code == CodeOverloaded) && !errors.Is(err, ErrClosed)
 }
 
 // next makes the next step, with retries.
@@ -197,7 +197,7 @@ func (w *watcher) try(ctx context.Context) (page watchstep.Page, err error) {
 	ctx, cancel := context.WithTimeoutCause(watchstep.WithAffinity(ctx, &w.affinity), stepTimeout, &watchstep.StepTimeout{Watch: ctx})
 	defer cancel()
 	err = w.on.Run(ctx, call, &page)
-	if e, coded := Hooks.ErrorOf(err); coded != nil && coded == err && errors.Is(e.Cause, context.DeadlineExceeded) {
+	if e, coded := Hooks.ErrorOf(err); coded != nil && coded == err && errors.Is(e.Cause, context.DeadlineExceeded) && !errors.Is(e.Cause, ErrClosed) {
 		// The deadline is that of the step. A watcher must not take it for the end of its own context.
 		e.Cause = nil
 		err = e.Err()

@@ -44,6 +44,15 @@ func Interrupted(ctx context.Context, replies []quorate.Reply) []quorate.Reply {
 	return replies
 }
 
+// Closed lets errors.Is find closed, which is or wraps quorate.ErrClosed, in the errors of the calls that could not be served.
+func Closed(replies []quorate.Reply, closed error) {
+	for i := range replies {
+		if r := &replies[i]; isTransient(r) {
+			r.Err = core.WithClosed(r.Err, closed)
+		}
+	}
+}
+
 // isTransient reports whether a reply says that the cluster could not serve its call at the moment.
 func isTransient(reply *quorate.Reply) bool {
 	if reply.Err == nil || reply.Revision != 0 {

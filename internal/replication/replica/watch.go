@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/feed"
@@ -45,7 +46,11 @@ func (r *Replica) executeWatch(ctx context.Context, calls []quorate.Call) []quor
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.closing, cancel)()
-	return []quorate.Reply{run.feed.Execute(ctx, &valid[0])}
+	reply := run.feed.Execute(ctx, &valid[0])
+	if r.closing.Err() != nil && retry.Unserved(reply) {
+		reply.Err = inflight.Closing() // the feed knows only that its context has ended
+	}
+	return []quorate.Reply{reply}
 }
 
 // committedLog implements feed.Log.

@@ -55,6 +55,7 @@ func (k *sessionLink) Execute(ctx context.Context, calls []quorate.Call) []quora
 		return []quorate.Reply{{Err: quorate.Errorf(quorate.CodeUnavailable, "no node can be reached")}}
 	}
 	reply := l.Node.Execute(ctx, calls)[0]
+	reply.Err = core.WithoutClosed(reply.Err) // the link outlives the node
 	lost := quorate.Reply{Err: &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true, Message: "the reply was lost"}}
 	if l.Ended.Load() {
 		reply = lost

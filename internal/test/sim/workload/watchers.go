@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/sim/service"
 	"github.com/quorate/quorate/internal/test/sim/world"
 )
@@ -105,6 +106,7 @@ func (m *markWatcher) Execute(ctx context.Context, calls []quorate.Call) []quora
 		replies = []quorate.Reply{{Err: quorate.Errorf(quorate.CodeUnavailable, "the node is down")}}
 	}
 	if replies[0].Err != nil {
+		replies[0].Err = core.WithoutClosed(replies[0].Err) // the watcher outlives the node
 		m.node = (m.node + 1) % len(m.sim.Machines)
 	}
 	return replies
