@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
@@ -152,6 +153,8 @@ func (h *Hold) Token() uint64 { return h.token }
 // Context returns a context that ends before the hold can pass to another claim. Its cause is ErrLapsed, the
 // error of the session, or context.Canceled after Release. If the hold is taken away, the context ends with the next
 // renewal, and the cause is ErrRevoked.
+//
+// It does not end with the context of Keep or Lock. Work that must stop on a signal has to watch both.
 func (h *Hold) Context() context.Context { return holdContext{h.ctx, h.session} }
 
 // holdContext looks at the clock whenever it is asked. After a pause of the process, its timer may not have fired yet.
@@ -172,11 +175,17 @@ func (c holdContext) Err() error {
 	return c.Context.Err()
 }
 
-// Release ends the context of the hold, and passes the lock or slot to the next claim. If ctx ends first,
-// Release returns its error, and the session keeps trying in the background.
+// Release ends the context of the hold, and passes the lock or slot to the next claim. Like Session.Close, it
+// waits for up to 5 s even if ctx has ended. Beyond that it waits until ctx ends. It then returns the error of ctx, and the
+// session keeps trying in the background.
 func (h *Hold) Release(ctx context.Context) error {
 	h.cancel(nil)
 	h.startRelease()
+	select {
+	case <-h.released:
+		return h.releaseErr
+	case <-time.After(cleanupTime(ctx)):
+	}
 	select {
 	case <-h.released:
 		return h.releaseErr
@@ -194,6 +203,7 @@ func (h *Hold) startRelease() {
 		delete(s.holds, h)
 		delete(s.claims, h.claim.Claim)
 		if s.ctx.Err() != nil {
+			h.releaseErr = s.closedErr()
 			close(h.released)
 			return
 		}
@@ -211,7 +221,17 @@ func (h *Hold) release() {
 			return
 		}
 		if !backoff.Sleep(s.ctx, retryPause) {
+			h.releaseErr = s.closedErr()
 			return
 		}
 	}
+}
+
+// closedErr returns the error of a session that has ended only because its Executor was closed. The cluster then keeps its
+// claims until it expires. After any other end it returns nil.
+func (s *Session) closedErr() error {
+	if err := s.Err(); errors.Is(err, quorate.ErrClosed) {
+		return err
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -167,6 +168,78 @@ func TestCampaign_Observe(t *testing.T) {
 		observer.Wait()
 		if got, want := fmt.Sprint(seen), `["" <nil> "ann" <nil> "bob" <nil> "" <nil> "" context canceled]`; got != want {
 			t.Errorf("observed %s, want %s", got, want)
+		}
+	})
+}
+
+// endedContexts returns the contexts under which a deferred cleanup runs after a signal or a timeout.
+func endedContexts(t *testing.T) map[string]func() context.Context {
+	after := func(d time.Duration) context.Context {
+		ctx, cancel := context.WithTimeout(t.Context(), d)
+		t.Cleanup(cancel)
+		return ctx
+	}
+	canceledAfter := func(d time.Duration) context.Context {
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(d, cancel)
+		synctest.Wait()
+		return ctx
+	}
+	return map[string]func() context.Context{
+		"canceled":           func() context.Context { return canceledAfter(0) },
+		"canceled meanwhile": func() context.Context { return canceledAfter(time.Millisecond) },
+		"expired":            func() context.Context { return after(0) },
+		"about to expire":    func() context.Context { return after(time.Millisecond) },
+	}
+}
+
+// distant is an Executor whose calls take a while to arrive, unless their context ends before.
+type distant struct{ quorate.Executor }
+
+func (d distant) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	select {
+	case <-time.After(50 * time.Millisecond):
+		return d.Executor.Execute(ctx, calls)
+	case <-ctx.Done():
+		return []quorate.Reply{{Err: quorate.Errorf(quorate.CodeUnavailable, "not sent")}}
+	}
+}
+
+func TestCleanup_AfterItsContextHasEnded_PassesTheLockOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := quoratetest.NewLocal(t, service)
+		for name, ended := range endedContexts(t) {
+			for _, method := range []string{"Release", "Close"} {
+				s := keep(t, distant{db})
+				hold, err := s.TryLock(t.Context(), name+method)
+				if err != nil {
+					t.Fatal(err)
+				}
+				cleanup := hold.Release
+				if method == "Close" {
+					cleanup = s.Close
+				}
+				if err := cleanup(ended()); err != nil || len(holders(t, db, name+method)) > 0 {
+					t.Errorf("%s under a context that is %s: %v; holders: %v", method, name, err, holders(t, db, name+method))
+				}
+			}
+		}
+	})
+}
+
+func TestCleanup_InAnOutage_IsBounded(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
+		n := c.Follower()
+		s := keep(t, n)
+		hold := mustHold(t, startLock(t.Context(), s))
+		c.Cut(n)
+		for _, cleanup := range []func(context.Context) error{hold.Release, s.Close} {
+			for name, ended := range endedContexts(t) {
+				began := time.Now()
+				if err := cleanup(ended()); err == nil || time.Since(began) > 5*time.Second {
+					t.Errorf("under a context that is %s: %v after %v", name, err, time.Since(began))
+				}
+			}
 		}
 	})
 }

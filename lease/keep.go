@@ -22,6 +22,8 @@ const (
 	attemptMin, attemptMax = time.Second, 5 * time.Second
 	// retryPause is the pause after a call that the cluster could not serve.
 	retryPause = 100 * time.Millisecond
+	// cleanupMax is how long Close and Release try although their context has ended. It outlasts an election.
+	cleanupMax = 5 * time.Second
 )
 
 // ErrLapsed is the cause with which the context of a Hold ends if the session could not be renewed in time.
@@ -59,7 +61,8 @@ type Session struct {
 // Keep opens a session, and renews it until Close. A ttl of 0 is 10 s. ctx limits only the call that opens the
 // session, but its values, such as the caller, apply to all calls of the session.
 //
-// The session keeps trying through an outage of any length. It ends when the cluster reports that it has expired.
+// The session keeps trying through an outage of any length. It ends when the cluster reports that it has expired,
+// or at the first renewal after its Executor was closed.
 func Keep(ctx context.Context, on quorate.Executor, ttl time.Duration) (*Session, error) {
 	if ttl == 0 {
 		ttl = 10 * time.Second
@@ -86,21 +89,33 @@ func (s *Session) ID() ID { return s.id }
 // Done returns a channel that is closed once the session is known to have ended.
 func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 
-// Err returns nil until Done is closed. Then it returns ErrEnded, or the error with which a renewal was refused.
+// Err returns nil until Done is closed. Then it returns ErrEnded, or the error with which a renewal was refused,
+// such as quorate.ErrClosed.
 func (s *Session) Err() error { return context.Cause(s.ctx) }
 
-// Close ends the contexts of all holds, and then the session, which releases its locks and deletes its rows. It tries
-// until ctx ends, or for 5 s. After an error the session expires instead.
+// Close ends the contexts of all holds, and then the session, which releases its locks and deletes its rows. After an error
+// the session expires instead.
+//
+// Close tries for 5 s even if ctx has ended, so it can be deferred under a context that a signal cancels. A deadline that has not
+// passed yet shortens that time, to no less than a second.
 func (s *Session) Close(ctx context.Context) error {
 	s.mu.Lock() // no release starts from now on
 	s.cancel(ErrEnded)
 	s.mu.Unlock()
 	s.running.Wait()
-	call, cancel := context.WithCancel(context.WithoutCancel(s.ctx))
+	call, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), cleanupTime(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
 	_, err := quorate.Do(call, s.on, Close{s.id})
 	return err
+}
+
+// cleanupTime returns how long a cleanup may take, whatever happens to its context. The end of that context is often the reason
+// for the cleanup. So is its approach: a call that waits gives up shortly before the deadline.
+func cleanupTime(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok && ctx.Err() == nil {
+		return min(max(time.Until(deadline), attemptMin), cleanupMax)
+	}
+	return cleanupMax
 }
 
 // renewUntilEnd renews the session, whose last renewal was sent at a time.
@@ -207,6 +222,9 @@ func (s *Session) endLapsedHolds() {
 
 // isTransient reports whether the cluster may serve a call later that has failed with err.
 func isTransient(err error) bool {
+	if errors.Is(err, quorate.ErrClosed) {
+		return false
+	}
 	switch quorate.CodeOf(err) {
 	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooSlow, quorate.CodeInternal:
 		return true

@@ -12,7 +12,8 @@ import (
 // Observe yields the leader of an election, and then each new leader. While there is no leader, the Holder is
 // zero. A leader that comes and goes while the loop is busy is skipped.
 //
-// Observe waits through outages. It ends with the error of ctx, or with a permanent error, such as CodeForbidden.
+// Observe waits through outages. It ends with the error of ctx, or with a permanent error, such as CodeForbidden or
+// quorate.ErrClosed.
 func Observe(ctx context.Context, on quorate.Executor, name string) iter.Seq2[Holder, error] {
 	return func(yield func(Holder, error) bool) {
 		// Without the deadline of ctx, which would end each wait a little early.
