@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -33,8 +32,6 @@ const (
 	timeoutMin     = time.Millisecond
 	timeoutMax     = time.Minute
 	timeoutDefault = 5 * time.Second
-	// staleMax bounds the age that a read can allow.
-	staleMax = time.Hour
 )
 
 // timeoutHeader has the time limit of a request.
@@ -216,17 +213,16 @@ func readStale(address *url.URL, op *quorate.Operation) (time.Duration, error) {
 		return 0, quorate.Errorf(quorate.CodeInvalid, "%s is a command: only a query can have the parameter stale", op.Name())
 	}
 	age, ok := parseDuration(text)
-	if !ok || age <= 0 || age > staleMax {
-		return 0, quorate.Errorf(quorate.CodeInvalid,
-			"parameter stale is %.40q, not a positive duration of up to %v such as 500ms", text, staleMax)
+	if !ok || age <= 0 {
+		return 0, quorate.Errorf(quorate.CodeInvalid, "parameter stale is %.40q, not a positive duration below 292 years such as 500ms", text)
 	}
 	return age, nil
 }
 
 // parseDuration reads a duration, or plain milliseconds.
 func parseDuration(text string) (time.Duration, bool) {
-	if n, err := strconv.ParseUint(text, 10, 32); err == nil {
-		return time.Duration(n) * time.Millisecond, true
+	if d, ok := notation.Milliseconds(text); ok {
+		return d, true
 	}
 	d, err := notation.Duration(text)
 	return d, err == nil

@@ -10,7 +10,7 @@
 //	     Idempotency-Key: 7f3a…              retries under this id take effect once
 //	     Quorate-Cluster: 5c1f…              a node of another cluster refuses the request with 421
 //	     Traceparent: 00-4bf9…-00f0…-01      reaches the operation: see quorate.View.Context
-//	     ?stale=500ms                        for queries: the state may be this old, up to 1h
+//	     ?stale=500ms                        for queries: the state may be this old
 //
 //	200  {"value":7,"revision":18}
 //	200  {"value":7,"revision":18,"age":"12ms"} with ?stale: sees all that was acknowledged 12 ms ago

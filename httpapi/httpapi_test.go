@@ -185,6 +185,8 @@ func TestHandler_HeadersAndParameters(t *testing.T) {
 		{"/inc", "60s", "", quorate.Call{Name: "INC"}, time.Minute, ""},
 		{"/v1/inc", "250", "a b", quorate.Call{Name: "INC", ID: "a b"}, 250 * time.Millisecond, ""},
 		{"/get?stale=600ms", "", "", quorate.Call{Name: "GET", StaleMax: 600 * time.Millisecond}, 5 * time.Second, `,"age":"200ms"`},
+		{"/get?stale=90d", "", "", quorate.Call{Name: "GET", StaleMax: 90 * 24 * time.Hour}, 5 * time.Second, `,"age":"720h0m0s"`},
+		{"/get?stale=7776000000", "", "", quorate.Call{Name: "GET", StaleMax: 90 * 24 * time.Hour}, 5 * time.Second, `,"age":"720h0m0s"`},
 		{"/get?stale=20", "", "", quorate.Call{Name: "GET", StaleMax: 20 * time.Millisecond}, 5 * time.Second, `,"age":"6.667ms"`},
 		{"/get", "", "an id on a query", quorate.Call{Name: "GET"}, 5 * time.Second, ""},
 	} {

@@ -125,7 +125,7 @@ func parameters() object {
 			fmt.Sprintf("How long the call waits while its operation is blocked: a duration of up to %v, such as 30s. The timeout is added to it.", quorate.WaitMax)),
 		"Traceparent", text("Traceparent", "header", "A W3C trace context. It reaches the operation, and the log of a slow call."),
 		"Stale", text("stale", "query",
-			fmt.Sprintf("Maximum staleness of the state: a duration of up to %v, such as 500ms. Without it the query is linearizable.", staleMax)),
+			"Maximum staleness of the state: a duration such as 500ms. Without it the query is linearizable."),
 	}
 }
 

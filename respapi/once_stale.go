@@ -1,10 +1,11 @@
 package respapi
 
 import (
-	"strconv"
+	"math"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/text/notation"
 )
 
 // callOptions are the values of ONCE, STALE and QUORATE WAIT.
@@ -13,9 +14,6 @@ type callOptions struct {
 	staleMax time.Duration
 	wait     time.Duration
 }
-
-// staleMax bounds the age that a read tolerates, as in package httpapi.
-const staleMax = time.Hour
 
 // handleOptions answers ONCE, STALE and QUORATE WAIT: it takes them from the front of a command, in any order,
 // and adds the command to the pipeline.
@@ -116,13 +114,12 @@ func (o *callOptions) parse(args [][]byte) error {
 		o.wait, err = readWait(args[1])
 		return err
 	}
-	ms, err := strconv.ParseUint(string(args[1]), 10, 32)
-	age := time.Duration(ms) * time.Millisecond
+	age, ok := notation.Milliseconds(string(args[1]))
 	switch {
 	case o.staleMax != 0:
 		return errorf("STALE is given twice")
-	case err != nil || age == 0 || age > staleMax:
-		return errorf("the age must be a number of milliseconds from 1 to %d", staleMax.Milliseconds())
+	case !ok || age == 0:
+		return errorf("the age must be a number of milliseconds from 1 to %d", math.MaxInt64/time.Millisecond)
 	}
 	o.staleMax = age
 	return nil

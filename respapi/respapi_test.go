@@ -283,9 +283,10 @@ func TestStale(t *testing.T) {
 		{"ONCE i STALE 3600000 take a", "_"},
 		{"STALE 1 ONCE i GET a", "_"},
 		{"STALE 500 INCR a", "-ERR STALE is for commands that only read, and incr writes"},
-		{"STALE 0 GET a", "-ERR the age must be a number of milliseconds from 1 to 3600000"},
-		{"STALE 3600001 GET a", "-ERR the age must be a number of milliseconds from 1 to 3600000"},
-		{"STALE x GET a", "-ERR the age must be a number of milliseconds from 1 to 3600000"},
+		{"STALE 9223372036854 GET a", "_"},
+		{"STALE 0 GET a", "-ERR the age must be a number of milliseconds from 1 to 9223372036854"},
+		{"STALE 9223372036855 GET a", "-ERR the age must be a number of milliseconds from 1 to 9223372036854"},
+		{"STALE x GET a", "-ERR the age must be a number of milliseconds from 1 to 9223372036854"},
 		{"STALE 1 STALE 2 GET a", "-ERR STALE is given twice"},
 		{"STALE 5 EXEC x", "-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command"},
 	} {
@@ -297,7 +298,7 @@ func TestStale(t *testing.T) {
 	for _, call := range on.Calls {
 		ages = append(ages, call.StaleMax)
 	}
-	if fmt.Sprint(ages) != "[500ms 1h0m0s 1ms]" {
+	if fmt.Sprint(ages) != "[500ms 1h0m0s 1ms 2562047h47m16.854s]" {
 		t.Errorf("the ages are %v", ages)
 	}
 }

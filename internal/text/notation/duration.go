@@ -3,6 +3,7 @@ package notation
 import (
 	"errors"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -44,6 +45,15 @@ func Duration(text string) (time.Duration, error) {
 		return -sum, nil
 	}
 	return sum, nil
+}
+
+// Milliseconds parses a number of milliseconds without a sign, and reports whether it fits a time.Duration.
+func Milliseconds(text string) (time.Duration, bool) {
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || n > math.MaxInt64/uint64(time.Millisecond) {
+		return 0, false
+	}
+	return time.Duration(n) * time.Millisecond, true
 }
 
 // durationUnit returns a unit as a multiple of a unit of package time, or "" if there is no such unit.
