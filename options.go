@@ -24,8 +24,8 @@ func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 type CallID string
 
 // Stale lets any node answer a query from its own state, without asking the leader, if that state
-// is no older than age. If the state is older and the leader cannot be reached, the error has the
-// code CodeTooStale.
+// is no older than age. If the state is older, the query is linearizable, and is retried like any other. Only if
+// that fails, the error has the code CodeTooStale.
 //
 // While a node can serve, the query sees each write that this node has acknowledged. If the node lacks such a write, the
 // query waits for it or goes to the leader. A node that is cut off at that moment answers after two election timeouts.

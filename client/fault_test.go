@@ -417,7 +417,7 @@ func TestClient_Execute_RetriesAnOverloadedCommandOnce(t *testing.T) {
 	})
 }
 
-func TestClient_StaleQuery_AsksEachNode(t *testing.T) {
+func TestClient_StaleQuery_IsRetriedUntilTheDeadline(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := startCluster(t, 3)
 		defer w.close()
@@ -430,7 +430,7 @@ func TestClient_StaleQuery_AsksEachNode(t *testing.T) {
 		defer mustClose(t, c)
 		begun := time.Now()
 		_, err := quorate.Ask(t.Context(), c, kv.Get{Key: "k"}, quorate.Stale(time.Second))
-		if took := time.Since(begun); quorate.CodeOf(err) != quorate.CodeTooStale || took > time.Second {
+		if took := time.Since(begun); quorate.CodeOf(err) != quorate.CodeTooStale || took < 4*time.Second {
 			t.Errorf("%v after %v", err, took)
 		}
 	})

@@ -193,12 +193,8 @@ func TestRead_Stale_HasAnAgeAndALimit(t *testing.T) {
 		if r.Err != nil || r.Value.Int() != 1 || r.Age < 3*time.Second || r.Age > 5*time.Second {
 			t.Errorf("isolated for 3s or more, it returned %d, age %v, %v", r.Value.Int(), r.Age, r.Err)
 		}
-		began := time.Now()
 		if r := c.getAged(alone, "hits", time.Second); quorate.CodeOf(r.Err) != quorate.CodeTooStale || quorate.OutcomeUnknown(r.Err) {
 			t.Errorf("with a limit of 1s it returned %d, age %v, %v", r.Value.Int(), r.Age, r.Err)
-		}
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("the refusal took %v", took)
 		}
 		if c.read(other, "hits") != 2 {
 			t.Error("the other nodes lost the second increment")
@@ -232,9 +228,8 @@ func TestRead_Stale_WithoutMajority(t *testing.T) {
 	})
 }
 
-// A stale view never waits, not even on an isolated node: it shows an older state or fails with
-// too_stale.
-func TestView_Stale_NeverWaits(t *testing.T) {
+// On an isolated node, a stale view shows an older state immediately, or fails with too_stale.
+func TestView_Stale_OnAnIsolatedNode(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		defer c.close()
@@ -258,7 +253,7 @@ func TestView_Stale_NeverWaits(t *testing.T) {
 		if hits, took, err := view(quorate.Stale(time.Minute)); hits != 1 || err != nil || took > 0 {
 			t.Errorf("isolated for 3s, it shows %d, %v, after %v", hits, err, took)
 		}
-		if hits, took, err := view(quorate.Stale(time.Second)); quorate.CodeOf(err) != quorate.CodeTooStale || took > time.Second {
+		if hits, took, err := view(quorate.Stale(time.Second)); quorate.CodeOf(err) != quorate.CodeTooStale {
 			t.Errorf("with a limit of 1s it shows %d, %v, after %v", hits, err, took)
 		}
 		if hits, _, err := view(); quorate.CodeOf(err) != quorate.CodeUnavailable {
@@ -314,6 +309,75 @@ func TestRead_Stale_AfterARestartWithoutALeader(t *testing.T) {
 		}
 		if r = c.getAged(alone, "hits", 3*time.Minute); quorate.CodeOf(r.Err) != quorate.CodeTooStale {
 			t.Errorf("with a limit of 3 minutes it returned %d, age %v, %v", r.Value.Int(), r.Age, r.Err)
+		}
+	})
+}
+
+// mustReadStale checks that a query and a view with an age of 100 ms, which begin now, see a value of the counter "hits".
+func (c *cluster) mustReadStale(i int, want int64) {
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	const tolerated = 100 * time.Millisecond
+	var both sync.WaitGroup
+	both.Go(func() {
+		calls := mustCalls(c.t, kv.Get{Key: "hits"})
+		calls[0].StaleMax = tolerated
+		if r := c.nodes[i].Execute(ctx, calls)[0]; r.Err != nil || r.Value.Int() != want || r.Age > tolerated {
+			c.t.Errorf("the query returned %d, age %v, %v", r.Value.Int(), r.Age, r.Err)
+		}
+	})
+	var value quorate.Value
+	err := c.nodes[i].View(ctx, func(view *quorate.View) error { value = kv.Load(view, "hits"); return nil }, quorate.Stale(tolerated))
+	if err != nil || value.Int() != want {
+		c.t.Errorf("the view shows %v, %v", value, err)
+	}
+	both.Wait()
+}
+
+func TestRead_Stale_OnALaggingNode_IsLinearizable(t *testing.T) {
+	withSlowFollower(t, 900*time.Millisecond, func(c *cluster, follower int) {
+		time.Sleep(200 * time.Millisecond)
+		c.mustReadStale(follower, c.inc(c.leader(), "hits"))
+	})
+}
+
+func TestRead_Stale_OutlastsAnOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		defer c.close()
+		for _, pick := range []func() int{c.follower, c.leader} {
+			alone := pick()
+			hits := c.inc(alone, "hits")
+			c.isolate(alone)
+			time.Sleep(200 * time.Millisecond)
+			time.AfterFunc(8*time.Second, c.heal)
+			c.mustReadStale(alone, hits)
+		}
+	})
+}
+
+// No state was flushed yet. An empty state is as old as the cluster.
+func TestRead_Stale_AfterACrashOfANewCluster(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.close()
+		for i := range c.nodes {
+			c.disks[i] = vfs.NewCrashableMem()
+			c.start(i)
+		}
+		c.ready()
+		time.Sleep(time.Second)
+		began := time.Now()
+		c.inc(0, "hits")
+		time.Sleep(time.Second)
+		c.crash(rand.New(rand.NewPCG(1, 2)), 0, 1, 2)
+		for i := range c.nodes {
+			c.start(i)
+			time.Sleep(time.Second)
+			if r := c.getAged(i, "hits", time.Hour); quorate.CodeOf(r.Err) != quorate.CodeNotFound || r.Age < time.Since(began) {
+				t.Errorf("n%d returned %v, age %v, %v", i, r.Value, r.Age, r.Err)
+			}
+			c.stop(i)
 		}
 	})
 }

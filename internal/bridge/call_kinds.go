@@ -3,6 +3,7 @@ package bridge
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/core"
@@ -72,4 +73,16 @@ func AllUpkeep(s *quorate.Service, calls []quorate.Call) bool {
 // IsUpkeepName is IsUpkeep for a server that has not read the arguments yet.
 func IsUpkeepName(s *quorate.Service, name string) bool {
 	return (*core.Service)(s).IsUpkeep(name, nil)
+}
+
+// StaleMax returns the age that all of the calls tolerate. It is 0 if any call needs a linearizable read, or there is none.
+func StaleMax(calls []quorate.Call) time.Duration {
+	if len(calls) == 0 {
+		return 0
+	}
+	least := calls[0].StaleMax
+	for i := range calls {
+		least = min(least, calls[i].StaleMax)
+	}
+	return max(least, 0)
 }

@@ -35,7 +35,7 @@ type Policy struct {
 	// Writes reports whether a call may write. If it is nil every call may.
 	Writes func(*quorate.Call) bool
 	// Nodes is how many nodes a client can ask, and 0 in a node. A client also retries what a node
-	// refuses because it is overloaded, faulty or out of date: another node, or the same one later,
+	// refuses because it is overloaded or faulty: another node, or the same one later,
 	// may serve the call.
 	Nodes int
 }
@@ -165,12 +165,10 @@ func (a *Attempts) retryable(i int, r quorate.Reply) bool {
 	}
 	client := a.policy.Nodes > 0
 	switch quorate.CodeOf(r.Err) {
-	case quorate.CodeUnavailable:
+	case quorate.CodeUnavailable, quorate.CodeTooStale: // a stale read must last as long as a linearizable one
 		return r.Revision == 0
 	case quorate.CodeInternal:
 		return r.Revision == 0 && client && unknown
-	case quorate.CodeTooStale:
-		return r.Revision == 0 && a.count < a.policy.Nodes // another node may have a newer copy
 	case quorate.CodeOverloaded:
 		// The log refuses a call when too many replies are cached, at a new revision each time. The
 		// reply of a command that uses this code is cached, and keeps its revision.

@@ -40,7 +40,7 @@ func TestAttempts_Record_RetriesWhatIsSafeAndMayHelp(t *testing.T) {
 		{"full queue", reply(quorate.CodeOverloaded, false, 0), withID, true, false},
 		{"too many cached replies", reply(quorate.CodeOverloaded, false, 7), withID, true, false},
 		{"fault of the node", reply(quorate.CodeInternal, true, 0), withID, true, false},
-		{"stale copy", reply(quorate.CodeTooStale, false, 0), query, true, false},
+		{"stale copy", reply(quorate.CodeTooStale, false, 0), query, true, true},
 		{"invalid", reply(quorate.CodeInvalid, false, 0), withID, false, false},
 		{"too slow", reply(quorate.CodeTooSlow, false, 0), withID, false, false},
 	} {
@@ -53,15 +53,6 @@ func TestAttempts_Record_RetriesWhatIsSafeAndMayHelp(t *testing.T) {
 			if again := attempts.Record([]quorate.Reply{tt.reply}); again != policy.want {
 				t.Errorf("%s: a %s retries: %v, want %v", tt.name, policy.name, again, policy.want)
 			}
-		}
-	}
-}
-
-func TestAttempts_Record_AsksEachNodeForANewerCopy(t *testing.T) {
-	attempts := client.Start(make([]quorate.Call, 1))
-	for n := 1; n <= 3; n++ {
-		if again := attempts.Record([]quorate.Reply{reply(quorate.CodeTooStale, false, 0)}); again != (n < 3) {
-			t.Errorf("after %d of 3 nodes: retry %v", n, again)
 		}
 	}
 }

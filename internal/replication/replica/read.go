@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/storage/wal"
 )
 
 // catchUpMax is how long a read waits until the state of this node has caught up with the leader's,
@@ -27,6 +28,7 @@ const catchUpMax = 250 * time.Millisecond
 type reader struct {
 	group   *raftgroup.Group
 	machine *statemachine.Machine
+	wal     *wal.Log
 	clock   *clocksync.Clock
 	port    *transport.Transport
 	// noLeader is Members.noLeader.
@@ -58,9 +60,6 @@ func (r *reader) close() {
 // read executes queries as soon as the state of this node is recent enough. It returns errBehind if
 // that takes too long, or if the node closes: one that was removed gets no more entries.
 func (r *reader) read(ctx context.Context, calls []quorate.Call) ([]quorate.Reply, error) {
-	if tolerated := staleMax(calls); tolerated > 0 {
-		return r.readStale(ctx, calls, tolerated)
-	}
 	began := time.Now()
 	if err := r.refreshWith(ctx, r.catchUpBriefly); err != nil {
 		return nil, asUnavailable(err)

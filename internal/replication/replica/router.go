@@ -67,8 +67,23 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 		r.transfers.noteForwarded(calls, replies)
 		return replies
 	}
+	if tolerated := bridge.StaleMax(calls); tolerated > 0 {
+		return r.routeStale(ctx, calls, tolerated, changed)
+	}
+	return r.routeLinearizable(ctx, calls, changed)
+}
+
+// routeLinearizable executes queries on a state that has everything that was acknowledged before.
+func (r *router) routeLinearizable(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
 	replies, err := r.reader.read(ctx, calls)
-	if errors.Is(err, errBehind) || err == raftgroup.ErrDamaged || slices.ContainsFunc(replies, needsOtherRelease) {
+	return r.forwardIfNeeded(ctx, calls, changed, replies, err)
+}
+
+// forwardIfNeeded takes the results of a read on this node, and returns the leader's replies instead if those are better.
+func (r *router) forwardIfNeeded(ctx context.Context, calls []quorate.Call, changed <-chan struct{}, replies []quorate.Reply, err error) []quorate.Reply {
+	// A server that follows the state of this node must not get a revision that the state has not reached.
+	behind := errors.Is(err, errBehind) && !bridge.Raw(&calls[0]).AsIs
+	if behind || err == raftgroup.ErrDamaged || slices.ContainsFunc(replies, needsOtherRelease) {
 		if leader := r.group.Leader(); leader.ID != "" && !r.group.IsLeader() {
 			return blockFailedPolls(calls, r.forward(ctx, leader, calls, changed))
 		}

@@ -9,25 +9,37 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/readindex"
 )
 
-// refreshMax bounds how long a stale read waits for the leader if the state is older than the read
-// tolerates. It is more than a round trip between continents.
-const refreshMax = 300 * time.Millisecond
-
-// staleMax returns the age that all of the calls tolerate.
-func staleMax(calls []quorate.Call) time.Duration {
-	least := calls[0].StaleMax
-	for _, call := range calls {
-		least = min(least, call.StaleMax)
+// routeStale executes queries that tolerate an age. If the state of this node may be older, they are linearizable reads.
+// So they fail only if such a read fails too.
+func (r *router) routeStale(ctx context.Context, calls []quorate.Call, tolerated time.Duration, changed <-chan struct{}) []quorate.Reply {
+	if r.reader.age.isAtMost(tolerated) {
+		if replies, err := r.reader.readStale(ctx, calls, tolerated); quorate.CodeOf(err) != quorate.CodeTooStale {
+			return r.forwardIfNeeded(ctx, calls, changed, replies, err)
+		}
 	}
-	return time.Duration(least)
+	began := time.Now()
+	replies := r.routeLinearizable(ctx, calls, changed)
+	if !retry.Unserved(replies[0]) {
+		// The state has everything that was acknowledged before the call, which satisfies any age however long the read took.
+		return withAge(replies, min(time.Since(began), tolerated))
+	}
+	if err := r.reader.checkAge(tolerated, replies[0].Err); err != nil {
+		return refuse(len(calls), err)
+	}
+	// The state is young enough by the wall clocks, as after a restart without a majority.
+	if own, err := r.reader.readStale(ctx, calls, tolerated); err == nil {
+		return own
+	}
+	return replies
 }
 
-// readStale executes queries on the state as it is, if it is not older than they tolerate. Only
-// otherwise it asks the leader. It returns errBehind if the state lacks a write that this node has acknowledged.
+// readStale executes queries on the state as it is, if it is not older than they tolerate. It returns errBehind if the state
+// lacks a write that this node has acknowledged.
 func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated time.Duration) ([]quorate.Reply, error) {
 	if err := r.group.CheckState(); err != nil {
 		return nil, err
@@ -36,7 +48,6 @@ func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated 
 	if !bridge.Raw(&calls[0]).AsIs && !r.awaitAcknowledged(ctx) {
 		return nil, errBehind
 	}
-	refreshErr := r.refreshOlder(ctx, tolerated)
 	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
 	complete := r.completeAt()
 	replies := r.answer(ctx, calls, began)
@@ -46,12 +57,28 @@ func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated 
 	// After the read: this node may have been paused meanwhile.
 	age := since(complete)
 	if complete.IsZero() || age > tolerated {
-		return nil, tooStale(age, !complete.IsZero(), tolerated, refreshErr)
+		return nil, tooStale(age, !complete.IsZero(), tolerated, nil)
 	}
+	return withAge(replies, age), nil
+}
+
+func withAge(replies []quorate.Reply, age time.Duration) []quorate.Reply {
 	for i := range replies {
 		replies[i].Age = age
 	}
-	return replies, nil
+	return replies
+}
+
+// checkAge returns nil if the state is sound and young enough to answer instead of a linearizable read, which has failed with
+// an error. Otherwise it returns the error of the stale read.
+func (r *reader) checkAge(tolerated time.Duration, failure error) error {
+	if r.group.CheckState() != nil {
+		return failure
+	}
+	if complete := r.completeAt(); complete.IsZero() || since(complete) > tolerated {
+		return tooStale(since(complete), !complete.IsZero(), tolerated, failure)
+	}
+	return nil
 }
 
 // awaitAcknowledged waits briefly for the writes that this node has acknowledged, and reports whether a stale read may
@@ -78,21 +105,27 @@ func (r *reader) completeAt() time.Time {
 	if state.Index == snapshots.ProvisionalIndex {
 		return time.Time{} // it may have writes that were never committed
 	}
-	newest := state.Clock
-	if written := newest.Time.Date(newest.Offset); newest.Time != 0 && !written.After(time.Now()) {
-		return written
+	written := state.Clock.Time.Date(state.Clock.Offset)
+	if state.Clock.Time == 0 {
+		written = r.formedAt() // the state has no write, as after a crash before its first flush
 	}
-	return time.Time{}
+	if written.After(time.Now()) {
+		return time.Time{}
+	}
+	return written
 }
 
-// refreshOlder is refresh if the state of this node may be older than an age.
-func (r *reader) refreshOlder(ctx context.Context, age time.Duration) error {
-	if r.age.isAtMost(age) {
-		return nil
+// firstTermIndex is the index of the entry with which the first leader opens its term. The entry before has the first members.
+const firstTermIndex = 2
+
+// formedAt returns a time before which the cluster has acknowledged nothing; zero if the log does not tell. The entry need not
+// be committed: its leader could not have been elected with so short a log if another entry at that index had been.
+func (r *reader) formedAt() time.Time {
+	first, err := r.wal.Entry(firstTermIndex)
+	if err != nil || first.Time == 0 {
+		return time.Time{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, refreshMax)
-	defer cancel()
-	return r.refresh(ctx)
+	return time.Unix(0, first.Time)
 }
 
 const (
@@ -123,9 +156,15 @@ func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error 
 	if !r.awaitAcknowledged(ctx) {
 		return errBehind
 	}
-	err := r.refreshOlder(ctx, tolerated)
-	if complete := r.completeAt(); complete.IsZero() || since(complete) > tolerated {
-		return tooStale(since(complete), !complete.IsZero(), tolerated, err)
+	if r.age.isAtMost(tolerated) {
+		return nil
+	}
+	catchUp := r.catchUp
+	if r.checkAge(tolerated, nil) == nil {
+		catchUp = r.catchUpBriefly // the state is young enough by the wall clocks
+	}
+	if err := r.refreshWith(ctx, catchUp); err != nil {
+		return r.checkAge(tolerated, err)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 		if err == nil {
 			return nil
 		}
-		if quorate.CodeOf(err) == quorate.CodeTooStale || !r.pause(ctx, changed, retryPauses.After(attempts)) {
+		if !r.pause(ctx, changed, retryPauses.After(attempts)) {
 			return asUnavailable(err)
 		}
 	}

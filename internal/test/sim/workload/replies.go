@@ -2,6 +2,7 @@ package workload
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -17,6 +18,9 @@ import (
 // recordReply records the reply to one attempt.
 func (o *Operation) recordReply(w *world.World, node int, reply quorate.Reply, floor uint64) {
 	code := quorate.CodeOf(reply.Err)
+	if code == quorate.CodeTooStale && !outlastedItsCaller(reply.Err) {
+		w.Fail("stale-refused", "operation %d, a stale read through n%d, has failed while a linearizable read would still be retried: %v", o.Number, node, reply.Err)
+	}
 	switch {
 	case quorate.OutcomeUnknown(reply.Err):
 		o.recordUnknown(w, node)
@@ -33,7 +37,7 @@ func (o *Operation) recordReply(w *world.World, node int, reply quorate.Reply, f
 		got.There = contentOf(failure.Value)
 	}
 	if o.Stale > 0 {
-		o.recordStale(w, node, got, reply.Age)
+		o.recordStale(w, node, got, reply.Age, floor)
 		return
 	}
 	o.recordAnswer(w, node, got, floor)
@@ -66,7 +70,7 @@ func (o *Operation) recordAnswer(w *world.World, node int, got Answer, floor uin
 
 // recordStale records the answer to a stale read. It must include everything that was acknowledged
 // longer ago than the age that it reports.
-func (o *Operation) recordStale(w *world.World, node int, got Answer, age time.Duration) {
+func (o *Operation) recordStale(w *world.World, node int, got Answer, age time.Duration, floor uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.Tries = append(o.Tries, try{w.Now().String(), node, string(got.Value) + string(got.Code), got.Index})
@@ -75,7 +79,15 @@ func (o *Operation) recordStale(w *world.World, node int, got Answer, age time.D
 	if age > o.Stale {
 		w.Fail("age", "operation %d, a read through n%d, allows an age of %v and got %v", o.Number, node, o.Stale, age)
 	}
+	if age == o.Stale && got.Index >= floor {
+		return // a linearizable read, which may have taken longer than that
+	}
 	w.CheckAge(o.Number, node, got.Index, age)
+}
+
+// outlastedItsCaller reports whether a call was retried until its context or its node ended.
+func outlastedItsCaller(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, quorate.ErrClosed)
 }
 
 // recordUnknown records an attempt of unknown outcome.
