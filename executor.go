@@ -37,11 +37,12 @@ type DB interface {
 	// On the leader, fn runs between commands. On other nodes it runs on a snapshot, and again
 	// if a row that it has read or written changes or expires before its writes are committed.
 	// Use a Command for rows that many callers change concurrently. Since fn may run again, it
-	// must have no other side effects. It must also not call the DB: on every node, Do and Update
-	// inside fn fail with CodeInvalid. Tx.Revision in fn is not unique.
+	// must have no other side effects. On every node, Do and Update inside fn fail with CodeInvalid,
+	// and Ask and View on the goroutine of fn read the transaction. Tx.Revision in fn is not unique.
 	Update(ctx context.Context, fn func(tx *Tx) error) error
 	// View runs fn on a snapshot with every write that was acknowledged before the call. The snapshot
-	// can be read for 10 minutes.
+	// can be read until ctx ends, and for 10 minutes at most. Once ctx has ended, the next use of a table
+	// ends fn, and errors.Is finds the error of ctx in the result, even if fn has returned nil.
 	View(ctx context.Context, fn func(view *View) error, options ...Option) error
 }
 
@@ -55,6 +56,9 @@ func Do[R any](ctx context.Context, on Executor, cmd Command[R], options ...Opti
 }
 
 // Ask runs a query. It sees every write that was acknowledged before the call. It retries like Do.
+//
+// On the goroutine of a command, trigger or Update, a node of the same cluster answers it from that transaction, like AskIn,
+// unless it has the option Stale. A client cannot, and the node logs a warning.
 func Ask[R any](ctx context.Context, on Executor, q Query[R], options ...Option) (R, error) {
 	var result R
 	err := run(ctx, on, q, options, &result)

@@ -40,7 +40,8 @@ func (v *View) Log() *slog.Logger { return v.handle().Log() }
 // Context returns a context that ends with the call, and whose deadline is its time limit. An operation that returns
 // the error of that deadline fails with CodeTooSlow. OperationOf, CallerOf, CallIDOf and TraceParentOf describe the call.
 //
-// The context is not derived from that of the caller, who may be on another machine.
+// The context is not derived from that of the caller, who may be on another machine. In the function of DB.View, it also ends
+// with the caller's context.
 func (v *View) Context() context.Context { return v.handle().Context() }
 
 // Tx is a View that can write. It sees its own writes, which are committed atomically. If a method of a table fails, such as

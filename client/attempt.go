@@ -51,6 +51,22 @@ func (c *Client) mayWrite(call quorate.Call) bool {
 	return c.policy.Writes(&call) && (!known || operation.Writes())
 }
 
+// checkReentry refuses a write from inside a transaction of the same cluster, and warns of a linearizable read from there.
+func (c *Client) checkReentry(cluster string, calls []quorate.Call) error {
+	writer := usercode.EnclosingIn(cluster)
+	if writer != nil && slices.ContainsFunc(calls, c.mayWrite) {
+		return usercode.ErrReentry
+	}
+	if cluster == "" {
+		// The server may be that of the Local which runs the transaction. That is too uncertain to refuse a write.
+		writer = usercode.EnclosingLocal()
+	}
+	if writer != nil && bridge.StaleMax(calls) == 0 && !slices.ContainsFunc(calls, c.mayWrite) {
+		writer.WarnOfRead(calls[0].Name, "it goes through a client")
+	}
+	return nil
+}
+
 // runsUserCode reports whether any call may run code of the user.
 func (c *Client) runsUserCode(calls []quorate.Call) bool {
 	for i := range calls {
@@ -162,8 +178,10 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	if err == nil && !h.mayRepeatIn(cn.cluster) && slices.ContainsFunc(calls, c.mayWrite) {
 		err = errRows
 	}
-	if err == nil && usercode.InCommand() && slices.ContainsFunc(calls, c.mayWrite) && usercode.ReentersCluster(cn.cluster.id) {
-		return refuse(len(calls), usercode.ErrReentry)
+	if err == nil {
+		if refusal := c.checkReentry(cn.cluster.id, calls); refusal != nil {
+			return refuse(len(calls), refusal)
+		}
 	}
 	if err != nil {
 		h.node, h.rejected = nil, errors.Is(err, errRejected) || err == errRows

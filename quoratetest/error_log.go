@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// errorLog returns a log that writes errors to a test until that ends.
+// errorLog returns a log that writes warnings and errors to a test until that ends.
 func errorLog(t testing.TB) *slog.Logger {
 	w := &testWriter{t: t}
 	t.Cleanup(func() {
@@ -14,7 +14,7 @@ func errorLog(t testing.TB) *slog.Logger {
 		defer w.mu.Unlock()
 		w.t = nil
 	})
-	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelError}))
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
 type testWriter struct {

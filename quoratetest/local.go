@@ -68,14 +68,17 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 	calls = bridge.RefuseWaitsAmong(legacy.Calls(c.service, calls))
 	replies := make([]quorate.Reply, len(calls))
 	write := anyWrites(c.service, calls)
-	if write && c.machine.Guard().Reenters() {
-		return slices.Repeat([]quorate.Reply{{Err: usercode.ErrReentry}}, len(calls))
+	tx, err := c.machine.EnclosingTx(calls)
+	if err != nil {
+		return slices.Repeat([]quorate.Reply{{Err: err}}, len(calls))
 	}
 	for i, call := range c.machine.Guard().Validate(c.service, calls) {
 		op, err := bridge.Check(c.service, call)
 		switch {
 		case err != nil:
 			replies[i] = c.recall(&call, err)
+		case tx != nil:
+			replies[i] = c.machine.ReadIn(tx, []quorate.Call{call})[0]
 		case ctx.Err() != nil:
 			replies[i].Err = contextErr(ctx)
 		case bridge.IsWatch(c.service, calls):
@@ -190,7 +193,7 @@ func (c *Local) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error
 	}
 	failed := make(chan error, 1) // buffered: fn may return after its call timed out
 	call := bridge.Function(c.service, func(tx *quorate.Tx) error {
-		err := c.runFunction(tx, fn)
+		err := bridge.RunTx(tx, fn)
 		failed <- err
 		return err
 	})
@@ -210,7 +213,7 @@ func (c *Local) admitFunction(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return contextErr(ctx)
 	}
-	if c.machine.Guard().Reenters() {
+	if c.machine.Guard().Enclosing() != nil {
 		return usercode.ErrReentry
 	}
 	return nil
@@ -219,7 +222,7 @@ func (c *Local) admitFunction(ctx context.Context) error {
 // updateOnce is Update for quorate.UpdateOnce.
 func (c *Local) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) error {
 	call := bridge.FunctionWithResult(c.service, func(tx *quorate.Tx) (quorate.Value, error) {
-		err := c.runFunction(tx, fn)
+		err := bridge.RunTx(tx, fn)
 		return once.Produced, err
 	})
 	call.ID, call.Caller = quorate.CallID(once.ID), quorate.CallerOf(ctx)
@@ -228,12 +231,6 @@ func (c *Local) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quo
 	c.noteOwnTypes(call.Name, reply.Err)
 	once.Result = reply.Value
 	return reply.Err
-}
-
-// runFunction runs the function of Update. As on a node, its writes are refused even after it was abandoned.
-func (c *Local) runFunction(tx *quorate.Tx, fn func(tx *quorate.Tx) error) (err error) {
-	c.machine.Guard().Writer().Run(func() { err = bridge.RunTx(tx, fn) })
-	return err
 }
 
 // contextErr returns the error of a call whose context had ended before.
@@ -251,7 +248,10 @@ func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, opt
 		return contextErr(ctx)
 	}
 	actor := statemachine.Actor{Caller: quorate.CallerOf(ctx), TraceParent: quorate.TraceParentOf(ctx), Revision: bridge.Raw(&call).Revision}
-	return c.machine.RunView(0, actor, time.Minute, fn)
+	if tx := c.machine.EnclosingTxOfView(call.StaleMax); tx != nil {
+		return c.machine.RunViewIn(ctx, tx, actor, fn)
+	}
+	return c.machine.RunView(ctx, 0, actor, time.Minute, fn)
 }
 
 var _ quorate.DB = (*Local)(nil)

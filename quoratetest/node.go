@@ -15,6 +15,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -98,10 +100,15 @@ func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Repl
 	}
 	when := c.answers.begin()
 	replies := l.node.Execute(ctx, calls)
+	for i := range replies {
+		replies[i].Err = core.WithoutClosed(replies[i].Err) // a Node can be started again
+	}
 	if err := n.unheard(ctx, l); err != nil {
 		return retry.Interrupted(ctx, refused(calls, c.unknown(l, calls), "%v", err))
 	}
-	c.check(n, l.service, calls, replies, when)
+	if usercode.Of(l.node).Enclosing() == nil { // a transaction answers from a state that may never be committed
+		c.check(n, l.service, calls, replies, when)
+	}
 	return replies
 }
 
@@ -125,7 +132,7 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	if err != nil {
 		return err
 	}
-	err = l.node.Update(ctx, fn)
+	err = core.WithoutClosed(l.node.Update(ctx, fn))
 	if silent := n.unheard(ctx, l); silent != nil {
 		lost := quorate.Errorf(quorate.CodeUnavailable, "%w", silent)
 		lost.OutcomeUnknown = true
@@ -140,7 +147,7 @@ func (n *Node) View(ctx context.Context, fn func(view *quorate.View) error, opti
 	if err != nil {
 		return err
 	}
-	err = l.node.View(ctx, fn, options...)
+	err = core.WithoutClosed(l.node.View(ctx, fn, options...))
 	if silent := n.unheard(ctx, l); silent != nil {
 		return quorate.Errorf(quorate.CodeUnavailable, "%w", silent)
 	}

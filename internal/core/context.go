@@ -61,6 +61,8 @@ type ApplyContext struct {
 	Operation, ID string
 	// TraceParent is the field of quorate.Call.
 	TraceParent string
+	// Parent is the context of the caller of DB.View, with which the call ends. It may be nil.
+	Parent context.Context
 }
 
 // The keys of the values that package quorate reads from a context.
@@ -77,13 +79,24 @@ type (
 type callContext struct {
 	context.Context
 	cancel context.CancelFunc
+	// parent has only the deadline and the end of the caller's context.
+	parent context.Context
 }
 
+// withoutValues hides the values of a context. They include a login and a fence, which would apply to calls with View.Context.
+type withoutValues struct{ context.Context }
+
+// Value implements context.Context.
+func (withoutValues) Value(any) any { return nil }
+
 func newCallContext(at *ApplyContext) *callContext {
-	ctx := context.WithValue(context.Background(), CallKey{}, at.CallInfo())
+	c := &callContext{parent: context.Background()}
+	if at.Parent != nil {
+		c.parent = withoutValues{at.Parent}
+	}
+	ctx := context.WithValue(c.parent, CallKey{}, at.CallInfo())
 	ctx = context.WithValue(ctx, CallerKey{}, at.Caller)
 	ctx = context.WithValue(ctx, TraceKey{}, TraceParent(at.TraceParent))
-	c := new(callContext)
 	if at.Began.IsZero() {
 		c.Context, c.cancel = context.WithCancel(ctx)
 	} else {
@@ -92,9 +105,25 @@ func newCallContext(at *ApplyContext) *callContext {
 	return c
 }
 
-// hasTimedOut reports whether an error is that of the deadline. c may be nil.
+// hasTimedOut reports whether an error is that of the time limit. c may be nil.
 func (c *callContext) hasTimedOut(err error) bool {
-	return c != nil && c.Err() == context.DeadlineExceeded && errors.Is(err, context.DeadlineExceeded)
+	return c != nil && c.parent.Err() == nil && c.Err() == context.DeadlineExceeded && errors.Is(err, context.DeadlineExceeded)
+}
+
+// ViewEnded returns the error of a DB.View whose caller's context has ended, or nil.
+func ViewEnded(ctx context.Context) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	return WithCause(Errorf(CodeUnavailable, "the view has ended: %w", ctx.Err()), context.Cause(ctx))
+}
+
+// StopIfEnded ends the function of a DB.View like the failure of a table, once its caller's context has ended. A state calls
+// it with each access: a scan that merely stopped would look complete.
+func StopIfEnded(ctx context.Context) {
+	if err := ViewEnded(ctx); err != nil {
+		panic(failure{err})
+	}
 }
 
 // Context is quorate.View.Context.

@@ -39,7 +39,7 @@ func (h *Handle) noteInput(key, value []byte) {
 		return
 	}
 	if h.at.Optimistic {
-		if checked, ok := h.writable.(CheckedState); ok {
+		if checked, ok := h.state.(CheckedState); ok {
 			checked.NoteInput(key, len(value))
 		}
 	}

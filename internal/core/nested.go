@@ -53,6 +53,11 @@ func (h *Handle) runNested(name string, call *Call, isStep bool) (values.Value, 
 	h.squash()
 	saved := h.save(op.writes)
 	inner := h.openNested(op.name)
+	if op.info.UserCode != 0 && h.writable != nil && h.at.Guard != nil {
+		// h is locked until the call ends, so inner must answer the reads that the call makes through a node.
+		h.at.Guard.SwitchTx(h, inner)
+		defer h.at.Guard.SwitchTx(inner, h)
+	}
 	value, err := op.Run(inner, call.Raw.Args)
 	inner.mu.Lock()
 	defer inner.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,8 @@ type Guard struct {
 	runaways                   runaways
 	stacks, lateLines          rateLimit
 	idle                       idleSupervisors
+	// readsBeside is the set of the names of the operations for which WarnOfRead has logged.
+	readsBeside sync.Map
 }
 
 // New returns a guard with the time limit of a call. cluster may be nil.

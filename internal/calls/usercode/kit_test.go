@@ -30,7 +30,8 @@ var (
 	byCount = quorate.NewIndex(counts.Table, "by_count", func(_ string, n int64) (int64, bool) { return n, true })
 	words   = quorate.NewTable[string, word]("words")
 	service = quorate.Define("mistakes", counts, byCount, words, quorate.Trigger("tidy", tidy),
-		quorate.Write[command]("COMMAND", ""), quorate.Read[query]("QUERY", ""), quorate.Write[add]("ADD", ""), quorate.Write[echo]("SAY", ""))
+		quorate.Write[command]("COMMAND", ""), quorate.Read[query]("QUERY", ""), quorate.Write[add]("ADD", ""), quorate.Write[echo]("SAY", ""),
+		quorate.Read[countOf]("COUNT", ""))
 )
 
 // current is the cluster of the running test, whose functions the operations call.
@@ -70,6 +71,8 @@ func (w word) misbehave(method string) {
 	switch w.text {
 	case "hang in " + method:
 		current.Load().hang()
+	case "read in " + method:
+		current.Load().count("first")
 	case "panic in " + method:
 		panic("a mistake")
 	}
@@ -170,7 +173,7 @@ func withCluster(t *testing.T, size int, limit time.Duration, test func(*testing
 func (c *cluster) start(i int, addr string, config node.Config) {
 	host := c.net.Host(fmt.Sprint("n", i))
 	config.Listen, config.Dial = host.Listen, host.Dial
-	config.Log = slog.New(slog.NewTextHandler(&c.log, &slog.HandlerOptions{Level: slog.LevelError}))
+	config.Log = slog.New(slog.NewTextHandler(&c.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	n, err := node.Start(service, platform.With(config, platform.Platform{FS: vfs.NewMem(), SegmentBytes: 128 << 10}))
 	c.must(err)
 	c.hosts, c.nodes = append(c.hosts, host), append(c.nodes, n)

@@ -1,145 +1,149 @@
 package usercode
 
 import (
-	"bytes"
 	"context"
-	"runtime"
+	"runtime/debug"
 	"runtime/pprof"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/core"
 )
 
-// A command that waits for another write to its own cluster waits for itself. The function of Update on a follower would not,
-// but would repeat that write with each run. Such a write is recognized in three steps of rising cost: a writer runs user code
-// in this process; the current goroutine is inside a command or function; it is a writer of that cluster.
+// Code inside a transaction may call its own cluster, through a node or a client.
+//
+//   - A write is refused. A command would wait for itself. The function of Update on a follower would not, but would repeat
+//     that write with each run.
+//   - A linearizable read is answered from the transaction. Beside it, the read would lack the writes of the transactions
+//     just before, and a write that is computed from its result would lose them. Where that is impossible, the log says so.
+//
+// Such a call has no Tx, and its context may be any. So it is recognized by its goroutine.
 
 // ErrReentry refuses such a write.
 var ErrReentry = quorate.Errorf(quorate.CodeInvalid,
 	"Do and Update cannot be called inside a command, trigger or Update, which would wait for itself: use DoIn with the same Tx")
 
-// Writer is a goroutine that runs transactions of a guard's cluster.
+// Writer is a goroutine that runs transactions of a guard's cluster. Only that goroutine uses it.
 type Writer struct {
 	guard     *Guard
-	goroutine string
+	goroutine uintptr
+	// tx is the handle of the innermost call. It is nil unless the writer is in writers.
+	tx *core.Handle
+	// outer is the writer of another cluster, inside whose transaction this one runs, or nil.
+	outer *Writer
 }
 
-// Writer returns the current goroutine. That takes microseconds, so do not call it while other calls wait.
-func (g *Guard) Writer() *Writer { return &Writer{g, goroutineID()} }
+// Writer returns the current goroutine. On some platforms that takes microseconds, so do not call it while other calls wait.
+func (g *Guard) Writer() *Writer { return &Writer{guard: g, goroutine: currentGoroutine()} }
 
-// goroutineID returns the number in the first line of a stack trace: "goroutine 7 [running]:".
-func goroutineID() string {
-	var header [32]byte
-	return string(bytes.Fields(header[:runtime.Stack(header[:], false)])[1])
-}
-
-// writers is the writers in this process that run user code.
-var writers = struct {
+// writers is the writers in this process that run user code. Each goroutine removes its entry before it exits, because a
+// later goroutine may get its number.
+var writers struct {
 	count atomic.Int64
-	// mu guards set.
-	mu  sync.Mutex
-	set map[*Writer]bool
-}{set: make(map[*Writer]bool)}
+	// innermost maps the number of a goroutine to its *Writer.
+	innermost sync.Map
+}
 
-func (w *Writer) begin() {
-	writers.mu.Lock()
-	defer writers.mu.Unlock()
-	writers.set[w] = true
+func (w *Writer) begin(tx *core.Handle) {
+	w.tx = tx
+	outer, _ := writers.innermost.Swap(w.goroutine, w)
+	w.outer, _ = outer.(*Writer)
 	writers.count.Add(1)
 }
 
 func (w *Writer) end() {
-	writers.mu.Lock()
-	defer writers.mu.Unlock()
-	delete(writers.set, w)
 	writers.count.Add(-1)
+	if w.outer == nil {
+		writers.innermost.Delete(w.goroutine)
+	} else {
+		writers.innermost.Store(w.goroutine, w.outer)
+	}
+	w.tx = nil
 }
 
-// Run calls work, whose writes to the cluster are refused. It must be called on the goroutine of the writer.
-func (w *Writer) Run(work func()) {
-	w.begin()
+// findWriter returns the innermost writer on the current goroutine that meets a condition, or nil.
+func findWriter(meets func(*Writer) bool) *Writer {
+	if writers.count.Load() == 0 {
+		return nil
+	}
+	innermost, _ := writers.innermost.Load(currentGoroutine())
+	w, _ := innermost.(*Writer)
+	for w != nil && !meets(w) {
+		w = w.outer
+	}
+	return w
+}
+
+// Run calls work as the code of a transaction. It must be called on the goroutine of the writer.
+func (w *Writer) Run(tx *quorate.Tx, work func()) {
+	w.begin((*core.Handle)(&tx.View))
 	defer w.end()
-	AsCommand(work)
+	work()
 }
 
-// BlockWrites notes that, until Supervise returns, all writes of the cluster wait for user code. The goroutine of the Run calls
-// it between calls, inside AsCommand.
-func (r *Run) BlockWrites() {
-	if s := r.supervisor; !s.blocksWrites {
-		s.blocksWrites = true
-		s.writer.begin()
+// BeginTx notes that the next call runs user code in a transaction. The goroutine of the Run calls it between calls, and
+// remains a writer until its work ends, even if the call is abandoned.
+func (r *Run) BeginTx(tx *quorate.Tx) {
+	if w := r.supervisor.writer; w.tx == nil {
+		w.begin((*core.Handle)(&tx.View))
+	} else {
+		w.tx = (*core.Handle)(&tx.View)
 	}
 }
-
-func (s *supervisor) unblockWrites() {
-	if s.blocksWrites {
-		s.blocksWrites = false
-		s.writer.end()
-	}
-}
-
-// AsCommand calls work with commandAddress on the stack.
-//
-//go:noinline
-func AsCommand(work func()) { work() }
-
-// commandAddress is the return address in AsCommand.
-var commandAddress = func() uintptr {
-	var caller [1]uintptr
-	AsCommand(func() { runtime.Callers(2, caller[:]) })
-	return caller[0]
-}()
 
 // Join calls work on the goroutine of a writer as a part of the running command, which waits for it. Afterwards the goroutine
 // has the profiler labels of ctx, as after pprof.Do.
-func (r *Run) Join(ctx context.Context, w *Writer, work func()) {
+func (r *Run) Join(ctx context.Context, w *Writer, tx *quorate.Tx, work func()) {
 	defer pprof.SetGoroutineLabels(ctx)
 	pprof.SetGoroutineLabels(r.supervisor.labels) // for the stack in the log
-	w.Run(work)
+	w.Run(tx, work)
 }
 
-// InCommand reports whether the current goroutine runs a command or a function of any cluster.
-func InCommand() bool {
-	if writers.count.Load() == 0 {
-		return false
+// SwitchTx notes that the current goroutine continues a transaction with another handle, as a nested call begins or ends.
+func (g *Guard) SwitchTx(from, to *core.Handle) {
+	if w := findWriter(func(w *Writer) bool { return w.tx == from }); w != nil {
+		w.tx = to
 	}
-	var frames [128]uintptr
-	for skip, count := 2, len(frames); count == len(frames); skip += count {
-		count = runtime.Callers(skip, frames[:])
-		if slices.Contains(frames[:count], commandAddress) {
-			return true
-		}
-	}
-	return false
 }
 
-// Reenters reports whether the current goroutine runs a command or a function of the guard's cluster.
-func (g *Guard) Reenters() bool {
-	if !InCommand() {
-		return false
-	}
-	if g.cluster != nil {
-		return ReentersCluster(g.cluster())
-	}
-	return slices.Contains(enteredGuards(), g)
+// Enclosing returns the writer of the guard's cluster that runs a transaction on the current goroutine, or nil.
+func (g *Guard) Enclosing() *Writer {
+	return findWriter(func(w *Writer) bool { return w.guard == g || g.cluster != nil && w.belongsTo(g.cluster()) })
 }
 
-// ReentersCluster is Reenters for the id of a cluster. It is slow: ask InCommand first.
-func ReentersCluster(id string) bool {
-	return slices.ContainsFunc(enteredGuards(), func(g *Guard) bool { return g.cluster != nil && g.cluster() == id })
+// EnclosingIn is Enclosing for the id of a cluster.
+func EnclosingIn(cluster string) *Writer {
+	return findWriter(func(w *Writer) bool { return w.belongsTo(cluster) })
 }
 
-// enteredGuards returns the guards for which the current goroutine runs user code as a writer.
-func enteredGuards() (guards []*Guard) {
-	current := goroutineID()
-	writers.mu.Lock()
-	defer writers.mu.Unlock()
-	for w := range writers.set {
-		if w.goroutine == current {
-			guards = append(guards, w.guard)
-		}
+// EnclosingLocal is Enclosing for any quoratetest.Local, which has no id.
+func EnclosingLocal() *Writer {
+	return findWriter(func(w *Writer) bool { return w.guard.cluster == nil })
+}
+
+func (w *Writer) belongsTo(cluster string) bool {
+	return w.guard.cluster != nil && w.guard.cluster() == cluster
+}
+
+// TxForRead returns the transaction that must answer a linearizable read. It returns nil if w is nil, and with a warning if
+// the transaction cannot answer at the moment.
+func (w *Writer) TxForRead(read string) *core.Handle {
+	if w == nil {
+		return nil
 	}
-	return guards
+	if !w.tx.CanLend() {
+		w.WarnOfRead(read, "the Tx is in use, for example by the index function or marshaler that reads")
+		return nil
+	}
+	return w.tx
+}
+
+// WarnOfRead logs that a read is answered beside the transaction, once for each operation that makes such reads.
+func (w *Writer) WarnOfRead(read, reason string) {
+	call := w.tx.At().CallInfo()
+	if _, warned := w.guard.readsBeside.LoadOrStore(call.Operation, true); !warned {
+		call.Log(w.guard.log).Warn("a read inside a transaction does not see that transaction, so updates may be lost: use AskIn with the same Tx",
+			"reason", read+": "+reason, "stack", string(debug.Stack()))
+	}
 }

@@ -31,7 +31,6 @@ func (g *Guard) Supervise(r *Run, work func(), observe Observer) error {
 	first := r.entered + 1
 	s.jobs <- job{r, work}
 	err := s.watch(r, first, observe)
-	s.unblockWrites()
 	if err == nil {
 		g.idle.put(s)
 	} else {
@@ -44,6 +43,9 @@ func (g *Guard) Supervise(r *Run, work func(), observe Observer) error {
 func (s *supervisor) run(r *Run, work func()) {
 	pprof.SetGoroutineLabels(s.labels)
 	defer func() {
+		if s.writer.tx != nil {
+			s.writer.end()
+		}
 		var err error
 		if call := r.exit(); call != nil {
 			r.Lock()

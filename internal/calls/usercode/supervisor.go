@@ -21,9 +21,8 @@ type supervisor struct {
 	// labels has a profiler label with the value name, by which the goroutine is found.
 	labels context.Context
 	name   string
-	// writer is the goroutine, which sets it. blocksWrites is set while it is in writers.
-	writer       *Writer
-	blocksWrites bool
+	// writer is the goroutine, which sets it.
+	writer *Writer
 }
 
 type job struct {

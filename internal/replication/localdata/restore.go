@@ -1,6 +1,7 @@
 package localdata
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"time"
@@ -56,7 +57,7 @@ const readMax = 24 * time.Hour
 
 // ReadRestored calls fn with the state after Restore, as it was at its newest entry.
 func (d *Data) ReadRestored(fn func(*quorate.View) error) error {
-	return d.Machine.RunView(d.Machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
+	return d.Machine.RunView(context.Background(), d.Machine.Meta().Clock.Time, statemachine.Actor{}, readMax, fn)
 }
 
 // Restore makes the state in a snapshot of another cluster that of this node, and returns its description.

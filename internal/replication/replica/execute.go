@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/batch"
 	"github.com/quorate/quorate/internal/replication/inflight"
@@ -42,13 +41,14 @@ func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.R
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
+	tx, err := r.data.Machine.EnclosingTx(calls)
+	if err != nil {
+		return refuse(len(calls), err)
+	}
 	if bridge.IsWatch(r.service, calls) {
 		return r.executeWatch(ctx, calls)
 	}
-	if anyWrites(r.service, calls) && r.data.Machine.Guard().Reenters() {
-		return refuse(len(calls), usercode.ErrReentry)
-	}
-	if bridge.Waits(calls) {
+	if bridge.Waits(calls) && tx == nil {
 		return r.executeWaiting(ctx, calls)
 	}
 	began, api, first := time.Now(), stats.SourceOf(ctx).API, r.counters.tallyOf(calls)
@@ -58,6 +58,9 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	}
 	defer r.calls.Done()
 	calls, valid, invalid := r.admit(ctx, calls) // first: a context with a shared deadline may have another origin
+	if tx != nil {
+		return invalid.Merge(r.data.Machine.ReadIn(tx, valid))
+	}
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	final := false

@@ -29,7 +29,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		return inflight.Closing()
 	}
 	defer r.calls.Done()
-	if r.data.Machine.Guard().Reenters() {
+	if r.data.Machine.Guard().Enclosing() != nil {
 		return usercode.ErrReentry
 	}
 	if once := core.AcceptOnce(ctx); once != nil {

@@ -33,13 +33,17 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 		return inflight.Closing()
 	}
 	defer r.calls.Done()
+	actor.Caller, actor.Revision = call.Caller, bridge.Raw(&call).Revision
+	if tx := r.data.Machine.EnclosingTxOfView(call.StaleMax); tx != nil {
+		return r.data.Machine.RunViewIn(ctx, tx, actor, fn)
+	}
 	waiting, cancel := r.withDeadline(ctx)
 	defer cancel()
 	if err := r.awaitFresh(waiting, call.StaleMax); err != nil {
 		return core.WithCause(err, retry.ContextError(waiting))
 	}
-	actor.Caller, actor.Revision = call.Caller, bridge.Raw(&call).Revision
-	return r.data.Machine.RunView(r.data.Clock.Reading().Time, actor, viewMax, fn)
+	// Not with waiting: the default timeout is for reaching the leader, and an export takes longer.
+	return r.data.Machine.RunView(ctx, r.data.Clock.Reading().Time, actor, viewMax, fn)
 }
 
 // awaitFresh waits until the state of this node is not older than an age; 0 for a state that reflects

@@ -114,7 +114,7 @@ func (n *node) revision() uint64 { return n.machine.Meta().Revision }
 
 // rows returns the rows of the table.
 func (n *node) rows() (rows map[string]string) {
-	err := n.machine.RunView(0, statemachine.Actor{}, time.Minute, func(view *quorate.View) error {
+	err := n.machine.RunView(context.Background(), 0, statemachine.Actor{}, time.Minute, func(view *quorate.View) error {
 		rows = maps.Collect(table.Range(view))
 		return nil
 	})

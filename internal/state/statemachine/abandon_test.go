@@ -235,17 +235,17 @@ func TestMachine_RunView_TimeoutAndReplaceStore(t *testing.T) {
 			}
 			return nil
 		}
-		if err := r.machine.RunView(0, statemachine.Actor{}, time.Minute, read); err != nil {
+		if err := r.machine.RunView(t.Context(), 0, statemachine.Actor{}, time.Minute, read); err != nil {
 			t.Error(err)
 		}
-		if err := r.machine.RunView(0, statemachine.Actor{}, time.Second/2, read); quorate.CodeOf(err) != quorate.CodeTooSlow {
+		if err := r.machine.RunView(t.Context(), 0, statemachine.Actor{}, time.Second/2, read); quorate.CodeOf(err) != quorate.CodeTooSlow {
 			t.Errorf("for half the time: %v", err)
 		}
 		go func() {
 			time.Sleep(time.Second / 2)
 			r.receive(t, r.followers[0])
 		}()
-		if err := r.machine.RunView(0, statemachine.Actor{}, time.Minute, read); quorate.CodeOf(err) != quorate.CodeUnavailable {
+		if err := r.machine.RunView(t.Context(), 0, statemachine.Actor{}, time.Minute, read); quorate.CodeOf(err) != quorate.CodeUnavailable {
 			t.Errorf("during ReplaceStore: %v", err)
 		}
 	})

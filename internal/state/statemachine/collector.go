@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"context"
 	"slices"
 
 	"github.com/quorate/quorate"
@@ -33,7 +34,7 @@ func (r *runner) noteGarbage() {
 
 // Audit makes one step of the audit of a collector on the current state. call is nil if it has found no garbage.
 func (m *Machine) Audit(c extension.Collector, from uint64) (call *quorate.Call, next uint64, err error) {
-	err = m.RunView(0, Actor{}, measureTimeMax, func(view *quorate.View) error {
+	err = m.RunView(context.Background(), 0, Actor{}, measureTimeMax, func(view *quorate.View) error {
 		var note func(*quorate.Tx) error
 		if note, next = c.Audit(view, from); note != nil {
 			call = new(bridge.Function(m.service, note))

@@ -143,7 +143,7 @@ func TestCommitTransaction_ConflictsOnlyWithExpiriesThatItMissed(t *testing.T) {
 // mustIndexTags checks that the table and its index have the same rows.
 func (r *replica) mustIndexTags(t *testing.T) {
 	t.Helper()
-	must(t, r.machine.RunView(0, statemachine.Actor{}, time.Hour, func(view *quorate.View) error {
+	must(t, r.machine.RunView(t.Context(), 0, statemachine.Actor{}, time.Hour, func(view *quorate.View) error {
 		if rows, indexed := maps.Collect(tags.Range(view)), maps.Collect(tagsByValue.Range(view)); !maps.Equal(rows, indexed) {
 			return fmt.Errorf("the table has %v, and its index %v", rows, indexed)
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -116,7 +115,7 @@ func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, c
 // run runs calls in a goroutine of their own, so that one can be abandoned.
 func (r *runner) run(execute func()) {
 	r.slow = slowCall{}
-	err := r.machine.guard.Supervise(&r.guard.Run, func() { usercode.AsCommand(execute) }, r.observe)
+	err := r.machine.guard.Supervise(&r.guard.Run, execute, r.observe)
 	r.chargeSlow()
 	if err == nil {
 		return

@@ -29,7 +29,7 @@ type guard struct {
 // JoinCommand is usercode.Run.Join for the command that has a transaction.
 func JoinCommand(ctx context.Context, tx *quorate.Tx, writer *usercode.Writer, work func()) {
 	state, _ := bridge.StateOf(tx)
-	state.(*guard).Join(ctx, writer, work)
+	state.(*guard).Join(ctx, writer, tx, work)
 }
 
 // Get implements core.State.

@@ -1,6 +1,7 @@
 package statemachine
 
 import (
+	"context"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -50,7 +51,7 @@ func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
 
 // Inspect makes one step of an inspection on the current state. After an error, the inspection must begin again.
 func (m *Machine) Inspect(n *core.Inspection) (ready, more bool, err error) {
-	err = m.RunView(0, Actor{}, measureTimeMax, func(view *quorate.View) error {
+	err = m.RunView(context.Background(), 0, Actor{}, measureTimeMax, func(view *quorate.View) error {
 		ready, more = n.Step((*core.Handle)(view))
 		return nil
 	})

@@ -190,7 +190,7 @@ func TestMachine_Caller_SeenByEachCall(t *testing.T) {
 		}
 		return nil
 	}
-	must(t, r.machine.RunView(0, statemachine.Actor{Caller: "eve"}, time.Minute, check))
+	must(t, r.machine.RunView(t.Context(), 0, statemachine.Actor{Caller: "eve"}, time.Minute, check))
 	view := r.machine.View()
 	defer view.Release()
 	_, err := r.machine.RunTransaction(view, r.stamp.Time, statemachine.Actor{Caller: "eve"}, func(tx *quorate.Tx) error { return check(&tx.View) })

@@ -2,6 +2,7 @@ package statemachine
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"iter"
 	"runtime/debug"
@@ -177,8 +178,11 @@ func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.V
 	return value, err
 }
 
-// RunView calls fn with the current state, for at most the given time.
-func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, fn func(*quorate.View) error) error {
+// viewName is the name of the function of DB.View in errors and in the log.
+const viewName = "View"
+
+// RunView calls fn with the current state, until ctx ends and for at most the given time.
+func (m *Machine) RunView(ctx context.Context, clock logtime.Time, actor Actor, most time.Duration, fn func(*quorate.View) error) error {
 	state := m.View()
 	defer state.Release()
 	if err := m.shapesOf(state).refusal(); err != nil {
@@ -192,23 +196,29 @@ func (m *Machine) RunView(clock logtime.Time, actor Actor, most time.Duration, f
 	if actor.Revision != nil {
 		*actor.Revision = at.Revision
 	}
-	return m.runView(&limitedView{View: state, timeout: most}, at, fn)
+	at.Parent = ctx
+	err := m.runView(&limitedView{View: state, timeout: most, caller: ctx}, at, fn)
+	// fn may have stopped early because of ctx, and still have returned nil.
+	return cmp.Or(err, core.ViewEnded(ctx))
 }
 
 func (m *Machine) runView(state *limitedView, at core.ApplyContext, fn func(*quorate.View) error) error {
-	at.Guard, at.Operation = m.guard, "View"
+	at.Guard, at.Operation = m.guard, viewName
 	at.Log, at.TimeMax, at.Began = m.log, state.timeout, time.Now()
 	view := bridge.NewView(m.service, state, at)
-	err := m.runFunction(state, at.CallInfo(), view, fn, func() error {
-		return core.RunView((*core.Handle)(view), func() error {
-			(*core.Handle)(view).CheckOperation(string(acl.Read), false)
-			return fn(view)
-		})
-	})
+	err := m.runFunction(state, at.CallInfo(), view, fn, func() error { return callView(view, fn) })
 	if state.Err() != nil {
 		return quorate.Errorf(quorate.CodeUnavailable, "the snapshot was closed during the read: %v", state.Err())
 	}
 	return err
+}
+
+// callView calls the function of DB.View, if its user may read.
+func callView(view *quorate.View, fn func(*quorate.View) error) error {
+	return core.RunView((*core.Handle)(view), func() error {
+		(*core.Handle)(view).CheckOperation(string(acl.Read), false)
+		return fn(view)
+	})
 }
 
 // runFunction calls work, which runs the function fn of a user with a handle, on this goroutine. It ends the handle. At the
@@ -257,6 +267,8 @@ type limitedView struct {
 	*storage.View
 	timeout time.Duration
 	steps   int
+	// caller is nil unless the reads end with the context of a caller.
+	caller context.Context
 	// run is nil unless the query can be abandoned. The View is then released, and run guards the memory below.
 	run *usercode.Run
 	// overdue is the stack of the access that has found the time to be over; nil if none has.
@@ -358,11 +370,14 @@ func mustBeOpen(state interface{ Err() error }) {
 	}
 }
 
-// mustRun follows each read. It ends a query whose state is closed or released.
+// mustRun follows each read. It ends a query whose state is closed or released, or whose caller has left.
 func (l *limitedView) mustRun() {
 	mustBeOpen(l.View)
 	if l.run.Abandoned() {
 		panic(core.ErrAbandoned)
+	}
+	if l.caller != nil {
+		core.StopIfEnded(l.caller)
 	}
 }
 

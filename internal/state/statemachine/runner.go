@@ -266,7 +266,7 @@ func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value 
 	tx := r.handles.next(op, len(r.calls)-len(r.replies))
 	if bridge.Info(op).UserCode != 0 {
 		r.at.Began = time.Now()
-		r.guard.BlockWrites()
+		r.guard.BeginTx(tx)
 	}
 	bridge.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
 	r.handle = &tx.View

@@ -87,7 +87,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 		r.recordKey(acl.Key(user.Name)) // fn runs again if the rights change before the commit
 	}
 	tx := bridge.NewTx(m.service, r, at)
-	m.guard.Writer().Run(func() {
+	m.guard.Writer().Run(tx, func() {
 		err = m.runFunction(&r.limit, at.CallInfo(), &tx.View, fn, func() error { return bridge.RunTx(tx, fn) })
 	})
 	if err != nil {

@@ -229,12 +229,13 @@ func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.
 	state.limit.run = run
 	var err error
 	try := func() {
-		run.BlockWrites()
+		tx := bridge.NewTx(m.service, state, at)
+		run.BeginTx(tx)
 		run.Enter(call)
-		_, err = bridge.Apply(op, bridge.NewTx(m.service, state, at), nil)
+		_, err = bridge.Apply(op, tx, nil)
 		run.Leave()
 	}
-	if m.guard.Supervise(run, func() { usercode.AsCommand(try) }, nil) != nil {
+	if m.guard.Supervise(run, try, nil) != nil {
 		return true
 	}
 	if blocked, ok := errors.AsType[*core.Blocked](err); ok {

@@ -5,6 +5,7 @@
 //
 //   - in six places: on quoratetest.Local, a leader and a follower, and through the Go client, HTTP and the Redis protocol;
 //   - in several ways: alone, in TXN, in a savepoint, in DoIn, inside another command, and in a function of Update or View.
+//     A query also runs through the node from inside a transaction.
 //
 // The outcome of a run is the arguments that the operation received, what it read, its result or error, and the rows
 // afterwards. All places share most of their code, so a fault could agree with itself. Each outcome is therefore compared

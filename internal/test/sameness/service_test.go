@@ -187,6 +187,9 @@ func execute(r *runner, h header, value any) (any, error) {
 	p.arguments = describeArguments(o.kind, h, value)
 	defer func() { p.reads = r.reads.String() }()
 	r.db = p.place.db
+	if seen, _ := marks.Get(r.reader, outerMarks); p.way.marks && seen != 1 {
+		p.arguments += ", beside the transaction"
+	}
 	return o.result(h.branch, h.shift), r.run(shifted(o.branches[h.branch], h.shift))
 }
 
@@ -200,6 +203,8 @@ type valueKind struct {
 	do func(ctx context.Context, on quorate.Executor, operation any) (any, error)
 	// doIn calls DoIn or AskIn.
 	doIn func(tx *quorate.Tx, operation any) (any, error)
+	// askIn calls AskIn.
+	askIn func(view *quorate.View, operation any) (any, error)
 	// direct calls Apply or Read. A query needs no tx.
 	direct func(tx *quorate.Tx, view *quorate.View, operation any) (any, error)
 }
@@ -237,6 +242,9 @@ func kindOf[V any](name string, samples []V) *valueKind {
 				return quorate.DoIn(tx, c)
 			}
 			return quorate.AskIn(tx, operation.(quorate.Query[V]))
+		},
+		askIn: func(view *quorate.View, operation any) (any, error) {
+			return quorate.AskIn(view, operation.(quorate.Query[V]))
 		},
 		direct: func(tx *quorate.Tx, view *quorate.View, operation any) (any, error) {
 			if c, ok := operation.(quorate.Command[V]); ok {

@@ -38,11 +38,18 @@ var (
 	inUpdateOnce = &way{name: "in UpdateOnce", marks: true, nested: true, direct: true, function: true}
 	inUpdateDoIn = &way{name: "in DoIn or AskIn in Update", marks: true, contains: true, nested: true}
 	inView       = &way{name: "in View", nested: true, direct: true, function: true}
+	// These three run a query through the node from inside a transaction.
+	askInCommand = &way{name: "in Ask inside a command", marks: true, contains: true, nested: true}
+	askInUpdate  = &way{name: "in Ask inside Update", marks: true, contains: true, nested: true}
+	viewInUpdate = &way{name: "in AskIn in View inside Update", marks: true, contains: true, nested: true}
 )
 
 // waysOf returns the ways in which a place can run an operation.
 func waysOf(p *place, o *operation) []*way {
 	ways := []*way{alone, inTxn, inTxnEach, inCommand, inSavepoint, inDoIn, inTxCall}
+	if !o.writes {
+		ways = append(ways, askInCommand)
+	}
 	switch {
 	case p.name == byRedis:
 		return append(ways, inMulti)
@@ -51,7 +58,7 @@ func waysOf(p *place, o *operation) []*way {
 	case o.writes:
 		return append(ways, inUpdate, inUpdateDoIn, inUpdateOnce)
 	}
-	return append(ways, inUpdate, inUpdateDoIn, inView)
+	return append(ways, inUpdate, inUpdateDoIn, inView, askInUpdate, viewInUpdate)
 }
 
 // run is one call, in one place and one way.
@@ -79,7 +86,7 @@ func (r run) perform(ctx context.Context) outcome {
 		o.reply = r.txn(ctx)
 	case inMulti:
 		o.reply = r.multi()
-	case inCommand, inSavepoint, inDoIn, inTxCall:
+	case inCommand, inSavepoint, inDoIn, inTxCall, askInCommand:
 		o.reply = p.command(ctx)
 	default:
 		o.reply = p.function(ctx)
@@ -177,7 +184,7 @@ func (p *probe) function(ctx context.Context) (r reply) {
 	}()
 	var err error
 	switch db := p.place.db; p.way {
-	case inUpdate, inUpdateDoIn:
+	case inUpdate, inUpdateDoIn, askInUpdate, viewInUpdate:
 		err = db.Update(ctx, p.nest)
 	case inUpdateOnce:
 		p.inner.result, err = quorate.UpdateOnce(ctx, db, quorate.CallID(rand.Text()), func(tx *quorate.Tx) (string, error) {
@@ -209,6 +216,8 @@ func (p *probe) nest(tx *quorate.Tx) error {
 		p.inner = goReply(result, err)
 	case inTxCall:
 		err = p.callInTx(tx)
+	case askInCommand, askInUpdate, viewInUpdate:
+		err = p.readThroughNode()
 	default:
 		err = p.callDirectly(tx, &tx.View)
 	}
@@ -224,6 +233,22 @@ func (p *probe) nest(tx *quorate.Tx) error {
 
 func (p *probe) callDirectly(tx *quorate.Tx, view *quorate.View) error {
 	result, err := p.call.operation.kind.direct(tx, view, p.call.goValue())
+	p.inner = goReply(result, err)
+	return err
+}
+
+// readThroughNode runs a query through the node, which must answer from the enclosing transaction.
+func (p *probe) readThroughNode() (err error) {
+	ctx, db, kind := context.Background(), p.place.db, p.call.operation.kind
+	var result any
+	if p.way == viewInUpdate {
+		err = db.View(ctx, func(view *quorate.View) (err error) {
+			result, err = kind.askIn(view, p.call.goValue())
+			return err
+		})
+	} else {
+		result, err = kind.do(ctx, db, p.call.goValue())
+	}
 	p.inner = goReply(result, err)
 	return err
 }

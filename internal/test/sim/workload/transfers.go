@@ -75,7 +75,14 @@ func (b *transferClients) transfer(random *rand.Rand) {
 			b.sim.Fail("transactions", "a function on n%d saw accounts with a sum of %d", l.Machine.Index, sum)
 		}
 		service.Accounts.Add(tx, from, -amount)
-		service.Accounts.Add(tx, to, amount)
+		// Through the node, as a helper function does that has no Tx. A read beside the transaction would change the sum.
+		if err := l.Node.View(ctx, func(view *quorate.View) error {
+			balance, _ := service.Accounts.Get(view, to)
+			service.Accounts.Put(tx, to, balance+amount)
+			return nil
+		}); err != nil {
+			return err
+		}
 		runs++
 		one.reported = fmt.Sprintf("run %d", runs)
 		before, _ := service.Receipts.Get(tx, number)
