@@ -169,8 +169,9 @@ func (d disaster) bringBack(a *feature.Actor) {
 	for _, p := range d.wiped {
 		p.SetDisk(vfs.NewCrashableMem())
 	}
-	// Nodes without data that find only each other cannot know of their cluster.
-	if !slices.ContainsFunc(without(w.Survivors(), d.wiped), func(p *world.Machine) bool { return !w.Plan.IsObserver(p.Index) }) {
+	// Nodes without data that find only each other cannot know of their cluster. A single voter stops, and asks for an address.
+	listed := slices.DeleteFunc(w.Survivors(), func(p *world.Machine) bool { return w.Plan.IsObserver(p.Index) })
+	if len(listed) == 1 || len(without(listed, d.wiped)) == 0 {
 		world.StateOf[addedJoin](w).Store(&d.survivors[0].Address)
 	}
 	for _, i := range a.Random.Perm(len(d.lost)) {
