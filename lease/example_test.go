@@ -25,7 +25,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer n.Close(ctx)
+	defer n.Close(context.WithoutCancel(ctx))
 
 	first, err := lease.Keep(ctx, n, time.Minute)
 	if err != nil {

@@ -44,7 +44,7 @@ func ExampleNode_ConfirmTerm() {
 	if err != nil {
 		panic(err)
 	}
-	defer n.Close(ctx)
+	defer n.Close(context.WithoutCancel(ctx))
 
 	err = n.RunOnLeader(ctx, func(ctx context.Context, term uint64) error {
 		const size = 1 << 32
