@@ -134,6 +134,9 @@ var transientFields = []string{
 	"handovers", "leader_reason", "not_ready", "silent", "events", "complete", "contact", "at_risk", "attention", "jobs", "integrity",
 }
 
+// varyingFields have values that differ between two runs: positions in the log, and readings of the clock.
+var varyingFields = []string{"revision", "index", "expires", "ttl", "time"}
+
 // jsonDifference describes what got lacks of want, or returns "". Objects may gain fields. If the values vary, only
 // types are compared, and not the elements of nested lists, whose order and optional fields depend on timing.
 func jsonDifference(path string, got, want any, varies bool) string {
@@ -146,7 +149,7 @@ func jsonDifference(path string, got, want any, varies bool) string {
 			if slices.Contains(transientFields, name) {
 				continue
 			}
-			if d := jsonDifference(path+"."+name, got.(map[string]any)[name], field, varies || name == "revision" || name == "index"); d != "" {
+			if d := jsonDifference(path+"."+name, got.(map[string]any)[name], field, varies || slices.Contains(varyingFields, name)); d != "" {
 				return d
 			}
 		}
