@@ -2,7 +2,6 @@ package metrics_test
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -28,8 +27,8 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// prometheus is a server that scrapes nodes with the files in deploy. Its alerts fire at once, and AnswersRemembered
-// at 100 replies, since six million would take minutes. Its targets have a label cluster, as is common.
+// prometheus is a server that scrapes nodes with the files in deploy. Its alerts fire at once. Its targets have a label
+// cluster, as is common.
 type prometheus struct {
 	t    *testing.T
 	addr string
@@ -40,7 +39,7 @@ func startPrometheus(t *testing.T, targets []string) prometheus {
 	config := regexp.MustCompile(`targets: .*`).ReplaceAllString(readFile(t, "../deploy/prometheus/prometheus.yaml"),
 		"targets: ['"+strings.Join(targets, "', '")+"']\n        labels: {cluster: production}")
 	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(readFile(t, "../deploy/prometheus/alerts.yaml"), "for: 0s")
-	for name, text := range map[string]string{"prometheus.yaml": strings.ReplaceAll(config, "15s", "1s"), "alerts.yaml": strings.Replace(rules, "6000000", "100", 1)} {
+	for name, text := range map[string]string{"prometheus.yaml": strings.ReplaceAll(config, "15s", "1s"), "alerts.yaml": rules} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +138,7 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 
 	// The tests of package node cause these conditions, and TestPrometheus_EachKindOfConcern continues from their metric.
 	provoked := []string{"NoNodeServes", "MembersDiffer", "DiskExhausted", "MigrationBlocked", "MigrationWaiting", "RunawayCalls", "UpgradeDue"}
-	provoked = append(provoked, "DuplicateKeys", "TableOmitted", "InvalidRows", "SizeLimitsDiffer", "ClockAhead", "VoteKept")
+	provoked = append(provoked, "DuplicateKeys", "TableOmitted", "InvalidRows", "SizeLimitsDiffer", "ClockAhead", "VoteKept", "AnswersRemembered")
 	provoke := func(alert string, fault func()) {
 		t.Helper()
 		p.await(`ALERTS{alertname="`+alert+`", alertstate="firing"}`, fault)
@@ -179,11 +178,6 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 		_, _ = quorate.Do(impatient, n1, kv.Inc{Key: "hits"})
 	})
 	delaySyncs(0)
-	provoke("AnswersRemembered", func() {
-		for range 101 {
-			write(1, quorate.Once(quorate.CallID(rand.Text())))
-		}
-	})
 	provoke("LeaderChanges", func() { _, _ = n1.MakeLeader(t.Context(), "n2"), n1.MakeLeader(t.Context(), "n1") })
 	verify := func() {
 		impatient, cancel := context.WithTimeout(t.Context(), 5*time.Second)

@@ -65,6 +65,7 @@ func concernRules() []concernRule {
 		ofFindings(schema.DuplicateKeys, Warning, duplicateKeys),
 		{"runaway_calls", Warning, "runaway-calls", eachMember(runawayCalls)},
 		{"disk_low", Warning, "a-full-disk", eachButObservers(diskLow)},
+		{"replies_near_limit", Warning, "refused-calls", repliesNearLimit},
 		{"backup_unattended", Warning, "late-backups", ofBackups(backupUnattended)},
 		{"backup_failing", Warning, "late-backups", ofBackups(backupFailing)},
 		{"backup_late", Warning, "late-backups", ofBackups(backupLate)},

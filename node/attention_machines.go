@@ -84,3 +84,25 @@ func clockAhead(s *Status) []Concern {
 			"to a new cluster as the manual describes.", toSeconds(s.Time.Add(s.ClockOffset()).Add(ahead).Add(ahead))),
 	}}
 }
+
+// repliesPercentHigh is well below the 75 % at which a single caller is refused.
+const repliesPercentHigh = 60
+
+// repliesNearLimit names only the member with the least room, because all members have the same replies. The room of an
+// observer refuses no call.
+func repliesNearLimit(s *Status) []Concern {
+	var fullest Member
+	for _, m := range s.Members {
+		if !m.isObserver() && m.Usage.RepliesPercent > fullest.Usage.RepliesPercent {
+			fullest = m
+		}
+	}
+	if fullest.Usage.RepliesPercent < repliesPercentHigh {
+		return nil
+	}
+	return []Concern{{
+		Member: fullest.Name,
+		Cause:  fmt.Sprintf("cached replies use %d %% of their room on %s; from 75 %% on, calls with a new id may be refused", fullest.Usage.RepliesPercent, fullest.Name),
+		Next:   "Send fewer call ids, or return less from the calls that have one. If the replies are large, a larger disk gives more room.",
+	}}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net/http/httptest"
 	"os"
 	"regexp"
@@ -354,6 +355,19 @@ var conditions = map[string]func(*watched){
 		if _, err := quorate.Do(w.t.Context(), w.nodes[1], kv.Flush{}, kv.InDatabase(3)); err != nil {
 			w.t.Fatal(err)
 		}
+	},
+	"replies_near_limit": func(w *watched) {
+		w.startWith(nil)
+		w.disks[2].(*vfs.MemFS).TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 64e6, AvailBytes: 60e6}) // 4 MB for replies
+		for i := range 7 {
+			value := make([]byte, 500_000)
+			_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(value) // it never fails
+			if _, err := quorate.Do(w.t.Context(), w.nodes[0], kv.GetPut{Key: "one", Value: values.Bytes(value)}, quorate.Once(quorate.CallID(fmt.Sprint(i)))); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+		w.shows("n2", "cached replies use 7")
+		w.leaveFree(2, 90e9)
 	},
 	"size_limits_differ": func(w *watched) {
 		limits := []int{2 << 20, 2 << 20, 2 << 20}

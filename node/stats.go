@@ -59,6 +59,8 @@ type Usage struct {
 	Watchers int `json:"watchers,omitempty"`
 	// Runaways counts the calls that were abandoned at their time limit, and are still running.
 	Runaways int64 `json:"runaways,omitempty"`
+	// RepliesPercent is how much of the room for cached replies is used, by their number or by their size.
+	RepliesPercent int `json:"replies_percent,omitempty"`
 }
 
 // guardFunc has an unexported name, so that a Node can embed it.

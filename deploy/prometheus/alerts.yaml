@@ -212,6 +212,14 @@ groups:
           summary: A row is stored under the empty key. `quorate status` shows how to delete it.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#rows-that-do-not-fit-the-release
 
+      - alert: AnswersRemembered
+        expr: max by (job) (quorate_attention{kind="replies_near_limit"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The cached replies use most of their room, so calls with new ids will soon be refused. See `quorate status`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#refused-calls
+
       - alert: SizeLimitsDiffer
         expr: max by (job) (quorate_attention{kind="size_limits_differ"}) > 0
         for: 1h
@@ -292,15 +300,6 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the calls fail with an unknown outcome.'
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#slow-writes
-
-      - alert: AnswersRemembered
-        # The limit is 8,388,608, and one caller may use three quarters of it.
-        expr: quorate_remembered_calls > 6000000
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: The cached replies are close to their limit, so calls with new ids will soon be refused. Callers that use the Go client do not need to set ids.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#refused-calls
 
       - alert: VerificationOverdue
         # The limit grows with the size of the data and with --verify-interval.

@@ -77,6 +77,9 @@ type Headroom struct {
 	Wasteful bool
 }
 
+// RepliesRoom returns the bytes that cached replies may fill, and sessions as much again.
+func (h Headroom) RepliesRoom() int64 { return h.Disk / repliesShare }
+
 // With returns Total as it would be if the state were replaced by one of the given size.
 func (h Headroom) With(state int64) int64 {
 	return growth(h.Free+h.State-state, state, h.Reserve)

@@ -264,7 +264,7 @@ func (s *Monitor) update(ctx context.Context, own storage.Headroom, written int6
 	s.standAside(s.Gate.Set(allowance))
 	headroom := admission.Headroom{
 		Total: limit.Total, Replies: own.Replies, Sessions: own.Sessions, Reserve: limit.Reserve, Reclaiming: limit.Reclaiming,
-		Member: limit.String() + limit.OldData, Since: written,
+		RepliesRoom: own.RepliesRoom(), Member: limit.String() + limit.OldData, Since: written,
 	}
 	if allowance.Aside && (!leads || allowance.Disk < headroom.Total) {
 		// This node leads only until it has handed over. What it cannot store meanwhile is retried.

@@ -126,6 +126,7 @@ type Usage struct {
 	DiskFull                                   bool
 	Blocked, Watchers                          int
 	Runaways                                   int64
+	RepliesPercent                             int
 }
 
 // Usage returns the figures for a status. Unlike Measure, it never waits for the disk.
@@ -133,7 +134,7 @@ func (r *Replica) Usage() Usage {
 	machine := r.data.Machine
 	u := Usage{
 		StateBytes: machine.StateBytes(), LogBytes: r.data.WAL.Bytes(), FreeBytes: -1,
-		Blocked: machine.Room().Count(), Runaways: machine.Guard().Counts().Runaways,
+		Blocked: machine.Room().Count(), Runaways: machine.Guard().Counts().Runaways, RepliesPercent: int(100 * machine.RepliesShare()),
 	}
 	if run, err := r.running(); err == nil {
 		u.Watchers = run.feed.Waiting()

@@ -20,7 +20,7 @@ type Config struct {
 }
 
 // Gate holds what a node counts while it executes calls as the leader. Only one Entry may be in use at a time.
-// SetHeadroom and Written may be called concurrently with it.
+// SetHeadroom, Written and RepliesShare may be called concurrently with it.
 type Gate struct {
 	repliesMax uint64
 	// chosenReplies counts the replies under ids that callers chose, and sessionReplies the replies in sessions.

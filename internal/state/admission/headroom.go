@@ -17,6 +17,8 @@ type Headroom struct {
 	// Total, Replies, Sessions, Reserve and Reclaiming are as in storage.Headroom.
 	Total, Replies, Sessions, Reserve int64
 	Reclaiming                        bool
+	// RepliesRoom is what Replies and Sessions are without any replies; 0 if that is unknown.
+	RepliesRoom int64
 	// Member names that member in errors.
 	Member string
 	// Since is Gate.Written before the free space was measured.

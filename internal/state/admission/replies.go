@@ -78,15 +78,42 @@ func (e *Entry) hasOrdinaryRoom(call *quorate.Call, cached Cached) bool {
 			return known < 2*most // nodes acknowledge their calls soon
 		}
 	}
-	if known >= most || headroom <= 0 {
+	free := e.gate.freeUnits(known, headroom)
+	if free == 0 {
 		return false
 	}
-	allowed, beyond := e.gate.sharesOf(call).allows(call, min(int64(most-known), headroom/replyBytesUsual+1), e.now)
+	allowed, beyond := e.gate.sharesOf(call).allows(call, free, e.now)
 	e.gate.beyond = nil
 	if beyond {
 		e.gate.beyond = call
 	}
 	return allowed
+}
+
+// freeUnits returns the ReplyUnits that fit beside so many cached replies, into so many bytes of headroom.
+func (g *Gate) freeUnits(known uint64, headroom int64) int64 {
+	if known >= g.repliesMax || headroom <= 0 {
+		return 0
+	}
+	return min(int64(g.repliesMax-known), headroom/replyBytesUsual+1)
+}
+
+// RepliesShare returns how much of the room for cached replies is used, from 0 to 1, by the limit that is nearest. A caller
+// that holds all of them is refused at three quarters. It may be called concurrently with an Entry.
+func (g *Gate) RepliesShare(cached Cached, now logtime.Time) float64 {
+	room := g.headroom.Load()
+	shareOf := func(known uint64, headroom int64, shares *replyShares) float64 {
+		used := float64(known) / float64(g.repliesMax)
+		if room.RepliesRoom > 0 {
+			used = max(used, 1-float64(headroom)/float64(room.RepliesRoom))
+		}
+		// A long reply counts as many for its caller, even if it takes little of the disk.
+		if held := shares.largest(now); held > 0 {
+			used = max(used, float64(held)/float64(held+g.freeUnits(known, headroom)))
+		}
+		return min(used, 1)
+	}
+	return max(shareOf(cached.Replies, room.Replies, &g.chosenReplies), shareOf(cached.Sessions, room.Sessions, &g.sessionReplies))
 }
 
 // ChargeReply counts the ReplyUnits that a call has added to the cached replies, less those that it has freed.

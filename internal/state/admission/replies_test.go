@@ -51,3 +51,36 @@ func TestAdmitReply_AddressAtItsShare(t *testing.T) {
 		t.Errorf("another address got %d of %d ids", got, limit/8)
 	}
 }
+
+// Whichever limit refuses a caller, the share has shown it before.
+func TestRepliesShare_RisesBeforeARefusal(t *testing.T) {
+	for name, c := range map[string]struct{ replyBytes, diskBytes, room int64 }{
+		"many replies": {50, 50, 1 << 40}, "large replies": {10_000, 10_000, 1 << 20},
+		"compressed replies": {10_000, 100, 1 << 20}, "large replies on a large disk": {10_000, 10_000, 1 << 40},
+	} {
+		for _, ackedBelow := range []uint64{0, 1} {
+			l := newLeader(admission.Config{ReplyWindow: time.Hour, RepliesMax: 10_000})
+			call := from("one")
+			bridge.Raw(&call).AckedBelow = ackedBelow
+			for count := int64(0); ; count++ {
+				room, cached := admission.Headroom{Replies: c.room - count*c.diskBytes, Sessions: c.room, RepliesRoom: c.room}, admission.Cached{Replies: uint64(count)}
+				if ackedBelow > 0 {
+					room.Replies, room.Sessions = room.Sessions, room.Replies
+					cached = admission.Cached{Sessions: uint64(count)}
+				}
+				l.SetHeadroom(room)
+				e, share := l.begin(call), l.RepliesShare(cached, l.now)
+				if count == 0 && share != 0 {
+					t.Errorf("%s: the share of no replies is %v", name, share)
+				}
+				if !e.HasRoomForReply(&call, cached) {
+					if share < 0.74 || share > 0.8 {
+						t.Errorf("%s: reply %d is refused at a share of %v", name, count, share)
+					}
+					break
+				}
+				e.ChargeReply(&call, admission.ReplyUnits(make([]byte, c.replyBytes)))
+			}
+		}
+	}
+}

@@ -44,6 +44,19 @@ func (u *usage) of(name string, now logtime.Time) int64 {
 	return u.recent[name] + u.before[name]
 }
 
+// largest returns the highest count of any name.
+func (u *usage) largest(now logtime.Time) (most int64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.advance(now)
+	for _, counts := range []map[string]int64{u.recent, u.before} {
+		for name := range counts {
+			most = max(most, u.recent[name]+u.before[name])
+		}
+	}
+	return most
+}
+
 // known returns the name under which one is counted. The mutex must be held.
 func (u *usage) known(name string) string {
 	if _, known := u.recent[name]; !known && len(u.recent) >= callersMax {

@@ -40,6 +40,12 @@ func (r *runner) cached() admission.Cached {
 	return admission.Cached{Replies: r.meta.CachedReplies, Sessions: r.meta.Sessions}
 }
 
+// RepliesShare is admission.Gate.RepliesShare for the current state.
+func (m *Machine) RepliesShare() float64 {
+	meta := m.Meta()
+	return m.gate.RepliesShare(admission.Cached{Replies: meta.CachedReplies, Sessions: meta.Sessions}, meta.Clock.Time)
+}
+
 // measureTimeMax bounds a measurement of the rows of a user, which holds a snapshot.
 const measureTimeMax = 10 * time.Minute
 
