@@ -249,6 +249,7 @@ func TestRights_IndirectReads(t *testing.T) {
 		s.wantCode(err, quorate.CodeForbidden)
 		lister := s.newUser("lister", "~* +scan")
 		lister.wantStatus(`POST /scan {"values":true}`, 403)
+		lister.wantStatus(`POST /scan {"versions":true}`, 403)
 		lister.want("SCRIPT LOAD return", "NOPERM .*")
 		bob.want("WATCH ann:a", "NOPERM .*")
 		bob.want("COPY ann:a bob:a", "NOPERM .*")

@@ -179,7 +179,7 @@ func TestFirstRelease_Output(t *testing.T) {
 		{kv.Service, "put a 1 -o json", result{0, `{"value":1,"revision":1,"index":1}` + "\n", ""}},
 		{kv.Service, "exec MGET a b", result{0, "[1,null]\n", ""}},
 		{kv.Service, "exec MGET a b -o raw", result{0, "[1,null]", ""}},
-		{kv.Service, "exec SCAN", result{0, `{"keys":["a"],"values":[],"next":"a","more":false}` + "\n", ""}},
+		{kv.Service, "exec SCAN", result{0, `{"keys":["a"],"values":[],"next":"a","more":false,"versions":[]}` + "\n", ""}},
 		{shop, "exec WAIT 5", result{0, "[5]\n", ""}},
 		// Standard error is one JSON object.
 		{kv.Service, "cas a 2 1 -o json", result{0, `{"value":2,"revision":2,"index":2}` + "\n", "{" + warning}},

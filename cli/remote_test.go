@@ -317,10 +317,11 @@ func TestScan_Pages(t *testing.T) {
 		{[]string{"scan", "k/", "--limit", "2500"}, all.String(), 1},
 		{[]string{"scan", "k/", "--limit", "1000"}, head(all.String(), 1000), 1},
 		{[]string{"scan", "k/00", "--limit", "2", "--values"}, head(lines.String(), 2), 1},
+		{[]string{"scan", "k/0000", "--limit", "1", "--versions"}, "k/0000\t1\n", 1},
 		{[]string{"scan", "nothing"}, "", 1},
 		{[]string{"scan", "\xff", "--values"}, odd + "\t" + `{"base64":"/g=="}` + "\n", 1},
 		{[]string{"scan", "\xff", "--values", "-o", "raw"}, "\xff\t\xfe\n", 1},
-		{[]string{"scan", "k/000", "--limit", "2", "-o", "json"}, `{"value":{"keys":["k/0000","k/0001"],"values":[],"next":"k/0001","more":true},"revision":1,"index":1}` + "\n", 1},
+		{[]string{"scan", "k/000", "--limit", "2", "-o", "json"}, `{"value":{"keys":["k/0000","k/0001"],"values":[],"next":"k/0001","more":true,"versions":[]},"revision":1,"index":1}` + "\n", 1},
 	} {
 		before := len(state.Calls)
 		got := run(t, "", append(c.args, "--addr", node)...)

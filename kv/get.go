@@ -119,8 +119,8 @@ func position(p int64, length int) int64 {
 	return max(p, 0)
 }
 
-// Version returns a number that changes with each write to a key, even if the value stays the same.
-// It is 0 for a missing key.
+// Version returns the revision of the last write to a key, even if the value stayed the same or only the expiry changed. So
+// quorate.RevisionInto gives a writer the new version. It is 0 for a missing key. Scan returns versions together with values.
 type Version struct{ Key Key }
 
 // Validate returns an error if the key is invalid.

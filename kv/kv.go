@@ -12,7 +12,7 @@
 //	LENGTH   key                                   bytes of the text
 //	RANGE    key start end                         a part of the text
 //	TYPE     key                                   string, hash, list, set, zset, stream or none
-//	VERSION  key                                   changes with each write; 0 for a missing key
+//	VERSION  key                                   revision of the last write; 0 for a missing key
 //
 //	DELETE   key                                   whether it existed
 //	MDELETE  key …                                 number of deleted keys
@@ -33,7 +33,7 @@
 //	RENAME   key to [nx to_db]                     whether it was renamed
 //	COPY     key to [replace to_db]                whether it was copied
 //
-//	SCAN     [prefix after limit values pattern type]  a page of keys in order
+//	SCAN     [prefix after limit values pattern type versions]  a page of keys in order
 //	SIZE     [prefix after limit expiring]         number of keys
 //	RANDOM   number                                a pseudorandom key
 //	WATCH                                          all keys, then their changes; see Watch
@@ -70,7 +70,7 @@ var Service = quorate.Define("kv", allTables(), collection.Under(stored), collec
 	quorate.Read[Length]("LENGTH", "Return the length of a value in bytes."),
 	quorate.Read[Range]("RANGE", "Return a part of a value, from start to end inclusive. Negative positions count from the end."),
 	quorate.Read[Type]("TYPE", "Return the type of a value: string, hash, list, set, zset, stream or none."),
-	quorate.Read[Version]("VERSION", "Return a number that changes with each write to a key. It is 0 for a missing key."),
+	quorate.Read[Version]("VERSION", "Return the revision of the last write to a key. It is 0 for a missing key."),
 	quorate.Write[MDelete]("MDELETE", "Delete several keys and return how many existed."),
 	quorate.Write[GetDel]("GETDEL", "Delete a key and return its value."),
 	quorate.Write[Flush]("FLUSH", "Delete all keys in batches. While more is true, call it again with after set to next."),

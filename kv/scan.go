@@ -14,6 +14,8 @@ import (
 // the next page with After set to Next. Each page shows the state at one revision. A key that
 // exists from the first page to the last appears on exactly one page.
 //
+// To read one key with its version, pass the key as Prefix with a Limit of 1, and compare it with the key on the page.
+//
 // Scan and Size include the empty key, which a release up to v0.4.0 may have stored. An empty After means the first page,
 // so no page ends with that key while More is true, even if Limit is 1.
 type Scan struct {
@@ -26,6 +28,8 @@ type Scan struct {
 	// is not in the set, and \ escapes the next byte.
 	Pattern []byte `default:"" doc:"only keys that match this pattern, such as user/*"`
 	Type    string `default:"" doc:"only keys with a value of this type, such as hash"`
+	// Versions adds the result of Version for each key.
+	Versions bool `default:"false" doc:"include the versions"`
 }
 
 // Page is the result of one Scan.
@@ -36,6 +40,8 @@ type Page struct {
 	// Next is the value to pass as After for the next page.
 	Next Key
 	More bool
+	// Versions is empty, or has one version for each key.
+	Versions []uint64
 }
 
 // ScanMax is the maximum number of keys on one page.
@@ -76,6 +82,9 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 	if s.Values {
 		(*core.Handle)(view).CheckOperation("GET", false)
 	}
+	if s.Versions {
+		(*core.Handle)(view).CheckOperation("VERSION", false)
+	}
 	if s.Limit == 0 {
 		s.Limit = scanLimitDefault
 	}
@@ -95,11 +104,12 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 		if len(s.Pattern) > 0 && !glob.Match(s.Pattern, []byte(key)) {
 			continue
 		}
-		var value quorate.Value
-		if s.Values || s.Type != "" {
-			value, _ = read(view, key)
-			bytes += sizeOf(value)
+		var row record
+		if s.Values || s.Versions || s.Type != "" {
+			row, _ = records(view).Get(view, key)
+			bytes += sizeOf(row.value())
 		}
+		value := row.value()
 		if s.Type != "" && s.Type != TypeOf(value) {
 			continue
 		}
@@ -109,6 +119,9 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 			result := shown(view, value)
 			bytes += max(sizeOf(result)-sizeOf(value), 0)
 			page.Values = append(page.Values, result)
+		}
+		if s.Versions {
+			page.Versions = append(page.Versions, row.revision())
 		}
 	}
 	return page, nil

@@ -35,19 +35,19 @@ func TestScan(t *testing.T) {
 	on := filled(t, "b", "a", "user/2", "user/1", "user/10", "user\xff", "zz", "\xff", "\xff\xff")
 	for _, c := range []struct{ body, want string }{
 		{`{}`, `{"keys":["a","b","user/1","user/10","user/2",{"base64":"dXNlcv8="},"zz",{"base64":"/w=="},{"base64":"//8="}],` +
-			`"values":[],"next":{"base64":"//8="},"more":false}`},
-		{`{"limit":2,"values":true}`, `{"keys":["a","b"],"values":[1,0],"next":"b","more":true}`},
-		{`{"limit":2,"after":"b"}`, `{"keys":["user/1","user/10"],"values":[],"next":"user/10","more":true}`},
-		{`{"prefix":"user/"}`, `{"keys":["user/1","user/10","user/2"],"values":[],"next":"user/2","more":false}`},
-		{`{"prefix":"user/","limit":3}`, `{"keys":["user/1","user/10","user/2"],"values":[],"next":"user/2","more":false}`},
-		{`{"prefix":"user/","after":"user/1"}`, `{"keys":["user/10","user/2"],"values":[],"next":"user/2","more":false}`},
-		{`{"prefix":"user/","after":"a"}`, `{"keys":["user/1","user/10","user/2"],"values":[],"next":"user/2","more":false}`},
-		{`{"prefix":"user/","after":"zz"}`, `{"keys":[],"values":[],"next":"","more":false}`},
-		{`{"prefix":{"base64":"/w=="},"after":{"base64":"/w=="}}`, `{"keys":[{"base64":"//8="}],"values":[],"next":{"base64":"//8="},"more":false}`},
-		{`{"pattern":"*[12]"}`, `{"keys":["user/1","user/2"],"values":[],"next":{"base64":"//8="},"more":false}`},
-		{`{"pattern":"user/?"}`, `{"keys":["user/1","user/2"],"values":[],"next":"user/2","more":false}`},
-		{`{"pattern":"user/?","prefix":"zz"}`, `{"keys":[],"values":[],"next":"zz","more":false}`},
-		{`{"pattern":"*","prefix":"user/1","limit":1}`, `{"keys":["user/1"],"values":[],"next":"user/1","more":true}`},
+			`"values":[],"next":{"base64":"//8="},"more":false,"versions":[]}`},
+		{`{"limit":2,"values":true}`, `{"keys":["a","b"],"values":[1,0],"next":"b","more":true,"versions":[]}`},
+		{`{"limit":2,"after":"b"}`, `{"keys":["user/1","user/10"],"values":[],"next":"user/10","more":true,"versions":[]}`},
+		{`{"prefix":"user/"}`, `{"keys":["user/1","user/10","user/2"],"values":[],"next":"user/2","more":false,"versions":[]}`},
+		{`{"prefix":"user/","limit":3}`, `{"keys":["user/1","user/10","user/2"],"values":[],"next":"user/2","more":false,"versions":[]}`},
+		{`{"prefix":"user/","after":"user/1"}`, `{"keys":["user/10","user/2"],"values":[],"next":"user/2","more":false,"versions":[]}`},
+		{`{"prefix":"user/","after":"a"}`, `{"keys":["user/1","user/10","user/2"],"values":[],"next":"user/2","more":false,"versions":[]}`},
+		{`{"prefix":"user/","after":"zz"}`, `{"keys":[],"values":[],"next":"","more":false,"versions":[]}`},
+		{`{"prefix":{"base64":"/w=="},"after":{"base64":"/w=="}}`, `{"keys":[{"base64":"//8="}],"values":[],"next":{"base64":"//8="},"more":false,"versions":[]}`},
+		{`{"pattern":"*[12]"}`, `{"keys":["user/1","user/2"],"values":[],"next":{"base64":"//8="},"more":false,"versions":[]}`},
+		{`{"pattern":"user/?"}`, `{"keys":["user/1","user/2"],"values":[],"next":"user/2","more":false,"versions":[]}`},
+		{`{"pattern":"user/?","prefix":"zz"}`, `{"keys":[],"values":[],"next":"zz","more":false,"versions":[]}`},
+		{`{"pattern":"*","prefix":"user/1","limit":1}`, `{"keys":["user/1"],"values":[],"next":"user/1","more":true,"versions":[]}`},
 	} {
 		reply := mustCall(t, on, "SCAN", c.body)
 		if got := reply.Value.String(); reply.Err != nil || got != c.want {
@@ -63,7 +63,7 @@ func TestScan_ExpiredKeys(t *testing.T) {
 		t.Errorf("before: %s", got)
 	}
 	on.Now = on.Now.Add(time.Second)
-	if got := mustCall(t, on, "SCAN", `{"values":true}`).Value.String(); got != `{"keys":["a","c"],"values":[0,2],"next":"c","more":false}` {
+	if got := mustCall(t, on, "SCAN", `{"values":true}`).Value.String(); got != `{"keys":["a","c"],"values":[0,2],"next":"c","more":false,"versions":[]}` {
 		t.Errorf("after: %s", got)
 	}
 	if got := mustCall(t, on, "SIZE", `{"expiring":true}`).Value.String(); got != `{"keys":2,"expiring":0,"next":"c","more":false}` {
@@ -280,5 +280,35 @@ func TestScan_SlowPattern(t *testing.T) {
 	}
 	if pages < 4 || pages > 10 {
 		t.Errorf("%d keys took %d pages", count, pages)
+	}
+}
+
+// The version on a page is the revision of the last write, whichever command has made it.
+func TestScan_Versions(t *testing.T) {
+	on, want := inmem.New(kv.Service), make(map[kv.Key]uint64)
+	for _, step := range []struct {
+		key     kv.Key
+		command any
+	}{
+		{"a", kv.Put{Key: "a", Value: values.Int(1)}}, {"ab", kv.Inc{Key: "ab"}}, {"a", kv.Put{Key: "a", Value: values.Int(1)}},
+		{"a", kv.Expire{Key: "a", TTL: new(int64(3600e3))}}, {"a", kv.Persist{Key: "a"}}, {"c", kv.Copy{Key: "a", To: "c"}},
+		{"ab", kv.Rename{Key: "c", To: "ab"}}, {"ab", kv.Append{Key: "ab", Value: values.Bytes("x")}},
+	} {
+		call, err := kv.Service.Call(step.command)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want[step.key] = on.Execute(t.Context(), []quorate.Call{call})[0].Revision
+		for _, scan := range []kv.Scan{{Versions: true}, {Prefix: step.key, Limit: 1, Values: true, Versions: true}, {Pattern: []byte("*" + step.key), Versions: true}} {
+			page, err := quorate.Ask(t.Context(), on, scan)
+			if err != nil || !slices.Contains(page.Keys, step.key) || len(page.Versions) != len(page.Keys) {
+				t.Fatalf("after %+v, %+v returns %+v, %v", step.command, scan, page, err)
+			}
+			for i, key := range page.Keys {
+				if page.Versions[i] != want[key] || want[key] == 0 {
+					t.Errorf("after %T, %s has the version %d, want %d", step.command, key, page.Versions[i], want[key])
+				}
+			}
+		}
 	}
 }

@@ -16,6 +16,9 @@ import (
 // Txn runs commands and queries of this package as one transaction: Then if all conditions hold,
 // otherwise Else. The first error undoes all of them and is the error of the transaction.
 //
+// A Txn is a command even if it has only queries, so it takes a log entry. MGet and Scan read several keys at one revision
+// without one. With a lease.Held as its condition, a Txn writes only for the holder of a lock.
+//
 // Txn is intended for clients. A program that runs a node can use Node.Update.
 type Txn struct {
 	If   []Condition

@@ -338,3 +338,22 @@ func Holds(from quorate.Reader, name string, token uint64) bool {
 	}
 	return false
 }
+
+// Held is Holds as a query. As the condition of a kv.Txn, it fences writes to keys:
+//
+//	kv.Condition{Query: lease.Held{Name: "report", Token: hold.Token()}, Equals: true}
+type Held struct {
+	Name  string `doc:"name of the lock"`
+	Token uint64 `doc:"fencing token"`
+}
+
+// Validate implements quorate.Validator.
+func (h Held) Validate() error { return checkSizes(h.Name, "") }
+
+// Read implements quorate.Query.
+func (h Held) Read(view *quorate.View) (bool, error) {
+	if err := checkLock(view, h.Name); err != nil {
+		return false, err
+	}
+	return Holds(view, h.Name, h.Token), nil
+}
