@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/quorate/quorate/values"
 )
@@ -22,8 +25,8 @@ const errorDataBytesMax = 64 << 10
 //		err = e.Value.Into(&holder)
 //	}
 //
-// The data may have any type that a result may have, and up to 64 KiB. Its marshaling methods must not change its JSON,
-// because other nodes do not know its type. For any other data, the copy has no Value and its message says why.
+// The data may have any type that a result may have, and up to 64 KiB. Its marshaling methods must not change its text,
+// because other nodes do not know its type. For any other data, the copy has no Value, and its message names the field.
 func (e *Error) With(data any) *Error {
 	value, err := errorData(data)
 	if err != nil {
@@ -52,8 +55,61 @@ func errorData(data any) (Value, error) {
 		return Value{}, fmt.Errorf("%d bytes are over the limit of %d", size, errorDataBytesMax)
 	}
 	shown, err := values.Show(data)
-	if err == nil && shown.String() != exact.String() { // a marshaler may hide a secret, or change a unit
-		err = errors.New("its marshaling methods cannot run on other nodes; use plain strings and numbers")
+	if err != nil {
+		return Value{}, err
 	}
-	return exact, err
+	return commonForm(exact, shown, "")
+}
+
+// commonForm returns one value that serves both Go callers, who need the exact form of a field, and the APIs, which need the
+// shown form. There is none if a marshaler changes the field, because the marshaler may hide a secret or change a unit.
+func commonForm(exact, shown Value, path string) (Value, error) {
+	switch kind := exact.Kind(); {
+	case exact.String() == shown.String():
+		return exact, nil
+	case kind == values.KindFloat && shown.Kind() == values.KindFloat:
+		return shown, nil // a float32 with only its own digits, which Into rounds to the same float32
+	case kind == values.KindFloat && isFloat32Text(exact.Float(), shown.String()):
+		return exact, nil // a marshaler has written those digits
+	case (kind == values.KindList || kind == values.KindMap) && kind == shown.Kind() && len(exact.Visible()) == len(shown.List()):
+		return commonParts(exact, shown, path)
+	}
+	return Value{}, errMarshaled(path)
+}
+
+// isFloat32Text reports whether f is a float32, and text is a number that stands for it.
+func isFloat32Text(f float64, text string) bool {
+	parsed, err := strconv.ParseFloat(text, 32)
+	return err == nil && parsed == f
+}
+
+// commonParts is commonForm for two lists or two maps of the same length. It keeps the hidden fields of a struct.
+func commonParts(exact, shown Value, path string) (_ Value, err error) {
+	parts, isMap := slices.Clone(exact.List()), exact.Kind() == values.KindMap
+	for i, part := range shown.List() {
+		switch {
+		case !isMap:
+			parts[i], err = commonForm(parts[i], part, fmt.Sprintf("%s[%d]", path, i))
+		case i%2 == 1:
+			parts[i], err = commonForm(parts[i], part, path+"."+parts[i-1].Text())
+		case parts[i].Text() != part.Text():
+			err = errMarshaled(path) // without the key, which the marshaler may hide
+		}
+		if err != nil {
+			return Value{}, err
+		}
+	}
+	if isMap {
+		return values.Map(parts...), nil
+	}
+	return values.List(parts...), nil
+}
+
+// errMarshaled returns the error for the field at a path, which is empty for the data itself.
+func errMarshaled(path string) error {
+	const reason = "its marshaling methods cannot run on other nodes; use plain strings and numbers"
+	if path == "" {
+		return errors.New(reason)
+	}
+	return fmt.Errorf("field %.200q: %s", strings.TrimPrefix(path, "."), reason)
 }

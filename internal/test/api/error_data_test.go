@@ -3,13 +3,19 @@ package api_test
 import (
 	"errors"
 	"fmt"
+	"math"
+	"math/big"
+	"net"
 	"net/netip"
+	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/inmem"
+	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/values"
 )
 
@@ -65,12 +71,47 @@ func TestErrorWith_DropsWhatCannotArrive(t *testing.T) {
 		"chan":                    make(chan int),
 		"ring":                    endless,
 		"year 10000":              time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC),
-		"marshaling methods":      struct{ Code doorCode }{"1234"},
+		"(its marshaling methods": doorCode("1234"),
+		`field "code": its`:       struct{ Code doorCode }{"1234"},
+		`field "doors[1].ip": its`: struct {
+			Share float32
+			Doors []struct{ IP net.IP }
+		}{0.9, []struct{ IP net.IP }{{}, {net.IPv4(192, 0, 2, 1)}}},
 	} {
 		e := errDoorLocked.With(7).With(data)
 		sent := &quorate.Error{Code: e.Code, Message: e.Message}
-		if !errors.Is(sent, errDoorLocked) || e.Value.Kind() != values.KindNone || !strings.Contains(e.Message, reason) {
+		if !errors.Is(sent, errDoorLocked) || e.Value.Kind() != values.KindNone || !strings.Contains(e.Message, reason) || strings.Contains(e.Message, "1234") {
 			t.Errorf("%s: got %s, %q, %.40v", reason, e.Code, e, e.Value)
+		}
+	}
+}
+
+// doorShare has a marshaler that writes the digits of its number.
+type doorShare float32
+
+func (s doorShare) MarshalJSON() ([]byte, error) {
+	return strconv.AppendFloat(nil, float64(s), 'g', -1, 32), nil
+}
+
+func TestErrorWith_EveryFloat32Arrives(t *testing.T) {
+	type usage struct {
+		Share  float32
+		Parts  []*float32
+		ByName map[string][1]float32
+		Own    doorShare
+		Total  *big.Int
+		Unset  *doorCode // nil arrives in every release
+		Hidden float32   `json:"-" quorate:"store"`
+	}
+	r := seeds.Random(t)
+	for _, f := range []float32{0.5, 0.9, 1e-45, math.MaxFloat32, r.Float32(), float32(r.NormFloat64() * 1e20)} {
+		want := usage{f, []*float32{nil, &f}, map[string][1]float32{"a": {f}}, doorShare(f), big.NewInt(7), nil, f}
+		var got usage
+		if e := errDoorLocked.With(want); e.Value.Into(&got) != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%v: %v has %+v", f, e, got)
+		}
+		if e := errDoorLocked.With(f); e.Value.String() != fmt.Sprint(f) {
+			t.Errorf("%v: the APIs show %v of %v", f, e.Value, e)
 		}
 	}
 }
