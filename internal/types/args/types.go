@@ -125,6 +125,9 @@ func withoutNaN(fromText func([]byte) ([]byte, error)) func([]byte) ([]byte, err
 
 // plainCodec returns the codec of a scalar type.
 func plainCodec(t reflect.Type) typeCodec {
+	if t == hardwareAddrType {
+		return hardwareAddrCodec()
+	}
 	switch gotype.ClassOf(t) {
 	case gotype.Value:
 		return valueCodec
