@@ -87,6 +87,9 @@ func TraceParentOf(ctx context.Context) string {
 
 // WithCaller returns a context in which Do, Ask, Update and View act on behalf of a user. Operations
 // see the name as View.Caller. It does not restrict the user's rights; use As in package auth for that.
+//
+// A client that has logged in already acts as its user. It needs the right +@admin to name another caller, and otherwise gets
+// CodeForbidden. Give such callers their own users, or pass the name as an argument.
 func WithCaller(ctx context.Context, user string) context.Context {
 	return context.WithValue(ctx, core.CallerKey{}, user)
 }
