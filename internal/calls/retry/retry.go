@@ -172,7 +172,7 @@ func (a *Attempts) retryable(i int, r quorate.Reply) bool {
 	case quorate.CodeOverloaded:
 		// The log refuses a call when too many replies are cached, at a new revision each time. The
 		// reply of a command that uses this code is cached, and keeps its revision.
-		return client && (r.Revision == 0 || a.past == nil || r.Revision != a.past[i].revision)
+		return IsThrottled(r) || client && (r.Revision == 0 || a.past == nil || r.Revision != a.past[i].revision)
 	}
 	return false
 }

@@ -124,10 +124,10 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 }
 
 // leftToClient reports whether the Go client, and not this node, must retry a refused call. To reclaim space may take
-// minutes, and meanwhile the call would block its connection, which also carries upkeep. Only the frames of that client
-// have a budget.
+// minutes, and a pause for slow calls takes seconds. Meanwhile the call would block its connection, which also carries upkeep.
+// Only the frames of that client have a budget.
 func leftToClient(call *quorate.Call, reply quorate.Reply) bool {
-	return bridge.Raw(call).Budget != nil && admission.IsReclaiming(reply.Err)
+	return bridge.Raw(call).Budget != nil && (admission.IsReclaiming(reply.Err) || retry.IsThrottled(reply))
 }
 
 // attempt makes one attempt at calls.

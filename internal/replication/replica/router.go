@@ -124,6 +124,9 @@ func (r *router) executeHere(ctx context.Context, calls []quorate.Call) (replies
 	}
 	replies = r.proposer.execute(ctx, calls)
 	reply := replies[0]
+	if retry.IsThrottled(reply) {
+		return replies, false
+	}
 	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || retry.OutcomeUnknown(reply.Err)
 }
 

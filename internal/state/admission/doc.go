@@ -22,10 +22,8 @@
 //	refused ids        replica
 //	stored rows        leader: quota.go  user        bytes=; a command that does
 //	                                                 not grow the rows passes
-//	time of slow       leader: time.go   caller      1 s in 10 s, while there are
-//	calls                                            other callers
-//	calls that ran     leader: time.go   caller      no repetition for 1 to 2 min,
-//	out of time                                      while there are other callers
+//	time of slow       leader: time.go   caller      a pause of 3 s after blocking
+//	calls                                            others for 0.6 s
 //	cached replies     leader:           caller      fair share of RepliesMax and
 //	                   replies.go                    of the disk, then a few more
 //	disk space         leader:           caller      without headroom, a fair share
@@ -67,8 +65,8 @@
 //	─────────────────  ──────────────────────────────────────────────────────────────────────────────────────────────
 //	calls a second     1,000 or rate= for each operation of a user, of which calls with the same arguments get 10
 //	stored rows        any call that adds no row; 64 KiB an hour for the others
-//	time of slow       1 s in 10 s for each operation of a caller, in which a call counts 0.5 s at most; refused for
-//	calls              running out of time only after three such calls
+//	time of slow       a separate count for each operation of a caller, in which a call takes 0.2 s at most. Upkeep
+//	calls              competes with other callers only while it waits for them
 //	cached replies     fair share of 1/8 of RepliesMax, or of 1/32 of the reserve if that is less
 //	disk space         calls that add no row: as for calls a second, for each caller, and more on a large disk. Other
 //	                   calls: a fair share of 1/32 of the reserve an hour. Triggers are never refused

@@ -49,7 +49,7 @@ type Gate struct {
 func NewGate(c Config) *Gate {
 	g := &Gate{
 		repliesMax:  c.RepliesMax,
-		time:        timeShares{usage: usage{window: timeWindow}, runaways: usage{window: runawayWindow}},
+		time:        timeShares{blocked: usage{window: timeWindow}, slowOperations: usage{window: slowOperationWindow}, pauses: make(map[string]logtime.Time)},
 		quotas:      quotas{measure: c.Measure, overdrafts: usage{window: upkeepWindow}},
 		lastSpace:   lastSpace{asked: usage{window: lastSpaceWindow}, granted: usage{window: lastSpaceWindow}},
 		upkeepSpace: lastSpace{asked: usage{window: upkeepWindow}, granted: usage{window: upkeepWindow}},
@@ -77,12 +77,14 @@ type Entry struct {
 	gate     *Gate
 	headroom *Headroom
 	now      logtime.Time
+	// calls are the calls that Begin has seen, including those that must wait for the next entry.
+	calls []quorate.Call
 }
 
 // Begin begins an entry with calls, in a term and at a log time. It waits for up to measureWait for each user
 // whose rows were not measured in that term.
 func (g *Gate) Begin(calls []quorate.Call, users *acl.List, term uint64, now logtime.Time) Entry {
-	e := Entry{gate: g, headroom: g.headroom.Load(), now: now}
+	e := Entry{gate: g, headroom: g.headroom.Load(), now: now, calls: calls}
 	g.beyond, g.upkeepReply = nil, nil
 	g.limited = g.time.begin(calls, now)
 	g.quotas.begin(calls, users, term)

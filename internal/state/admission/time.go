@@ -1,52 +1,64 @@
 package admission
 
 import (
-	"strconv"
-	"sync/atomic"
+	"maps"
+	"slices"
+	"sync"
 	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/retry"
 )
 
+// The leader executes one call at a time, so a slow call blocks all other callers. A caller whose slow calls have blocked
+// others for timeWindowMax gets a pause, in which its slow operations are refused. Clients and nodes retry that refusal,
+// so the caller only becomes slower. Its count then begins at zero.
+//
+// Retries are at most half a second apart. So every call that was refused arrives again before the next pause can begin,
+// and a caller's newer calls do not starve it.
+
 const (
-	// timeWindow is the time over which slow calls are counted. A caller whose slow calls have taken a
-	// tenth of it may make no more of them while there are other callers.
-	timeWindow    = 10 * time.Second
+	// timeWindow is the time over which slow calls are counted, and for which a caller competes after its last call.
+	timeWindow    = 6 * time.Second
 	timeWindowMax = timeWindow / 10
-	// A call that has run into its time limit mostly does so again, and its caller may retry it forever. While there
-	// are other callers, it is refused for half of runawayWindow at least: so a script blocks them for less than
-	// 1 % of the time. After runawaysMax different calls, the same holds for the whole operation.
-	runawayWindow = 2 * time.Minute
-	runawaysMax   = 3
+	// pauseTime leaves two seconds of the default timeout for the retry. Short calls then take a sixth of the leader's time,
+	// and calls that run into the default time limit a quarter.
+	pauseTime = 3 * time.Second
+	// slowOperationWindow is how long an operation counts as slow: for half of it at least, which outlasts a pause.
+	slowOperationWindow = 10 * time.Second
 )
 
 // timeShares is how long the slow calls of each caller have blocked others.
 type timeShares struct {
-	// usage counts nanoseconds, for each caller and for each of its operations.
-	usage
-	// runaways counts the calls that were too slow, for each operation of a caller, and for each first argument.
-	runaways usage
-	// slow is the log time at which a slow call last ended. It may be set while the next call runs.
-	slow atomic.Int64
-	// ranAway is when a call that was too slow last ended, and caller the newest caller. Another one came at changed.
-	ranAway, changed logtime.Time
-	caller           string
+	// blocked counts nanoseconds for each account, and slowOperations the slow calls for each operation of a caller.
+	blocked, slowOperations usage
+
+	// mu guards the fields below. A slow call is charged while the next call runs.
+	mu sync.Mutex
+	// pauses has the end of the pause of each account. Each pause takes timeWindowMax to earn, so there are few.
+	pauses map[string]logtime.Time
+	// recent is the last two different callers of ordinary calls, the newer one first.
+	recent [2]visit
+}
+
+// visit is when a caller last had a call in an entry.
+type visit struct {
+	caller string
+	at     logtime.Time
 }
 
 // operation returns the name under which an operation of a caller is counted.
 func operation(call *quorate.Call) string { return bridge.CallerOf(call) + "\x00" + call.Name }
 
-// repetition returns the name under which calls with the same first argument, such as a script, are counted.
-func repetition(call *quorate.Call) string {
-	var first uint64
-	if args := bridge.Raw(call).Args; len(args) > 0 {
-		first = xxhash.Sum64(args[0])
+// account returns the name under which the time of a call is counted. Each operation of upkeep has its own account, so
+// that other slow calls of its caller end no session.
+func account(call *quorate.Call) string {
+	if isUpkeep(call) {
+		return operation(call)
 	}
-	return operation(call) + "\x00" + strconv.FormatUint(first, 16)
+	return bridge.CallerOf(call)
 }
 
 // begin notes who has calls in an entry. It returns true if slow calls may have to be refused.
@@ -54,57 +66,65 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 	if len(calls) == 0 {
 		return false
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, call := range []*quorate.Call{&calls[0], &calls[len(calls)-1]} {
 		caller := bridge.CallerOf(call)
-		if caller == "" || caller == s.caller {
-			continue
+		if caller == "" || isUpkeep(call) {
+			continue // a session that is only renewed has no next call that would wait
 		}
-		if s.caller != "" {
-			s.changed = now
+		if caller != s.recent[0].caller {
+			s.recent[1] = s.recent[0]
 		}
-		s.caller = caller
+		s.recent[0] = visit{caller, now}
 	}
-	within := func(when logtime.Time, window time.Duration) bool { return when != 0 && now < when.Add(window) }
-	return within(s.changed, timeWindow) && (within(logtime.Time(s.slow.Load()), timeWindow) || within(s.ranAway, runawayWindow))
+	maps.DeleteFunc(s.pauses, func(_ string, end logtime.Time) bool { return end <= now })
+	return len(s.pauses) > 0
 }
 
-// ChargeSlow counts the time for which a slow call has blocked others. It may be called while another call of
+// ChargeSlow counts the time of a slow call, if it has blocked another caller. It may be called while another call of
 // the entry runs.
 func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration) {
-	if caller := bridge.CallerOf(call); caller != "" {
-		s := &e.gate.time
-		s.slow.Store(int64(e.now))
-		s.add(caller, int64(took), e.now)
-		if isUpkeep(call) {
-			took = min(took, timeWindowMax/2) // a single pause of the process must not end sessions
-		}
-		s.add(operation(call), int64(took), e.now)
+	s, caller, end := &e.gate.time, bridge.CallerOf(call), e.now.Add(took)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if caller == "" || !e.hasCompetitor(caller) {
+		return
+	}
+	if isUpkeep(call) {
+		took = min(took, timeWindowMax/3) // a single pause of the process must not end sessions
+	}
+	name := account(call)
+	s.slowOperations.add(operation(call), 1, end)
+	s.blocked.add(name, int64(took), end)
+	// A pause is never extended, or a refusal could outlast the retries.
+	if _, paused := s.pauses[name]; !paused && s.blocked.of(name, end) >= int64(timeWindowMax) {
+		s.pauses[name] = end.Add(pauseTime)
+		s.blocked.forget(name)
 	}
 }
 
-// ChargeRunaway counts a call that has run into its time limit.
-func (e *Entry) ChargeRunaway(call *quorate.Call) {
-	if bridge.CallerOf(call) != "" {
-		s := &e.gate.time
-		s.ranAway = e.now
-		s.runaways.add(operation(call), 1, e.now)
-		s.runaways.add(repetition(call), 1, e.now)
+// hasCompetitor reports whether the calls of a caller block another caller. The mutex of timeShares must be held.
+func (e *Entry) hasCompetitor(caller string) bool {
+	isRecent := func(v visit) bool { return v.caller != "" && v.caller != caller && e.now < v.at.Add(timeWindow) }
+	if slices.ContainsFunc(e.gate.time.recent[:], isRecent) {
+		return true
 	}
+	// Upkeep counts while it waits. Otherwise a backlog of slow calls could hold up a renewal until its session expires.
+	for i := range e.calls {
+		if other := bridge.CallerOf(&e.calls[i]); other != "" && other != caller {
+			return true
+		}
+	}
+	return false
 }
 
 // refusal returns why a caller may not make a call now, or nil.
 func (s *timeShares) refusal(call *quorate.Call, now logtime.Time) error {
-	caller := bridge.CallerOf(call)
-	if caller == "" {
-		return nil
-	}
-	// Upkeep is refused only for what its own operation has taken, and not after a single runaway.
-	upkeep, own := isUpkeep(call), time.Duration(s.of(operation(call), now))
-	if took := time.Duration(s.of(caller, now)); took >= timeWindowMax && (own > timeWindowMax || own > 0 && !upkeep) {
-		return quorate.Errorf(quorate.CodeOverloaded, "throttled: slow calls from this caller have blocked others for %v of the last %v; try again later", took, timeWindow)
-	}
-	if n := s.runaways.of(operation(call), now); n >= runawaysMax || n > 0 && !upkeep && s.runaways.of(repetition(call), now) > 0 {
-		return quorate.Errorf(quorate.CodeOverloaded, "throttled: a call like this from this caller recently blocked others until its time limit; try again in %v", runawayWindow)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if end := s.pauses[account(call)]; now < end && s.slowOperations.of(operation(call), now) > 0 {
+		return retry.Throttled(time.Duration(end - now))
 	}
 	return nil
 }

@@ -160,7 +160,6 @@ func TestUpkeep_SlowCalls(t *testing.T) {
 	e := l.begin(from("other"))
 	e.ChargeSlow(&script, 5*time.Second)
 	e.ChargeSlow(&renew, 2*time.Second) // the process was paused
-	e.ChargeRunaway(&renew)
 	for range 3 {
 		e.ChargeSlow(&closing, 900*time.Millisecond)
 	}

@@ -44,6 +44,14 @@ func (u *usage) of(name string, now logtime.Time) int64 {
 	return u.recent[name] + u.before[name]
 }
 
+// forget sets the count of a name to zero.
+func (u *usage) forget(name string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.recent, name)
+	delete(u.before, name)
+}
+
 // largest returns the highest count of any name.
 func (u *usage) largest(now logtime.Time) (most int64) {
 	u.mu.Lock()

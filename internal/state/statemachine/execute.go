@@ -120,9 +120,6 @@ func (r *runner) run(execute func()) {
 	if err == nil {
 		return
 	}
-	if quorate.CodeOf(err) == quorate.CodeTooSlow {
-		r.admission.ChargeRunaway(r.slow.call)
-	}
 	r.scratch = new(scratch) // the call may still use the old one
 	r.rollBackAbandoned(err)
 }

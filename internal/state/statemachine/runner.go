@@ -229,7 +229,6 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	if err != nil && quorate.CodeOf(err) == quorate.CodeTooSlow {
-		r.admission.ChargeRunaway(call)
 		r.refused = errors.Is(err, context.DeadlineExceeded) // as if the guard had been quicker
 	}
 	if wrote := r.batch.Bytes() - before; err == nil && wrote > callBytesMax {

@@ -34,7 +34,7 @@ func (r *replica) applySlow(t *testing.T, call quorate.Call) error {
 	return reply.Err
 }
 
-// A client whose slow calls block others is refused until it has taken less than its share.
+// A client whose slow calls block others is refused for a while.
 func TestMachine_SlowCallsOfOneClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newImpatientReplica(t)
@@ -46,7 +46,10 @@ func TestMachine_SlowCallsOfOneClient(t *testing.T) {
 		if err := r.applySlow(t, sleepy("polite", 0)); err != nil {
 			t.Fatal(err)
 		}
-		err := r.applySlow(t, sleepy("greedy", 100*time.Millisecond))
+		var err error
+		for i := 0; i < 10 && err == nil; i++ {
+			err = r.applySlow(t, sleepy("greedy", 100*time.Millisecond))
+		}
 		if quorate.CodeOf(err) != quorate.CodeOverloaded || quorate.OutcomeUnknown(err) {
 			t.Errorf("the slow client beside another one: %v", err)
 		}
@@ -78,24 +81,21 @@ func TestMachine_SlowCallsOfOneClient(t *testing.T) {
 	})
 }
 
-// A call that has run into its time limit is not run again while others write, whether it has returned that
-// error or was abandoned.
-func TestMachine_RunawayCall_IsNotRepeated(t *testing.T) {
-	returning := function(func(*quorate.Tx) error { return quorate.Errorf(quorate.CodeTooSlow, "it does not end") })
-	bridge.Raw(&returning).Address = "greedy"
-	for name, call := range map[string]quorate.Call{"returned": returning, "abandoned": sleepy("greedy", time.Minute)} {
-		synctest.Test(t, func(t *testing.T) {
-			r := newImpatientReplica(t)
-			defer time.Sleep(time.Minute) // until the abandoned call has ended
-			for _, want := range []quorate.Code{quorate.CodeTooSlow, quorate.CodeOverloaded} {
-				must(t, r.applySlow(t, sleepy("polite", 0)))
-				if got := quorate.CodeOf(r.applySlow(t, call)); got != want {
-					t.Errorf("%s: got %q, want %q", name, got, want)
-				}
-				r.pass(50 * time.Second)
+// A call that is abandoned at its time limit pauses its caller like any slow call.
+func TestMachine_RunawayCall_PausesItsCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newImpatientReplica(t)
+		defer time.Sleep(time.Minute) // until the abandoned calls have ended
+		must(t, r.applySlow(t, sleepy("polite", 0)))
+		var err error
+		for tries := 0; quorate.CodeOf(err) != quorate.CodeOverloaded; tries++ {
+			if err = r.applySlow(t, sleepy("greedy", time.Minute)); tries > 4 {
+				t.Fatalf("attempt %d gets %v", tries, err)
 			}
-		})
-	}
+		}
+		r.pass(3 * time.Second)
+		must(t, r.applySlow(t, sleepy("greedy", 0)))
+	})
 }
 
 // fromPort returns a call with an id that comes from a port of an address.
