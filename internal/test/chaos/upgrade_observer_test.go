@@ -178,7 +178,8 @@ func TestUpgrade_WithObserversOfEachRelease(t *testing.T) {
 // v0.4.0 ignores the variable, and any two learners would get a vote.
 func TestUpgrade_RolledBackObserversGetNoVote(t *testing.T) {
 	old := testkit.ReleaseNamed(t, "v0.4.0").Program(t)
-	c := newCluster(t, settings{resp: true})
+	c := newCluster(t, settings{program: old, resp: true}) // at a level that allows the rollback
+	c.restartAll(binary)
 	load := c.startIncrements()
 	observers := []int{c.addNode(binary, neverVote), c.addNode(binary, neverVote)}
 	for _, i := range observers {
@@ -206,7 +207,8 @@ func TestUpgrade_RolledBackObserversGetNoVote(t *testing.T) {
 // v0.4.0 stores the profile of an observer without its setting.
 func TestUpgrade_ObserverThatLeftDuringARollbackIsForgotten(t *testing.T) {
 	old := testkit.ReleaseNamed(t, "v0.4.0").Program(t)
-	c := newCluster(t, settings{resp: true})
+	c := newCluster(t, settings{program: old, resp: true}) // at a level that allows the rollback
+	c.restartAll(binary)
 	observer := c.addNode(binary, neverVote)
 	c.waitReady(observer)
 	c.stop(observer)
