@@ -229,13 +229,13 @@ func TestUpgrade_FinishOfLevel2(t *testing.T) {
 
 	c.mustRun(binary, "backup", after)
 	c.must(exec.Command(old, "restore", before, "--data-dir", filepath.Join(c.dir, "before")).Run())
-	c.mustRefuse(exec.Command(old, "restore", after, "--data-dir", filepath.Join(c.dir, "after")), 1, "the backup has format 2")
+	c.mustRefuse(exec.Command(old, "restore", after, "--data-dir", filepath.Join(c.dir, "after")), 1, "the backup has format 4")
 	joiner := c.nodes[0].config
 	joiner.Dir, joiner.HTTP, joiner.RESP, joiner.Peer = filepath.Join(c.dir, "joiner"), testkit.FreeAddr(t), "", testkit.FreeAddr(t)
 	c.mustRefuse(exec.Command(old, joiner.args()...), 9, "cluster level 4, which needs a release newer than 6dd6c22")
 	c.killAll()
 	for _, p := range c.nodes {
-		c.mustRefuse(exec.Command(old, p.config.args()...), 9, "it has layout version 2 and this program supports 1: run a newer version")
+		c.mustRefuse(exec.Command(old, p.config.args()...), 9, "it has layout version 4 and this program supports 1: run a newer version")
 	}
 }
 
