@@ -320,7 +320,9 @@ func recordRelease(t *testing.T, r testkit.Release, clusterLevel int, to string)
 	record("reads.txt")
 	const archiveEvery = time.Minute
 	// This release lists the log, because backup log of v0.5.0 panics at the first user.
-	isArchived := func() bool { return strings.Contains(runRedis(t, "", "backup", "log", in("backups")).out, "last-write") }
+	isArchived := func() bool {
+		return strings.Contains(runRedis(t, "", "backup", "log", in("backups")).out, "last-write")
+	}
 	for end := time.Now().Add(archiveEvery + testkit.Timeout); !isArchived(); time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			t.Fatal("the release has not archived its last write")
