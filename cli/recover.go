@@ -173,16 +173,12 @@ func damageOf(found node.Recovery) string {
 	return ""
 }
 
-const observerContinues = `
-%s is an observer. After the recovery it votes until three other voters have joined.
-Start those with %s in --join, or they form an empty cluster of their own.
-`
-
-// stoppedContinues replaces observerContinues for a stopped node, whose directory does not have its settings.
-const stoppedContinues = `
-If %s is an observer, it votes until three other voters have joined.
-Start new voters with %s in --join, or they form an empty cluster of their own.
-`
+const (
+	observerContinues = "%s is an observer. After the recovery it votes until three other voters have joined.\n"
+	// mayBeObserver replaces observerContinues for a stopped node, whose directory does not have its settings.
+	mayBeObserver = "If %s is an observer, it votes until three other voters have joined.\n"
+	joinThere     = "Start new voters with %s in --join, or they form an empty cluster of their own.\n"
+)
 
 const unresolvedCaveat = `
 A member whose name does not resolve counts as lost, but may still be running.
@@ -219,17 +215,26 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	if offline {
 		why = "continues from its own log, unless it reaches a leader, or a member with a newer log."
 	}
-	_, err := fmt.Fprintf(w, "%s\n%s %s\n%s\n", caveat, escape(found.Newest), why, describeLoss(found))
-	for _, m := range found.Members {
-		switch {
-		case m.Lost, m.Name != found.Newest, err != nil:
-		case offline && len(found.Members) > 1:
-			_, err = fmt.Fprintf(w, stoppedContinues, escape(m.Name), m.Peer)
-		case m.Observer:
-			_, err = fmt.Fprintf(w, observerContinues, escape(m.Name), m.Peer)
-		}
-	}
+	_, err := fmt.Fprintf(w, "%s\n%s %s\n%s\n%s", caveat, escape(found.Newest), why, describeLoss(found), describeJoining(found, offline))
 	return err
+}
+
+// describeJoining says where new voters find the recovered cluster. The member that continues may be in nobody's --join.
+func describeJoining(found node.Recovery, offline bool) string {
+	at := slices.IndexFunc(found.Members, func(m node.Survivor) bool { return !m.Lost && m.Name == found.Newest })
+	if at < 0 {
+		return ""
+	}
+	newest, role := found.Members[at], ""
+	switch {
+	case newest.Observer:
+		role = fmt.Sprintf(observerContinues, escape(newest.Name))
+	case len(found.Members) == 1:
+		return ""
+	case offline:
+		role = fmt.Sprintf(mayBeObserver, escape(newest.Name))
+	}
+	return "\n" + role + fmt.Sprintf(joinThere, escape(newest.Peer))
 }
 
 // describeLoss says which acknowledged writes are lost, as far as the members that are left can know. They

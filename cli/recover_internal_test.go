@@ -56,12 +56,13 @@ func TestTypedLogin_RepeatsTheFlags(t *testing.T) {
 	}
 }
 
-func TestPrintRecovery_FromAnObserver_SaysWhereVotersJoin(t *testing.T) {
-	for _, observer := range []bool{false, true} {
+func TestPrintRecovery_SaysWhereVotersJoin(t *testing.T) {
+	for _, tt := range []struct{ observer, offline bool }{{false, false}, {true, false}, {false, true}} {
 		var out strings.Builder
-		found := node.Recovery{Newest: "app", Members: []node.Survivor{{Name: "app", Peer: "app:7302", Observer: observer}}}
-		if err := printRecovery(&out, found, false); err != nil || strings.Contains(out.String(), "with app:7302 in --join") != observer {
-			t.Errorf("got %v:\n%s", err, out.String())
+		found := node.Recovery{Newest: "app", Members: []node.Survivor{{Name: "app", Peer: "app:7302", Observer: tt.observer}, {Name: "n1", Lost: true}}}
+		err := printRecovery(&out, found, tt.offline)
+		if err != nil || !strings.Contains(out.String(), "with app:7302 in --join") || strings.Contains(out.String(), "app is an observer") != (tt.observer || tt.offline) {
+			t.Errorf("%+v: got %v:\n%s", tt, err, out.String())
 		}
 	}
 }
