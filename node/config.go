@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
@@ -289,17 +290,9 @@ func (c Config) check() error {
 	return c.checkSizeLimit(c.ArgsBytesMax)
 }
 
-// errNoMembers is the error of a new node without a list of members.
-var errNoMembers = errors.New("the node belongs to no cluster yet: name the peer addresses of other members with --join (Config.Join), " +
-	"or start a cluster of this node alone with --alone (Config.Alone)")
-
-// mayBootstrap returns an error for a new node that would start a cluster of its own without Alone. A list
-// without other nodes is not enough: it may be the rest of a longer one.
-func (c Config) mayBootstrap() error {
-	if c.hasOthers() || c.Alone || c.AloneAfter > 0 {
-		return nil
-	}
-	return errNoMembers
+// checkStart returns an error if a node with an identity could never get into a cluster.
+func (c Config) checkStart(id datadir.Identity) error {
+	return clusterpolicy.CheckStart(id, c.peers().Settings())
 }
 
 func (c Config) hasOthers() bool { return c.peers().HasOthers() }

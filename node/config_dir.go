@@ -28,7 +28,7 @@ func (c Config) openDirectory(service *quorate.Service, restore datadir.Intent) 
 
 // identify reads or creates the identity in an open directory. After an error, the directory is closed.
 func (c Config) identify(dir *datadir.Dir, service *quorate.Service, restore datadir.Intent) error {
-	return dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CanJoin: c.forRejoin(dir).hasOthers(), Restore: restore})
+	return dir.Identify(datadir.Owner{Service: service.Name(), Name: c.Name, Advertise: c.Advertise, CheckRejoin: c.forRejoin(dir).checkStart, Restore: restore})
 }
 
 // restoreIntent returns the intent of a start.
@@ -62,14 +62,14 @@ func (c Config) CheckDir(service *quorate.Service) error {
 	case unfinished != nil && c.Restore == nil && id.Cluster == "":
 		err = unfinished
 	case errors.Is(err, os.ErrNotExist):
-		return cmp.Or(c.mayBootstrap(), c.checkRestore())
+		return cmp.Or(c.checkStart(id), c.checkRestore())
 	case err != nil:
 		err = fmt.Errorf("read %s: %w", datadir.IdentityFile, err)
 	case id.Cluster == "":
-		return c.mayBootstrap()
-	case id.Removed && !c.hasOthers():
-		err = datadir.ErrRemovedWithoutJoin
-	case !id.Removed:
+		return c.checkStart(id)
+	case id.Removed:
+		err = c.checkStart(id)
+	default:
 		err = d.Check(id, service.Name())
 	}
 	if err != nil {

@@ -143,10 +143,8 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 		return nil, err
 	}
 	config = config.forRejoin(dir)
-	if dir.Identity().Cluster == "" {
-		if err := config.mayBootstrap(); err != nil {
-			return nil, errors.Join(fatal.Permanent(err), dir.Close())
-		}
+	if err := config.checkStart(*dir.Identity()); err != nil {
+		return nil, errors.Join(fatal.Permanent(err), dir.Close())
 	}
 	config.Log = config.Log.With("node", string(dir.Identity().Node))
 	for _, warning := range core.HiddenFields((*core.Service)(service)) {

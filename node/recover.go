@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/peers"
 )
 
@@ -75,7 +76,7 @@ func (n *Node) Recover(ctx context.Context, lost ...string) (Recovery, error) {
 	return publicRecovery(found), err
 }
 
-func publicRecovery(found peers.RecoveryReport) Recovery {
+func publicRecovery(found clusterpolicy.Report) Recovery {
 	r := Recovery{Cluster: found.Cluster, Newest: found.Newest, Complete: found.Complete, Led: found.Led, Contact: found.Contact, AtRisk: found.AtRisk}
 	r.LostCannotCommit = found.LostCannotCommit
 	for _, m := range found.Members {

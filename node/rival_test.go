@@ -122,9 +122,17 @@ func TestAlone_AddressOfAMember_FormsNoCluster(t *testing.T) {
 		c.start(0)
 		stopped(t, c.nodes[0], "belongs to a member of the cluster")
 
-		// Out of reach for a moment, it forms a cluster. Then it yields, and the other member keeps running.
+		// It has heard of its cluster, and remembers that when it is out of reach.
 		c.change = func(_ int, config *node.Config) { config.Name, config.Join, config.Alone = host(0), nil, true }
 		c.isolate(0)
+		c.start(0)
+		time.Sleep(10 * time.Second)
+		if err := c.nodes[0].Health(); err == nil || !strings.Contains(err.Error(), "forms no new cluster") {
+			t.Errorf("the founder says %v", err)
+		}
+
+		// With another empty disk, it forms a cluster. Then it yields, and the other member keeps running.
+		loseDisk(c, 0)
 		c.start(0)
 		time.Sleep(4 * time.Second)
 		c.heal()

@@ -124,14 +124,7 @@ func (n *Node) Cluster() string { return n.dir.Identity().Cluster }
 
 // Ended returns the ids of clusters that had lost their majority and were recovered as this one. Package
 // respapi reports them to clients, which then continue with this cluster.
-func (n *Node) Ended() (ids []string) {
-	for _, a := range n.dir.Identity().Lineage {
-		if a.Recovered {
-			ids = append(ids, a.Cluster)
-		}
-	}
-	return ids
-}
+func (n *Node) Ended() (ids []string) { return n.dir.Identity().History().Recovered }
 
 // Voters returns the number of voting members, a majority of which stores each write;
 // 1 while there is no cluster yet.

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/quorate/quorate/node"
 )
 
@@ -239,5 +241,55 @@ func TestMembers_Removed_StopsBesideADepartedObserver(t *testing.T) {
 		c.stop(2)
 		noError(c.t, c.removeWithin(0, 1, time.Minute))
 		c.gone(1, c.nodes[1])
+	})
+}
+
+func TestObserver_WithAnOlderCopyOfItsDirectory_JoinsAnew(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newObserved(t, 3, 1, nil)
+		defer c.close()
+		disk := vfs.NewCrashableMem()
+		c.disks[3] = disk
+		for i := range 4 {
+			c.start(i)
+		}
+		c.ready()
+		older := disk.CrashClone(vfs.CrashCloneCfg{})
+		c.startAgain(3)
+		c.startAgain(3)
+		c.inc(3, "hits")
+		c.stop(3)
+		c.disks[3] = older
+		c.start(3)
+		c.mustAllHave(1)
+		c.awaitRoles(0, threeVoters+" n3:observer")
+	})
+}
+
+// Each of the two has no leader right after it has given the recovery up, and must not follow the other's plan again.
+func TestRecover_TwoSurvivorsBesideALeader_BothGiveUp(t *testing.T) {
+	inObserved(t, 3, 2, nil, func(c *observed) {
+		c.inc(0, "hits")
+		c.converged()
+		for voter := range 3 {
+			c.net.Cut(host(voter), host(3))
+			c.net.Cut(host(voter), host(4))
+		}
+		time.Sleep(5 * time.Second)
+		c.recover(3)
+		time.Sleep(100 * time.Millisecond)
+		for _, i := range []int{3, 4} {
+			if err := c.nodes[i].Close(c.t.Context()); !errors.Is(err, node.ErrRestart) {
+				c.t.Fatalf("%s stops with %v", host(i), err)
+			}
+		}
+		c.heal()
+		c.start(3)
+		time.Sleep(500 * time.Millisecond)
+		c.start(4)
+		time.Sleep(10 * time.Second)
+		if err := errors.Join(c.nodes[3].Health(), c.nodes[4].Health()); err != nil {
+			c.t.Error(err)
+		}
 	})
 }

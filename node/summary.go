@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -89,10 +90,10 @@ func (s Status) describeVoters() string {
 // cannot serve counts as failed, so the result is 0 during an election.
 func (s Status) Tolerance() int {
 	voters, reached := s.countVoters()
-	spare := reached - (voters/2 + 1)
-	if spare < 0 {
+	if voters == 0 || clusterpolicy.MajorityLost(voters, reached) {
 		return -1
 	}
+	spare := reached - (voters/2 + 1)
 	return max(spare-len(s.notReadyVoters()), 0)
 }
 

@@ -114,8 +114,8 @@ func (d *Dir) Open() error {
 // Owner describes the node that starts in a directory.
 type Owner struct {
 	Service, Name, Advertise string
-	// CanJoin is true if the node has the address of another node.
-	CanJoin bool
+	// CheckRejoin returns an error if a removed node could not join anew. Its data is then not set aside.
+	CheckRejoin func(Identity) error
 	// Restore says whether the directory is filled from a backup.
 	Restore Intent
 }
@@ -153,9 +153,6 @@ func (d *Dir) join(name string) string { return d.fs.PathJoin(d.path, name) }
 // Close releases the lock.
 func (d *Dir) Close() error { return d.lock.Close() }
 
-// ErrRemovedWithoutJoin refuses the directory of a removed node that has no address to join.
-var ErrRemovedWithoutJoin = fmt.Errorf("%w: start it with --join to let it join as a new member", fatal.ErrRemoved)
-
 func (d *Dir) loadOrPrepare(o Owner) (Identity, error) {
 	id, err := d.Load()
 	if errors.Is(err, os.ErrNotExist) {
@@ -168,8 +165,8 @@ func (d *Dir) loadOrPrepare(o Owner) (Identity, error) {
 		return d.prepare(o, id)
 	}
 	if id.Removed {
-		if !o.CanJoin {
-			return Identity{}, ErrRemovedWithoutJoin
+		if err := o.CheckRejoin(id); err != nil {
+			return Identity{}, err
 		}
 		folder := cmp.Or(id.Keep, asidePrefix+string(id.Node))
 		if err := d.setAside(folder, vfs.Copy); err != nil {

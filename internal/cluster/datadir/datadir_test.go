@@ -50,11 +50,12 @@ func TestDir_BelongsToOneNodeUntilItsRemoval(t *testing.T) {
 	if err != nil || moved.Node != first.Node || moved.Starts.Count != 2 || !moved.Moved || moved.MovedFrom != "a:1" {
 		t.Fatalf("at another address: %+v, %v", moved, err)
 	}
+	owner.CheckRejoin = func(datadir.Identity) error { return fatal.ErrRemoved }
 	if _, err := start(disk, owner, keep); !errors.Is(err, fatal.ErrRemoved) {
 		t.Errorf("removed, and without an address to join: %v", err)
 	}
-	owner.CanJoin = true
-	if joining, err := start(disk, owner, keep); err != nil || joining.Node == first.Node || joining.Cluster != "" {
+	owner.CheckRejoin = func(datadir.Identity) error { return nil }
+	if joining, err := start(disk, owner, keep); err != nil || joining.Node == first.Node || joining.Cluster != "" || joining.Seeks != first.Cluster {
 		t.Errorf("removed, and with an address to join: %+v, %v", joining, err)
 	}
 	if _, err := disk.Stat("data/removed-" + string(first.Node) + "/" + datadir.IdentityFile); err != nil {

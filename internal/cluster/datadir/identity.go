@@ -49,7 +49,7 @@ type Identity struct {
 	JoinAt string `json:"join_at,omitempty"`
 	// Keep is the folder for the data of a removed node, if that has to stay until an operator deletes it; see old_data.go.
 	Keep string `json:"keep,omitempty"`
-	// Rival is true while the node refuses calls because another cluster has its address; see peers/foreign.go.
+	// Rival is true while the node refuses calls because another cluster has its address; see clusterpolicy/rival.go.
 	Rival bool `json:"rival,omitempty"`
 	// Recovery is set while the cluster is recovered without a majority.
 	Recovery *RecoveryPlan `json:"recovery,omitempty"`

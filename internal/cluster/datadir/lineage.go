@@ -3,6 +3,8 @@ package datadir
 import (
 	"slices"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/lineage"
 )
 
 // Ancestor is the stored form of node.Ancestor, which documents the fields.
@@ -20,16 +22,22 @@ type Ancestor struct {
 const LineageMax = 16
 
 // Extend returns the lineage with one more ancestor.
-func Extend(lineage []Ancestor, a Ancestor) []Ancestor {
-	lineage = append(slices.Clone(lineage), a)
-	return lineage[max(0, len(lineage)-LineageMax):]
+func Extend(ancestors []Ancestor, a Ancestor) []Ancestor {
+	ancestors = append(slices.Clone(ancestors), a)
+	return ancestors[max(0, len(ancestors)-LineageMax):]
 }
 
-// RecoveredFrom returns the ancestor with an id if its nodes have to stop, or nil.
-func RecoveredFrom(lineage []Ancestor, cluster string) *Ancestor {
-	at := slices.IndexFunc(lineage, func(a Ancestor) bool { return a.Recovered && a.Cluster == cluster })
-	if at < 0 {
-		return nil
+// HistoryOf returns what package lineage compares, for a cluster that has reached a revision.
+func HistoryOf(cluster string, ancestors []Ancestor, revision uint64) lineage.History {
+	h := lineage.History{Cluster: cluster, Revision: revision}
+	for _, a := range ancestors {
+		h.Ancestors = append(h.Ancestors, a.Cluster)
+		if a.Recovered {
+			h.Recovered = append(h.Recovered, a.Cluster)
+		}
 	}
-	return &lineage[at]
+	return h
 }
+
+// History returns the history of the node's cluster, as of the node's admission.
+func (id *Identity) History() lineage.History { return HistoryOf(id.Cluster, id.Lineage, id.Since) }

@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	// AddrsMax and AddrsBytesMax bound node.Config.Addrs, the second as JSON. The bytes count toward ProfileBytesMax, and
-	// each address adds 10 bytes of indentation to members.json: 100 x (1,024 + 16 x 10 + 490 for the rest) = 164 KiB.
-	AddrsMax      = 16
+	// AddrsMax bounds node.Config.Addrs. Each address adds 10 bytes of indentation to members.json:
+	// 100 x (1,024 + 16 x 10 + 490 for the rest) = 164 KiB.
+	AddrsMax = 16
+	// AddrsBytesMax bounds them as JSON. The bytes count toward peers.ProfileBytesMax.
 	AddrsBytesMax = 512
 )
 

@@ -46,10 +46,20 @@ func DescribeFailure(class transport.Failure, who ...string) string {
 	return JoinNames(who) + " " + several
 }
 
-// DescribeError says how and why the contact with an address has failed.
-func DescribeError(addr string, err error) string {
-	class, _ := transport.FailureOf(err)
-	return fmt.Sprintf("%s (%v)", DescribeFailure(class, addr), Cause(err))
+// Answer is the result of asking the node at an address. After an error, Info is empty.
+type Answer struct {
+	Addr string
+	Info
+	Err error
+}
+
+// ErrNoAddress is the error for a member that cannot be asked.
+var ErrNoAddress = errors.New("its address is not known")
+
+// DescribeError says how and why the contact has failed.
+func (a *Answer) DescribeError() string {
+	class, _ := transport.FailureOf(a.Err)
+	return fmt.Sprintf("%s (%v)", DescribeFailure(class, a.Addr), Cause(a.Err))
 }
 
 // JoinNames returns one or more names in the form "a, b and c".

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/lineage"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
@@ -50,6 +51,8 @@ type Info struct {
 	Sees []transport.NodeID `json:"sees,omitempty"`
 	// Restores is true if such a node has Config.Restore.
 	Restores bool `json:"restores,omitempty"`
+	// Seeks is as in the node.json of such a node. Releases up to v0.5.0 do not send it.
+	Seeks string `json:"seeks,omitempty"`
 }
 
 // MayHave reports whether a node is a member of the cluster, or the sender knows no configuration yet.
@@ -65,23 +68,31 @@ func (info *Info) KnownVoters() []transport.NodeID {
 	return info.Voters
 }
 
-// LeaderAddr returns the address of the leader that the sender follows; "" if there is none.
-func (info *Info) LeaderAddr() string {
-	if at := slices.IndexFunc(info.Profiles, func(p Profile) bool { return p.Node == info.Leader }); at >= 0 {
-		return info.Profiles[at].Peer
+// ProfileOf returns the profile of the sender or of another member; only the id if the sender has none.
+func (info *Info) ProfileOf(id transport.NodeID) Profile {
+	if id == info.Node {
+		return info.Profile
 	}
-	return ""
+	if at := slices.IndexFunc(info.Profiles, func(p Profile) bool { return p.Node == id }); at >= 0 {
+		return info.Profiles[at]
+	}
+	return Profile{Node: id}
+}
+
+// History returns the origin of the sender's cluster. The indexes and the revisions of a history begin at the same number.
+func (info *Info) History() lineage.History {
+	return datadir.HistoryOf(info.Cluster, info.Lineage, info.End.Index)
 }
 
 // HighestLevel returns the highest level that the release of a node supports.
-func (info Info) HighestLevel() int { return max(info.LevelMax, level.First) }
+func (info *Info) HighestLevel() int { return max(info.LevelMax, level.First) }
 
 // HasChosenState reports whether a member has the state that was chosen, or a later one.
-func (info Info) HasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
+func (info *Info) HasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
 
 // NewerThan reports whether a node has a newer log than another one. Of two equal ones, the log of a node that may vote
 // counts as newer, and then the id decides.
-func (info Info) NewerThan(other Info) bool {
+func (info *Info) NewerThan(other *Info) bool {
 	order := info.End.Compare(other.End)
 	if order == 0 && !info.HasChosenState() {
 		order = info.Legacy.Compare(other.Legacy) // all provisional states end at the same entry

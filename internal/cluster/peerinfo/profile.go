@@ -3,6 +3,7 @@ package peerinfo
 import (
 	"cmp"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -42,4 +43,21 @@ func (p Profile) Title() string { return cmp.Or(p.Name, p.Peer, string(p.Node)) 
 // Is reports whether text is the name, the id or the address of the member.
 func (p Profile) Is(text string) bool {
 	return text != "" && (text == p.Name || text == string(p.Node) || text == p.Peer)
+}
+
+// Describe returns the name and the address of the member, or the address alone.
+func (p Profile) Describe() string {
+	if p.Name == "" || p.Peer == "" {
+		return p.Title()
+	}
+	return p.Name + " at " + p.Peer
+}
+
+// Members returns the members that some profiles describe, for a node without raft's configuration. Each that may vote counts
+// as a voter.
+func Members(profiles []Profile) (members []raftgroup.Member) {
+	for _, p := range profiles {
+		members = append(members, raftgroup.Member{Member: transport.Member{ID: p.Node, Addr: p.Peer}, Voter: !p.NeverVote, Observer: p.NeverVote})
+	}
+	return members
 }

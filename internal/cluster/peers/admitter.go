@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -132,8 +133,8 @@ func (a *admitter) checkNew(info peerinfo.Info) error {
 			count++
 		}
 	}
-	if !info.NeverVote && (count > membersMax || possibleVoters >= replacingMax) {
-		return fmt.Errorf("the cluster has %d members, its limit: remove one first, or start this node with --never-vote", membersMax)
+	if !info.NeverVote && (count > clusterpolicy.MembersMax || possibleVoters >= replacingMax) {
+		return fmt.Errorf("the cluster has %d members, its limit: remove one first, or start this node with --never-vote", clusterpolicy.MembersMax)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/platform"
@@ -41,18 +42,17 @@ type Config struct {
 	Fail func(error)
 }
 
-const (
-	// membersMax bounds the members of a cluster that are no observers: nine voters survive the loss of four, and each
-	// more makes every write slower.
-	membersMax = 9
-	// JoinMax bounds Config.Join. A list may name members that were replaced long ago.
-	JoinMax = 32
-)
+// JoinMax bounds Config.Join. A list may name members that were replaced long ago.
+const JoinMax = 32
+
+// Settings returns the settings for package clusterpolicy.
+func (c Config) Settings() clusterpolicy.Settings {
+	others := slices.DeleteFunc(slices.Clone(c.Join), func(addr string) bool { return addr == c.Advertise || addr == c.Peer })
+	return clusterpolicy.Settings{Others: others, MayBeAlone: c.Alone || c.AloneAfter > 0}
+}
 
 // HasOthers reports whether Join has the address of another node.
-func (c Config) HasOthers() bool {
-	return slices.ContainsFunc(c.Join, func(addr string) bool { return addr != c.Advertise && addr != c.Peer })
-}
+func (c Config) HasOthers() bool { return len(c.Settings().Others) > 0 }
 
 // CheckAddress returns an error for an address that other nodes could not dial.
 func CheckAddress(addr string) error {

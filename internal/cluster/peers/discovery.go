@@ -3,7 +3,6 @@ package peers
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -11,8 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/cadence"
-	"github.com/quorate/quorate/internal/cluster/datadir"
-	"github.com/quorate/quorate/internal/cluster/fatal"
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -35,23 +33,19 @@ const (
 // discovery pings the other members, and searches for those that have moved.
 type discovery struct {
 	*exchange
-	// presence and knocker get the result of each ping.
-	presence *presence
-	knocker  *knocker
-	removal  *removal
+	// knocker gets the result of each ping.
+	knocker *knocker
 }
 
-// watchMembers keeps in touch with the other members while the node runs. It returns an error if there
-// will never be a leader for this node.
-func (d *discovery) watchMembers(ctx context.Context) error {
+// watchMembers keeps in touch with the other members, until ctx ends or the node has to stop.
+func (d *discovery) watchMembers(ctx context.Context) {
 	told := d.Own()
 	var found time.Time // when the last search ended that need not be repeated soon
 	led, nextReport := time.Now(), leaderlessMax
 	for round := 1; ; round++ {
 		beat := cadence.After(searchInterval)
-		if d.dir.Identity().RemovedIn(d.replica.Configuration()) {
-			d.removal.stop(d.replica.Status().Leader.Addr)
-			return nil
+		if d.act(d.node().ReadLog()) {
+			return
 		}
 		left := d.pingAll(ctx)
 		hasLeader := d.replica.Status().Leader.ID != ""
@@ -61,113 +55,75 @@ func (d *discovery) watchMembers(ctx context.Context) error {
 		if hasLeader {
 			led, nextReport = time.Now(), leaderlessMax
 			d.presence.noteLeader("", 0)
+			d.show(clusterpolicy.Action{})
 		}
 		unlocated := slices.ContainsFunc(d.Members(), func(m raftgroup.Member) bool { return m.Addr == "" })
 		if !hasLeader || left || time.Since(found) >= memberSaveInterval || unlocated && time.Since(found) >= unlocatedInterval {
-			missing, named, err := d.search(ctx)
-			if err != nil && !hasLeader {
-				return err
+			// The members first: one that joins meanwhile may have answered for its earlier cluster.
+			n := d.node()
+			answers := d.askAll(ctx, d.addresses())
+			n.Leader = d.replica.Status().Leader.ID
+			action := n.Survey(answers)
+			if ctx.Err() != nil || d.act(action) {
+				return
 			}
+			d.show(action)
+			allFound, named := summarize(n, answers)
 			d.presence.noteLeader(named, time.Since(led))
-			if len(missing) == 0 || round > searchRounds {
+			if allFound || round > searchRounds {
 				found = time.Now()
 			}
 			if time.Since(led) >= nextReport && !hasLeader {
-				log := d.config.Log.With("missing", strings.Join(d.presence.missing(), ", "), "since", notation.FormatTime(led.Truncate(time.Second)))
-				if cause := d.presence.describeMissing(); cause != "" {
-					log = log.With("error", cause)
-				}
-				if command := d.presence.advice(); command != "" && d.hasData() {
-					log = log.With("if_lost_for_good", command)
-				}
-				switch refusal := d.replica.LeaderRefusal(); {
-				case refusal != nil:
-					d.config.Log.Warn("waiting for a leader that this node can follow", "error", refusal)
-				case named != "":
-					log.Warn("waiting for the leader, which does not reach this node", "leader", string(named))
-				default:
-					log.Warn("waiting for a leader, which needs a majority of the voters")
-				}
+				d.reportLeaderless(led, named)
 				nextReport += leaderlessInterval
 			}
 		}
 		select {
 		case <-beat:
 		case <-ctx.Done():
-			return nil
+			return
 		}
 	}
 }
 
-// search tells the nodes at all known addresses where this one is, and asks them where the
-// others are. It returns which members were not found, and the leader that one of them names.
-// If the nodes at the addresses of all others are
-// in another cluster, there will never be a leader, and it returns an error. While one of them does
-// not answer, that one may be in the right cluster. A single node of another cluster stops nobody: it may be the
-// other member of two, without its disk.
-func (d *discovery) search(ctx context.Context) (missing []string, leader transport.NodeID, err error) {
-	// The members first: one that joins meanwhile may have answered for its earlier cluster.
-	members, addrs := d.Members(), d.addresses()
-	infos, errs := d.askAll(ctx, addrs)
-	self := d.dir.Identity()
-	answered := make(map[transport.NodeID]bool)
-	elsewhere := make(map[string]string) // clusters of other nodes, by address
-	for i, info := range infos {
-		switch {
-		case errs[i] != nil:
-		case info.Cluster == self.Cluster:
-			answered[info.Node] = true
-			if info.Leader != "" && info.Leader != self.Node {
-				leader = info.Leader
-			}
-		case info.Cluster != "":
-			elsewhere[addrs[i]] = info.Cluster
-		}
-	}
-	var wrong []error
-	others := 0
-	for _, m := range members {
-		if m.ID == self.Node || m.Observer {
-			continue
-		}
-		others++
-		if answered[m.ID] {
-			continue
-		}
-		missing = append(missing, d.Profile(m.ID).Title())
-		if cluster := elsewhere[m.Addr]; cluster != "" {
-			wrong = append(wrong, fmt.Errorf("the node at %s is in the cluster %s, and this node is in the cluster %s", m.Addr, cluster, self.Cluster))
-		}
-	}
-	if restored := d.restoredAtJoin(addrs, infos); restored != nil && len(missing) == others && d.replica.Status().Leader.ID == "" {
-		err := fmt.Errorf("%w: its cluster was restored from a backup, as cluster %s", fatal.ErrRestart, restored.Cluster)
-		return missing, leader, errors.Join(err, d.dir.Update(func(id *datadir.Identity) {
-			markRemoved(id, restored.Peer)
-			id.Keep = datadir.KeptFolder(d.config.Platform.Now())
-		}))
-	}
-	if len(wrong) > 1 && len(wrong) == others {
-		const advice = "to join them, as after a restore, move this node's data directory away and start the node again; " +
-			"keep that directory, which may be the last copy of the earlier cluster"
-		return missing, leader, fatal.Permanent(fmt.Errorf("%w\n%s", errors.Join(wrong...), advice))
-	}
-	return missing, leader, nil
+// show puts the sentence of a decision into the status.
+func (d *discovery) show(action clusterpolicy.Action) {
+	d.advised.Store(action.Kind == clusterpolicy.AdviseRecovery)
+	d.presence.await(action.Text)
 }
 
-// restoredAtJoin returns a node of a restore of this observer's cluster, if that restore has most addresses in Config.Join.
-func (d *discovery) restoredAtJoin(addrs []string, infos []peerinfo.Info) (restored *peerinfo.Info) {
-	count := 0
-	for i, info := range infos {
-		descends := slices.ContainsFunc(info.Lineage, func(a datadir.Ancestor) bool { return a.Cluster == d.dir.Identity().Cluster })
-		if descends && slices.Contains(d.config.Join, addrs[i]) {
-			restored = &infos[i]
-			count++
+// summarize reports whether all other members but the observers have answered, and returns the leader that a node names.
+func summarize(n *clusterpolicy.Node, answers []peerinfo.Answer) (allFound bool, leader transport.NodeID) {
+	missing := slices.DeleteFunc(slices.Clone(n.Members), func(m raftgroup.Member) bool { return m.ID == n.Node || m.Observer })
+	for _, a := range answers {
+		if a.Cluster != n.Cluster {
+			continue
+		}
+		missing = slices.DeleteFunc(missing, func(m raftgroup.Member) bool { return m.ID == a.Node })
+		if a.Leader != "" && a.Leader != n.Node {
+			leader = a.Leader
 		}
 	}
-	if !d.config.NeverVote || count <= len(d.config.Join)/2 {
-		return nil
+	return len(missing) == 0, leader
+}
+
+// reportLeaderless logs why this node has had no leader since a time. named is the leader that another member names, or "".
+func (d *discovery) reportLeaderless(since time.Time, named transport.NodeID) {
+	log := d.config.Log.With("missing", strings.Join(d.presence.missing(), ", "), "since", notation.FormatTime(since.Truncate(time.Second)))
+	if cause := d.presence.describeMissing(); cause != "" {
+		log = log.With("error", cause)
 	}
-	return restored
+	if command := d.advice(); command != "" {
+		log = log.With("if_lost_for_good", command)
+	}
+	switch refusal := d.replica.LeaderRefusal(); {
+	case refusal != nil:
+		d.config.Log.Warn("waiting for a leader that this node can follow", "error", refusal)
+	case named != "":
+		log.Warn("waiting for the leader, which does not reach this node", "leader", string(named))
+	default:
+		log.Warn("waiting for a leader, which needs a majority of the voters")
+	}
 }
 
 // pingAll asks all other members whether they are there. Followers have no other reason to connect to
@@ -176,11 +132,10 @@ func (d *discovery) restoredAtJoin(addrs []string, infos []peerinfo.Info) (resto
 func (d *discovery) pingAll(ctx context.Context) (left bool) {
 	asked, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	members := d.Members()
-	others := slices.DeleteFunc(slices.Clone(members), func(m raftgroup.Member) bool {
+	others := slices.DeleteFunc(d.Members(), func(m raftgroup.Member) bool {
 		return m.ID == d.dir.Identity().Node || m.Observer && d.config.NeverVote // observers need nothing of each other
 	})
-	errs := slices.Repeat([]error{errors.New("its address is not known")}, len(others))
+	errs := slices.Repeat([]error{peerinfo.ErrNoAddress}, len(others))
 	var elsewhere atomic.Bool
 	var calls sync.WaitGroup
 	for i, m := range others {
@@ -197,7 +152,7 @@ func (d *discovery) pingAll(ctx context.Context) (left bool) {
 	}
 	calls.Wait()
 	if ctx.Err() == nil {
-		d.presence.note(others, errs, Votes(members))
+		d.presence.note(others, errs)
 	}
 	return elsewhere.Load()
 }

@@ -3,10 +3,13 @@ package peers
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -19,17 +22,22 @@ type exchange struct {
 	learn func(peerinfo.Info)
 	// sees is peerinfo.Info.Sees.
 	sees atomic.Pointer[[]transport.NodeID]
+	// thawing is the leader that has answered this frozen node in the last round; nil if none has.
+	thawing atomic.Pointer[peerinfo.Info]
+	// dismissed is when the leader last said that an operator removes this node; may be nil.
+	dismissed atomic.Pointer[time.Time]
 }
 
 // askTimeout bounds one request.
 const askTimeout = time.Second
 
 // info returns the peerinfo.Info of this node.
-func (e *exchange) info() peerinfo.Info {
-	id := e.dir.Identity()
+func (e *exchange) info() peerinfo.Info { return e.infoOf(e.dir.Identity()) }
+
+func (e *exchange) infoOf(id *datadir.Identity) peerinfo.Info {
 	info := peerinfo.Info{Profile: e.Own(), Service: id.Service, Cluster: id.Cluster, LevelMax: e.dir.LevelMax}
 	if id.Cluster == "" {
-		info.Join, info.Restores = e.config.Join, e.config.Restore != nil
+		info.Join, info.Restores, info.Seeks = e.config.Join, e.config.Restore != nil, id.Seeks
 		if sees := e.sees.Load(); sees != nil {
 			info.Sees = *sees
 		}
@@ -39,6 +47,9 @@ func (e *exchange) info() peerinfo.Info {
 	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.memberProfiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
 	info.Legacy, info.Damaged = id.Legacy, e.replica.Data().Damage() != nil
+	if leader := e.thawing.Load(); leader != nil {
+		info.Leader = leader.Node
+	}
 	for _, m := range e.replica.Members() {
 		if m.Voter {
 			info.Voters = append(info.Voters, m.ID)
@@ -48,6 +59,39 @@ func (e *exchange) info() peerinfo.Info {
 		info.First = append(info.First, m.Node)
 	}
 	return info
+}
+
+// node returns what this node knows without asking, for a decision.
+func (e *exchange) node() *clusterpolicy.Node {
+	id, dismissed := e.dir.Identity(), e.dismissed.Load()
+	n := &clusterpolicy.Node{
+		Info: e.infoOf(id), Settings: e.config.Settings(), Stored: id, Members: e.Members(), Started: e.replica.Status().Started,
+		Repairs: e.dir.Journal.Record().Rejoin != nil, Unusable: e.replica.Data().Unusable(),
+		Dismissed: dismissed != nil && time.Since(*dismissed) <= removalInterval, Now: e.config.Platform.Now(),
+	}
+	n.Silent, n.Pinging = e.presence.observations()
+	return n
+}
+
+// save makes the change of an action durable, if it has one.
+func (e *exchange) save(action clusterpolicy.Action) error {
+	if action.Save == nil {
+		return nil
+	}
+	return e.dir.Update(action.Save)
+}
+
+// act saves the change of an action, and stops the node if the action says so. It reports whether it has stopped the node.
+func (e *exchange) act(action clusterpolicy.Action) (stopped bool) {
+	err := e.save(action)
+	// A frozen node has left raft already. This is read after the save, because its recovery may have ended meanwhile.
+	if action.Kind != clusterpolicy.Freeze || !e.frozen.Load() && e.dir.Identity().Recovery != nil {
+		err = errors.Join(action.Err, err)
+	}
+	if err != nil {
+		e.config.Fail(err)
+	}
+	return err != nil
 }
 
 // serve replies with the peerinfo.Info of this node, and learns from that of the caller.
@@ -67,28 +111,32 @@ func (e *exchange) serve(_ context.Context, _ transport.Member, body []byte, rep
 }
 
 // askAll exchanges peerinfo.Info with the nodes at some addresses, all at once.
-func (e *exchange) askAll(ctx context.Context, addrs []string) ([]peerinfo.Info, []error) {
+func (e *exchange) askAll(ctx context.Context, addrs []string) []peerinfo.Answer {
+	return askAll(ctx, e.port, addrs, e.info(), e.learn)
+}
+
+// askAll sends a question to some addresses. It passes each valid answer to learn as soon as it arrives.
+func askAll(ctx context.Context, port *transport.Transport, addrs []string, question peerinfo.Info, learn func(peerinfo.Info)) []peerinfo.Answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	infos, errs := make([]peerinfo.Info, len(addrs)), make([]error, len(addrs))
-	body, err := json.Marshal(e.info())
+	answers := make([]peerinfo.Answer, len(addrs))
+	body, invalid := json.Marshal(question)
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
 		asking.Go(func() {
-			if errs[i] = err; err == nil {
-				infos[i], errs[i] = e.ask(ctx, transport.Member{Addr: addr}, body)
+			info, err := peerinfo.Info{}, invalid
+			if err == nil {
+				info, err = askForInfo(ctx, port, transport.Member{Addr: addr}, body)
+			}
+			answers[i] = peerinfo.Answer{Addr: addr, Err: err}
+			if err == nil {
+				answers[i].Info = info
+				learn(info)
 			}
 		})
 	}
 	asking.Wait()
-	return infos, errs
-}
-
-func (e *exchange) ask(ctx context.Context, to transport.Member, body []byte) (info peerinfo.Info, err error) {
-	if info, err = askForInfo(ctx, e.port, to, body); err == nil {
-		e.learn(info)
-	}
-	return info, err
+	return answers
 }
 
 func askForInfo(ctx context.Context, port *transport.Transport, to transport.Member, body []byte) (info peerinfo.Info, err error) {

@@ -7,15 +7,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
-	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // Two clusters can know the same address: a member loses its disk and is started as a cluster of
 // its own, or an address is given to another node. Each side sees it at the handshake between the
 // nodes. No call passes between them; the node logs it once, because clients may know the address
-// too. foreign.go decides whether the node keeps serving.
+// too. clusterpolicy/rival.go decides whether the node keeps serving.
 
 // foreignClustersMax bounds the clusters that are remembered as having dialed this node, and so the
 // log lines that they can cause: one each. An address is rarely known to more than one other
@@ -53,7 +53,7 @@ func newForeignDials(config Config, dir *datadir.Dir) *foreignDials {
 func (w *foreignDials) onForeignDial(by transport.Member, cluster transport.ClusterID) {
 	id := w.dir.Identity()
 	own := id.Cluster
-	if own == cluster.String() || datadir.RecoveredFrom(id.Lineage, cluster.String()) != nil {
+	if own == cluster.String() || id.History().HasEnded(cluster.String()) {
 		return // this node joined that cluster during the handshake, or the other one is about to stop
 	}
 	select {
@@ -85,7 +85,7 @@ func (w *foreignDials) listen(ctx context.Context) error {
 	defer timer.Stop()
 	select {
 	case c := <-w.dials:
-		return addressTaken(w.config.Peer, c.cluster.String(), c.by.Addr)
+		return clusterpolicy.AddressTaken(w.config.Peer, c.cluster.String(), c.by.Addr)
 	case <-timer.C:
 		w.config.Log.Warn("this node is a cluster of its own: neither --join nor --alone was given, and no other node knows its address; "+
 			"give --alone if that is right, or remove the data directory and name all members with --join", "peer", w.config.Peer)
@@ -93,13 +93,6 @@ func (w *foreignDials) listen(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// addressTaken is the error of a new node that must not form a cluster, because the node at another address says that
-// its address is that of a member.
-func addressTaken(addr, cluster, saidBy string) error {
-	return fatal.Permanent(fmt.Errorf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
-		"start it with --join and the peer addresses of all members, or give it another address", addr, cluster, saidBy))
 }
 
 // onHandshake notes which node was found at the address of a member, and logs a change.

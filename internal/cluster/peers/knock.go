@@ -30,7 +30,7 @@ const (
 )
 
 // knocker dials the address of each absent member, so that a new node at that address hears of this cluster before it
-// forms its own; see foreign.go. Only the lack of answers counts, never the kind of error. Each knock has a new
+// forms its own; see clusterpolicy/rival.go. Only the lack of answers counts, never the kind of error. Each knock has a new
 // connection, because an earlier one may be half-open, or wait for a retransmission or a proxy.
 type knocker struct {
 	exchange *exchange

@@ -32,12 +32,11 @@ import (
 // legacyElection is that protocol on one member.
 type legacyElection struct {
 	*exchange
-	presence *presence
 }
 
 // chooseState returns when this migrated node may take part in raft.
 func (s *legacyElection) chooseState(ctx context.Context) error {
-	defer s.presence.awaited.Store(nil)
+	defer s.presence.await("")
 	ticker := time.NewTicker(askInterval)
 	defer ticker.Stop()
 	for round := 1; ; round++ {
@@ -52,13 +51,17 @@ func (s *legacyElection) chooseState(ctx context.Context) error {
 			}
 			continue
 		}
-		addrs := s.addresses()
-		infos, errs := s.askAll(ctx, addrs)
+		answers := s.askAll(ctx, s.addresses())
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		infos = slices.DeleteFunc(infos, func(info peerinfo.Info) bool { return info.Cluster != own.Cluster })
-		if slices.ContainsFunc(infos, peerinfo.Info.HasChosenState) {
+		var infos []peerinfo.Info
+		for _, a := range answers {
+			if a.Cluster == own.Cluster {
+				infos = append(infos, a.Info)
+			}
+		}
+		if slices.ContainsFunc(infos, func(info peerinfo.Info) bool { return info.HasChosenState() }) {
 			s.config.Log.Info("the migrated cluster continues with the state of another member, which replaces the state of this node")
 			return nil
 		}
@@ -71,10 +74,10 @@ func (s *legacyElection) chooseState(ctx context.Context) error {
 			}
 			continue
 		}
-		missing := s.describeAwaited(own.Legacy, addrs, errs)
-		s.presence.awaited.Store(&missing)
+		missing := s.describeAwaited(own.Legacy, answers)
+		s.presence.await(missing)
 		if round%warnRounds == 0 {
-			s.config.Log.Warn("waiting for the migrated cluster", "missing", strings.Join(missing, "; "))
+			s.config.Log.Warn("waiting for the migrated cluster", "missing", missing)
 		}
 		select {
 		case <-ctx.Done():
@@ -84,18 +87,18 @@ func (s *legacyElection) chooseState(ctx context.Context) error {
 	}
 }
 
-// describeAwaited says what a migrated node waits for, given the errors of asking some addresses.
-func (s *legacyElection) describeAwaited(own *datadir.LegacyChoice, addrs []string, errs []error) []string {
+// describeAwaited says what a migrated node waits for, given some answers.
+func (s *legacyElection) describeAwaited(own *datadir.LegacyChoice, answers []peerinfo.Answer) string {
 	missing := []string{"a majority of the members must be migrated from Quorate release v0.1.0 and running"}
 	if own.Supports != "" {
 		missing[0] = "the member " + s.describe(own.Supports) + " has the newest log from Quorate release v0.1.0, and must be running; if it is lost, run recover"
 	}
-	for i, err := range errs {
-		if err != nil {
-			missing = append(missing, peerinfo.DescribeError(addrs[i], err))
+	for _, a := range answers {
+		if a.Err != nil {
+			missing = append(missing, a.DescribeError())
 		}
 	}
-	return missing
+	return strings.Join(missing, "; ")
 }
 
 // nextSupport returns the member that this node supports after it has heard from other nodes of its cluster.
@@ -117,7 +120,7 @@ func nextSupport(own peerinfo.Info, infos []peerinfo.Info) transport.NodeID {
 		switch {
 		case info.Legacy.Supports == own.Node:
 			votes++
-		case info.Legacy.Supports == "" && info.NewerThan(newest):
+		case info.Legacy.Supports == "" && info.NewerThan(&newest):
 			newest = info
 		}
 	}

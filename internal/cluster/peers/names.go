@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
-	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -61,37 +60,10 @@ func (r *Roster) setRenamed(renamed bool) error {
 	return r.dir.Update(func(id *datadir.Identity) { id.Renamed = renamed })
 }
 
-// duplicateError is the error of a node that has the name or the address of another node with which it would form a
-// cluster.
-type duplicateError struct{ error }
-
-// findDuplicate returns an error if two of the nodes that would form a cluster have the same name or address. It is a
-// duplicateError if this node is one of the two.
-func (b *bootstrap) findDuplicate(found []peerinfo.Info) (err error) {
-	self := b.dir.Identity().Node
-	for i, first := range found {
-		for _, second := range found[:i] {
-			switch {
-			case first.Peer == second.Peer:
-				err = fmt.Errorf("two nodes advertise the same address %s, so the cluster does not form: give each node its own --advertise address", first.Peer)
-			case first.Name != "" && first.Name == second.Name:
-				err = fmt.Errorf("the nodes at %s and %s have the same name %q, so the cluster does not form: give each node its own --name, or omit it",
-					first.Peer, second.Peer, first.Name)
-			default:
-				continue
-			}
-			if first.Node == self || second.Node == self {
-				return fatal.Permanent(duplicateError{err})
-			}
-		}
-	}
-	return err
-}
-
 // checkName returns an error while a member of the cluster that this node wants to join has its name, and is not lost.
 // A member that has answered this node counts as lost only after Config.ReplaceAfter, since it may be restarting.
 // An observer counts as lost immediately: replacing it costs no vote.
-func (b *bootstrap) checkName(ctx context.Context, in peerinfo.Info) error {
+func (b *bootstrap) checkName(ctx context.Context, in *peerinfo.Info) error {
 	self := b.dir.Identity()
 	var holder peerinfo.Profile
 	for _, p := range append(in.Profiles, in.Profile) {
@@ -99,7 +71,7 @@ func (b *bootstrap) checkName(ctx context.Context, in peerinfo.Info) error {
 			continue
 		}
 		holder = p
-		if infos, errs := b.askAll(ctx, []string{p.Peer}); errs[0] == nil && infos[0].Node == p.Node && infos[0].Name == p.Name {
+		if answer := b.askAll(ctx, []string{p.Peer})[0]; answer.Node == p.Node && answer.Name == p.Name {
 			b.nameSeen = time.Now()
 			return cmp.Or(b.setRenamed(true), fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another name, or remove that member", p.Name, p.Peer))
 		}

@@ -1,17 +1,16 @@
 // Package peers brings a node into its cluster, and keeps it from serving in a wrong one. Its protocols run beside raft, and
-// also while raft does not run. They share a message in which two nodes describe themselves (exchange.go).
+// also while raft does not run. They only ask and act: package clusterpolicy makes each decision, and package membership
+// decides which members vote.
 //
+//	exchange.go                 the message in which two nodes describe themselves; the input and the output of a decision
 //	startup.go                  the order of the protocols after a start
 //	bootstrap.go, admitter.go   joining or forming a cluster: on the new node, and on the leader
-//	removal.go                  telling a removed member, and stopping it
+//	removal.go                  telling a removed member
 //	recovery*.go                a new cluster after permanent loss of quorum
 //	foreign*.go, knock.go       another cluster that has a member at this address
 //	changes*.go                 requests of operators to the leader
 //	discovery.go, presence.go   where the members are, and which of them answer
-//	contact.go                  the words for a failed contact
 //	roster.go, records.go       what this node remembers of them; members with outdated data
-//
-// Package membership decides which members vote.
 package peers
 
 import (
@@ -37,7 +36,6 @@ type Protocols struct {
 
 	exchange     *exchange
 	removal      *removal
-	presence     *presence
 	foreignDials *foreignDials
 	// ready is set once the node may take part in its cluster.
 	ready      atomic.Bool
@@ -46,8 +44,10 @@ type Protocols struct {
 
 // New returns the protocols of a node whose replica is open. closing ends when the node begins to close.
 func New(closing context.Context, config Config, dir *datadir.Dir, r *replica.Replica, listener net.Listener) *Protocols {
-	records := openRecords(dir.Identity().Node, dir, config.Log, func() transport.Starts { return startsOf(dir, r) }, r.Members, config.Fail)
-	p := &Protocols{Roster: &Roster{config: config, dir: dir, replica: r, records: records}, foreignDials: newForeignDials(config, dir)}
+	p := &Protocols{foreignDials: newForeignDials(config, dir)}
+	refused := func(err error) { p.exchange.act(p.exchange.node().Outdated(err)) }
+	records := openRecords(dir.Identity().Node, dir, config.Log, func() transport.Starts { return startsOf(dir, r) }, r.Members, refused)
+	p.Roster = &Roster{config: config, dir: dir, replica: r, records: records}
 	p.frozen.Store(dir.Identity().Recovery != nil)
 	p.presence = newPresence(config, p.describe)
 	network := config.tracedNetwork()
@@ -59,8 +59,8 @@ func New(closing context.Context, config Config, dir *datadir.Dir, r *replica.Re
 	})
 	p.exchange = &exchange{Roster: p.Roster, port: p.Port, learn: p.learn}
 	p.Changes = &Changes{exchange: p.exchange, closing: closing}
-	p.Recovery = &Recovery{exchange: p.exchange, presence: p.presence, closing: closing}
-	p.Foreign = &ForeignGuard{exchange: p.exchange, presence: p.presence, dials: p.foreignDials.dials}
+	p.Recovery = &Recovery{exchange: p.exchange, closing: closing}
+	p.Foreign = &ForeignGuard{exchange: p.exchange, dials: p.foreignDials.dials}
 	p.removal = &removal{exchange: p.exchange, unnotified: make(chan []transport.NodeID, 1)}
 	p.register()
 	return p
@@ -80,22 +80,18 @@ func (p *Protocols) register() {
 	})
 }
 
-// learn passes what another node says to each protocol that it concerns.
+// learn takes what another node says.
 func (p *Protocols) learn(info peerinfo.Info) {
 	id := p.dir.Identity()
-	if id.Cluster == "" || info.Node == id.Node {
-		return
+	var witnesses []peerinfo.Info
+	if id.Cluster != "" && info.Cluster == id.Cluster && info.Node != id.Node {
+		p.records.learn(append(info.Profiles, info.Profile), info.Node)
+		p.noteNamesake(info.Profile)
+		if id.RemovedIn(info.Configuration) {
+			witnesses = p.removal.addWitness(info)
+		}
 	}
-	if ended := datadir.RecoveredFrom(info.Lineage, id.Cluster); ended != nil {
-		p.Recovery.stopSuperseded(info, ended)
-	}
-	if info.Cluster != id.Cluster {
-		return
-	}
-	p.Recovery.follow(info)
-	p.records.learn(append(info.Profiles, info.Profile), info.Node)
-	p.noteNamesake(info.Profile)
-	p.removal.observe(id, info)
+	p.exchange.act(p.exchange.node().Hear(&info, witnesses))
 }
 
 // forReplica returns what the replica has to know about the members.
@@ -123,12 +119,7 @@ func (p *Protocols) CanServe() error {
 }
 
 // RecoveryAdvice returns Config.RecoverCommand while a majority of the voters is lost, and otherwise "".
-func (p *Protocols) RecoveryAdvice() string {
-	if !p.hasData() {
-		return ""
-	}
-	return p.presence.advice()
-}
+func (p *Protocols) RecoveryAdvice() string { return p.advice() }
 
 // startsOf returns the starts of a node and the end of its log, for the handshake.
 func startsOf(dir *datadir.Dir, r *replica.Replica) transport.Starts {

@@ -28,25 +28,21 @@ type presence struct {
 	// describe returns the name and the address of a member.
 	describe func(transport.NodeID) string
 
-	// recoverCommand is Config.RecoverCommand.
-	recoverCommand string
-	// awaited says what a new node waits for before it is in a cluster; nil if nothing.
-	awaited atomic.Pointer[[]string]
+	// awaited says what the node waits for, beyond the members that are silent; nil if nothing.
+	awaited atomic.Pointer[string]
 	// joining is true if a new node has found a cluster, and waits to be admitted.
 	joining atomic.Bool
 	// unheard is the leader that other members know while this node has none; nil otherwise.
 	unheard atomic.Pointer[transport.NodeID]
 
-	// mu guards the fields below.
+	// mu guards silent.
 	mu sync.Mutex
 	// silent has the members that did not answer the last time.
 	silent map[transport.NodeID]*silence
-	// majorityLost is true if the majority of the voters is reported as lost, and no member rejects the credentials.
-	majorityLost bool
 }
 
 func newPresence(c Config, describe func(transport.NodeID) string) *presence {
-	return &presence{log: c.Log, lostAfter: lostTimeouts * c.ElectionTimeout, describe: describe, recoverCommand: c.RecoverCommand}
+	return &presence{log: c.Log, lostAfter: lostTimeouts * c.ElectionTimeout, describe: describe}
 }
 
 // silence is the time for which a member has not answered.
@@ -69,24 +65,35 @@ func (p *presence) notePing(from transport.NodeID) {
 	}
 }
 
-// isAlive reports whether a member runs, although a call to it has failed.
-func (p *presence) isAlive(id transport.NodeID, err error) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.silent[id].isAlive(id, err)
+// await notes what the node waits for; "" for nothing.
+func (p *presence) await(what string) {
+	if what == "" {
+		p.awaited.Store(nil)
+	} else {
+		p.awaited.Store(&what)
+	}
 }
 
-// isAlive also counts a recent ping if the member's name does not resolve, since this node then has no way to ask. s may be nil.
-func (s *silence) isAlive(id transport.NodeID, err error) bool {
-	class, _ := transport.FailureOf(err)
-	return transport.IsAlive(id, err) || class == transport.Unresolved && s != nil && time.Since(s.pinged) < pingMemory
-}
-
-// note notes the result of a call to each of the other members. All members have this many votes.
-func (p *presence) note(others []raftgroup.Member, errs []error, votes int) {
+// observations returns clusterpolicy.Node.Silent and Pinging.
+func (p *presence) observations() (silent, pinging []transport.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	silent, lost, rejected := make(map[transport.NodeID]*silence), 0, false
+	for id, s := range p.silent {
+		if s.reported != nil {
+			silent = append(silent, id)
+		}
+		if time.Since(s.pinged) < pingMemory {
+			pinging = append(pinging, id)
+		}
+	}
+	return silent, pinging
+}
+
+// note notes the result of a call to each of the other members.
+func (p *presence) note(others []raftgroup.Member, errs []error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	silent := make(map[transport.NodeID]*silence)
 	for i, m := range others {
 		if m.Observer { // observers come and go, and no call waits for them
 			continue
@@ -106,13 +113,8 @@ func (p *presence) note(others []raftgroup.Member, errs []error, votes int) {
 			p.report(m.ID, before, class, errs[i])
 		}
 		silent[m.ID], before.class = before, class
-		rejected = rejected || class == transport.Rejected
-		if before.reported != nil && m.Voter && !before.isAlive(m.ID, errs[i]) {
-			lost++
-		}
 	}
 	p.silent = silent // without members that were removed
-	p.majorityLost = votes-lost <= votes/2 && !rejected
 }
 
 func (p *presence) report(id transport.NodeID, s *silence, class transport.Failure, err error) {
@@ -161,6 +163,9 @@ func (p *presence) describeMissing() string {
 	case byClass[transport.Unresolved] != nil:
 		parts = append(parts, peerinfo.NamesAdvice)
 	}
+	if awaited := p.awaited.Load(); awaited != nil {
+		parts = append(parts, *awaited)
+	}
 	return strings.Join(parts, "; ")
 }
 
@@ -180,15 +185,4 @@ func (p *presence) describeUnheard() string {
 		return p.describe(*leader)
 	}
 	return ""
-}
-
-// advice returns the command for a cluster that has lost its majority permanently; "" if it has one, if the
-// missing members may just be starting, or if they show that they run.
-func (p *presence) advice() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.majorityLost {
-		return ""
-	}
-	return p.recoverCommand
 }

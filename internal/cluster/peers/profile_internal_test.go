@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/membership"
@@ -111,7 +112,7 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	if err != nil || len(loaded) != knownMax || loaded[0].Profile != records.members[loaded[0].Node].Profile {
 		t.Errorf("loaded %d records, %v", len(loaded), err)
 	}
-	info := peerinfo.Info{Profile: loaded[0].Profile, Profiles: records.profiles()[:membersMax+membership.ObserversMax-1]}
+	info := peerinfo.Info{Profile: loaded[0].Profile, Profiles: records.profiles()[:clusterpolicy.MembersMax+membership.ObserversMax-1]}
 	for _, p := range info.Profiles {
 		info.Configuration.Members = append(info.Configuration.Members, p.Node)
 	}

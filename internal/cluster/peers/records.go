@@ -93,7 +93,8 @@ type memberRecords struct {
 	dir  *datadir.Dir
 	log  *slog.Logger
 	self func() transport.Starts
-	fail func(error)
+	// refused is called when another member refuses this node.
+	refused func(error)
 	// unsaved has an element when the newest start or profile of a member is not saved yet.
 	unsaved chan struct{}
 	// current returns the members of the cluster, or nil.
@@ -106,8 +107,8 @@ type memberRecords struct {
 
 // openRecords reads the records. Without its record no member is refused, so a damaged file is no reason
 // to stop.
-func openRecords(id transport.NodeID, dir *datadir.Dir, log *slog.Logger, self func() transport.Starts, current func() []raftgroup.Member, fail func(error)) *memberRecords {
-	m := &memberRecords{id: id, dir: dir, log: log, self: self, current: current, fail: fail, unsaved: make(chan struct{}, 1), members: make(map[transport.NodeID]*memberRecord)}
+func openRecords(id transport.NodeID, dir *datadir.Dir, log *slog.Logger, self func() transport.Starts, current func() []raftgroup.Member, refused func(error)) *memberRecords {
+	m := &memberRecords{id: id, dir: dir, log: log, self: self, current: current, refused: refused, unsaved: make(chan struct{}, 1), members: make(map[transport.NodeID]*memberRecord)}
 	members, err := loadMembers(dir)
 	if err != nil {
 		log.Warn(datadir.MembersFile+" cannot be read and is written again; until then members with older data may not be noticed", "error", err)
@@ -236,7 +237,7 @@ func (m *memberRecords) of(id transport.NodeID) *memberRecord {
 
 // Refused implements transport.RollbackDetector: it stops the node.
 func (m *memberRecords) Refused(by *transport.RefusedError) {
-	m.fail(fmt.Errorf("%w: the member at %s refuses this node, because %s", fatal.ErrOutdated, by.Addr, by.Message))
+	m.refused(fmt.Errorf("%w: the member at %s refuses this node, because %s", fatal.ErrOutdated, by.Addr, by.Message))
 }
 
 // setStoredIndex notes that a member has the committed log up to an index on its disk.

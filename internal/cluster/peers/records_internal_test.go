@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -40,15 +39,5 @@ func TestMembersFile_RecordsWithoutChecksumsAreRead(t *testing.T) {
 	data, _ := json.MarshalIndent(want, "", "  ")
 	if got, err := decodeMembers(data); err != nil || !slices.Equal(got, want) {
 		t.Errorf("the records are %+v (%v)", got, err)
-	}
-}
-
-func TestHasSoundMajority_NeedsVotersThatHaveCaughtUp(t *testing.T) {
-	end := raftgroup.LogEnd{Term: 2, Index: 10}
-	leader := peerinfo.Info{Profile: peerinfo.Profile{Node: "a"}, Voters: []transport.NodeID{"a", "b", "c"}, End: end}
-	for has, want := range map[raftgroup.LogEnd]bool{end: true, {Term: 2, Index: 9}: false, {Term: 1, Index: 20}: false, {Term: 2, Index: 11}: true} {
-		if got := hasSoundMajority(leader, []peerinfo.Info{leader, {Profile: peerinfo.Profile{Node: "b"}, End: has}}, "c", end); got != want {
-			t.Errorf("with a follower at %+v the majority is sound: %v", has, got)
-		}
 	}
 }

@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
-	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // RecoverDirectory plans a recovery whose only survivor is a stopped node. It saves the plan if confirmed is true.
 // The only voter of a cluster is recovered even if its log is damaged, with a loss: see localdata.Rescue.
-func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found RecoveryReport, err error) {
+func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (found clusterpolicy.Report, err error) {
 	if err := platform.CheckOwner(dir); err != nil {
 		return found, fmt.Errorf("data directory %s: %w", dir, err)
 	}
@@ -46,9 +47,6 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 		end = data.LogEnd()
 		return datadir.History{Dir: d, Data: data}.CheckLogEnd()
 	})
-	if err == nil && end.Index == 0 {
-		return found, errors.New("this node has no data yet; ask another member")
-	}
 	if err == nil {
 		return planAlone(d, end, confirmed)
 	}
@@ -58,42 +56,41 @@ func RecoverDirectory(service *quorate.Service, dir string, confirmed bool) (fou
 	}
 	damage, folder := err, datadir.KeptFolder(p.Now())
 	err = localdata.Rescue(config, folder, func(end raftgroup.LogEnd, votes map[string]bool) (_ bool, err error) {
-		// An intact file is newer evidence than a log whose end may be lost. But a member may still vote despite its setting.
-		others, intact := storedMembers(d)
-		if !intact && len(votes) > 1 || slices.ContainsFunc(others, func(m raftgroup.Member) bool { return votes[string(m.ID)] }) {
+		if !isAloneByVotes(d, votes) {
 			return false, fmt.Errorf("%w; its cluster has %d members: start the node with --join, so that the others repair it", damage, len(votes))
 		}
 		if end.Index == 0 {
 			return false, fmt.Errorf("%w; the state is empty, so nothing can be saved: restore a backup", damage)
 		}
 		found, err = planAlone(d, end, confirmed)
-		own := slices.IndexFunc(found.Members, func(s Survivor) bool { return !s.Lost })
+		own := slices.IndexFunc(found.Members, func(s clusterpolicy.Survivor) bool { return !s.Lost })
 		found.Members[own].Error = damage.Error()
 		return confirmed, err
 	})
 	return found, err
 }
 
+// isAloneByVotes is IsAlone with the configuration in the remains of a log.
+func isAloneByVotes(d *datadir.Dir, votes map[string]bool) bool {
+	profiles, intact := storedProfiles(d)
+	if !intact {
+		return len(votes) <= 1 // a member without a vote may have got one in the lost end of the log
+	}
+	// An intact file is newer evidence than the log. But a member may still vote despite its setting.
+	members := peerinfo.Members(profiles)
+	for i, m := range members {
+		members[i].Observer = m.Observer && !votes[string(m.ID)]
+	}
+	return clusterpolicy.Alone(d.Identity().Node, members)
+}
+
 // planAlone reports on a recovery from the log of a stopped node, and saves the plan if confirmed is true.
-func planAlone(d *datadir.Dir, end raftgroup.LogEnd, confirmed bool) (RecoveryReport, error) {
-	own := ProfileOf(Config{}, d.Identity())
-	found := RecoveryReport{Cluster: d.Identity().Cluster, Newest: own.Title(), Complete: end.Complete}
-	found.Members = []Survivor{{ID: string(own.Node), Name: own.Title(), Peer: own.Peer, Term: end.Term, Index: end.Index}}
-	others, _ := loadMembers(d) // they are only shown
-	for _, other := range others {
-		if other.Profile.Node != "" {
-			found.Members = append(found.Members, Survivor{ID: string(other.Node), Name: other.Profile.Title(), Peer: other.Profile.Peer, Lost: true, Error: "not asked"})
-		}
+func planAlone(d *datadir.Dir, end raftgroup.LogEnd, confirmed bool) (clusterpolicy.Report, error) {
+	others, _ := storedProfiles(d) // they are only shown
+	n := clusterpolicy.Node{Info: peerinfo.Info{Profile: ProfileOf(Config{}, d.Identity()), Cluster: d.Identity().Cluster, End: end, Profiles: others}}
+	report, action := n.PlanAlone()
+	if action.Kind == clusterpolicy.Decline || !confirmed {
+		return report, action.Err
 	}
-	found.sort()
-	if !confirmed {
-		return found, nil
-	}
-	return found, d.Update(func(id *datadir.Identity) {
-		plan := datadir.RecoveryPlan{Attempt: 1, Survivors: []transport.NodeID{id.Node}}
-		if id.Recovery != nil {
-			plan.Attempt = id.Recovery.Attempt + 1
-		}
-		id.Recovery, id.Removed = &plan, false
-	})
+	return report, d.Update(action.Save)
 }

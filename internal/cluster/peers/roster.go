@@ -2,7 +2,6 @@ package peers
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -15,12 +14,15 @@ import (
 
 // Roster is what this node knows about the members without asking them: from its data directory, their profiles and raft.
 type Roster struct {
-	config  Config
-	dir     *datadir.Dir
-	replica *replica.Replica
-	records *memberRecords
+	config   Config
+	dir      *datadir.Dir
+	replica  *replica.Replica
+	records  *memberRecords
+	presence *presence
 	// frozen is true while this node takes no part in raft, because its cluster is recovered.
 	frozen atomic.Bool
+	// advised is true while the last decision was clusterpolicy.AdviseRecovery.
+	advised atomic.Bool
 	// namesakeLogged is true once this node has logged that another member has its name.
 	namesakeLogged atomic.Bool
 	// unstartable has, for the transport.NodeID of a member, the time.Time at which it last said that it cannot start.
@@ -39,12 +41,6 @@ func (r *Roster) neverVotes(id transport.NodeID) bool {
 		return r.config.NeverVote
 	}
 	return r.records.profile(id).NeverVote
-}
-
-// knowsPossibleVoters reports whether this node has the profile of another node that may vote. Observers join by themselves, so
-// they do not show that a cluster has grown as an operator intended.
-func (r *Roster) knowsPossibleVoters() bool {
-	return slices.ContainsFunc(r.records.profiles(), func(p peerinfo.Profile) bool { return !p.NeverVote })
 }
 
 // memberProfiles returns the profiles that this node passes on: those of the other members, or all while it knows no
@@ -101,12 +97,14 @@ func (r *Roster) Profile(id transport.NodeID) peerinfo.Profile {
 }
 
 // describe returns the name and the address of a member, or the address alone.
-func (r *Roster) describe(id transport.NodeID) string {
-	p := r.Profile(id)
-	if p.Name == "" || p.Peer == "" {
-		return p.Title()
+func (r *Roster) describe(id transport.NodeID) string { return r.Profile(id).Describe() }
+
+// advice returns Config.RecoverCommand while clusterpolicy advises a recovery, and otherwise "".
+func (r *Roster) advice() string {
+	if !r.advised.Load() {
+		return ""
 	}
-	return p.Name + " at " + p.Peer
+	return r.config.RecoverCommand
 }
 
 // isMember reports whether a node is among the members.
@@ -121,31 +119,12 @@ func (r *Roster) Members() []raftgroup.Member {
 		return members
 	}
 	if r.frozen.Load() { // raft does not run, and the initial members may have been replaced
-		for _, p := range append(r.records.profiles(), r.Own()) {
-			members = append(members, raftgroup.Member{Member: transport.Member{ID: p.Node, Addr: p.Peer}, Voter: !p.NeverVote, Observer: p.NeverVote})
-		}
-		return members
+		return peerinfo.Members(append(r.records.profiles(), r.Own()))
 	}
 	for _, m := range r.dir.Identity().InitialMembers {
 		members = append(members, raftgroup.Member{Member: transport.Member{ID: m.Node, Addr: r.locate(m.Node)}, Voter: true})
 	}
 	return members
-}
-
-// hasData reports whether the log of this node has reached the entry that made it a member. Until then it knows no members,
-// or those of earlier times.
-func (r *Roster) hasData() bool {
-	id := r.dir.Identity()
-	return r.replica.LogEnd().Index >= id.Since || len(id.InitialMembers) > 0
-}
-
-// describeAll returns the names and addresses of members.
-func (r *Roster) describeAll(ids []transport.NodeID) string {
-	var texts []string
-	for _, id := range ids {
-		texts = append(texts, r.describe(id))
-	}
-	return strings.Join(texts, ", ")
 }
 
 // Votes counts the voters among members.

@@ -2,12 +2,11 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -17,46 +16,42 @@ import (
 // majorityWait is how long a node that is too damaged to start looks for a sound majority: enough for an election.
 const majorityWait = 3 * time.Second
 
-// storedMembers returns the other members, as far as the files of a damaged directory still tell. members.json does not say
-// who votes, so a member with Config.NeverVote counts as an observer. intact is false if that file is missing or damaged.
-func storedMembers(d *datadir.Dir) (members []raftgroup.Member, intact bool) {
+// storedProfiles returns the other members, as far as the files of a damaged directory still tell. intact is false if
+// members.json is missing or damaged.
+func storedProfiles(d *datadir.Dir) (profiles []peerinfo.Profile, intact bool) {
 	id, _ := d.Load()
 	records, err := loadMembers(d)
 	for _, r := range records {
 		if r.Profile.Peer != "" {
-			members = append(members, raftgroup.Member{Member: transport.Member{ID: r.Node, Addr: r.Profile.Peer}, Observer: r.Profile.NeverVote})
+			profiles = append(profiles, r.Profile)
 		}
 	}
 	for _, m := range id.InitialMembers {
-		if m.Node != id.Node && (len(records) == 0 || err != nil) {
-			members = append(members, raftgroup.Member{Member: transport.Member{ID: m.Node, Addr: m.Peer}})
+		isListed := slices.ContainsFunc(profiles, func(p peerinfo.Profile) bool { return p.Node == m.Node })
+		if m.Node != id.Node && !isListed && (len(records) == 0 || err != nil) {
+			profiles = append(profiles, peerinfo.Profile{Node: m.Node, Peer: m.Peer})
 		}
 	}
-	return members, records != nil && err == nil
-}
-
-// isAlone reports whether no other member may vote. Observers come and go, so they change nothing for the only voter.
-func isAlone(self transport.NodeID, members []raftgroup.Member) bool {
-	return !slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID != self && !m.Observer })
+	return profiles, records != nil && err == nil
 }
 
 // IsAlone reports whether neither the configuration nor the files of a stopped node name another node that may vote.
 func IsAlone(c Config, d *datadir.Dir) bool {
-	members, _ := storedMembers(d)
-	return !c.HasOthers() && isAlone("", members)
+	profiles, _ := storedProfiles(d)
+	return !c.HasOthers() && clusterpolicy.Alone("", peerinfo.Members(profiles))
 }
 
 // KnownAddrs returns the peer addresses of the other members, as far as the files of a damaged directory still tell.
 func KnownAddrs(c Config, d *datadir.Dir) []string {
 	id, _ := d.Load()
-	members, _ := storedMembers(d)
+	profiles, _ := storedProfiles(d)
 	addrs := slices.Clone(c.Join)
 	var observers []string
-	for _, m := range members {
-		if m.Observer {
-			observers = append(observers, m.Addr)
+	for _, p := range profiles {
+		if p.NeverVote {
+			observers = append(observers, p.Peer)
 		} else {
-			addrs = append(addrs, m.Addr)
+			addrs = append(addrs, p.Peer)
 		}
 	}
 	slices.Sort(addrs)
@@ -81,24 +76,24 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 	})
 	port.Start()
 	defer port.Close()
-	body, _ := json.Marshal(peerinfo.Info{Profile: stranger, Service: service, LevelMax: c.Platform.LevelMax, Damaged: true}) // it has only texts
+	question := peerinfo.Info{Profile: stranger, Service: service, LevelMax: c.Platform.LevelMax, Damaged: true}
 	ctx, cancel := context.WithTimeout(context.Background(), majorityWait)
 	defer cancel()
 	ends := make(map[string]raftgroup.LogEnd) // by cluster: where the log of a leader ended when it first answered
 	for {
-		infos := askForInfos(ctx, port, addrs, body)
-		for _, leader := range infos {
-			if !leadsClusterOf(leader, own, service) {
+		answers := askAll(ctx, port, addrs, question, func(peerinfo.Info) {})
+		for _, leader := range answers {
+			if !clusterpolicy.LeadsClusterOf(&leader.Info, own, service) {
 				continue
 			}
 			if _, known := ends[leader.Cluster]; !known {
 				ends[leader.Cluster] = leader.End
 			}
-			if hasSoundMajority(leader, infos, own.Node, ends[leader.Cluster]) {
+			if clusterpolicy.HasSoundMajority(&leader.Info, answers, own.Node, ends[leader.Cluster]) {
 				return true
 			}
 		}
-		for _, info := range infos { // the list may name only some of the members
+		for _, info := range answers { // the list may name only some of the members
 			for _, p := range info.Profiles {
 				if len(addrs) < knownMax && p.Peer != c.Advertise && info.MayHave(p.Node) && !slices.Contains(addrs, p.Peer) {
 					addrs = append(slices.Clip(addrs), p.Peer)
@@ -109,41 +104,6 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 			return false
 		}
 	}
-}
-
-// askForInfos returns the valid replies of the nodes at some addresses.
-func askForInfos(ctx context.Context, port *transport.Transport, addrs []string, body []byte) []peerinfo.Info {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	infos := make([]peerinfo.Info, len(addrs))
-	var asking sync.WaitGroup
-	for i, addr := range addrs {
-		asking.Go(func() {
-			if info, err := askForInfo(ctx, port, transport.Member{Addr: addr}, body); err == nil {
-				infos[i] = info
-			}
-		})
-	}
-	asking.Wait()
-	return slices.DeleteFunc(infos, func(info peerinfo.Info) bool { return info.Node == "" })
-}
-
-// leadsClusterOf reports whether a node leads the cluster of an identity, or a cluster that was recovered from it.
-func leadsClusterOf(info peerinfo.Info, own datadir.Identity, service string) bool {
-	return info.Leader == info.Node && info.Service == service &&
-		(own.Cluster == "" || info.Cluster == own.Cluster || datadir.RecoveredFrom(info.Lineage, own.Cluster) != nil)
-}
-
-// hasSoundMajority reports whether a majority of the voters of a leader is among some nodes, knows no damage of its own, and
-// has the log up to an end. Until then, the damaged node may have one of the only two copies of an entry.
-func hasSoundMajority(leader peerinfo.Info, infos []peerinfo.Info, damaged transport.NodeID, end raftgroup.LogEnd) bool {
-	voters := leader.KnownVoters()
-	sound := slices.DeleteFunc(slices.Clone(voters), func(id transport.NodeID) bool {
-		return id == damaged || !slices.ContainsFunc(infos, func(info peerinfo.Info) bool {
-			return info.Node == id && info.Cluster == leader.Cluster && !info.Damaged && info.End.Compare(end) >= 0
-		})
-	})
-	return len(sound) > len(voters)/2
 }
 
 // unstartableTime is for how long the question of a damaged node counts. It asks several times a second, except while

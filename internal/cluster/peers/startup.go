@@ -9,7 +9,6 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
-	"github.com/quorate/quorate/internal/cluster/peerinfo"
 )
 
 // Run brings the node into its cluster, starts its replica, and keeps in touch with the members until the node closes. It
@@ -38,11 +37,12 @@ func (p *Protocols) takePart(ctx context.Context) error {
 		return err
 	}
 	p.compareMembers()
-	d := &discovery{exchange: p.exchange, presence: p.presence, knocker: &knocker{exchange: p.exchange}, removal: p.removal}
+	d := &discovery{exchange: p.exchange, knocker: &knocker{exchange: p.exchange}}
 	p.background.Go(func() { p.finishRejoin(ctx) })
 	p.background.Go(func() { p.Foreign.watchRivals(ctx, isNew) })
 	p.background.Go(func() { d.knocker.run(ctx) })
-	return d.watchMembers(ctx)
+	d.watchMembers(ctx)
+	return nil
 }
 
 // resume returns nil when a node that is in a cluster may take part in it again.
@@ -62,7 +62,7 @@ func (p *Protocols) resume(ctx context.Context) error {
 		return err
 	}
 	if p.dir.Identity().Legacy != nil {
-		choice := legacyElection{p.exchange, p.presence}
+		choice := legacyElection{p.exchange}
 		if err := choice.chooseState(ctx); err != nil {
 			return err
 		}
@@ -90,14 +90,12 @@ func (p *Protocols) joinOrForm(ctx context.Context) error {
 			return err
 		}
 	}
-	b := bootstrap{exchange: p.exchange, presence: p.presence}
 	if p.config.Alone {
-		former, err := p.Foreign.findFormerCluster(ctx)
-		if err != nil {
+		if err := p.Foreign.findFormerCluster(ctx); err != nil {
 			return err
 		}
-		b.former = former
 	}
+	b := bootstrap{ForeignGuard: p.Foreign}
 	if err := b.run(ctx); err != nil {
 		return err
 	}
@@ -136,8 +134,7 @@ func (p *Protocols) checkMoved(ctx context.Context) error {
 		return nil
 	}
 	if id.MovedFrom != id.Peer {
-		infos, errs := p.exchange.askAll(ctx, []string{id.MovedFrom})
-		if errs[0] == nil && infos[0].Node == id.Node {
+		if answer := p.exchange.askAll(ctx, []string{id.MovedFrom})[0]; answer.Node == id.Node {
 			return fatal.Permanent(fmt.Errorf("node %s still runs at %s: this data directory is a copy; give each node its own directory", id.Node, id.MovedFrom))
 		}
 	}
@@ -150,37 +147,8 @@ func (p *Protocols) checkMoved(ctx context.Context) error {
 func (p *Protocols) announce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.config.ElectionTimeout)
 	defer cancel()
-	infos, errs := p.exchange.askAll(ctx, p.addresses())
-	var answers []peerinfo.Info
-	for i, info := range infos {
-		if errs[i] == nil {
-			answers = append(answers, info)
-		}
-	}
-	return p.checkSiblings(answers)
-}
-
-// checkSiblings returns an error if this node is the only member of its cluster, and other nodes in Config.Join began
-// from the same data: each would serve a state of its own.
-func (p *Protocols) checkSiblings(others []peerinfo.Info) error {
-	own := p.dir.Identity()
-	if p.knowsPossibleVoters() {
-		return nil
-	}
-	for _, info := range others {
-		if info.Node == own.Node && info.Peer != own.Peer {
-			return copyError(info.Peer, own.Node)
-		}
-		if info.Cluster == own.Cluster || len(info.Lineage) == 0 || len(own.Lineage) == 0 {
-			continue
-		}
-		mine, its := own.Lineage[len(own.Lineage)-1], info.Lineage[len(info.Lineage)-1]
-		if mine.Cluster == its.Cluster && !mine.Recovered && !its.Recovered && its.Forked.Before(mine.Forked) {
-			return fatal.Permanent(fmt.Errorf("the node at %s in --join was also restored from cluster %s, and runs as a cluster of its own: "+
-				"restore on one node only; give this node an empty data directory, or stop that node first", info.Peer, its.Cluster))
-		}
-	}
-	return nil
+	answers := p.exchange.askAll(ctx, p.addresses())
+	return p.exchange.node().Announce(answers).Err
 }
 
 // compareMembers logs a warning if Config.Join or Config.Alone contradict the data directory. It is no
@@ -189,7 +157,7 @@ func (p *Protocols) checkSiblings(others []peerinfo.Info) error {
 func (p *Protocols) compareMembers() {
 	members := p.Members()
 	switch {
-	case p.config.Alone && !isAlone(p.dir.Identity().Node, members):
+	case p.config.Alone && !p.exchange.node().IsAlone():
 		p.config.Log.Warn("--alone is ignored: the data directory belongs to a cluster with several members")
 	case p.config.HasOthers() && len(members) == 1 && len(p.dir.Identity().Lineage) == 0:
 		p.config.Log.Warn("the data directory holds a single-node cluster: the nodes in --join can join it, but it does not join them; "+
@@ -207,7 +175,7 @@ func (p *Protocols) WhyWaiting() string {
 		state, reason = "this node has not joined the cluster yet", ""
 	}
 	if awaited := p.presence.awaited.Load(); awaited != nil {
-		reason = ": " + strings.Join(*awaited, "; ")
+		reason = ": " + *awaited
 	}
 	return state + reason
 }

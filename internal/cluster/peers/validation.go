@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/membership"
@@ -18,7 +19,7 @@ const (
 	knownMax = replacingMax + 2*membership.ObserversMax
 	// replacingMax bounds the members that are no observers, including three that each of them has replaced. Release v0.4.0
 	// has it as knownMax.
-	replacingMax = 4 * membersMax
+	replacingMax = 4 * clusterpolicy.MembersMax
 	// ProfileBytesMax bounds the texts of a profile. With knownMax it fits members.json. The profiles of nine voters and 32
 	// observers fit a message: 41 x (1,024 + 330 for the rest) = 55 KiB.
 	ProfileBytesMax = 1 << 10
