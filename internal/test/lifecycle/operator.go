@@ -1,0 +1,278 @@
+package lifecycle
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
+	"github.com/quorate/quorate/internal/cluster/fatal"
+)
+
+// advice is what a sentence tells an operator to do.
+type advice int8
+
+const (
+	noAdvice advice = iota
+	addJoin
+	moveAway
+	stopRehearsal
+	moveAwayOrStopRehearsal
+	moveAwayIfLed
+	moveOldCluster
+	recoverHere
+	recoverInstead
+)
+
+// phrases has the words by which the operator recognizes advice. The first match counts.
+var phrases = []struct {
+	words  string
+	advice advice
+}{
+	{"those nodes do not continue this node's cluster", recoverInstead},
+	{"if that is a rehearsal, stop it", moveAwayOrStopRehearsal},
+	{"data directory away and start", moveAway},
+	{"give this node an empty data directory", moveAway},
+	{fatal.ErrOutdated.Error(), moveAwayIfLed}, // package node adds the advice
+	{"stop the nodes of one of them", moveOldCluster},
+	{"start it with --join", addJoin},
+	{"add one of its members to --join", addJoin},
+	{"run recover again", recoverHere},
+}
+
+// screen is what an operator takes from a sentence.
+type screen struct {
+	advice advice
+	// join is the machines that the sentence wants in --join.
+	join uint8
+}
+
+func read(sentence string) (s screen) {
+	for m, addr := range addrs {
+		if strings.Contains(sentence, "with "+addr+" in --join") {
+			s.join |= 1 << m
+		}
+	}
+	for _, p := range phrases {
+		if strings.Contains(sentence, p.words) {
+			s.advice = p.advice
+			break
+		}
+	}
+	return s
+}
+
+// screenOf returns what a machine shows, and the sentence of a node that runs.
+func (l *life) screenOf(m int) (screen, string) {
+	var action clusterpolicy.Action
+	switch n := &l.machines[m]; {
+	case n.phase == stopped:
+		return n.exit, ""
+	case n.refusing:
+		action.Text = fmt.Sprint(l.rivalAction(m).Err)
+	case n.phase == seeking:
+		action = l.seekAction(m)
+	case n.phase == frozen:
+		action = l.recoverAction(m)
+	case n.phase == member:
+		action = l.survey(m)
+	}
+	if action.Kind == clusterpolicy.AdviseRecovery {
+		return screen{advice: recoverHere}, "if they are permanently lost: recover"
+	}
+	return read(action.Text), action.Text
+}
+
+// followAdvice does what the screen of a machine says, and reports whether that has changed anything. The advice to recover has
+// a condition, so only the end of a story follows it in this way. Before that, the step recover covers it.
+func (l *life) followAdvice(m int) bool {
+	s, _ := l.screenOf(m)
+	return s.advice != recoverHere && l.obey(m, s)
+}
+
+func (l *life) obey(m int, s screen) bool {
+	before, n := l.world, &l.machines[m]
+	switch s.advice {
+	case addJoin:
+		l.addJoin(m)
+	case stopRehearsal:
+		l.stopRehearsals(m)
+	case moveAwayOrStopRehearsal:
+		if !l.stopRehearsals(m) {
+			l.moveAway(m, set(s.join))
+		}
+	case moveAway:
+		l.moveAway(m, set(s.join))
+	case moveAwayIfLed:
+		if l.leaderOf(n.cluster) >= 0 {
+			l.moveAway(m, 0)
+		} else {
+			l.swapDisks(m)
+		}
+	case moveOldCluster:
+		l.moveOldCluster(m)
+	case recoverHere:
+		l.recover(m)
+	case recoverInstead:
+		l.recoverInstead(m)
+	}
+	if l.world == before {
+		return false
+	}
+	l.advised = true
+	l.dropLeaders()
+	return true
+}
+
+// addJoin gives a machine the addresses of all members that serve with the data, and replaces --alone.
+func (l *life) addJoin(m int) {
+	n := &l.machines[m]
+	join := n.join
+	for other := range l.present.all() {
+		if o := &l.machines[other]; other != m && o.leader != 0 && l.hasData(o.cluster) {
+			join |= setOf(other)
+		}
+	}
+	if join != n.join {
+		n.join, n.alone = join, false
+		l.startAgain(m)
+	}
+}
+
+// moveAway empties the directory of a machine, and adds some machines to its --join. Each such sentence names that flag.
+func (l *life) moveAway(m int, join set) {
+	n := &l.machines[m]
+	l.loseDisk(m)
+	n.join |= join
+	if join != 0 {
+		n.alone = false
+	} else if n.alone {
+		l.addJoin(m)
+	}
+}
+
+func (l *life) stopRehearsals(m int) (found bool) {
+	for other := range l.knownMachines(m).all() {
+		if l.machines[other].rehearses && l.stop(other) {
+			found = true
+		}
+	}
+	return found
+}
+
+// moveOldCluster empties the machines in --join that are not in the newest of their clusters.
+func (l *life) moveOldCluster(m int) {
+	var newest int8
+	for other := range l.machines[m].join.all() {
+		newest = max(newest, l.machines[other].cluster)
+	}
+	for other := range l.machines[m].join.all() {
+		if c := l.machines[other].cluster; c != 0 && c != newest {
+			l.moveAway(other, 0)
+		}
+	}
+}
+
+// recoverInstead ends the empty clusters, and recovers from a machine. Its address goes into --join, as recover says.
+func (l *life) recoverInstead(m int) {
+	if !l.hasData(l.machines[m].cluster) {
+		l.moveAway(m, 0)
+		return
+	}
+	for other := range l.present.all() {
+		if o := &l.machines[other]; o.cluster != 0 && !l.hasData(o.cluster) && !o.rehearses {
+			l.loseDisk(other)
+			o.join, o.alone = o.join|setOf(m), false
+		}
+	}
+	l.startAgain(m)
+}
+
+// roundsMax bounds the advice that an operator follows at the end of a story: three for each machine.
+const roundsMax = 3 * machinesMax
+
+// end stops all faults, and checks that the operator gets one cluster. It does so twice, because observers may stay away.
+func (l *life) end() {
+	l.note(-1, "all faults stop")
+	var away set
+	for m := range l.present.all() {
+		n := &l.machines[m]
+		n.cut = false
+		if n.phase == off && l.isObserver(m) && !n.config.voters.has(int(n.node)) && n.attempt == 0 {
+			away |= setOf(m)
+		} else if n.phase == off && !n.rehearses {
+			l.startAgain(m)
+		}
+	}
+	l.operate()
+	if away != 0 {
+		if l.leaderOf(l.newestBackup()) >= 0 {
+			l.checkEnd()
+		}
+		l.note(-1, "%s starts", away.names())
+		for m := range away.all() {
+			l.startAgain(m)
+		}
+		l.operate()
+	}
+	l.checkEnd()
+}
+
+// operate lets the supervisor and the operator work until neither can change anything.
+func (l *life) operate() {
+	l.advised = false
+	for range roundsMax {
+		l.settle()
+		l.supervise()
+		l.checkDataLeft()
+		if l.broken != nil || l.limit != NoLimit || !l.obeyAny() {
+			return
+		}
+	}
+	l.breaks(6, "the advice never ends")
+}
+
+// supervise starts each node again that has stopped, since the cause may have gone.
+func (l *life) supervise() {
+	for m := range l.present.all() {
+		if l.machines[m].phase == stopped {
+			l.startAgain(m)
+			l.settle()
+		}
+	}
+}
+
+// obeyAny follows the advice on one screen. Nobody tends an observer, so its advice may concern only other nodes.
+func (l *life) obeyAny() bool {
+	for m := range l.present.all() {
+		s, sentence := l.screenOf(m)
+		switch {
+		case l.machines[m].rehearses:
+		case l.isObserver(m) && s.advice == moveAwayOrStopRehearsal && l.tryAdvice(m, screen{advice: stopRehearsal}, sentence):
+			return true
+		case (!l.isObserver(m) || s.advice == recoverHere) && l.tryAdvice(m, s, sentence):
+			return true
+		}
+	}
+	for m := range l.present.all() {
+		isRecovered := l.clusters[l.newestBackup()].origin == recovered
+		if l.machines[m].phase == seeking && !l.isObserver(m) && isRecovered && l.tryAdvice(m, screen{advice: addJoin}, "what recover has printed about --join") {
+			return true
+		}
+	}
+	return false
+}
+
+// tryAdvice is obey for a story that is told.
+func (l *life) tryAdvice(m int, s screen, sentence string) bool {
+	if s.advice == noAdvice {
+		return false
+	}
+	next := *l
+	next.note(-1, "the operator follows for %s: %s", machineNames[m], cmp.Or(sentence, "the sentence with which it has stopped"))
+	if !next.obey(m, s) {
+		return false
+	}
+	*l = next
+	return true
+}

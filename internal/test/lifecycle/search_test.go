@@ -1,0 +1,74 @@
+package lifecycle
+
+import (
+	"flag"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
+)
+
+var large = flag.Bool("large", false, "search the large bound, which takes many minutes")
+
+// The bounds, as docs/internals/testing.md states them.
+var (
+	smallBounds = []Bound{
+		{Single, 2, 1}, {Pair, 2, 1}, {Three, 2, 1}, {Grown, 2, 1}, {Chart, 2, 1}, {Full, 2, 1},
+		{Single, 3, 0}, {Pair, 3, 0}, {Three, 3, 0}, {Grown, 3, 0},
+	}
+	largeBounds = []Bound{{Single, 4, 1}, {Pair, 4, 1}, {Three, 4, 0}, {Grown, 4, 0}, {Three, 3, 2}, {Grown, 3, 2}, {Chart, 3, 1}, {Full, 3, 1}}
+)
+
+func TestSearch(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the search allocates much, and keeps little
+	bounds := smallBounds
+	if *large {
+		bounds = largeBounds
+	}
+	var all Result
+	searched := 0
+	for _, b := range bounds {
+		t.Run(b.String(), func(t *testing.T) {
+			result := Search(b)
+			if result.Breach != nil {
+				t.Fatalf("rule %d is broken: %s\n%s", result.Breach.Rule, result.Breach.Text, result.Story)
+			}
+			t.Logf("%d states", result.States)
+			searched++
+			all.States += result.States
+			for kind, reached := range result.Reached {
+				all.Reached[kind] = all.Reached[kind] || reached
+			}
+			for limit, reached := range result.Limits {
+				all.Limits[limit] = all.Limits[limit] || reached
+			}
+		})
+	}
+	if searched < len(bounds) {
+		return // a bound has failed, or -run has left it out
+	}
+	t.Logf("%d states in all", all.States)
+	if kind := slices.Index(all.Reached[:], false); kind >= 0 {
+		t.Errorf("no story reaches the action %d of the %d in package clusterpolicy", kind, clusterpolicy.Kinds)
+	}
+	for limit := NoLimit + 1; limit < limits; limit++ {
+		if !all.Limits[limit] {
+			t.Errorf("no story needs the limit %q", limit)
+		}
+	}
+}
+
+func TestLimits_AreInTheManual(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/members.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for limit := NoLimit + 1; limit < limits; limit++ {
+		if !strings.Contains(string(page), "| "+limit.String()+" |") {
+			t.Errorf("the manual lacks the limit %q", limit)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package lifecycle
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
+	"github.com/quorate/quorate/internal/cluster/datadir"
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/transport"
+)
+
+// The texts that stand for the numbers of the model. The first node id and the first cluster id are empty.
+var addrs, nodeIDs, clusterIDs = func() (addrs []string, nodes []transport.NodeID, clusters []string) {
+	nodes, clusters = []transport.NodeID{""}, []string{""}
+	for m, name := range machineNames {
+		addrs = append(addrs, name+":7302")
+		for i := range idsMax {
+			nodes = append(nodes, transport.NodeID(fmt.Sprintf("%d-%s.%d", m, name, i)))
+		}
+	}
+	for c := 1; c <= clustersMax; c++ {
+		clusters = append(clusters, fmt.Sprint("#", c))
+	}
+	return addrs, nodes, clusters
+}()
+
+var errSilent = errors.New("connection refused")
+
+func idsOf(s set) (ids []transport.NodeID) {
+	for id := range s.all() {
+		ids = append(ids, nodeIDs[id])
+	}
+	return ids
+}
+
+func numbersOf(ids []transport.NodeID) (s set) {
+	for _, id := range ids {
+		s |= setOf(slices.Index(nodeIDs, id))
+	}
+	return s
+}
+
+func addrsOf(machines set) (list []string) {
+	for m := range machines.all() {
+		list = append(list, addrs[m])
+	}
+	return list
+}
+
+func machinesOf(ids set) (machines set) {
+	for id := range ids.all() {
+		machines |= setOf(machineOf(id))
+	}
+	return machines
+}
+
+// identity returns the node.json of a machine.
+func (w *world) identity(m int) *datadir.Identity {
+	d := &w.machines[m].disk
+	id := &datadir.Identity{
+		Version: 1, Node: nodeIDs[d.node], Peer: addrs[m], Cluster: clusterIDs[d.cluster], Since: uint64(d.since),
+		Removed: d.removed, Seeks: clusterIDs[d.seeks], Rival: d.rival,
+	}
+	if d.joinAt != 0 {
+		id.JoinAt = addrs[d.joinAt-1]
+	}
+	if d.attempt != 0 {
+		id.Recovery = &datadir.RecoveryPlan{Attempt: uint64(d.attempt), Survivors: idsOf(d.survivors)}
+	}
+	for first := range d.first.all() {
+		id.InitialMembers = append(id.InitialMembers, datadir.InitialMember{Node: nodeIDs[first], Peer: addrs[machineOf(first)]})
+	}
+	for c := w.clusters[d.cluster]; c.parent != 0; c = w.clusters[c.parent] {
+		parent := datadir.Ancestor{Cluster: clusterIDs[c.parent], Index: uint64(c.fork), Forked: time.Unix(int64(c.began), 0), Recovered: c.origin == recovered}
+		id.Lineage = slices.Insert(id.Lineage, 0, parent)
+	}
+	return id
+}
+
+// save applies the change of an action to the disk of a machine.
+func (w *world) save(m int, action clusterpolicy.Action) {
+	id, d := w.identity(m), &w.machines[m].disk
+	action.Save(id)
+	d.cluster = int8(slices.Index(clusterIDs, id.Cluster))
+	d.since = int16(id.Since)
+	d.removed = id.Removed
+	d.keep = id.Keep != ""
+	d.seeks = int8(slices.Index(clusterIDs, id.Seeks))
+	d.joinAt = int8(slices.Index(addrs, id.JoinAt) + 1)
+	d.attempt, d.survivors, d.first = 0, 0, 0
+	if id.Recovery != nil {
+		d.attempt, d.survivors = int8(id.Recovery.Attempt), numbersOf(id.Recovery.Survivors)
+	}
+	for _, first := range id.InitialMembers {
+		d.first |= setOf(slices.Index(nodeIDs, first.Node))
+	}
+	d.hasBelonged = d.hasBelonged || d.cluster != 0
+}
+
+// viewKey is all that the view of a machine depends on.
+type viewKey struct {
+	settings
+	process
+	disk
+	neverVotes set
+	// lineage has the parent, the origin and the two entries of each cluster in the lineage.
+	lineage   [clustersMax][4]int16
+	machine   int8
+	rehearses bool
+}
+
+// view returns what the node of a machine knows without asking. The result is shared, and must not be changed.
+func (l *life) view(m int) *clusterpolicy.Node {
+	n := &l.machines[m]
+	key := viewKey{settings: n.settings, process: n.process, disk: n.disk, neverVotes: l.neverVotes & n.known, machine: int8(m), rehearses: n.rehearses}
+	for i, c := 0, &l.clusters[n.cluster]; c.parent != 0; i, c = i+1, &l.clusters[c.parent] {
+		key.lineage[i] = [4]int16{int16(c.parent), int16(c.origin), c.fork, c.began}
+	}
+	view := l.views[key]
+	if view == nil {
+		if len(l.views) >= viewsMax {
+			clear(l.views)
+		}
+		view = l.newView(m)
+		l.views[key] = view
+	}
+	return view
+}
+
+// viewsMax bounds the cache of views, which take about 3 KiB each.
+const viewsMax = 50_000
+
+// newView follows peers.Roster.node.
+func (w *world) newView(m int) *clusterpolicy.Node {
+	n, id := &w.machines[m], w.identity(m)
+	view := &clusterpolicy.Node{
+		Info:     peerinfo.Info{Profile: w.profile(int(n.node)), Cluster: id.Cluster, Level: 1, LevelMax: 1},
+		Settings: clusterpolicy.Settings{Others: addrsOf(n.join &^ setOf(m)), MayBeAlone: n.alone},
+		Stored:   id, Started: n.phase == member, Dismissed: n.dismissed,
+	}
+	if n.rehearses {
+		view.Name = ""
+	}
+	if n.cluster == 0 {
+		view.Join, view.Sees, view.Restores, view.Seeks = addrsOf(n.join), idsOf(n.sees), n.restores, id.Seeks
+		return view
+	}
+	view.First, view.Lineage, view.Recovery = idsOf(n.first), id.Lineage, id.Recovery
+	view.End.Index, view.Frozen, view.Leader = uint64(n.end), n.phase == frozen, nodeIDs[max(n.leader, n.thawing)]
+	for known := range (n.known &^ setOf(int(n.node))).all() {
+		view.Profiles = append(view.Profiles, w.profile(known))
+	}
+	config := configuration{members: n.first, voters: n.first}
+	switch {
+	case view.Frozen:
+		view.Members = peerinfo.Members(append(slices.Clone(view.Profiles), view.Profile))
+		return view
+	case view.Started && n.config.index != 0:
+		config = n.config
+		view.Configuration = raftgroup.Configuration{Index: uint64(config.index), Members: idsOf(config.members)}
+		view.Voters = idsOf(config.voters)
+	}
+	for id := range config.members.all() {
+		votes := config.voters.has(id)
+		view.Members = append(view.Members, raftgroup.Member{
+			Member: transport.Member{ID: nodeIDs[id], Addr: addrs[machineOf(id)]}, Voter: votes, Observer: !votes && w.neverVotes.has(id),
+		})
+	}
+	view.Silent = idsOf(config.members &^ setOf(int(n.node))) // each failure lasts long enough to count
+	return view
+}
+
+func (w *world) profile(id int) peerinfo.Profile {
+	m := machineOf(id)
+	return peerinfo.Profile{Node: nodeIDs[id], Name: machineNames[m], Peer: addrs[m], NeverVote: w.neverVotes.has(id)}
+}
+
+// knownMachines returns the machines that a member asks.
+func (w *world) knownMachines(m int) set {
+	n := &w.machines[m]
+	return (n.join | machinesOf(n.known|n.first)) &^ setOf(m)
+}
+
+// ask returns the answers that a machine gets from some others.
+func (l *life) ask(m int, others set) []peerinfo.Answer {
+	answers := make([]peerinfo.Answer, 0, others.size())
+	for other := range others.all() {
+		answer := peerinfo.Answer{Addr: addrs[other], Err: errSilent}
+		if l.reaches(m, other) {
+			answer.Info, answer.Err = l.view(other).Info, nil
+		}
+		answers = append(answers, answer)
+	}
+	return answers
+}
