@@ -114,7 +114,7 @@ func (n *Node) yieldToOthers(answers []peerinfo.Answer) Action {
 		return wait(fmt.Sprintf("the node at %s is in cluster %s, which continues this one, as after a restore: if that is a rehearsal, stop it; to join it, %s",
 			successors[0].Peer, successors[0].Cluster, moveAway(successors[0].Peer)))
 	case displaced:
-		return stop(fmt.Errorf("%w\nthose nodes do not continue this node's cluster: if they have lost their disks, stop them, empty their data directories, "+
+		return stop(fmt.Errorf("%w\nthose nodes do not continue this node's cluster: if their data is not wanted, as after lost disks, stop them, empty their data directories, "+
 			"and run recover on this node; to join them instead, %s", errors.Join(elsewhere...), moveAway(voters[0])))
 	}
 	return Action{}

@@ -173,14 +173,14 @@ func (l *life) moveOldCluster(m int) {
 	}
 }
 
-// recoverInstead ends the empty clusters, and recovers from a machine. Its address goes into --join, as recover says.
+// recoverInstead ends the other clusters, and recovers from a machine. Its address goes into --join, as recover says.
 func (l *life) recoverInstead(m int) {
 	if !l.hasData(l.machines[m].cluster) {
 		l.moveAway(m, 0)
 		return
 	}
 	for other := range l.present.all() {
-		if o := &l.machines[other]; o.cluster != 0 && !l.hasData(o.cluster) && !o.rehearses {
+		if o := &l.machines[other]; o.cluster != 0 && o.cluster != l.machines[m].cluster && !o.rehearses {
 			l.loseDisk(other)
 			o.join, o.alone = o.join|setOf(m), false
 		}

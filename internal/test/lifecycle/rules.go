@@ -221,6 +221,7 @@ func (l *life) checkElection(m int, votes set) {
 	n := &l.machines[m]
 	for id := range votes.all() {
 		if l.machines[machineOf(id)].outdated || n.config.index < l.clusters[n.cluster].config.index {
+			l.advised = false // no sentence brings back an older copy
 			l.excuse(OldDisksAgree)
 		}
 	}

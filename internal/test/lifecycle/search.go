@@ -19,6 +19,7 @@ type Bound struct {
 	Steps, Races int
 }
 
+// String names the bound.
 func (b Bound) String() string {
 	return fmt.Sprintf("%s, %d steps, %d races", b.Layout.Name, b.Steps, b.Races)
 }

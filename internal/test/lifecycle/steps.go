@@ -134,6 +134,9 @@ func (l *life) take(s step) bool {
 			return false
 		}
 	}
+	for m := range l.present.all() {
+		l.machines[m].exit = screen{} // it may no longer be true, and the next restart says what is
+	}
 	l.dropLeaders()
 	return true
 }
