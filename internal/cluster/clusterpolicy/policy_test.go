@@ -79,6 +79,19 @@ func TestBeforeFounding_OnlyAnotherClusterOfTheServiceWithThisAddress(t *testing
 	}
 }
 
+func TestBeforeFounding_OnlyALeaderReplacesTheFirstDialer(t *testing.T) {
+	n := &clusterpolicy.Node{Info: peerinfo.Info{Profile: profile("a"), Seeks: "old"}, Stored: &datadir.Identity{Seeks: "old", JoinAt: "o"}}
+	dialer := answer("b", "restored").Info
+	dialer.Profiles = []peerinfo.Profile{{Node: "x", Peer: "a"}, profile("c")}
+	if got := n.BeforeFounding(&dialer); got.Kind != clusterpolicy.Proceed {
+		t.Errorf("without a leader: got %+v", got)
+	}
+	dialer.Leader = "c"
+	if n.BeforeFounding(&dialer).Save(n.Stored); n.Stored.Seeks != "restored" || n.Stored.JoinAt != "c" {
+		t.Errorf("the node seeks %s at %s", n.Stored.Seeks, n.Stored.JoinAt)
+	}
+}
+
 func TestPlan_Lost(t *testing.T) {
 	with := func(survivor transport.NodeID) *datadir.RecoveryPlan {
 		return &datadir.RecoveryPlan{Attempt: 1, Survivors: ids{"a", survivor}}

@@ -1,6 +1,7 @@
 package clusterpolicy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,7 +34,7 @@ func (n *Node) claimOf(dialer *peerinfo.Info) *peerinfo.Profile {
 	return &dialer.Profiles[at]
 }
 
-// BeforeFounding decides for a new node with Config.Alone that another node has dialed.
+// BeforeFounding decides for a new node with Config.Alone that another node has dialed, until it is in a cluster.
 func (n *Node) BeforeFounding(dialer *peerinfo.Info) Action {
 	member := n.claimOf(dialer)
 	switch {
@@ -42,7 +43,11 @@ func (n *Node) BeforeFounding(dialer *peerinfo.Info) Action {
 	case n.Restores || member.Name != n.Name: // a founder with the same command has the same name
 		return Action{Kind: Stop, Err: AddressTaken(n.Peer, dialer.Cluster, dialer.Peer)}
 	}
-	cluster, addr := dialer.Cluster, dialer.Peer
+	cluster, addr := dialer.Cluster, cmp.Or(dialer.ProfileOf(dialer.Leader).Peer, dialer.Peer)
+	// The first dialer may be the remains of an earlier cluster, or may go away. One that names a leader corrects that.
+	if n.Seeks != "" && (dialer.Leader == "" || cluster == n.Seeks && addr == n.Stored.JoinAt) {
+		return Action{}
+	}
 	return Action{Kind: Search, In: dialer, Save: func(id *datadir.Identity) {
 		id.Seeks = cluster
 		id.JoinAt = addr

@@ -59,6 +59,12 @@ func (b *bootstrap) run(ctx context.Context) error {
 		if round%warnRounds == 0 {
 			b.config.Log.Warn("waiting for the cluster", "missing", missing)
 		}
+		if b.config.Alone {
+			claim, _ := b.awaitClaim(ctx, askStep, (*clusterpolicy.Node).BeforeFounding)
+			if err := b.noteFormerCluster(claim); err != nil {
+				return err
+			}
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -92,11 +98,6 @@ func (b *bootstrap) carryOut(ctx context.Context, action clusterpolicy.Action) (
 			return "", fmt.Errorf("no backup was found, and this node's data directory must not begin an empty cluster: %w", err)
 		}
 		return "", b.enter(action.Profiles, action.Save)
-	case clusterpolicy.Wait:
-		if b.config.Alone { // the member that has dialed this node is gone, and another one may dial
-			found, _ := b.awaitClaim(ctx, askInterval, (*clusterpolicy.Node).BeforeFounding)
-			return action.Text, b.noteFormerCluster(found)
-		}
 	}
 	return action.Text, action.Err
 }

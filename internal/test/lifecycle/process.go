@@ -37,7 +37,7 @@ func (l *life) act(m int) bool {
 		l.listen(m)
 		return true
 	case seeking:
-		return l.seek(m) || l.seekAction(m).Kind == clusterpolicy.Wait && l.listenOnce(m)
+		return l.seek(m) || l.listenOnce(m)
 	case announcing:
 		return l.hearAll(m) || l.announce(m)
 	case frozen:
@@ -257,10 +257,8 @@ func (l *life) carryOut(m int, action clusterpolicy.Action) bool {
 	case clusterpolicy.Join:
 		return l.join(m, action.In)
 	case clusterpolicy.Search:
-		before := n.disk
 		l.save(m, action)
 		l.note(m, "hears of cluster %s from %s", action.In.Cluster, action.In.Name)
-		return n.disk != before
 	case clusterpolicy.Stop:
 		l.note(m, "stops: %v", action.Err)
 		l.checkStop(m, action.Err)
