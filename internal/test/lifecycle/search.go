@@ -142,7 +142,7 @@ func (s *searcher) explore(l life, left budget) *Breach {
 			if breach := s.try(delayed, move{acts: acts}, raced); breach != nil {
 				return breach
 			}
-			if breach := s.takeSteps(l, acts, raced); breach != nil {
+			if breach := s.takeSteps(l, acts, raced, true); breach != nil {
 				return breach
 			}
 		}
@@ -167,12 +167,12 @@ func (s *searcher) exploreRest(l life, acts int, left budget) *Breach {
 	if left.steps == 0 || s.isExplored(hash, left) {
 		return nil
 	}
-	return s.takeSteps(l, acts, left)
+	return s.takeSteps(l, acts, left, false)
 }
 
-func (s *searcher) takeSteps(l life, acts int, left budget) *Breach {
+func (s *searcher) takeSteps(l life, acts int, left budget, races bool) *Breach {
 	for i := 0; i < len(s.steps) && left.steps > 0; i++ {
-		if next := l; next.take(s.steps[i]) {
+		if next := l; !(races && s.steps[i].verb.slow) && next.take(s.steps[i]) {
 			if breach := s.try(next, move{acts, &s.steps[i]}, budget{left.steps - 1, left.races}); breach != nil {
 				return breach
 			}

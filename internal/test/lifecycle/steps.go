@@ -62,6 +62,8 @@ type verb struct {
 	// only limits it to some machines, if it is not empty. With groups, it also hits several machines at once.
 	only   set
 	groups bool
+	// slow is true if it never takes part in a race.
+	slow bool
 }
 
 var verbs = []*verb{
@@ -78,7 +80,7 @@ var verbs = []*verb{
 	{name: "restore", do: func(l *life, m int) bool { return l.restoreCluster(m, l.newestBackup()) }, only: setOf(v1)},
 	{name: "restore-first", do: func(l *life, m int) bool { return l.newestBackup() != 1 && l.restoreCluster(m, 1) }, only: setOf(v1)},
 	{name: "rehearse", do: (*life).rehearse, only: setOf(spare, o1, o2)},
-	{name: "follow-advice", do: (*life).followAdvice},
+	{name: "follow-advice", do: (*life).followAdvice, slow: true},
 }
 
 // steps returns the steps that may happen to the machines of a layout.
