@@ -231,7 +231,9 @@ func (l *life) checkElection(m int, votes set) {
 func (l *life) checkDataLeft() {
 	newest := l.newestBackup()
 	for m := range l.present.all() {
-		if n := &l.machines[m]; n.cluster == newest && !n.removed && !n.outdated && n.end >= n.since || n.leader != 0 && l.hasData(n.cluster) {
+		n := &l.machines[m]
+		hasEnded := slices.ContainsFunc(l.clusters[:], func(c cluster) bool { return c.origin == recovered && c.parent == n.cluster })
+		if n.cluster == newest && !n.removed && !n.outdated && n.end >= n.since || n.leader != 0 && l.hasData(n.cluster) && !hasEnded {
 			return
 		}
 	}
