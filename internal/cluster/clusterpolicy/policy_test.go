@@ -148,12 +148,16 @@ func TestSeek_RememberedAddress(t *testing.T) {
 	recovery, restore := datadir.Ancestor{Cluster: "own", Recovered: true}, datadir.Ancestor{Cluster: "own"}
 	later := answer("b", "restored", restore)
 	later.End.Index = 2000
+	fellow := answer("b", "")
+	fellow.Seeks = "own"
 	for name, tt := range map[string]struct {
 		configured, remembered peerinfo.Answer
 		want                   clusterpolicy.Kind
 		in                     string
 	}{
-		"its cluster":             {answer("b", ""), answer("r", "own"), clusterpolicy.Join, "own"},
+		"its cluster":             {fellow, answer("r", "own"), clusterpolicy.Join, "own"},
+		"its list is new":         {answer("b", ""), answer("r", "own"), clusterpolicy.Wait, ""},
+		"its list is silent":      {peerinfo.Answer{Addr: "b", Err: errors.New("silent")}, answer("r", "own"), clusterpolicy.Wait, ""},
 		"its recovery":            {answer("b", "own"), answer("r", "recovered", recovery), clusterpolicy.Join, "recovered"},
 		"a stranger":              {answer("b", ""), answer("r", "stranger"), clusterpolicy.Wait, ""},
 		"a rehearsal":             {answer("b", ""), answer("r", "rehearsal", restore), clusterpolicy.Wait, ""},

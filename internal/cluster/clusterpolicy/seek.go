@@ -73,11 +73,14 @@ func (n *Node) counts(a *peerinfo.Answer, all []peerinfo.Answer) bool {
 	if a.Cluster != n.Seeks && !a.History().IsRecoveryOf(n.Seeks) {
 		return false // the address has changed hands, perhaps to a rehearsal of the same cluster
 	}
-	// The configured addresses win if an operator has restored a backup there, or sends a removed voter to another cluster.
-	isRemovedVoter := a.Cluster == n.Seeks && !n.NeverVote
-	return !slices.ContainsFunc(all, func(other peerinfo.Answer) bool {
-		return other.Cluster != "" && other.Cluster != a.Cluster && (isRemovedVoter || other.History().Continues(a.History()))
-	})
+	// An operator may send a removed voter to another cluster, which may be silent or still forming. So the voter returns
+	// by itself only if the nodes in its list have left the same cluster.
+	isFellow := func(other peerinfo.Answer) bool { return other.Seeks == n.Seeks }
+	if a.Cluster == n.Seeks && !n.NeverVote && len(n.Others) > 0 && !slices.ContainsFunc(all, isFellow) {
+		return false
+	}
+	// The configured addresses win if an operator has restored a backup there.
+	return !slices.ContainsFunc(all, func(other peerinfo.Answer) bool { return other.Cluster != "" && other.History().Continues(a.History()) })
 }
 
 // Seek decides for a node in no cluster, from the answers at SeekAddrs. fresh is an unused cluster id.
