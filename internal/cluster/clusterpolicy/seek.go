@@ -109,7 +109,7 @@ func (n *Node) Seek(answers []peerinfo.Answer, fresh string) Action {
 	switch {
 	case former >= 0:
 		return wait(append(missing, fmt.Sprintf("the node at %s belongs to cluster %s, so it forms no new cluster: start that cluster, or add one of its members to --join; "+
-			"if all of them are lost, restore a backup, or empty that node's data directory to begin without data", found[former].Peer, found[former].Seeks))...)
+			"if all of them are lost, move that node's data directory away before you restore a backup, and keep it: its old data may be the last copy", found[former].Peer, found[former].Seeks))...)
 	case len(missing) > 0:
 		return wait(missing...)
 	case n.Repairs:
