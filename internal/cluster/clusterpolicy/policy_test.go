@@ -133,6 +133,16 @@ func TestSurveyAndPlan_AgreeOnWhoMustNotRecover(t *testing.T) {
 	}
 }
 
+func TestRecover_BesideARestore_Waits(t *testing.T) {
+	n := voterA()
+	n.Frozen, n.Recovery = true, &datadir.RecoveryPlan{Attempt: 1, Survivors: ids{"a"}}
+	for cluster, want := range map[string]clusterpolicy.Kind{"own": clusterpolicy.Wait, "unrelated": clusterpolicy.Succeed} {
+		if got := n.Recover([]peerinfo.Answer{answer("b", "restored", datadir.Ancestor{Cluster: cluster})}, "fresh"); got.Kind != want {
+			t.Errorf("beside a restore of %s: got %+v", cluster, got)
+		}
+	}
+}
+
 func TestSurvey_ObserverWithoutALog_FollowsNoEarlierRestore(t *testing.T) {
 	n, parent := voterA(), datadir.Ancestor{Cluster: "first"}
 	n.NeverVote, n.Lineage, n.End.Index, n.Members = true, []datadir.Ancestor{parent}, 0, nil

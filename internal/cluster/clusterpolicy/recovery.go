@@ -83,10 +83,10 @@ func (n *Node) Recover(answers []peerinfo.Answer, fresh string) Action {
 		missing = noData
 	case n.Unusable != nil:
 		missing = "this node has the newest log, but its state is damaged: keep its data directory, stop it, and name it in --lost on another survivor"
-	default:
+	case n.successors(answers) == nil:
 		return n.succeed(fresh)
 	}
-	// The operator may have given the recovery up, and restored a backup instead.
+	// The operator may have given the recovery up, and restored a backup instead. With a successor, this never says Proceed.
 	if action := n.yieldToOthers(answers); action.Kind != Proceed {
 		return action
 	}
