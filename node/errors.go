@@ -37,7 +37,7 @@ func (c Config) explain(err error) error {
 			"otherwise put back its newest copy, or restore a backup", err, c.Dir))
 	case decided && stop.Refusal != "":
 		return c.adviseRejoin(fmt.Errorf("%w; %s", err, stop.Refusal))
-	case errors.Is(err, wal.ErrCorrupt) && !c.isAlone():
+	case errors.Is(err, wal.ErrCorrupt) && len(c.knownAddrs()) > 0: // the next start asks them, also if they never vote
 		return fmt.Errorf("%w to repair it: %w", ErrRestart, err)
 	case datadir.IsDamage(err):
 		return c.adviseRestore(err)
