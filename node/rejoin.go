@@ -32,9 +32,9 @@ func (c Config) planRejoin(damage error, service string) error {
 	defer d.Close()
 	id, _ := d.Load() // it may be the damaged file
 	// The only voter asks too, because one of its observers may have recovered the cluster.
-	addrs := c.knownAddrs()
+	addrs := peers.AwaitSoundMajority(c.peers(), d, service, id)
 	switch {
-	case len(addrs) > 0 && peers.AwaitSoundMajority(c.peers(), addrs, service, id):
+	case len(addrs) > 0:
 	case !c.isAlone():
 		return c.adviseToWait(damage)
 	case errors.Is(damage, wal.ErrCorrupt):

@@ -293,3 +293,29 @@ func TestRecover_TwoSurvivorsBesideALeader_BothGiveUp(t *testing.T) {
 		}
 	})
 }
+
+func TestRepair_StrangerAtTheAddressOfADepartedObserver_IsNotAsked(t *testing.T) {
+	stranger := false
+	becomesStranger := func(i int, config *node.Config) {
+		if i == 3 && stranger {
+			config.Name, config.Join, config.NeverVote, config.Alone = "stranger", nil, false, true
+		}
+	}
+	inObserved(t, 3, 1, becomesStranger, func(c *observed) {
+		c.inc(0, "hits")
+		time.Sleep(5 * time.Second) // each member saves the observer's address
+		c.wipe(3)
+		c.stop(2)
+		noError(c.t, c.disks[2].Remove("data/wal/vote"))
+		stranger = true
+		c.isolate(3)
+		c.start(3)
+		c.ready()
+		c.heal()
+		c.start(2)
+		c.reopen()
+		if hits := c.read(2, "hits"); hits != 1 {
+			c.t.Errorf("the repaired node has %d hits", hits)
+		}
+	})
+}

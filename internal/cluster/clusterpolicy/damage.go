@@ -3,7 +3,6 @@ package clusterpolicy
 import (
 	"slices"
 
-	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -12,11 +11,17 @@ import (
 // A node that finds its log, its vote or its identity damaged does not know what it has promised. It sets its data aside and
 // joins as a new member, but only while the other members have a sound majority.
 
-// LeadsClusterOf reports whether a node leads the cluster of a damaged node, or a cluster that was recovered from it. The
-// identity is empty if it cannot be read.
-func LeadsClusterOf(info *peerinfo.Info, own datadir.Identity, service string) bool {
-	return info.Leader == info.Node && info.Service == service &&
-		(own.Cluster == "" || info.Cluster == own.Cluster || info.History().IsRecoveryOf(own.Cluster))
+// MayBeRepairedBy reports whether a node leads the cluster of this damaged node, or a cluster that was recovered from it. Of
+// this node, only Service, Cluster, Profiles and Settings count. Cluster is empty if node.json cannot be read.
+func (n *Node) MayBeRepairedBy(leader *peerinfo.Info, answers []peerinfo.Answer) bool {
+	switch {
+	case leader.Leader != leader.Node, leader.Service != n.Service, leader.Cluster == "":
+		return false
+	case n.Cluster != "":
+		return leader.Cluster == n.Cluster || leader.History().IsRecoveryOf(n.Cluster)
+	}
+	// A remembered address may lead to a stranger, but a configured address or a known member does not.
+	return countIn(leader.Cluster, n.Others, answers) > 0 || slices.ContainsFunc(n.Profiles, func(p peerinfo.Profile) bool { return leader.Configuration.Has(p.Node) })
 }
 
 // HasSoundMajority reports whether a majority of the voters of a leader has answered, knows no damage of its own, and

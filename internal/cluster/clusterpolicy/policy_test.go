@@ -198,6 +198,20 @@ func TestOutdated_OnlyAnObserverJoinsAnew(t *testing.T) {
 	}
 }
 
+func TestMayBeRepairedBy_WithoutAnIdentity_NeedsMoreThanARememberedAddress(t *testing.T) {
+	n := &clusterpolicy.Node{Info: peerinfo.Info{Profiles: []peerinfo.Profile{profile("o")}}, Settings: clusterpolicy.Settings{Others: []string{"b"}}}
+	for _, tt := range []struct {
+		leader, member transport.NodeID
+		want           bool
+	}{{"x", "y", false}, {"x", "o", true}, {"b", "y", true}} {
+		leader := answer(tt.leader, "some")
+		leader.Leader, leader.Configuration.Members = tt.leader, ids{tt.leader, tt.member}
+		if got := n.MayBeRepairedBy(&leader.Info, []peerinfo.Answer{leader}); got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
+}
+
 func TestHasSoundMajority_NeedsVotersThatHaveCaughtUp(t *testing.T) {
 	end := raftgroup.LogEnd{Term: 2, Index: 10}
 	leader, follower := answer("a", "own"), answer("b", "own")

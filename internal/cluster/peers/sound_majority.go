@@ -63,9 +63,15 @@ func KnownAddrs(c Config, d *datadir.Dir) []string {
 	return addrs[:min(len(addrs), JoinMax)]
 }
 
-// AwaitSoundMajority reports whether the cluster of a damaged node has a leader and a sound majority without it. The identity
-// is empty if it cannot be read.
-func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Identity) bool {
+// AwaitSoundMajority returns the addresses at which the cluster of a damaged node answers, once it has a leader and a sound
+// majority without that node; otherwise none. The identity is empty if it cannot be read.
+func AwaitSoundMajority(c Config, d *datadir.Dir, service string, own datadir.Identity) []string {
+	addrs := KnownAddrs(c, d)
+	if len(addrs) == 0 {
+		return nil
+	}
+	damaged := clusterpolicy.Node{Info: peerinfo.Info{Service: service, Cluster: own.Cluster}, Settings: c.Settings()}
+	damaged.Profiles, _ = storedProfiles(d)
 	stranger := peerinfo.Profile{Node: transport.NewNodeID(), Peer: c.Advertise}
 	network := c.tracedNetwork()
 	port := transport.New(transport.Config{
@@ -83,14 +89,20 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 	for {
 		answers := askAll(ctx, port, addrs, question, func(peerinfo.Info) {})
 		for _, leader := range answers {
-			if !clusterpolicy.LeadsClusterOf(&leader.Info, own, service) {
+			if !damaged.MayBeRepairedBy(&leader.Info, answers) {
 				continue
 			}
 			if _, known := ends[leader.Cluster]; !known {
 				ends[leader.Cluster] = leader.End
 			}
 			if clusterpolicy.HasSoundMajority(&leader.Info, answers, own.Node, ends[leader.Cluster]) {
-				return true
+				var members []string // the other addresses may have changed hands
+				for _, a := range answers {
+					if a.Cluster == leader.Cluster {
+						members = append(members, a.Addr)
+					}
+				}
+				return members
 			}
 		}
 		for _, info := range answers { // the list may name only some of the members
@@ -101,7 +113,7 @@ func AwaitSoundMajority(c Config, addrs []string, service string, own datadir.Id
 			}
 		}
 		if !backoff.Sleep(ctx, askInterval) {
-			return false
+			return nil
 		}
 	}
 }
