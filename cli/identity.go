@@ -8,10 +8,10 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 
+	"github.com/quorate/quorate/internal/base/lineage"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/sys/dial"
@@ -41,10 +41,17 @@ func (k *knownCluster) admit(addr string, fields []resp.Value) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	named := ""
-	if len(fields) > 0 {
-		named = fields[0].Text()
+	var descent nodeinfo.Descent
+	var history lineage.History
+	for i, field := range fields {
+		if i == 0 {
+			named = field.Text()
+		}
+		descent.ReadField(field.Text())
+		history.Recovered = append(history.Recovered, field.Text()) // no other field looks like a cluster id
 	}
-	if k.id != "" && !slices.ContainsFunc(fields, func(field resp.Value) bool { return field.Text() == k.id }) {
+	history.Ancestors = descent.Ancestors
+	if k.id != "" && named != k.id && !history.IsRecoveryOf(k.id) {
 		return strangerError(fmt.Sprintf("%s is in cluster %.64q, but this command began with cluster %s: check --addr, and run the command again", addr, named, k.id))
 	}
 	k.id = named

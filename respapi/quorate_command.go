@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/internal/base/lineage"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/resp"
 )
@@ -98,7 +99,9 @@ func quorateCluster(c *conn, _ [][]byte) {
 // quorateBelongsTo answers QUORATE BELONGS-TO <cluster>. It needs no login, so that a client can check before it sends a
 // password, and it tells no id that the client does not know.
 func quorateBelongsTo(c *conn, args [][]byte) {
-	if id := string(args[2]); id == c.server.member.Cluster() || slices.Contains(c.server.member.Ended(), id) {
+	member := c.server.member
+	history := lineage.History{Ancestors: member.Descent().Ancestors, Recovered: member.Ended()}
+	if id := string(args[2]); id == member.Cluster() || history.IsRecoveryOf(id) {
 		c.reply(resp.BulkValue(id))
 		return
 	}
