@@ -254,9 +254,17 @@ func (l *life) obeyAny() bool {
 			return true
 		}
 	}
+	// The manual and the output of recover want a member in the --join of a new node.
+	var serving set
 	for m := range l.present.all() {
-		isRecovered := l.clusters[l.newestBackup()].origin == recovered
-		if l.machines[m].phase == seeking && !l.isObserver(m) && isRecovered && l.tryAdvice(m, screen{advice: addJoin}, "what recover has printed about --join") {
+		if n := &l.machines[m]; n.leader != 0 && l.hasData(n.cluster) {
+			serving |= setOf(m)
+		}
+	}
+	for m := range l.present.all() {
+		n := &l.machines[m]
+		couldKnow := n.join&serving != 0 || n.alone && l.dialers(m)&serving != 0
+		if n.phase == seeking && !couldKnow && !l.isObserver(m) && l.tryAdvice(m, screen{advice: addJoin}, "name a member in --join") {
 			return true
 		}
 	}

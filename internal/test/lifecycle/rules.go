@@ -229,11 +229,10 @@ func (l *life) checkElection(m int, votes set) {
 
 // checkDataLeft notes that no directory has the data any more, apart from older copies and folders of old data.
 func (l *life) checkDataLeft() {
-	newest := l.newestBackup()
 	for m := range l.present.all() {
 		n := &l.machines[m]
 		hasEnded := slices.ContainsFunc(l.clusters[:], func(c cluster) bool { return c.origin == recovered && c.parent == n.cluster })
-		if n.cluster == newest && !n.removed && !n.outdated && n.end >= n.since || n.leader != 0 && l.hasData(n.cluster) && !hasEnded {
+		if l.hasData(n.cluster) && !hasEnded && !n.removed && !n.outdated && n.end >= n.since {
 			return
 		}
 	}
