@@ -35,7 +35,11 @@ func voterA() *clusterpolicy.Node {
 }
 
 func answer(id transport.NodeID, cluster string, lineage ...datadir.Ancestor) peerinfo.Answer {
-	return peerinfo.Answer{Addr: string(id), Info: peerinfo.Info{Profile: profile(id), Cluster: cluster, Lineage: lineage, End: raftgroup.LogEnd{Index: 1000}}}
+	a := peerinfo.Answer{Addr: string(id), Info: peerinfo.Info{Profile: profile(id), Cluster: cluster, Lineage: lineage}}
+	if cluster != "" {
+		a.End.Index = 1000
+	}
+	return a
 }
 
 func TestHear_Removal_NeedsTwoMembersThatAgree(t *testing.T) {
@@ -119,8 +123,10 @@ func TestPlan_Lost(t *testing.T) {
 func TestSurveyAndPlan_AgreeOnWhoMustNotRecover(t *testing.T) {
 	newer := answer("o", "own")
 	newer.Voters, newer.Configuration = ids{"a", "x", "y"}, raftgroup.Configuration{Index: 20, Members: ids{"a", "o", "x", "y"}}
+	withoutLog := answer("c", "restored", datadir.Ancestor{Cluster: "own"})
+	withoutLog.End.Index = 0
 	for want, answers := range map[string][]peerinfo.Answer{
-		"":                              {answer("b", "")},
+		"":                              {answer("b", ""), withoutLog},
 		"would start a second cluster":  {answer("b", "restored", datadir.Ancestor{Cluster: "own"})},
 		"missed a change of the voters": {newer},
 		"which is a majority":           {answer("b", "own")},

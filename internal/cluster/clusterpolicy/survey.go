@@ -88,7 +88,7 @@ func (n *Node) yieldToOthers(answers []peerinfo.Answer) Action {
 		switch a := n.answerOf(m, answers); {
 		case a.Cluster == n.Cluster:
 			remains = true
-		case a.Cluster != "":
+		case a.End.Index > 0:
 			elsewhere = append(elsewhere, fmt.Errorf("the node at %s is in the cluster %s, and this node is in the cluster %s", m.Addr, a.Cluster, n.Cluster))
 		}
 	}
@@ -126,10 +126,11 @@ func moveAway(addr string) string {
 		"keep that directory, which may be the last copy of the earlier cluster"
 }
 
-// successors returns the nodes whose clusters continue that of this node. Any of them may be a rehearsal.
+// successors returns the nodes whose clusters continue that of this node. Any of them may be a rehearsal. A node without
+// a log does not count: its cluster may have been lost before it got the data.
 func (n *Node) successors(answers []peerinfo.Answer) (found []*peerinfo.Info) {
 	for i, a := range answers {
-		if a.Cluster != "" && a.Cluster != n.Cluster && a.History().Continues(n.History()) {
+		if a.End.Index > 0 && a.Cluster != n.Cluster && a.History().Continues(n.History()) {
 			found = append(found, &answers[i].Info)
 		}
 	}
