@@ -191,7 +191,7 @@ func (l *life) checkSuccession(m int) {
 	if n.end == 0 {
 		l.breaks(2, "%s continues from an empty log", machineNames[m])
 	}
-	continues := func(d *disk) bool { return d.cluster > n.cluster && l.hasData(d.cluster) }
+	continues := func(d *disk) bool { return d.cluster > n.cluster && l.hasData(d.cluster) && d.end > 0 }
 	for other := range l.knownMachines(m).all() {
 		if l.reaches(m, other) && continues(&l.machines[other].disk) {
 			l.excuse(LiveMembersGivenUp)
@@ -231,12 +231,23 @@ func (l *life) checkElection(m int, votes set) {
 func (l *life) checkDataLeft() {
 	for m := range l.present.all() {
 		n := &l.machines[m]
-		hasEnded := slices.ContainsFunc(l.clusters[:], func(c cluster) bool { return c.origin == recovered && c.parent == n.cluster })
-		if l.hasData(n.cluster) && !hasEnded && !n.removed && !n.outdated && n.end >= n.since {
+		if l.hasData(n.cluster) && !l.isKnownToHaveEnded(n.cluster) && !n.removed && !n.outdated && n.end >= n.since {
 			return
 		}
 	}
 	l.excuse(AllDataLost)
+}
+
+// isKnownToHaveEnded reports whether some disk has the recovery of a cluster in its lineage.
+func (w *world) isKnownToHaveEnded(ended int8) bool {
+	for m := range w.present.all() {
+		for c := w.clusters[w.machines[m].cluster]; c.parent != 0; c = w.clusters[c.parent] {
+			if c.parent == ended && c.origin == recovered {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkEnd is called once faults have stopped, and the operator has followed all advice.
