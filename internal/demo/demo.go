@@ -313,17 +313,22 @@ func (c *Cluster) Report() Report {
 	return r
 }
 
+// storedWait bounds the read of a node's stored sum. A restarted node briefly looks for a leader before it reads its own
+// state, and a node without a state would wait until it has one.
+const storedWait = 500 * time.Millisecond
+
 func (l *life) report(name string) NodeReport {
-	ended, cancel := context.WithCancel(context.Background())
-	cancel() // so that the node waits for no other one
 	// No client reads here, and the charts leave out the calls of other nodes.
-	ended = stats.WithSource(ended, stats.Source{API: stats.Peer})
+	ctx, stop := context.WithTimeout(stats.WithSource(context.Background(), stats.Source{API: stats.Peer}), storedWait)
+	defer stop()
+	ended, cancel := context.WithCancel(ctx)
+	cancel() // so that the status waits for no other node
 	status := l.Status(ended)
 	r := NodeReport{Name: name, State: l.state, ID: status.ID, Role: status.Role}
 	if l.state == Killed {
 		return r
 	}
-	_ = l.View(ended, func(view *quorate.View) error { // an error leaves it nil
+	_ = l.View(ctx, func(view *quorate.View) error { // an error leaves it nil
 		sum := sumOf(view)
 		r.Stored = &sum
 		return nil
