@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/node"
 )
 
 // dawdle takes some time on the leader.
@@ -48,6 +49,55 @@ func TestThrottle_SlowCallsAreRetried(t *testing.T) {
 		callers.Wait()
 		if used := time.Duration(c.read(0, "dawdled")) * each; used < length/10 || used > length/3 {
 			t.Errorf("the slow calls have taken %v of %v", used, length)
+		}
+	})
+}
+
+// duringAPause runs a test on the leader and on a follower, after slow has earned its caller a pause on the leader.
+func duringAPause(t *testing.T, slow func(context.Context, *node.Node) error, test func(ctx context.Context, t *testing.T, n *node.Node)) {
+	for role, find := range map[string]func(*cluster) int{"leader": (*cluster).leader, "follower": (*cluster).follower} {
+		t.Run(role, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				defer c.close()
+				c.service = quorate.Define("kv", kv.Service, quorate.Write[dawdle]("DAWDLE", ""))
+				for i := range 3 {
+					c.start(i)
+				}
+				c.ready()
+				leader, through := c.nodes[c.leader()], c.nodes[find(c)]
+				if _, err := quorate.Do(quorate.WithCaller(t.Context(), "polite"), leader, kv.Inc{Key: "hits"}); err != nil {
+					t.Fatal(err)
+				}
+				ctx := quorate.WithCaller(t.Context(), "loader")
+				if err := slow(ctx, leader); err != nil {
+					t.Fatal(err)
+				}
+				began := time.Now()
+				test(ctx, t, through)
+				if waited := time.Since(began); waited < 2*time.Second {
+					t.Errorf("the caller was paused for only %v", waited)
+				}
+			})
+		})
+	}
+}
+
+func TestThrottle_UpdateIsRetried(t *testing.T) {
+	add := func(ctx context.Context, n *node.Node, took time.Duration) (sum int64, err error) {
+		err = n.Update(ctx, func(tx *quorate.Tx) (err error) {
+			sum, err = dawdle{took}.Apply(tx)
+			return err
+		})
+		return sum, err
+	}
+	slow := func(ctx context.Context, n *node.Node) error {
+		_, err := add(ctx, n, 800*time.Millisecond)
+		return err
+	}
+	duringAPause(t, slow, func(ctx context.Context, t *testing.T, n *node.Node) {
+		if sum, err := add(ctx, n, 0); sum != 2 || err != nil {
+			t.Errorf("got %d, %v, want 2", sum, err)
 		}
 	})
 }

@@ -57,6 +57,8 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 			u.reply.Err = quorate.Errorf(quorate.CodeConflict, keptChanging)
 		case retry.Unserved(u.reply):
 			// Also where fn failed: what it saw may never have been the state.
+		case retry.IsThrottled(u.reply):
+			// The leader has refused the run before it began, and the caller's pause ends soon.
 		case u.failed != nil && !retry.Lost(u.reply):
 			return u.failed
 		default:
