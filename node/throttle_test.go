@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/values"
 )
 
 // dawdle takes some time on the leader.
@@ -98,6 +100,25 @@ func TestThrottle_UpdateIsRetried(t *testing.T) {
 	duringAPause(t, slow, func(ctx context.Context, t *testing.T, n *node.Node) {
 		if sum, err := add(ctx, n, 0); sum != 2 || err != nil {
 			t.Errorf("got %d, %v, want 2", sum, err)
+		}
+	})
+}
+
+// The calls behind a throttled call wait with it, although their own operation is not slow.
+func TestThrottle_BatchKeepsItsOrder(t *testing.T) {
+	slow := func(ctx context.Context, n *node.Node) error {
+		_, err := quorate.Do(ctx, n, dawdle{800 * time.Millisecond})
+		return err
+	}
+	duringAPause(t, slow, func(ctx context.Context, t *testing.T, n *node.Node) {
+		var calls []quorate.Call
+		for _, words := range [][]string{{"INC", "dawdled"}, {"DAWDLE", "0"}, {"INC", "dawdled"}, {"INC", "dawdled"}} {
+			calls = append(calls, bridge.Wire{Name: words[0], Args: [][]byte{[]byte(words[1])}, Caller: "loader"}.Call())
+		}
+		for i, reply := range n.Execute(ctx, calls) {
+			if want := values.Int(int64(i + 2)); reply.Err != nil || !reply.Value.Equal(want) {
+				t.Errorf("call %d: got %v, %v, want %v", i, reply.Value, reply.Err, want)
+			}
 		}
 	})
 }

@@ -209,6 +209,9 @@ func appendErrors(replies []quorate.Reply, n int, err error) []quorate.Reply {
 // errNotTried answers the calls of a caller that follow one whose entry failed: they must not
 // overtake it.
 func errNotTried(err error) error {
+	if retry.IsThrottled(quorate.Reply{Err: err}) {
+		return err // a node tells by the last reply whether it leaves the retry to the client
+	}
 	return quorate.Errorf(quorate.CodeUnavailable, "not tried, because an earlier call failed: %s", retry.Reason(err))
 }
 
@@ -454,8 +457,9 @@ func (b *Batcher) deliver(proposals []*proposal, replies []quorate.Reply, err er
 		} else {
 			p.replies = append(p.replies, replies[:n]...)
 		}
-		if p.err == nil && n > 0 && replies[n-1].Err != nil && schema.NotBegun(replies[n-1].Err) {
-			p.err = replies[n-1].Err // the older release will execute it, so the next calls must not overtake it
+		if p.err == nil && n > 0 && replies[n-1].Err != nil && (schema.NotBegun(replies[n-1].Err) || retry.IsThrottled(replies[n-1])) {
+			// It will be executed by the older release, or after the pause. The next calls must not overtake it.
+			p.err = replies[n-1].Err
 		}
 		if replies = replies[n:]; n < missing {
 			if n == 0 || p.err == nil {

@@ -887,3 +887,30 @@ func TestBatcher_Settle_UnderSustainedLoad(t *testing.T) {
 		}
 	})
 }
+
+// The calls behind a throttled call get its refusal, also those that were left for the next entry or the next proposal.
+func TestDo_ThrottledCall_IsNotOvertaken(t *testing.T) {
+	for name, size := range map[string]int{"next entry": 0, "next proposal": batch.BytesMax} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &raftLog{callsMax: 1}
+			b := newBatcher(func(calls []quorate.Call) ([]quorate.Reply, error) {
+				replies, err := l.replicate(calls)
+				if len(replies) > 0 && replies[0].Value.Text() == "slow" {
+					replies[0] = quorate.Reply{Err: retry.Throttled(time.Second)}
+				}
+				return replies, err
+			})
+			defer b.Close()
+			replies := b.Do(t.Context(), []quorate.Call{call("a"), call("slow"), large("b", size), large("c", size)})
+			mustSay(t, replies[:1], "a")
+			for i, reply := range replies[1:] {
+				if !retry.IsThrottled(reply) {
+					t.Errorf("%s: call %d gets %v", name, i+1, reply.Err)
+				}
+			}
+			if len(l.seen()) != 2 {
+				t.Errorf("%s: the log has %v", name, l.seen())
+			}
+		})
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/admission"
@@ -128,7 +129,14 @@ func (m *Machine) newRunner(view *storage.View, from start, stamp logtime.Stamp,
 // executeAll executes the calls until the entry is full.
 func (r *runner) executeAll() {
 	for i := range r.calls {
-		reply := r.execute(&r.calls[i])
+		var reply quorate.Reply
+		if i > 0 && bridge.Raw(&r.calls[i]).Follows && retry.IsThrottled(r.replies[i-1]) {
+			// The throttled call can be retried only if this call does not overtake it. The entry continues, or each
+			// retry of a paused caller would cost the others a commit.
+			reply = r.replies[i-1]
+		} else {
+			reply = r.execute(&r.calls[i])
+		}
 		r.answer(reply)
 		r.repliesBytes += replyBytes(&reply)
 		if reply.Err != nil && i+1 < len(r.calls) && bridge.Raw(&r.calls[i+1]).Follows && schema.NotBegun(reply.Err) {
