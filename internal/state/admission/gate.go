@@ -17,6 +17,8 @@ type Config struct {
 	RepliesMax uint64
 	// Measure measures the rows of users with the rule bytes=.
 	Measure Measure
+	// CallTimeout is the time limit of one call.
+	CallTimeout time.Duration
 }
 
 // Gate holds what a node counts while it executes calls as the leader. Only one Entry may be in use at a time.
@@ -49,7 +51,7 @@ type Gate struct {
 func NewGate(c Config) *Gate {
 	g := &Gate{
 		repliesMax:  c.RepliesMax,
-		time:        timeShares{blocked: usage{window: timeWindow}, slowOperations: usage{window: slowOperationWindow}, pauses: make(map[string]logtime.Time)},
+		time:        timeShares{blocked: usage{window: timeWindow}, slowOperations: usage{window: slowOperationWindow(c.CallTimeout)}, pauses: make(map[string]logtime.Time)},
 		quotas:      quotas{measure: c.Measure, overdrafts: usage{window: upkeepWindow}},
 		lastSpace:   lastSpace{asked: usage{window: lastSpaceWindow}, granted: usage{window: lastSpaceWindow}},
 		upkeepSpace: lastSpace{asked: usage{window: upkeepWindow}, granted: usage{window: upkeepWindow}},

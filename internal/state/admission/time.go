@@ -14,21 +14,37 @@ import (
 
 // The leader executes one call at a time, so a slow call blocks all other callers. A caller whose slow calls have blocked
 // others for timeWindowMax gets a pause, in which its slow operations are refused. Clients and nodes retry that refusal,
-// so the caller only becomes slower. Its count then begins at zero.
+// so the caller becomes slower before it fails. Its count then begins at zero.
 //
-// Retries are at most half a second apart. So every call that was refused arrives again before the next pause can begin,
-// and a caller's newer calls do not starve it.
+// A refused call is retried within half a second after the pause. The caller's other calls may have earned the next pause
+// by then. So a caller with more slow work outstanding than its share can still reach a deadline over several pauses.
 
 const (
 	// timeWindow is the time over which slow calls are counted, and for which a caller competes after its last call.
 	timeWindow    = 6 * time.Second
 	timeWindowMax = timeWindow / 10
-	// pauseTime leaves two seconds of the default timeout for the retry. Short calls then take a sixth of the leader's time,
-	// and calls that run into the default time limit a quarter.
+	// pauseTime is the shortest pause, and the only one under the default time limit. It leaves two seconds of the default
+	// timeout for the retry. Short calls then take a sixth of the leader's time.
 	pauseTime = 3 * time.Second
-	// slowOperationWindow is how long an operation counts as slow: for half of it at least, which outlasts a pause.
-	slowOperationWindow = 10 * time.Second
+	// tooSlowFactor gives calls that run into their time limit a quarter of the leader's time.
+	tooSlowFactor = 3
 )
+
+// pauseAfter returns the length of the pause that begins after a call. It grows with the call, or a raised time limit
+// would let one caller take nearly all of the leader's time.
+func pauseAfter(took time.Duration, tooSlow bool) time.Duration {
+	if tooSlow {
+		return max(pauseTime, tooSlowFactor*took)
+	}
+	// The others get half of the time. A longer pause could outlast the default timeout of a node, which is the time
+	// limit plus four seconds, and fail a caller whose calls all succeed.
+	return max(pauseTime, took)
+}
+
+// slowOperationWindow returns how long an operation counts as slow: for half of it at least, which outlasts the longest pause.
+func slowOperationWindow(callTimeout time.Duration) time.Duration {
+	return 2 * (pauseAfter(callTimeout, true) + 2*time.Second)
+}
 
 // timeShares is how long the slow calls of each caller have blocked others.
 type timeShares struct {
@@ -82,9 +98,9 @@ func (s *timeShares) begin(calls []quorate.Call, now logtime.Time) bool {
 	return len(s.pauses) > 0
 }
 
-// ChargeSlow counts the time of a slow call, if it has blocked another caller. It may be called while another call of
-// the entry runs.
-func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration) {
+// ChargeSlow counts the time of a slow call, if it has blocked another caller. tooSlow is true if the call has ended with
+// quorate.CodeTooSlow. ChargeSlow may be called while another call of the entry runs.
+func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration, tooSlow bool) {
 	s, caller, end := &e.gate.time, bridge.CallerOf(call), e.now.Add(took)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +115,7 @@ func (e *Entry) ChargeSlow(call *quorate.Call, took time.Duration) {
 	s.blocked.add(name, int64(took), end)
 	// A pause is never extended, or a refusal could outlast the retries.
 	if _, paused := s.pauses[name]; !paused && s.blocked.of(name, end) >= int64(timeWindowMax) {
-		s.pauses[name] = end.Add(pauseTime)
+		s.pauses[name] = end.Add(pauseAfter(took, tooSlow))
 		s.blocked.forget(name)
 	}
 }

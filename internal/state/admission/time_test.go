@@ -15,7 +15,7 @@ func (l *leader) runSlow(took time.Duration, calls ...quorate.Call) error {
 	if err := e.Admit(&calls[0]); err != nil {
 		return err
 	}
-	e.ChargeSlow(&calls[0], took)
+	e.ChargeSlow(&calls[0], took, false)
 	l.pass(took)
 	return nil
 }

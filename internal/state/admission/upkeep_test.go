@@ -158,10 +158,10 @@ func TestUpkeep_SlowCalls(t *testing.T) {
 	script, renew, closing := from(""), by(t, "ann", renewal(1)), by(t, "ann", lease.Close{Session: 1})
 	bridge.Raw(&script).Login = "ann"
 	e := l.begin(from("other"))
-	e.ChargeSlow(&script, 5*time.Second)
-	e.ChargeSlow(&renew, 2*time.Second) // the process was paused
+	e.ChargeSlow(&script, 5*time.Second, false)
+	e.ChargeSlow(&renew, 2*time.Second, false) // the process was paused
 	for range 3 {
-		e.ChargeSlow(&closing, 900*time.Millisecond)
+		e.ChargeSlow(&closing, 900*time.Millisecond, false)
 	}
 	for call, admitted := range map[*quorate.Call]bool{&script: false, &renew: true, &closing: false} {
 		e := l.begin(*call)

@@ -116,12 +116,14 @@ func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, c
 func (r *runner) run(execute func()) {
 	r.slow = slowCall{}
 	err := r.machine.guard.Supervise(&r.guard.Run, execute, r.observe)
-	r.chargeSlow()
-	if err == nil {
-		return
+	last := err
+	if err != nil {
+		r.scratch = new(scratch) // the call may still use the old one
+		r.rollBackAbandoned(err)
+	} else if n := len(r.replies); n > 0 {
+		last = r.replies[n-1].Err
 	}
-	r.scratch = new(scratch) // the call may still use the old one
-	r.rollBackAbandoned(err)
+	r.chargeSlow(last != nil && quorate.CodeOf(last) == quorate.CodeTooSlow)
 }
 
 // slowCall is what the last check has found running, and for how long.
@@ -132,20 +134,23 @@ type slowCall struct {
 
 // observe implements usercode.Observer.
 func (r *runner) observe(call *quorate.Call, elapsed, total time.Duration) {
+	r.stop.Store(total >= r.machine.timeout/entriesPerTimeout)
+	if call == nil {
+		return // the slow call may have been the last, and only run knows how that has ended
+	}
 	if elapsed == 0 {
-		r.chargeSlow()
+		r.chargeSlow(false) // a call that reaches its time limit is the last of its entry
 	}
 	if r.slow.elapsed < slowAfter && elapsed >= slowAfter {
 		r.machine.log.Warn("slow call blocks others", "operation", call.Name)
 	}
 	r.slow = slowCall{call, elapsed}
-	r.stop.Store(total >= r.machine.timeout/entriesPerTimeout)
 }
 
 // chargeSlow counts the time of a call that was found running more than once.
-func (r *runner) chargeSlow() {
+func (r *runner) chargeSlow(tooSlow bool) {
 	if r.slow.elapsed > 0 {
-		r.admission.ChargeSlow(r.slow.call, r.slow.elapsed)
+		r.admission.ChargeSlow(r.slow.call, min(r.slow.elapsed, r.machine.timeout), tooSlow)
 	}
 }
 

@@ -171,7 +171,9 @@ func New(c Config) *Machine {
 	m.guard = usercode.New(c.Log, m.timeout, c.Cluster)
 	m.release = bridge.Schema(c.Service)
 	m.receiptSession = session.NodePrefix + rand.Text()
-	m.gate = admission.NewGate(admission.Config{ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows})
+	m.gate = admission.NewGate(admission.Config{
+		ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows, CallTimeout: m.timeout,
+	})
 	var triggers []quorate.Call
 	if c.Triggers {
 		triggers, m.collectors = bridge.Triggers(c.Service), extension.Collectors(c.Service)

@@ -98,6 +98,59 @@ func TestMachine_RunawayCall_PausesItsCaller(t *testing.T) {
 	})
 }
 
+// With any time limit, a caller that repeats the longest calls leaves the others half of the time, and three quarters
+// if those calls fail as too slow.
+func TestMachine_RaisedTimeout_LeavesTimeForOthers(t *testing.T) {
+	for _, limit := range []time.Duration{time.Second, 10 * time.Second, time.Minute} {
+		for name, c := range map[string]struct {
+			took     time.Duration
+			err      error
+			shareMax float64
+			pauseMax time.Duration
+		}{
+			"abandoned":      {limit * 11 / 10, nil, 0.27, 3 * limit},
+			"endless script": {limit / 2, quorate.Errorf(quorate.CodeTooSlow, "the script ran too long"), 0.27, 3 * limit},
+			"just in time":   {limit * 9 / 10, nil, 0.52, max(limit, 3*time.Second)},
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				r := newPair(t, service, statemachine.DefaultLimits)
+				r.close(t)
+				r.config.Timeout = limit
+				r.start(t)
+				defer time.Sleep(limit) // until the abandoned calls have ended
+				greedy := function(func(*quorate.Tx) error {
+					time.Sleep(c.took)
+					return c.err
+				})
+				bridge.Raw(&greedy).Address = "greedy"
+				var used, idle, paused time.Duration
+				for step := limit / 4; ; {
+					must(t, r.applySlow(t, sleepy("polite", 0)))
+					began := time.Now()
+					if err := r.applySlow(t, greedy); quorate.CodeOf(err) != quorate.CodeOverloaded {
+						if used+idle >= 24*limit {
+							break // only whole rounds count
+						}
+						used += time.Since(began)
+						paused = 0
+						continue
+					}
+					if paused > c.pauseMax {
+						t.Fatalf("%s, limit %v: refused after a pause of %v", name, limit, paused)
+					}
+					r.pass(step)
+					time.Sleep(step)
+					idle += step
+					paused += step
+				}
+				if share := float64(used) / float64(used+idle); share > c.shareMax || share < 0.1 {
+					t.Errorf("%s, limit %v: the caller has taken %v of %v", name, limit, used, used+idle)
+				}
+			})
+		}
+	}
+}
+
 // fromPort returns a call with an id that comes from a port of an address.
 func fromPort(address string, port uint16, id string, call quorate.Call) quorate.Call {
 	call.ID, bridge.Raw(&call).Address, bridge.Raw(&call).Port = quorate.CallID(id), address, port
