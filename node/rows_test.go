@@ -210,7 +210,8 @@ func TestRestore_Rows_Forms(t *testing.T) {
 	for name, text := range texts {
 		var rows strings.Builder
 		err := node.ExportRows(post, onDisk(vfs.NewMem()), bytes.NewReader(text), &rows)
-		if header, rest, _ := strings.Cut(rows.String(), "\n"); err != nil || header != `{"revision":6}` || rest != row+"\n" {
+		// The import continues after revision 5, with one entry that raises the level and one that stores the row.
+		if header, rest, _ := strings.Cut(rows.String(), "\n"); err != nil || header != `{"revision":7}` || rest != row+"\n" {
 			t.Errorf("%s: %v\n%s", name, err, &rows)
 		}
 	}
