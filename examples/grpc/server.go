@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -13,6 +14,9 @@ import (
 	"github.com/quorate/quorate/examples/grpc/queuepb"
 	"github.com/quorate/quorate/node"
 )
+
+// stallMax is how long a client can delay the stop of the server with an unfinished handshake or request.
+const stallMax = 5 * time.Second
 
 // serve runs a node and the gRPC server on the port of config.Peer, until ctx ends or one of them fails.
 func serve(ctx context.Context, config node.Config) error {
@@ -27,9 +31,13 @@ func serve(ctx context.Context, config node.Config) error {
 	if err != nil {
 		return err
 	}
-	server := grpc.NewServer()
+	server := grpc.NewServer(grpc.ConnectionTimeout(stallMax))
 	queuepb.RegisterQueueServer(server, &queueServer{node: n})
-	defer server.GracefulStop()
+	defer func() {
+		forced := time.AfterFunc(stallMax, server.Stop)
+		server.GracefulStop()
+		forced.Stop()
+	}()
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(clients) }()
 

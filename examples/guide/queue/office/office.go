@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
@@ -25,7 +26,8 @@ func Run(ctx context.Context, web net.Listener, config server.Config) error {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, s) })
-	pages := &http.Server{Handler: httpapi.CheckHost(mux, config.Hosts...)}
+	// Without a timeout, a stalled request would block Shutdown forever.
+	pages := &http.Server{Handler: httpapi.CheckHost(mux, config.Hosts...), ReadTimeout: 10 * time.Second}
 	go pages.Serve(web)
 	defer pages.Shutdown(context.WithoutCancel(ctx))
 	return s.Run(ctx)

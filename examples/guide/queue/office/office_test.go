@@ -204,3 +204,42 @@ func send(t *testing.T, method, url, kind, key, body string) (int, string) {
 	}
 	return response.StatusCode, string(text)
 }
+
+// A visitor who never finishes a request does not keep the office from stopping.
+func TestStop_StalledRequest(t *testing.T) {
+	for name, run := range map[string]func(ctx context.Context, web, redis net.Listener, config node.Config) error{
+		"Serve": office.Serve,
+		"Run": func(ctx context.Context, web, _ net.Listener, config node.Config) error {
+			return office.Run(ctx, web, server.Config{Node: config})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			web, redis := testkit.Listen(t), testkit.Listen(t)
+			signaled, signal := context.WithCancel(t.Context())
+			defer signal()
+			stopped := make(chan struct{})
+			start(t, func(_ context.Context, config node.Config) error {
+				defer close(stopped)
+				return run(signaled, web, redis, config)
+			})
+			awaitFirstTicket(t, "http://"+web.Addr().String())
+			conn, err := net.Dial("tcp", web.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			fmt.Fprint(conn, "POST /visa HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\n"+
+				"Content-Length: 8\r\nExpect: 100-continue\r\n\r\n")
+			if _, err := conn.Read(make([]byte, 1)); err != nil { // the handler now waits for the body
+				t.Fatal(err)
+			}
+			signal()
+			select {
+			case <-stopped:
+			case <-time.After(testkit.Timeout):
+				t.Error("the office has not stopped")
+			}
+		})
+	}
+}

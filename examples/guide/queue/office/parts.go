@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"time"
 
 	"github.com/quorate/quorate/examples/guide/queue"
 	"github.com/quorate/quorate/httpapi"
@@ -22,7 +23,8 @@ func Serve(ctx context.Context, web, redis net.Listener, config node.Config) (er
 	commands := respapi.New(respapi.Config{Executor: n})
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /visa", func(w http.ResponseWriter, r *http.Request) { visa(w, r, n) })
-	pages := &http.Server{Handler: httpapi.CheckHost(mux)} // add the host names of your site
+	// Add the host names of your site. Without a timeout, a stalled request would block Shutdown forever.
+	pages := &http.Server{Handler: httpapi.CheckHost(mux), ReadTimeout: 10 * time.Second}
 
 	failed := make(chan error, 2)
 	go func() { failed <- pages.Serve(web) }()
