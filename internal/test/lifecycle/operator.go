@@ -91,7 +91,7 @@ func (l *life) followAdvice(m int) bool {
 }
 
 func (l *life) obey(m int, s screen) bool {
-	before, n := l.world, &l.machines[m]
+	before := l.world
 	switch s.advice {
 	case addJoin:
 		l.addJoin(m)
@@ -104,7 +104,7 @@ func (l *life) obey(m int, s screen) bool {
 	case moveAway:
 		l.moveAway(m, set(s.join))
 	case moveAwayIfLed:
-		if l.leaderOf(n.cluster) >= 0 {
+		if l.serving() != 0 {
 			l.moveAway(m, 0)
 		} else {
 			l.swapDisks(m)
@@ -127,12 +127,7 @@ func (l *life) obey(m int, s screen) bool {
 // addJoin gives a machine the addresses of all members that serve with the data, and replaces --alone.
 func (l *life) addJoin(m int) {
 	n := &l.machines[m]
-	join := n.join
-	for other := range l.present.all() {
-		if o := &l.machines[other]; other != m && o.leader != 0 && l.hasData(o.cluster) {
-			join |= setOf(other)
-		}
-	}
+	join := n.join | l.serving()&^setOf(m)
 	if join != n.join {
 		n.join, n.alone = join, false
 		l.startAgain(m)
@@ -255,12 +250,7 @@ func (l *life) obeyAny() bool {
 		}
 	}
 	// The manual and the output of recover want a member in the --join of a new node.
-	var serving set
-	for m := range l.present.all() {
-		if n := &l.machines[m]; n.leader != 0 && l.hasData(n.cluster) {
-			serving |= setOf(m)
-		}
-	}
+	serving := l.serving()
 	for m := range l.present.all() {
 		n := &l.machines[m]
 		couldKnow := n.join&serving != 0 || n.alone && l.dialers(m)&serving != 0

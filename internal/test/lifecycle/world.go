@@ -193,6 +193,16 @@ func (w *world) leaderOf(cluster int8) int {
 	return -1
 }
 
+// serving returns the machines that have a leader, in a cluster with the data.
+func (w *world) serving() (machines set) {
+	for m := range w.present.all() {
+		if n := &w.machines[m]; n.leader != 0 && w.hasData(n.cluster) {
+			machines |= setOf(m)
+		}
+	}
+	return machines
+}
+
 // descends reports whether a cluster has another one among its ancestors.
 func (w *world) descends(c, ancestor int8) bool {
 	parent := w.clusters[c].parent
