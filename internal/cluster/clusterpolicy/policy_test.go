@@ -190,6 +190,15 @@ func TestSeek_RememberedAddress(t *testing.T) {
 	}
 }
 
+func TestSeek_NodeWithoutALog_IsNoSecondCluster(t *testing.T) {
+	n := &clusterpolicy.Node{Info: peerinfo.Info{Profile: profile("a")}, Stored: &datadir.Identity{}}
+	withoutLog := answer("b", "restored", datadir.Ancestor{Cluster: "own"})
+	withoutLog.End.Index = 0
+	if got := n.Seek([]peerinfo.Answer{withoutLog, answer("c", "own")}, "fresh"); got.Kind != clusterpolicy.Join || got.In.Cluster != "own" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestOutdated_OnlyAnObserverJoinsAnew(t *testing.T) {
 	for _, neverVote := range []bool{false, true} {
 		n := voterA()

@@ -129,6 +129,11 @@ func (n *Node) choose(members []peerinfo.Info, answers []peerinfo.Answer) Action
 	if len(members) == 0 {
 		return wait("the cluster in --join was recovered as another one: start that cluster, or add one of its members to --join")
 	}
+	// A node without a log proves nothing beside one that has a log: its cluster may have been lost before it got the data.
+	isEmpty := func(info peerinfo.Info) bool { return info.End.Index == 0 }
+	if withLog := slices.DeleteFunc(slices.Clone(members), isEmpty); len(withLog) > 0 {
+		members = withLog
+	}
 	in := &members[0]
 	for _, other := range members {
 		if other.Cluster == in.Cluster {

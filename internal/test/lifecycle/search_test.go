@@ -19,7 +19,7 @@ var (
 		{Single, 2, 1}, {Pair, 2, 1}, {Three, 2, 1}, {Grown, 2, 1}, {Chart, 2, 1}, {Full, 2, 1},
 		{Single, 3, 0}, {Pair, 3, 0}, {Three, 3, 0}, {Grown, 3, 0},
 	}
-	largeBounds = []Bound{{Single, 4, 1}, {Pair, 4, 1}, {Three, 4, 0}, {Grown, 4, 0}, {Three, 3, 2}, {Grown, 3, 2}, {Chart, 3, 1}, {Full, 3, 1}}
+	largeBounds = []Bound{{Full, 3, 1}, {Chart, 3, 1}, {Three, 3, 2}, {Pair, 4, 1}, {Grown, 3, 2}, {Single, 4, 1}, {Three, 4, 0}, {Grown, 4, 0}}
 )
 
 func TestSearch(t *testing.T) {
