@@ -56,13 +56,18 @@ func decline(err error) Action { return Action{Kind: Decline, Err: err} }
 
 const noData = "this node has no data yet; ask another member, or restore a backup if none has data"
 
+// isCatchingUp reports whether the log of this node ends before the entry that has made it a member.
+func (n *Node) isCatchingUp() bool { return n.End.Index < n.Stored.Since && len(n.First) == 0 }
+
 // checkSurvivor returns an error if this node cannot show an operator what a recovery would lose.
 func (n *Node) checkSurvivor(answers []peerinfo.Answer) error {
 	if n.Cluster == "" {
 		return failed("this node has not joined a cluster yet")
 	}
-	// A log that ends before the admission of this node has no members, or those of earlier times.
-	if n.End.Index < n.Stored.Since && len(n.First) == 0 {
+	// A log that ends before the admission of this node has no members, or those of earlier times. The profiles that the
+	// node was given at its admission show whether those are still all.
+	isMissing := func(p peerinfo.Profile) bool { return !p.NeverVote && !n.hasMember(p.Node) }
+	if n.isCatchingUp() && (n.End.Index == 0 || slices.ContainsFunc(n.Profiles, isMissing)) {
 		return failed(noData)
 	}
 	if successors := n.successors(answers); successors != nil {

@@ -139,6 +139,18 @@ func TestSurveyAndPlan_AgreeOnWhoMustNotRecover(t *testing.T) {
 	}
 }
 
+func TestPlan_WithAPartOfTheLog_NeedsAllMembers(t *testing.T) {
+	n := voterA()
+	n.Stored.Since = n.End.Index + 1
+	if _, action := n.Plan(nil, nil); action.Kind != clusterpolicy.Freeze || n.Survey(nil).Kind != clusterpolicy.Proceed {
+		t.Errorf("with all members: the plan is %+v, and the advice %+v", action, n.Survey(nil))
+	}
+	n.Profiles = append(n.Profiles, profile("later"))
+	if _, action := n.Plan(nil, nil); action.Kind != clusterpolicy.Decline {
+		t.Errorf("with the members of earlier times: got %+v", action)
+	}
+}
+
 func TestRecover_BesideARestore_Waits(t *testing.T) {
 	n := voterA()
 	n.Frozen, n.Recovery = true, &datadir.RecoveryPlan{Attempt: 1, Survivors: ids{"a"}}

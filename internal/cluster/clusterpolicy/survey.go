@@ -41,7 +41,7 @@ func (n *Node) Survey(answers []peerinfo.Answer) Action {
 	if action := n.yieldToOthers(answers); action.Kind != Proceed {
 		return action
 	}
-	if n.checkSurvivor(answers) != nil {
+	if n.isCatchingUp() || n.checkSurvivor(answers) != nil {
 		return Action{}
 	}
 	voters, present := 0, 0

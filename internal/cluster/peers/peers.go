@@ -21,6 +21,7 @@ import (
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -46,7 +47,8 @@ type Protocols struct {
 func New(closing context.Context, config Config, dir *datadir.Dir, r *replica.Replica, listener net.Listener) *Protocols {
 	p := &Protocols{foreignDials: newForeignDials(config, dir)}
 	refused := func(err error) { p.exchange.act(p.exchange.node().Outdated(err)) }
-	records := openRecords(dir.Identity().Node, dir, config.Log, func() transport.Starts { return startsOf(dir, r) }, r.Members, refused)
+	members := func() []raftgroup.Member { return currentMembers(dir, r) }
+	records := openRecords(dir.Identity().Node, dir, config.Log, func() transport.Starts { return startsOf(dir, r) }, members, refused)
 	p.Roster = &Roster{config: config, dir: dir, replica: r, records: records}
 	p.frozen.Store(dir.Identity().Recovery != nil)
 	p.presence = newPresence(config, p.describe)

@@ -44,12 +44,21 @@ func (r *Roster) neverVotes(id transport.NodeID) bool {
 }
 
 // memberProfiles returns the profiles that this node passes on: those of the other members, or all while it knows no
-// configuration. Otherwise the nodes would keep teaching each other the profiles of former members.
+// configuration with itself. Otherwise the nodes would keep teaching each other the profiles of former members.
 func (r *Roster) memberProfiles() []peerinfo.Profile {
-	members, committed := r.replica.Members(), r.replica.Configuration()
+	members, committed := currentMembers(r.dir, r.replica), r.replica.Configuration()
 	return slices.DeleteFunc(r.records.profiles(), func(p peerinfo.Profile) bool {
 		return len(members) > 0 && !committed.Has(p.Node) && !slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == p.Node })
 	})
+}
+
+// currentMembers returns raft's members; nil while the node replays a log from before its admission.
+func currentMembers(dir *datadir.Dir, r *replica.Replica) []raftgroup.Member {
+	members := r.Members()
+	if !slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == dir.Identity().Node }) {
+		return nil
+	}
+	return members
 }
 
 // addresses returns all addresses at which there may be other members.
