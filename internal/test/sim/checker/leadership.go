@@ -165,7 +165,8 @@ func betterLeader(o *world.Observation, hasLed map[*world.Machine]bool) *world.P
 		return nil
 	}
 	for l, s := range o.Statuses {
-		isBetter := o.Full.Has(o.Leader.Machine.Index) || s.LeaderPriority > o.Statuses[o.Leader].LeaderPriority
+		// A voter with NeverVote has the lowest priority, whatever its setting.
+		isBetter := o.Full.Has(o.Leader.Machine.Index) || !l.NeverVote && s.LeaderPriority > o.Statuses[o.Leader].LeaderPriority
 		if isBetter && !hasLed[l.Machine] && s.NotReady == "" && l.Service == o.Leader.Service && o.MustServe().Has(l.Machine.Index) {
 			return l
 		}
