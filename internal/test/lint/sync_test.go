@@ -36,7 +36,8 @@ func TestSync_OnMacOS_IsFull(t *testing.T) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(content)) {
-			if strings.Contains(strings.ToLower(line), "sync") && weakSync.MatchString(line) {
+			evicts := strings.Contains(line, "unix.MS_INVALIDATE") // it empties the page cache, and promises no durability
+			if strings.Contains(strings.ToLower(line), "sync") && weakSync.MatchString(line) && !evicts {
 				t.Errorf("%s: use File.Sync instead of: %s", path, strings.TrimSpace(line))
 			}
 		}
