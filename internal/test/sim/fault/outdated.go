@@ -146,7 +146,12 @@ func startOutdated(p *world.Machine, image *vfs.MemFS) {
 		case <-time.After(plan.RecoverMax / 2):
 		}
 	}
-	if err := n.Err(); !errors.Is(err, node.ErrOutdated) && w.Ctx.Err() == nil {
+	err = n.Err()
+	isRefused := errors.Is(err, node.ErrOutdated)
+	if p.NeverVote.Load() { // it would join anew, but the machine gets its newest disk back
+		isRefused = errors.Is(err, node.ErrRestart) && strings.Contains(err.Error(), node.ErrOutdated.Error())
+	}
+	if !isRefused && w.Ctx.Err() == nil {
 		w.Fail("outdated", "n%d has an older image of its disk and is not refused: %v", p.Index, err)
 	}
 	n.Close(world.Canceled())
