@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -205,6 +206,10 @@ func (c *client) slice(node, count int) {
 		for _, o := range operations {
 			o.Stale, o.call.StaleMax = 0, 0
 		}
+	}
+	least := slices.MinFunc(operations, func(a, b *Operation) int { return cmp.Compare(a.Stale, b.Stale) }).Stale
+	for _, o := range operations {
+		o.leastStale = least
 	}
 	if count > 1 && operations[0].ID != "" && operations[0].Writes() && c.random.IntN(4) == 0 {
 		operations[count-1] = operations[0] // the same call twice in one slice

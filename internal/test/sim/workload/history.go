@@ -85,7 +85,9 @@ type Operation struct {
 	mu sync.Mutex
 	// floor is the highest revision of any reply before the first call.
 	floor uint64
-	call  quorate.Call
+	// leastStale is the smallest Stale in its slice, which applies to the whole slice.
+	leastStale time.Duration
+	call       quorate.Call
 }
 
 // try is one attempt of an operation.

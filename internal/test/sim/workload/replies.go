@@ -79,7 +79,7 @@ func (o *Operation) recordStale(w *world.World, node int, got Answer, age time.D
 	if age > o.Stale {
 		w.Fail("age", "operation %d, a read through n%d, allows an age of %v and got %v", o.Number, node, o.Stale, age)
 	}
-	if age == o.Stale && got.Index >= floor {
+	if (age == o.Stale || age == o.leastStale) && got.Index >= floor { // a retry goes without its slice
 		return // a linearizable read, which may have taken longer than that
 	}
 	w.CheckAge(o.Number, node, got.Index, age)
