@@ -184,6 +184,7 @@ func (a archive) expectAnswers(t *testing.T, n *node.Node) {
 		}
 		got, err := json.Marshal(reply.Value)
 		check(t, err)
+		got = bytes.Replace(got, []byte(`,"versions":[]`), nil, 1) // SCAN has got that field since
 		if want := lines[i]; !bytes.Equal(got, want.Value) || quorate.CodeOf(reply.Err) != want.Code {
 			t.Errorf("%s %.100s with id %q: %.300s, %v; want %.300s %s", want.Name, want.Args, want.ID, got, reply.Err, want.Value, want.Code)
 		}

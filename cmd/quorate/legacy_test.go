@@ -41,8 +41,8 @@ var oldScript = []string{
 	"inc once 5 --id order-1", "inc once 5 --id order-1", "inc once 6 --id order-1 -o json", "get once --stale 1h", "get once --stale 1h -o json",
 }
 
-// varying matches what differs between runs and releases: numbers of the log, ages and messages.
-var varying = regexp.MustCompile(`"revision":\d+,|("index":)\d+|("age":|"error":)"(?:[^"\\]|\\.)*"`)
+// varying matches what differs between runs and releases: numbers of the log, ages, messages, and a field that was added.
+var varying = regexp.MustCompile(`"revision":\d+,|,"versions":\[\]|("index":)\d+|("age":|"error":)"(?:[^"\\]|\\.)*"`)
 
 // oldRun is the folder in which the programs of a test run.
 type oldRun struct {
@@ -105,7 +105,7 @@ func TestFirstRelease(t *testing.T) {
 	all := strings.Join(addrs, ",")
 
 	// The old program with its own node decides what is right.
-	for i, line := range append(oldScript, "get a --password-file wrong", "!get a --stale 1ns -o json") {
+	for i, line := range append(oldScript, "get a --password-file wrong") {
 		want := r.line(old, line, oracle[0])
 		if got := r.line(old, line, addrs[i%len(addrs)]); got != want {
 			t.Errorf("the old program with a current cluster: %s: %s, want %s", line, got, want)
@@ -116,6 +116,10 @@ func TestFirstRelease(t *testing.T) {
 		if got := r.line("quorate", line, alone[0]); got != want {
 			t.Errorf("the current program: %s: %s, want %s", line, got, want)
 		}
+	}
+	// That release refused a stale read that a linearizable one can answer.
+	if got, want := r.line(old, "get a --stale 1ns", addrs[0]), r.line(old, "get a", addrs[0]); got != want {
+		t.Errorf("a stale read of the old program: %s, want %s", got, want)
 	}
 
 	// The client of bench uses sessions. On a busy machine a run may end before its first answer.
