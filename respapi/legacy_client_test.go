@@ -113,7 +113,8 @@ func TestFirstRelease_RecordedClient(t *testing.T) {
 		for _, exchange := range exchanges {
 			calls, replies, _ := strings.Cut(exchange, "\n< ")
 			c.call("QUORATE", "EXECUTE", "5000", testkit.Unquote(t, calls))
-			if got, want := oldReplies(c.read().Text()), oldReplies(testkit.Unquote(t, replies)); got != want {
+			got := strings.Replace(oldReplies(c.read().Text()), ` "versions" 6 []`, "", 1) // SCAN has got that field since
+			if want := oldReplies(testkit.Unquote(t, replies)); got != want {
 				t.Errorf("%s: answered %s, want %s", calls, got, want)
 			}
 		}
