@@ -51,7 +51,7 @@ func live(t *testing.T, program string, release testkit.Release) *lived {
 		case "restore-cluster":
 			l.restore()
 		default:
-			l.run(line).mustBeAsDescribed(t)
+			l.scriptRunner.run(line).mustBeAsDescribed(t)
 		}
 	}
 	if t.Failed() {
@@ -202,7 +202,7 @@ func (l *lived) examine(program string, script []toolLine) (results []toolResult
 	}
 	l.startAll()
 	for _, line := range script {
-		results = append(results, l.run(line))
+		results = append(results, l.scriptRunner.run(line))
 	}
 	l.killAll()
 	for _, p := range l.nodes {
