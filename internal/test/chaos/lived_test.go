@@ -118,7 +118,7 @@ func (r toolResult) isUnknownToRelease() bool {
 	if r.isRequest() {
 		return r.exit == http.StatusNotFound && strings.Contains(r.out, "unknown_operation")
 	}
-	return r.exit == exitUsage && strings.Contains(r.log, "unknown")
+	return r.exit == exitUsage && (strings.Contains(r.log, "unknown") || strings.Contains(r.log, "there is no command"))
 }
 
 // mustListTheSameEntries checks that backup log has each entry that a release lists, with the same number, time, first
