@@ -15,14 +15,15 @@ import (
 )
 
 // Listener is a TCP port for a protocol of your own. The server opens it with its other ports, and gives it
-// the TLS of the APIs.
+// the TLS of the APIs. For a web application, Serve only has to call ServeHandler.
 //
 // The server does not log clients in on this port, even with Config.Secret or Password. Calls on the node have all
 // rights, unless Serve names a user with Login or auth.As. Addr must therefore be on loopback, unless
 // Authenticates or Config.Insecure is set.
 //
 // Loopback does not keep out the web pages that a browser on the same machine shows, and the server does not inspect the
-// protocol. Refusing their requests is the task of Serve. For HTTP, check the host name and the origin:
+// protocol. Refusing their requests is the task of Serve. ServeHandler does it; in an http.Server of your own, check the host
+// name and the origin:
 //
 //	handler := httpapi.CheckHost(http.NewCrossOriginProtection().Handler(mux), server.Hosts(ctx)...)
 //
@@ -36,6 +37,8 @@ type Listener struct {
 	Addr string
 	// Protocols lists the protocols that TLS negotiates (ALPN). gRPC needs "h2".
 	Protocols []string
+	// Plain leaves the port without TLS even if the APIs have it, for an application behind a proxy that ends TLS.
+	Plain bool
 	// Authenticates declares that Serve authenticates each client, with Login or in its own way. It allows an Addr
 	// that other machines can reach.
 	Authenticates bool
@@ -115,13 +118,13 @@ func (l Listener) serve(ctx context.Context, port net.Listener, n *node.Node) er
 	return err
 }
 
-// withTLS returns a port with the TLS of the APIs, if they have any.
-func (s *Server) withTLS(port net.Listener, protocols []string) net.Listener {
-	if s.tls == nil {
+// withTLS returns the port of a listener with the TLS of the APIs, if they have any and the listener wants it.
+func (s *Server) withTLS(port net.Listener, l Listener) net.Listener {
+	if s.tls == nil || l.Plain {
 		return port
 	}
 	config := s.tls.Clone()
-	config.NextProtos = protocols
+	config.NextProtos = l.Protocols
 	if s.config.Node.AlsoPlain {
 		return alsoPlainListener{port, config}
 	}

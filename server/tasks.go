@@ -51,7 +51,7 @@ func (s *Server) startTasks(ctx context.Context, n *node.Node, listeners ports.L
 	}
 	for _, l := range s.config.Listeners {
 		if port := listeners[l.Name]; port != nil {
-			t.start("listener "+l.Name, func() error { return l.serve(t.ctx, s.withTLS(port, l.Protocols), n) })
+			t.start("listener "+l.Name, func() error { return l.serve(t.ctx, s.withTLS(port, l), n) })
 		}
 	}
 	return t
