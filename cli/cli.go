@@ -21,6 +21,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"flag"
 	"io"
 	"os"
 	"os/signal"
@@ -74,7 +75,7 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 
 // run runs one command and returns its exit code.
 func (p *program) run(ctx context.Context, args []string) int {
-	if f := p.checkListeners(); f != nil {
+	if f := p.checkOwnNames(); f != nil {
 		f.print(p.log, p.wantsJSON(args))
 		return f.exit
 	}
@@ -126,6 +127,8 @@ type program struct {
 	tasks     []server.Task
 	listeners []server.Listener
 	wrap      func(quorate.Executor) quorate.Executor // server.Config.Wrap
+	// ownFlags is the flags that the option Flags adds to serve and dev.
+	ownFlags []*flag.Flag
 	// commandOf has the name of the command of each operation.
 	commandOf map[string]string
 	// calls has the arguments and the command of each operation.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
@@ -58,6 +59,11 @@ func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp
 	s.listeners = slices.Clone(s.program.listeners)
 	for i, l := range s.listeners {
 		flags.StringVar(&s.listeners[i].Addr, l.Name, l.Addr, "address of the "+l.Name+" port; empty for none")
+	}
+	for _, own := range s.program.ownFlags {
+		f := pflag.PFlagFromGoFlag(own)
+		f.Shorthand = "" // pflag gives one to a name of one letter, and panics if that is taken
+		flags.AddFlag(f)
 	}
 }
 

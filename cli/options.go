@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"flag"
 	"fmt"
 	"regexp"
 
@@ -43,15 +44,35 @@ func Listener(listener server.Listener) Option {
 	return func(p *program) { p.listeners = append(p.listeners, listener) }
 }
 
-var listenerName = regexp.MustCompile(`^[a-z][a-z0-9]*$`)
+// Flags adds your own settings to the serve and dev commands. Like the built-in flags, a flag with the name zone is written
+// --zone, and has an environment variable and the key zone in the configuration file. Its value is set before any Task or
+// Listener runs. Its name follows the same rule as the name of a Listener.
+//
+// The command config check prints the values, so let a flag name the file of a secret instead of holding it.
+func Flags(flags *flag.FlagSet) Option {
+	return func(p *program) {
+		flags.VisitAll(func(f *flag.Flag) { p.ownFlags = append(p.ownFlags, f) })
+	}
+}
 
-// checkListeners returns a failure for a listener that cannot have a flag and a variable of its name.
-func (p *program) checkListeners() *failure {
-	if len(p.listeners) == 0 {
+var ownName = regexp.MustCompile(`^[a-z][a-z0-9]*$`)
+
+// checkOwnNames returns a failure for a listener or a flag of the program that cannot have a flag and a variable of its name.
+func (p *program) checkOwnNames() *failure {
+	type use struct{ option, name string }
+	var uses []use
+	for _, l := range p.listeners {
+		uses = append(uses, use{"cli.Listener", l.Name})
+	}
+	for _, f := range p.ownFlags {
+		uses = append(uses, use{"cli.Flags", f.Name})
+	}
+	if len(uses) == 0 {
 		return nil
 	}
 	plain := *p
 	plain.listeners = nil
+	plain.ownFlags = nil
 	serve := plain.serveCommand()
 	serve.InitDefaultHelpFlag()
 	// The variables of clients are often set for a whole shell.
@@ -60,22 +81,22 @@ func (p *program) checkListeners() *failure {
 	nodes.idFlag(client)
 	nodes.staleFlag(client)
 	seen := make(map[string]bool)
-	for _, l := range p.listeners {
+	for _, u := range uses {
 		var reason string
 		switch {
-		case !listenerName.MatchString(l.Name):
+		case !ownName.MatchString(u.name):
 			reason = "use lower-case letters and digits, beginning with a letter"
-		case seen[l.Name]:
-			reason = "another listener has that name"
-		case serve.Flags().Lookup(l.Name) != nil:
-			reason = fmt.Sprintf("serve already has the flag --%s; choose another name", l.Name)
-		case client.Flags().Lookup(l.Name) != nil:
-			reason = fmt.Sprintf("clients already use the variable %s; choose another name", p.variable(l.Name))
+		case seen[u.name]:
+			reason = "another listener or flag has that name"
+		case serve.Flags().Lookup(u.name) != nil:
+			reason = fmt.Sprintf("serve already has the flag --%s; choose another name", u.name)
+		case client.Flags().Lookup(u.name) != nil:
+			reason = fmt.Sprintf("clients already use the variable %s; choose another name", p.variable(u.name))
 		default:
-			seen[l.Name] = true
+			seen[u.name] = true
 			continue
 		}
-		return usage("invalid name %q in cli.Listener: %s", l.Name, reason)
+		return usage("invalid name %q in %s: %s", u.name, u.option, reason)
 	}
 	return nil
 }

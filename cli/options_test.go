@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
@@ -32,7 +35,7 @@ func listeners(names ...string) (options []cli.Option) {
 func TestListener_InvalidName(t *testing.T) {
 	for names, want := range map[string]string{
 		"http": "serve already has the flag --http", "help": "--help", "config": "--config", "addr": "the variable TICKETS_ADDR",
-		"a a": "another listener has that name", "my-port": "lower-case letters and digits",
+		"a a": "another listener or flag has that name", "my-port": "lower-case letters and digits",
 	} {
 		if got := runWith(t, listeners(strings.Fields(names)...), "serve"); got.exit != 2 || !strings.Contains(got.log, want) {
 			t.Errorf("%s: %+v, want %q", names, got, want)
@@ -58,6 +61,40 @@ func TestListener_Settings(t *testing.T) {
 	check(0, "--grpc", "--grpc=:4", "--insecure")
 	t.Setenv("TICKETS_GRPC", "127.0.0.1:5")
 	check(0, "grpc: 127.0.0.1:5 # $TICKETS_GRPC")
+}
+
+func TestFlags_InvalidName(t *testing.T) {
+	for name, want := range map[string]string{
+		"join": "serve already has the flag --join", "timeout": "the variable TICKETS_TIMEOUT",
+		"web": "another listener or flag has that name", "zone-file": "lower-case letters and digits",
+	} {
+		own := new(flag.FlagSet)
+		own.String(name, "", "")
+		got := runWith(t, append(listeners("web"), cli.Flags(own)), "serve")
+		if got.exit != 2 || !strings.Contains(got.log, "in cli.Flags: ") || !strings.Contains(got.log, want) {
+			t.Errorf("%s: %+v, want %q", name, got, want)
+		}
+	}
+}
+
+func TestFlags_AreSettings(t *testing.T) {
+	own := new(flag.FlagSet)
+	zone, every, short := own.String("zone", "", "zone file"), own.Duration("every", time.Minute, ""), own.Bool("h", false, "")
+	options := []cli.Option{cli.Flags(own)}
+	check := []string{"config", "check", "--data-dir=data", "--http=127.0.0.1:2", "--peer=127.0.0.1:3"}
+	t.Setenv("TICKETS_ZONE", "zone.txt")
+	got := runWith(t, options, append(check, "--h", "--config", mustWrite(t, "node.yaml", "every: 2d"))...)
+	if values := fmt.Sprintln(*zone, *every, *short); got.exit != 0 || values != "zone.txt 48h0m0s true\n" {
+		t.Errorf("%+v, with the values %s", got, values)
+	}
+	if got := runWith(t, options, append(check, "--every=often")...); got.exit != 2 || !strings.Contains(got.log, "--every") {
+		t.Errorf("an invalid value: %+v", got)
+	}
+	for _, command := range []string{"serve", "dev"} {
+		if got := runWith(t, options, command, "--help"); !strings.Contains(got.out, "zone file [$TICKETS_ZONE]") {
+			t.Errorf("the help of %s lacks the flag: %+v", command, got)
+		}
+	}
 }
 
 func TestOwnCode_Fails(t *testing.T) {
