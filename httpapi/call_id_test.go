@@ -25,3 +25,28 @@ func TestHandler_QuotedID(t *testing.T) {
 		}
 	}
 }
+
+func TestCallID(t *testing.T) {
+	id := func(key, caller string, scope ...string) quorate.CallID {
+		request := httptest.NewRequest(http.MethodPost, "/", nil)
+		request.Header.Set("Idempotency-Key", key)
+		return httpapi.CallID(request, caller, scope...)
+	}
+	// A retry may reach an instance of another release, so the ids never change.
+	if got, want := id("1", "acme", "ann"), quorate.CallID("372238449ce6d9f32f8fb49832d13d78c466b1e88942428743f252938e061c1a"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got := id("", "ann"); got != "" {
+		t.Errorf("a request without a key has the id %s", got)
+	}
+	seen := make(map[quorate.CallID]bool)
+	for i, got := range []quorate.CallID{
+		id("c", "ab"), id("bc", "a"), id("c", "a", "b"), id("c", "b", "a"), id("c", `a" "b`), id("c", "a", "b", ""), id("c", ""),
+		id(strings.Repeat("k", 1000), "a"),
+	} {
+		if seen[got] || got == "" || len(got) > quorate.CallIDBytesMax {
+			t.Errorf("request %d has the id %q, which is invalid or taken", i, got)
+		}
+		seen[got] = true
+	}
+}
