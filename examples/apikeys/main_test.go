@@ -2,35 +2,43 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
-	"log/slog"
+	"io"
 	"net"
 	"net/http"
+	"strings"
+	"sync"
 	"testing"
 
+	"github.com/quorate/quorate/cli"
 	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/node"
-	"github.com/quorate/quorate/server"
 )
 
-func TestRun_HidesTheNodeAndFinishesRequests(t *testing.T) {
-	web, api := testkit.Listen(t), testkit.FreeAddr(t)
-	addr := web.Addr().String()
-	config := server.Config{HTTP: api, Log: slog.New(slog.DiscardHandler), Node: node.Config{Dir: t.TempDir(), Peer: "127.0.0.1:0", Alone: true}}
-	if err := run(t.Context(), web, config, nil); err == nil {
-		t.Fatal("started without a signing key")
+func TestServe_HidesTheNodeAndFinishesRequests(t *testing.T) {
+	addr, api := testkit.FreeAddr(t), testkit.FreeAddr(t)
+	run := func(ctx context.Context) (exit int, log string) {
+		var logged bytes.Buffer
+		args := []string{"dev", "--data-dir", t.TempDir(), "--web", addr, "--http", api, "--resp=", "--peer", testkit.FreeAddr(t)}
+		exit = cli.Run(ctx, service, args, nil, io.Discard, &logged, cli.Listener(web))
+		return exit, logged.String()
 	}
+	t.Setenv("APIKEYS_SIGNING_KEY", "short")
+	if exit, log := run(t.Context()); exit != 1 || !strings.Contains(log, "set APIKEYS_SIGNING_KEY") {
+		t.Fatalf("with a short signing key: got the exit code %d and %s", exit, log)
+	}
+	t.Setenv("APIKEYS_SIGNING_KEY", string(testSigner))
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() { ended <- run(ctx, web, config, testSigner) }()
-	defer func() {
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() {
+		if exit, log := run(ctx); exit != 0 {
+			t.Errorf("got the exit code %d and %s", exit, log)
 		}
-	}()
+	})
 	testkit.WaitFor(t, "the node", func() error { return procs.Ready(ctx, http.DefaultClient, api) })
 	for _, path := range []string{"/v1/status", "/metrics", "/v1/tables"} {
 		_, private := procs.Get(ctx, http.DefaultClient, "http://"+api+path)
@@ -53,8 +61,12 @@ func TestRun_HidesTheNodeAndFinishesRequests(t *testing.T) {
 		}
 		response.Body.Close()
 	}
-	const body = `{"name":"ci"}`
-	fmt.Fprintf(conn, "POST /keys HTTP/1.1\r\nHost: %s\r\nX-Tenant: acme\r\nX-User: ann\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n", addr, len(body))
+	const user, body = "X-Tenant: acme\r\nX-User: ann\r\n", `{"name":"ci"}`
+	for _, foreign := range []string{"Host: page.example", "Host: localhost\r\nSec-Fetch-Site: cross-site"} {
+		fmt.Fprintf(conn, "DELETE /keys HTTP/1.1\r\n%s\r\n%s\r\n", foreign, user)
+		expect(http.StatusForbidden)
+	}
+	fmt.Fprintf(conn, "POST /keys HTTP/1.1\r\nHost: %s\r\n%sExpect: 100-continue\r\nContent-Length: %d\r\n\r\n", addr, user, len(body))
 	expect(http.StatusContinue) // the handler has begun
 	stop()
 	testkit.WaitFor(t, "the port to close", func() error {

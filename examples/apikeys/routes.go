@@ -23,14 +23,9 @@ func (s signer) secret(id string) string {
 	return fmt.Sprintf("%s.%x", id, mac.Sum(nil))
 }
 
-// once derives the id of a call from its tenant and user too, because all callers share one space of ids.
+// once makes the requests of one user of a tenant with the same Idempotency-Key take effect once.
 func once(r *http.Request, tenant string) quorate.Option {
-	key := r.Header.Get("Idempotency-Key")
-	if key == "" {
-		return quorate.Once("")
-	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", tenant, r.Header.Get("X-User"), key))
-	return quorate.Once(quorate.CallID(fmt.Sprintf("%x", sum)))
+	return quorate.Once(httpapi.CallID(r, tenant, r.Header.Get("X-User")))
 }
 
 func routes(db quorate.Executor, sign signer) http.Handler {
@@ -79,7 +74,7 @@ func routes(db quorate.Executor, sign signer) http.Handler {
 		ref, err := quorate.Do(r.Context(), db, Use{id})
 		httpapi.WriteResult(w, ref, err)
 	})
-	return http.NewCrossOriginProtection().Handler(mux)
+	return mux
 }
 
 // purge deletes all keys of a tenant in short commands. A lock keeps other instances from doing the same work.

@@ -106,7 +106,6 @@ func TestTenants_AreSeparate(t *testing.T) {
 	}
 	caller{t, db, "", "ann"}.send(401, "GET /keys", "")
 	caller{t, db, "acme", ""}.send(401, "GET /keys", "")
-	ann.send(403, "POST /keys", `{"name":"forged"}`, "Sec-Fetch-Site", "cross-site")
 }
 
 func TestCreate_RetryGetsTheSameSecret(t *testing.T) {

@@ -54,12 +54,12 @@ func (f *fleet) grow(count int) {
 	for range count {
 		addrs := testkit.FreeAddrs(f.t, 3)
 		in := &instance{name: fmt.Sprint("app", f.started+1), web: addrs[0], api: addrs[1]}
-		role := []string{"-peer", addrs[2], "-never-vote"}
+		role := []string{"serve", "--peer", addrs[2], "--never-vote"}
 		if f.started < voters {
-			role = []string{"-peer", f.join[f.started]}
+			role = []string{"serve", "--peer", f.join[f.started]}
 		}
 		f.started++
-		in.Child = procs.New(f.t, f.program, append(role, "-name", in.name, "-dir", f.t.TempDir(), "-web", in.web, "-http", in.api, "-join", strings.Join(f.join, ","))...)
+		in.Child = procs.New(f.t, f.program, append(role, "--name", in.name, "--data-dir", f.t.TempDir(), "--web", in.web, "--http", in.api, "--join", strings.Join(f.join, ","))...)
 		in.Env = append(os.Environ(), "APIKEYS_SIGNING_KEY="+string(testSigner))
 		in.MustStart()
 		added = append(added, in)

@@ -1,6 +1,6 @@
 // Package expiry runs code when a row expires. A row with a TTL would already be deleted by then, so the row stores its
 // expiry time instead, and an index finds the rows that are due. Trigger does this for any table, and Run shows the
-// same with a task on the leader.
+// same with a task on the leader. The file trigger.go is meant to be copied into your program.
 package expiry
 
 import (

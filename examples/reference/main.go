@@ -8,12 +8,10 @@ import (
 	"log"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/gin-gonic/gin"
 
@@ -47,14 +45,9 @@ func main() {
 	}
 }
 
-// serve answers requests until package server closes the listener, after a signal or because the node has failed. It
-// then finishes the requests in flight.
-func serve(ctx context.Context, listener net.Listener, db *node.Node) error {
-	api := &http.Server{Handler: httpapi.CheckHost(newRouter(db), server.Hosts(ctx)...), ReadTimeout: 15 * time.Second}
-	if err := api.Serve(listener); ctx.Err() == nil {
-		return err
-	}
-	return api.Shutdown(context.WithoutCancel(ctx))
+// serve answers requests until the server stops, after a signal or because the node has failed.
+func serve(ctx context.Context, port net.Listener, db *node.Node) error {
+	return server.ServeHandler(ctx, port, newRouter(db))
 }
 
 // newRouter returns the HTTP API of a node.

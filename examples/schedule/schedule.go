@@ -1,4 +1,4 @@
-// Package schedule runs tasks at intervals, each on one node of the cluster.
+// Package schedule runs tasks at intervals, each on one node of the cluster. It is meant to be copied into your program.
 package schedule
 
 import (

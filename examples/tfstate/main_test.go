@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/quoratetest"
 )
 
@@ -76,12 +80,34 @@ func TestSave_KeepsTheNewestVersionsOnce(t *testing.T) {
 	}
 }
 
-func TestSave_RefusesDamagedAndCrossSiteRequests(t *testing.T) {
-	db := quoratetest.NewLocal(t, service)
-	for header, value := range map[string]string{"Content-MD5": "1B2M2Y8AsgTpgAmY7PhCfg==", "Sec-Fetch-Site": "cross-site"} {
-		r := httptest.NewRequest(http.MethodPost, "/state/net", strings.NewReader("1"))
-		r.Header.Set(header, value)
-		routes(db).ServeHTTP(httptest.NewRecorder(), r)
-		check(t, db, exchange{"GET", "/state/net", "", 404, ""})
+func TestSave_RefusesDamagedAndForeignRequests(t *testing.T) {
+	n, err := node.Open(t.Context(), service, node.Config{Dir: t.TempDir(), Peer: "127.0.0.1:0", Alone: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close(context.Background())
+	port := testkit.Listen(t)
+	ctx, stop := context.WithCancel(t.Context())
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	defer stop()
+	serving.Go(func() { serve(ctx, port, n) })
+	for header, status := range map[string]int{"Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg==": 400, "Sec-Fetch-Site: cross-site": 403, "Host: page.example": 403} {
+		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+port.Addr().String()+"/state/net", strings.NewReader("1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		name, value, _ := strings.Cut(header, ": ")
+		r.Header.Set(name, value)
+		r.Host = r.Header.Get("Host")
+		response, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if response.StatusCode != status {
+			t.Errorf("%s: got the status %d, want %d", header, response.StatusCode, status)
+		}
+		check(t, n, exchange{"GET", "/state/net", "", 404, ""})
 	}
 }

@@ -3,8 +3,6 @@ package office
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net"
 	"net/http"
@@ -36,7 +34,7 @@ func Run(ctx context.Context, web net.Listener, config server.Config) error {
 // visa takes a ticket for the person in the form.
 func visa(w http.ResponseWriter, r *http.Request, db quorate.DB) {
 	name := r.FormValue("name") // an application with logins takes it from the login
-	id := callID(name, r.Header.Get("Idempotency-Key"))
+	id := httpapi.CallID(r, name)
 	number, err := quorate.Do(r.Context(), db, queue.Take{Queue: "visa", Name: name}, quorate.Once(id))
 	switch {
 	case err == nil:
@@ -46,15 +44,6 @@ func visa(w http.ResponseWriter, r *http.Request, db quorate.DB) {
 	default:
 		http.Error(w, "you did not get a ticket: "+err.Error(), http.StatusServiceUnavailable)
 	}
-}
-
-// callID returns the id with which a caller's repeated requests take effect once. A request without a key gets none.
-func callID(caller, key string) quorate.CallID {
-	if key == "" {
-		return ""
-	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", caller, key)) // the quotes keep "a", "bc" apart from "ab", "c"
-	return quorate.CallID(hex.EncodeToString(sum[:]))
 }
 
 // MountForStaff serves the node's API and dashboard under /api/, only to requests that isStaff accepts.
