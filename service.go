@@ -21,7 +21,8 @@ func (p part) corePart() core.Part { return p.impl }
 // type is not supported; the message says what to write instead.
 //
 // A service that lists any table must list every table that it uses. A service that lists no tables
-// may use any table.
+// may use any table. An index belongs to its table: each service that lists the table must list all of the indexes that were
+// created for that Table value. For a release with fewer indexes, as in a test of an upgrade, call NewTable again with the same name.
 func Define(name string, parts ...Part) *Service {
 	untyped := make([]core.Part, len(parts))
 	for i, p := range parts {

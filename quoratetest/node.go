@@ -57,7 +57,8 @@ type process struct {
 	closing atomic.Bool
 }
 
-// Name returns the name of the node: n1, n2 and so on.
+// Name returns the name of the node: n1, n2 and so on. It is the node's host name. As a member, in a status or for
+// MakeLeader, the node has the name that its node.Node reports as Self().Name, such as n2:7302.
 func (n *Node) Name() string { return fmt.Sprintf("n%d", n.index+1) }
 
 func (n *Node) isObserver() bool { return n.index >= n.cluster.founders }
