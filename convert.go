@@ -76,6 +76,16 @@ func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *core.Slot)
 	}
 }
 
+// backfillFunc returns nil for nil.
+//
+//go:noinline
+func backfillFunc[K, V any](fn func(*Tx, K, V) error) func(*core.Handle, *core.Slot) error {
+	if fn == nil {
+		return nil
+	}
+	return func(h *core.Handle, row *core.Slot) error { return fn(h.Tx().(*Tx), *row.Key.(*K), *row.Row.(*V)) }
+}
+
 // oldKeyFunc returns nil for nil.
 //
 //go:noinline

@@ -35,7 +35,8 @@
 //   - To react to changes: [Table.Watch] follows a table, and the function [Watch] allows that to clients. A [Trigger] runs on
 //     the leader, and can write.
 //   - To change a table in a later release: [Migrate] for the type of its rows, [Move] for its key, [Rename] for its name, and
-//     [Drop] to delete it. [TryMigrate] and [TryMove] are for a conversion that can fail.
+//     [Drop] to delete it. [TryMigrate] and [TryMove] are for a conversion that can fail. [NewBackfill] fills a new field or
+//     table instead, without a pause and with a way back.
 //   - To inspect an error: errors.Is or [CodeOf], and [OutcomeUnknown] before you repeat a command without Once.
 //   - To run the service: package cli makes a whole program, package server runs a node with its APIs in your own program,
 //     and package quoratetest tests it.

@@ -125,6 +125,9 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	for _, x := range s.Indexes {
 		fmt.Fprintf(w, "index    %s of table %s is not ready: %s, %d done\n", x.Name, x.Table, x.Phase, x.Done)
 	}
+	for _, b := range s.Backfills {
+		printLabeled(w, "backfill", monitor.DescribeBackfill(b))
+	}
 	for _, m := range s.Migrations {
 		fmt.Fprintf(w, "table    %s has an unfinished migration: %s, %d done\n", m.Table, m.Phase, m.Done)
 	}

@@ -41,6 +41,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.checks(status, platform.Of(c.Node).Now(), c.Node.VerifyOverdueAfter(), c.waits)
 	s.jobs(status.Jobs, counts.JobFailures)
 	s.gauge("indexes_not_ready", "Table indexes that are pending, being filled or being deleted.", float64(len(status.Indexes)))
+	s.gauge("backfills_incomplete", "Backfills that are pending, running or have failed rows.", float64(len(status.Backfills)))
 	s.gauge("migrations_unfinished", "Tables with a pending or running migration.", float64(len(status.Migrations)))
 
 	const connections = "Open connections."

@@ -129,6 +129,10 @@ func (s Status) Redacted() Status {
 	for i := range s.Migrations {
 		withhold(&s.Migrations[i].Error)
 	}
+	s.Backfills = slices.Clone(s.Backfills)
+	for i := range s.Backfills {
+		s.Backfills[i].Errors = nil
+	}
 	s.Findings = slices.Clone(s.Findings)
 	for i := range s.Findings {
 		withhold(&s.Findings[i].Rows)

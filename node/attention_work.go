@@ -71,6 +71,14 @@ func migrationsWaiting(s *Status) (all []Concern) {
 			})
 		}
 	}
+	for _, b := range s.Backfills {
+		if b.Phase == "waiting" {
+			all = append(all, Concern{
+				Cause: fmt.Sprintf("backfill %s of table %s is waiting to begin", b.Name, b.Table),
+				Next:  "Deploy the release that has the backfill on every voter. If rows are moved to the table, it begins after that migration.",
+			})
+		}
+	}
 	return all
 }
 

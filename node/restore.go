@@ -156,6 +156,11 @@ func CheckBackup(ctx context.Context, service *quorate.Service, config Config, b
 			return err
 		}
 		rows, err = leaderjob.RehearseRestored(ctx, h.Data, h.Log, config.CallTimeout)
+		if err == nil {
+			var visited uint64
+			visited, err = leaderjob.RehearseBackfills(ctx, h.Data, config.CallTimeout)
+			rows += visited
+		}
 		if info.Cluster == "" { // exported rows are converted as they are read
 			rows = info.Keys
 		}

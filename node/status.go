@@ -104,6 +104,8 @@ type Status struct {
 	Backups *BackupStatus `json:"backups,omitempty"`
 	// Indexes lists the indexes that are not ready in the state of this node.
 	Indexes []IndexStatus `json:"indexes,omitempty"`
+	// Backfills lists the backfills that are not complete in the state of this node.
+	Backfills []BackfillStatus `json:"backfills,omitempty"`
 	// Migrations lists the migrations that are unfinished in the state of this node.
 	Migrations []MigrationStatus `json:"migrations,omitempty"`
 	// Jobs lists the background jobs of the leader that have work or are failing. It is empty if no leader answers, or if
@@ -214,6 +216,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	s := n.own()
 	s.Members, s.IfLostForGood = n.Members(), n.peers.RecoveryAdvice()
 	s.Indexes, s.Migrations = unreadyIndexes(n.replica), unfinishedMigrations(n.replica)
+	s.Backfills = incompleteBackfills(n.replica)
 	if s.NotReady == "" { // a node that catches up has an outdated state
 		n.waiting.note(s.Migrations)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // Local is a quorate.DB in memory, with a clock that the test sets. It is safe for concurrent use.
@@ -152,15 +153,35 @@ func (c *Local) wait(ctx context.Context, call quorate.Call) quorate.Reply {
 	return <-w.Reply()
 }
 
-// execute moves the clock, executes calls and merges their write set. Then it runs the waiters that are still ready.
+// execute moves the clock, executes calls and merges their write set. Then it runs the backfills, and the waiters that are still ready.
 func (c *Local) execute(later time.Duration, calls ...quorate.Call) []quorate.Reply {
 	c.lock <- struct{}{}
 	defer func() { <-c.lock }()
 	replies := c.executeEntry(later, calls)
+	c.runBackfills()
 	for due := c.machine.Room().Due(); due != 0 && due <= c.machine.Meta().Clock.Time && !c.t.Failed(); due = c.machine.Room().Due() {
 		c.executeEntry(0, nil)
 	}
 	return replies
+}
+
+// runBackfills makes the steps of the backfills until each is complete, or has only failed rows. The state begins empty, so
+// only a write of package rows gives them work.
+func (c *Local) runBackfills() {
+	if len(bridge.Describe(c.service).Backfills) == 0 {
+		return
+	}
+	tasks, _ := c.machine.IndexTasks()
+	for _, task := range slices.DeleteFunc(tasks, func(task index.Task) bool { return !task.IsBackfill() }) {
+		for more := true; more; {
+			step := new(core.BackfillStep)
+			reply := c.executeEntry(0, []quorate.Call{bridge.LocalCall(step.Command((*core.Service)(c.service), task.ID))})[0]
+			if reply.Err == nil && len(step.Errors) > 0 {
+				c.mistakes.Error("backfill has failed", "error", step.Errors[0])
+			}
+			more = reply.Err == nil && step.More && !step.Retried && !step.Waits
+		}
+	}
 }
 
 func (c *Local) executeEntry(later time.Duration, calls []quorate.Call) []quorate.Reply {

@@ -132,7 +132,7 @@ func (c *Cluster) WaitMigrated() {
 	c.t.Fatalf("the upgrade has made no progress for %v: %s", waitMax, last)
 }
 
-// unfinished describes the migrations and indexes that the newest release still works on.
+// unfinished describes the migrations, indexes and backfills that the newest release still works on.
 func (c *Cluster) unfinished() (left []string) {
 	asked := false
 	for _, n := range c.all() {
@@ -150,6 +150,10 @@ func (c *Cluster) unfinished() (left []string) {
 		}
 		for _, index := range s.Indexes {
 			left = append(left, fmt.Sprintf("index %s is %s after %d rows", index.Name, index.Phase, index.Done))
+		}
+		for _, b := range s.Backfills {
+			left = append(left, fmt.Sprintf("backfill %s is %s after %d rows", b.Name, b.Phase, b.Done))
+			left = append(left, b.Errors...)
 		}
 	}
 	if !asked {

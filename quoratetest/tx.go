@@ -2,6 +2,7 @@ package quoratetest
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -35,7 +36,8 @@ func NewTx(t testing.TB, service *quorate.Service) *quorate.Tx {
 		mustClose(t, s.Close())
 	})
 	state := storage.DataState{Batch: view.Begin()}
-	index.Reconcile(state, bridge.Describe(service).Indexes)
+	info := bridge.Describe(service)
+	index.Reconcile(state, slices.Concat(info.Indexes, info.Backfills))
 	return bridge.NewTx(service, state, core.ApplyContext{Revision: 1, Time: 1, Offset: offset})
 }
 

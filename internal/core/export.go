@@ -173,6 +173,7 @@ func importRow(tx *Handle, line []byte) error {
 	if !expiry.IsZero() && !expiry.After(tx.wallNow()) {
 		return ErrExpired
 	}
+	tx.bypassService()
 	var old *indexedRow
 	if retired == nil || t != retired.from {
 		old = tx.beforeWrite(t, stateKey)

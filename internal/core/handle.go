@@ -37,6 +37,8 @@ type Handle struct {
 	skipsFailedRows bool
 	// repairs allows writes to rows that cannot be decoded: see oldRow.
 	repairs bool
+	// bypassed is set on a follower by bypassService.
+	bypassed bool
 	// ignoresInputs is set by the functions for package rows, whose writes must also work on a row in which members differ.
 	ignoresInputs bool
 

@@ -208,19 +208,24 @@ func FillIndex(tx *Handle, name string, rowKey, stored []byte) {
 
 // ReplayIndexed runs replay, which repeats the writes of another node on the state below a transaction, and then updates
 // the indexes. replay calls admit before each write, and skips that if it returns false: the other node may have other indexes.
+// It also restarts the backfills that the other node lacks.
 func ReplayIndexed(tx *Handle, replay func(admit func(key []byte) bool) error) error {
 	var rows []*indexedRow
 	seen := make(map[string]bool)
 	tx.repairs = true // the other node has decided whether it may write the rows
 	gate := newReplayGate(tx)
-	restores := false
+	restores, wroteRows := false, false
+	declared := make(map[string]bool)
 	err := replay(func(key []byte) bool {
 		name, _, _ := bytes.Cut(key, []byte{0})
 		table := tx.service.tables[string(name)]
+		wroteRows = wroteRows || len(name) > 0
 		switch indexed := table != nil && table.indexes != nil; {
 		case seen[string(key)]:
 		case string(key) == index.RestoresDuplicatesKey:
 			restores = true
+		case bytes.HasPrefix(key, []byte(index.DeclaredPrefix)):
+			declared[string(key)] = true
 		case gate.waiting[string(name)] != nil:
 			seen[string(key)] = true
 			gate.admit(string(name), bytes.Clone(key))
@@ -243,5 +248,8 @@ func ReplayIndexed(tx *Handle, replay func(admit func(key []byte) bool) error) e
 	}
 	gate.finish()
 	tx.reindex(rows...)
+	if wroteRows {
+		tx.restartBackfills(declared)
+	}
 	return nil
 }

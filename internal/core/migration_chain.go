@@ -37,7 +37,7 @@ func (s *Service) joinChains() error {
 	for _, name := range names {
 		r := s.retired[name]
 		if t := s.tables[name]; t != nil && t.database == 0 {
-			return fmt.Errorf("table %q is in use, and is also moved, renamed or dropped: remove it and its indexes and watches from Define", name)
+			return fmt.Errorf("table %q is in use, and is also moved, renamed or dropped: remove it and its indexes, backfills and watches from Define", name)
 		}
 		if r.to == nil {
 			continue

@@ -250,6 +250,7 @@ func RestoreRow(tx *Handle, row Row, shared []string) error {
 		return ErrDatabaseLevel()
 	}
 	tx.repairs = true
+	tx.bypassService()
 	switch c := tx.chainOf(t); {
 	case row.Stored == nil:
 		tx.deleteRow(t, row.Key)

@@ -23,6 +23,7 @@ type Service struct {
 	byType     map[reflect.Type]*Operation
 	tables     map[string]*Table
 	indexes    map[string]*Index
+	backfills  map[string]*Backfill
 	triggers   map[string]*Trigger
 	extensions []*Extension
 	included   []*Service // the services among its parts, for the errors of Define
@@ -46,8 +47,8 @@ type Service struct {
 
 // ServiceInfo is the inner part of a service. It must not be modified after Define.
 type ServiceInfo struct {
-	// Indexes is sorted by name.
-	Indexes []index.ID
+	// Indexes and Backfills are sorted by name.
+	Indexes, Backfills []index.ID
 	// Extensions has the value of each Extension, in the order of Define.
 	Extensions []any
 	// Databases is true if the service has the tables of all databases.
@@ -77,7 +78,7 @@ func newService(name string) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*Table),
 		indexes: make(map[string]*Index), retired: make(map[string]*route), chains: make(map[string]*chain),
-		triggers: make(map[string]*Trigger),
+		backfills: make(map[string]*Backfill), triggers: make(map[string]*Trigger),
 	}
 	s.shapes = sync.OnceValue(s.describeCalls)
 	s.inDatabases = sync.OnceValue(s.copyForDatabases)
@@ -128,6 +129,9 @@ func (s *Service) define(parts []Part) error {
 	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
 		s.info.Indexes = append(s.info.Indexes, index.ID{Table: s.indexes[name].Table, Name: name})
 	}
+	for _, name := range slices.Sorted(maps.Keys(s.backfills)) {
+		s.info.Backfills = append(s.info.Backfills, s.backfills[name].id)
+	}
 	s.findDatabases()
 	s.findReferrers()
 	return nil
@@ -173,6 +177,9 @@ func (s *Service) addTo(outer *Service) error {
 	}
 	for _, m := range s.retired {
 		parts = append(parts, m)
+	}
+	for _, b := range s.backfills {
+		parts = append(parts, b)
 	}
 	for _, t := range s.triggers {
 		parts = append(parts, t)

@@ -59,7 +59,7 @@ func counted(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// allWork returns the jobs of the leader that have progress, and the unfinished indexes and migrations for which it reports none.
+// allWork returns the jobs of the leader that have progress, and the unfinished indexes, backfills and migrations for which it reports none.
 func allWork(s node.Status) []node.JobStatus {
 	work := slices.DeleteFunc(slices.Clone(s.Jobs), func(j node.JobStatus) bool { return j.Phase == "" })
 	add := func(job node.JobStatus) {
@@ -69,6 +69,9 @@ func allWork(s node.Status) []node.JobStatus {
 	}
 	for _, x := range s.Indexes {
 		add(node.JobStatus{Kind: "index", Name: x.Name, Phase: x.Phase, Done: x.Done})
+	}
+	for _, b := range s.Backfills {
+		add(node.JobStatus{Kind: "backfill", Name: b.Name, Phase: b.Phase, Done: b.Done})
 	}
 	for _, m := range s.Migrations {
 		add(node.JobStatus{Kind: "migration", Name: m.Table, Phase: m.Phase, Done: m.Done})

@@ -18,3 +18,12 @@ func DescribeJobs(jobs []node.JobStatus) (lines []string) {
 	}
 	return lines
 }
+
+// DescribeBackfill returns a line for a backfill that is not complete, and one for each failed row that the status names.
+func DescribeBackfill(b node.BackfillStatus) []string {
+	line := fmt.Sprintf("%s of table %s is not complete: %s, %d done", b.Name, b.Table, b.Phase, b.Done)
+	if b.Failed > 0 {
+		line += fmt.Sprintf(", %d failed", b.Failed)
+	}
+	return append([]string{line}, b.Errors...)
+}

@@ -12,10 +12,10 @@ import (
 // reconcileRetry is the wait after an entry that has left the record or the indexes unreconciled.
 const reconcileRetry = time.Second
 
-// indexer fills and deletes indexes while this node leads.
+// indexer fills and deletes indexes, and runs backfills, while this node leads.
 type indexer struct{ *Leader }
 
-// jobs is a Source with a job for each index that has a task. Only a new term or a migration brings new tasks.
+// jobs is a Source with a job for each index or backfill that has a task. Only a new term or a write to the record brings new tasks.
 func (x indexer) jobs() (jobs []Job, changed <-chan struct{}) {
 	changed = x.Machine.ShapesChanged()
 	tasks, reconciled := x.Machine.IndexTasks()
@@ -23,6 +23,11 @@ func (x indexer) jobs() (jobs []Job, changed <-chan struct{}) {
 		jobs = append(jobs, Job{ID: ID{Kind: Index}, Step: x.reconcile, Urgent: true})
 	}
 	for _, task := range tasks {
+		if name, ok := task.Backfill(); ok {
+			step := newBackfiller(x.Service, task.ID, x.Log, x.execute).step
+			jobs = append(jobs, Job{ID: ID{Kind: Backfill, Name: name, Scope: task.Table}, Step: step, Heavy: true})
+			continue
+		}
 		jobs = append(jobs, Job{
 			ID:   ID{Kind: Index, Name: task.Name, Scope: task.Table},
 			Step: func(ctx context.Context) (Result, error) { return x.step(ctx, &task) },
@@ -45,7 +50,7 @@ func (x indexer) reconcile(ctx context.Context) (Result, error) {
 func (x indexer) step(ctx context.Context, task *index.Task) (Result, error) {
 	recorded := x.Machine.ShapesChanged()
 	step := new(statemachine.IndexStep)
-	if err := x.Batch.Do(ctx, []quorate.Call{step.Call(x.Service, task.ID)})[0].Err; err != nil {
+	if err := x.execute(ctx, step.Call(x.Service, task.ID)); err != nil {
 		return Result{Progress: indexProgress(task), Wake: recorded}, err
 	}
 	*task = step.Task
@@ -58,6 +63,10 @@ func (x indexer) step(ctx context.Context, task *index.Task) (Result, error) {
 		log.Info("index deleted, since this release does not have it")
 	}
 	return Result{Progress: indexProgress(task), Finished: !step.More}, nil
+}
+
+func (x indexer) execute(ctx context.Context, call quorate.Call) error {
+	return x.Batch.Do(ctx, []quorate.Call{call})[0].Err
 }
 
 func indexProgress(task *index.Task) Progress {

@@ -1,4 +1,4 @@
-// Package leaderjob runs the background jobs of a leader: indexes, migrations, inspections, collection, expiry and triggers.
+// Package leaderjob runs the background jobs of a leader: indexes, backfills, migrations, inspections, collection, expiry and triggers.
 //
 // It keeps three rules. A job runs only during a term that this node leads. A job that fails or hangs delays no other
 // job. While callers are active, the paced jobs together work at most half of the time.
@@ -19,6 +19,7 @@ type Kind string
 
 // The kinds of jobs.
 const (
+	Backfill   Kind = "backfill"
 	Collection Kind = "collection"
 	Expiry     Kind = "expiry"
 	Index      Kind = "index"
@@ -28,9 +29,11 @@ const (
 )
 
 // Kinds returns all kinds.
-func Kinds() []Kind { return []Kind{Collection, Expiry, Index, Inspection, Migration, Trigger} }
+func Kinds() []Kind {
+	return []Kind{Backfill, Collection, Expiry, Index, Inspection, Migration, Trigger}
+}
 
-// ID identifies a job. Name is its index, table or trigger, and empty for a job that serves its whole kind.
+// ID identifies a job. Name is its index, backfill, table or trigger, and empty for a job that serves its whole kind.
 type ID struct {
 	Kind Kind
 	Name string
@@ -46,6 +49,8 @@ type Job struct {
 	Step func(ctx context.Context) (Result, error)
 	// Urgent exempts the job from pacing, because callers wait for its steps.
 	Urgent bool
+	// Heavy makes pacing charge each step twice, because its writes also keep the storage busy after the step.
+	Heavy bool
 }
 
 // Source returns the jobs that have work, and a channel that is closed when there may be others. The runner starts

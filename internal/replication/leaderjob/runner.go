@@ -155,14 +155,14 @@ func (r *Runner) runJob(ctx context.Context, job Job) {
 		case result.Wait > 0 || result.Wake != nil:
 			sleep(ctx, result.Wait, result.Wake)
 		case !job.Urgent && calls != callsBefore:
-			backoff.Sleep(ctx, time.Until(r.charge(time.Since(began))))
+			backoff.Sleep(ctx, time.Until(r.charge(time.Since(began), job.Heavy)))
 		}
 	}
 }
 
 // charge accounts for a paced step, and returns when its job may continue. Each step takes twice its time from a schedule
-// that all jobs share.
-func (r *Runner) charge(worked time.Duration) time.Time {
+// that all jobs share, and a heavy step four times.
+func (r *Runner) charge(worked time.Duration, heavy bool) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	worked = min(worked, pacedTimeMax)
@@ -170,6 +170,9 @@ func (r *Runner) charge(worked time.Duration) time.Time {
 		r.paidUntil = began
 	}
 	r.paidUntil = r.paidUntil.Add(2 * worked)
+	if heavy {
+		r.paidUntil = r.paidUntil.Add(2 * worked)
+	}
 	return r.paidUntil
 }
 

@@ -105,15 +105,45 @@ func (r *Replica) UnreadyIndexes() []index.Task {
 	defer r.calls.Done()
 	view := r.data.Machine.View()
 	defer view.Release()
+	tasks := slices.DeleteFunc(r.indexTasks(view), index.Task.IsBackfill)
+	return index.Unready(view, tasks, bridge.Describe(r.service).Indexes)
+}
+
+// Backfill is the task of a backfill, with the errors of its first failed rows.
+type Backfill struct {
+	index.Task
+	Errors []string
+}
+
+// IncompleteBackfills is UnreadyIndexes for backfills.
+func (r *Replica) IncompleteBackfills(errorsMax int) (all []Backfill) {
+	if !r.calls.Add() {
+		return nil
+	}
+	defer r.calls.Done()
+	view := r.data.Machine.View()
+	defer view.Release()
+	tasks := slices.DeleteFunc(r.indexTasks(view), func(task index.Task) bool { return !task.IsBackfill() })
+	for _, task := range index.Unready(view, tasks, bridge.Describe(r.service).Backfills) {
+		b := Backfill{Task: task}
+		if task.Pass().Failed > 0 {
+			b.Errors = task.Errors(view, errorsMax)
+		}
+		all = append(all, b)
+	}
+	return all
+}
+
+// indexTasks returns the tasks in a view. It may omit those that were added during the term.
+func (r *Replica) indexTasks(view *storage.View) (tasks []index.Task) {
 	// A scan sorts all new keys in the memtable, and a status is asked for every second. Only the first entry of a
 	// leader adds tasks that a call can wait for.
-	var tasks []index.Task
 	if term := view.Meta().Clock.Term; r.termWithoutTasks.Load() != term {
 		if tasks = index.Tasks(view); len(tasks) == 0 && view.Err() == nil {
 			r.termWithoutTasks.Store(term)
 		}
 	}
-	return index.Unready(view, tasks, bridge.Describe(r.service).Indexes)
+	return tasks
 }
 
 // Migrations returns the migrations that are unfinished in the state of this node, and why their rehearsal has failed.

@@ -185,15 +185,26 @@ func (r *runner) reconcile(s *shapes) {
 	r.batch.Accept()
 }
 
-// knownIndexes returns the indexes that stay valid while this node leads.
+// knownIndexes returns the indexes and backfills that stay valid while this node leads.
 func (m *Machine) knownIndexes(state index.Reader, recorded *shape.Schema) []index.ID {
 	known := slices.Clone(bridge.Describe(m.service).Indexes)
 	for _, id := range index.Ready(state) {
-		if schema.Holds(recorded, m.release, id.Table) {
+		if schema.Holds(recorded, m.release, id.Table) && !id.IsBackfill() { // a backfill also depends on other tables
+			known = append(known, id)
+		}
+	}
+	for _, id := range bridge.Describe(m.service).Backfills {
+		// A moved row does not pass the function. The end of the move changes the record, and the backfill begins then.
+		if !m.awaitsRows(state, id.Table) {
 			known = append(known, id)
 		}
 	}
 	return known
+}
+
+// awaitsRows reports whether a Move or Rename has yet to bring rows to a table.
+func (m *Machine) awaitsRows(state index.Reader, table string) bool {
+	return slices.ContainsFunc(m.release.Chain(table), func(old string) bool { return old != table && schema.HasRows(state, old) })
 }
 
 // recordWritten adds the shapes of the tables that a transaction of a follower has written to its writes, where the

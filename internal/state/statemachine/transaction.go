@@ -97,6 +97,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 		return nil, view.Err() // a closed state looks empty
 	}
 	m.recordWritten(shapes, r)
+	core.DeclareBackfills((*core.Handle)(&tx.View), r.DataState.Delete)
 	data := binary.AppendUvarint(nil, view.Meta().Revision)
 	data = binary.AppendUvarint(data, uint64(at.Time))
 	data = binary.AppendUvarint(data, uint64(len(r.keys)))

@@ -5,13 +5,14 @@
 // the mark from all others ([Reconcile]). An index without the mark has a [Task], which leaders do in small
 // steps ([Step]).
 //
-// Package quorate makes the entries of a row, and reads them.
+// Package quorate makes the entries of a row, and reads them. A backfill is kept as a kind of index: see [StepBackfill].
 package index
 
 import (
 	"bytes"
 	"encoding/binary"
 	"iter"
+	"slices"
 	"strings"
 )
 
@@ -34,6 +35,8 @@ const (
 	entryPrefix = Prefix + "e"
 	readyPrefix = Prefix + "r"
 	taskPrefix  = Prefix + "t"
+	// DeclaredPrefix begins each DeclaredKey.
+	DeclaredPrefix = Prefix + "b"
 	// RestoresDuplicatesKey is never stored. A follower deletes it in a transaction that restores rows with the same key in a unique
 	// index, so that the leader does not refuse them. A leader of release v0.4.0 ignores the key, and refuses the rows.
 	RestoresDuplicatesKey = Prefix + "d"
@@ -158,11 +161,13 @@ func Tasks(state Reader) (tasks []Task) {
 	return tasks
 }
 
-// Unready returns the tasks of a state, and one without a phase for each known index that no leader has begun to fill.
+// Unready returns some tasks of a state, and one for each other known index that is not ready. That has no phase if no leader
+// has begun to fill the index.
 func Unready(state Reader, tasks []Task, known []ID) []Task {
 	for _, id := range known {
 		_, ready := state.Get(id.ReadyKey())
-		if task, begun := id.Task(state); !ready && !begun {
+		if !ready && !slices.ContainsFunc(tasks, func(task Task) bool { return task.ID == id }) {
+			task, _ := id.Task(state)
 			tasks = append(tasks, task)
 		}
 	}

@@ -14,7 +14,7 @@ func OfTable(state Reader, table string) []ID {
 			ids = append(ids, task.ID)
 		}
 	}
-	return slices.DeleteFunc(ids, func(id ID) bool { return id.Table != table })
+	return slices.DeleteFunc(ids, func(id ID) bool { return id.Table != table || id.IsBackfill() })
 }
 
 // RemoveRow searches the index for the entry of a row whose index key is unknown, and deletes that entry. It returns the

@@ -1,0 +1,37 @@
+package quorate
+
+import "github.com/quorate/quorate/internal/core"
+
+// Backfill runs a function for each row of a table, in the background. With it, a release gives existing data a new form
+// while all calls continue, and while the previous release can still run or return.
+//
+// The release that declares a backfill writes both forms in its own transactions, because the function may not be called
+// for the rows that this release stores. It reads the old form until the backfill is Complete.
+type Backfill struct{ impl *core.Backfill }
+
+// NewBackfill returns a backfill, which takes effect in the services that list it in Define. The leader calls fn for each row
+// in key order, several rows in one short transaction, with full rights and the limits of a command. A new leader or a
+// restored cluster continues where the last one stopped.
+//
+// The function may write any table, and may change or delete its own row. It may be called again for any row, so it must be
+// idempotent. It must also correct what an earlier call has written, since the row may have changed. To run a changed
+// function for all rows, change the name too.
+//
+// An error or a panic undoes the writes for that row alone. The status names the row, and the leader continues with the
+// others. It then retries the failed rows, with pauses of up to 30 seconds, until each has succeeded or is deleted.
+func NewBackfill[K, V any](table Table[K, V], name string, fn func(tx *Tx, key K, row V) error) Backfill {
+	return Backfill{core.NewBackfill(table.impl, name, backfillFunc(fn))}
+}
+
+func (b Backfill) corePart() core.Part { return b.impl }
+
+// Complete reports whether the function has succeeded for every row that may lack the new form. Ask in the transaction or
+// view that reads the new form, because the answer can become false again.
+//
+// The backfill begins again when a release without it begins to lead, when the Update of such a release writes to any
+// table, and when package rows stores or deletes a row. Complete is false from that same write on.
+//
+// The function is not called for deleted rows. If it writes to another table, declare a second backfill over that table,
+// which deletes the rows whose source is gone. Both begin again together, and the table is exact while both are complete.
+// A row that expires needs no backfill, if the rows derived from it have the same expiry.
+func (b Backfill) Complete(from Reader) bool { return b.impl.IsComplete(from.handle()) }

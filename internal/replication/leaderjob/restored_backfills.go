@@ -1,0 +1,122 @@
+package leaderjob
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/state/statemachine"
+)
+
+// failedRowsShown bounds the rows that the error of RehearseBackfills names for each backfill.
+const failedRowsShown = 10
+
+// RehearseBackfills runs the incomplete backfills on a state that has passed RehearseRestored, and returns the number of rows that
+// they have visited. It fails if one would stay incomplete in a cluster.
+func RehearseBackfills(ctx context.Context, data *localdata.Data, callTimeout time.Duration) (rows uint64, err error) {
+	ids := bridge.Describe(data.Service()).Backfills
+	if len(ids) == 0 {
+		return 0, nil
+	}
+	r := restored{data.Machine.Reader(callTimeout), data.Service(), slog.New(slog.DiscardHandler)}
+	defer r.machine.Guard().Close()
+	if err := r.finishMigrations(ctx); err != nil {
+		return 0, fmt.Errorf("prepare the tables for the backfills: %w", err)
+	}
+	var pending []*backfiller
+	for _, id := range ids {
+		pending = append(pending, newBackfiller(r.service, id, r.log, r.apply))
+	}
+	// One backfill may remove what makes a row of another fail, so the failed rows are retried while they become fewer.
+	for failedBefore := ^uint64(0); ; {
+		var failed uint64
+		for _, b := range pending {
+			if err := b.runRound(ctx); err != nil {
+				return 0, err
+			}
+			if b.last.More {
+				failed += b.last.Pass().Failed
+			}
+		}
+		if failed == 0 || failed >= failedBefore {
+			break
+		}
+		failedBefore = failed
+	}
+	var failures []error
+	for _, b := range pending {
+		rows += b.visited
+		failures = append(failures, r.failedRowsOf(b))
+	}
+	return rows, errors.Join(failures...)
+}
+
+// runRound makes steps until the backfill is complete, or its failed rows were retried.
+func (b *backfiller) runRound(ctx context.Context) error {
+	name, _ := b.id.Backfill()
+	for {
+		result, err := b.step(ctx)
+		_, onlyFailedRemain := errors.AsType[failedRows](err)
+		switch {
+		case onlyFailedRemain, err == nil && !b.last.More:
+			return nil
+		case err == nil && b.last.Waits:
+			return fmt.Errorf("backfill %q waits for an index that cannot be filled", name)
+		case err != nil && result.Wait == 0: // an error with a pause is that of one row, which the next step records
+			return fmt.Errorf("backfill %q: %w", name, err)
+		}
+	}
+}
+
+// failedRowsOf returns an error that names the failed rows of a backfill, or nil if it is complete.
+func (r restored) failedRowsOf(b *backfiller) error {
+	if !b.last.More {
+		return nil
+	}
+	view := r.machine.View()
+	defer view.Release()
+	name, _ := b.id.Backfill()
+	return fmt.Errorf("backfill %q would stay incomplete; failed rows: %d: %s", name, b.last.Pass().Failed,
+		strings.Join(b.id.Errors(view, failedRowsShown), "; "))
+}
+
+// finishMigrations finishes all migrations and fills all indexes, since the function of a backfill may use any of them.
+func (r restored) finishMigrations(ctx context.Context) error {
+	m := r.machine
+	m.RecordShapes()
+	if err := r.apply(ctx, m.BeginMigrations(m.Meta().Term)); err != nil {
+		return err
+	}
+	for _, id := range bridge.Describe(r.service).Indexes {
+		for step := (&statemachine.IndexStep{More: true}); step.More; {
+			if err := r.apply(ctx, step.Call(r.service, id)); err != nil {
+				return err
+			}
+		}
+	}
+	for _, task := range declaredTasks(m) {
+		for step := new(core.MigrationStep); !step.Finished; {
+			if err := r.apply(ctx, bridge.LocalCall(step.Command((*core.Service)(r.service), task.Table))); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// apply executes a call on the restored state.
+func (r restored) apply(ctx context.Context, call quorate.Call) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	meta := r.machine.Meta()
+	return r.machine.ApplyAlone(logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}, call)
+}
