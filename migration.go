@@ -72,9 +72,9 @@ func (t Table[K, V]) AtVersion(version int) Table[K, V] {
 // tables. The rows keep their expiry; rights and watches belong to the name of a table, and do not follow the rows.
 //
 // convert must depend only on its arguments, and must give each row a distinct key. oldKey maps a new key back
-// to the row's old key, or returns false if no old row can have that new key. With oldKey, calls that use
-// single rows continue while the leader moves the rows; ranges, indexes and watches of the new table wait. If
-// oldKey is nil, calls that use single rows wait too.
+// to the row's old key, or returns false if no old row can have that new key. If oldKey is nil, calls that
+// use single rows wait until the leader has moved all rows. Until then, watches of the new table wait too, and each
+// range or lookup in an index scans the whole table, within the limits for an index that is not ready.
 //
 // Declarations compose: either table may come from Migrate, and a further Migrate, Move, Rename or Drop may continue
 // from the new table.

@@ -17,10 +17,11 @@ import (
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/types/schema"
 	"github.com/quorate/quorate/node"
 )
 
-// declarations has a release for each way to declare a change. Only the first serves ranges throughout.
+// declarations has a release for each way to declare a change.
 var declarations = []struct {
 	name    string
 	release func() *purses
@@ -69,7 +70,7 @@ func (c purseCluster) paid(pay Pay) {
 	}
 }
 
-// verifyWhole is verify while a migration is unfinished: a range may wait, but never shows a part of the table.
+// verifyWhole is verify while a migration is unfinished.
 func (c purseCluster) verifyWhole(i int, mayWait bool) {
 	c.t.Helper()
 	if err := c.verify(i); err != nil && (!mayWait || quorate.CodeOf(err) != quorate.CodeUnavailable) {
@@ -85,13 +86,13 @@ func TestMigration_RollingUpgrade(t *testing.T) {
 				testkit.Long(t)
 			}
 			for seed := range seeds.From(t, testkit.Size[uint64](1, 1, 20)) {
-				inBubble(t, func(t *testing.T) { upgradePurses(t, rand.New(rand.NewPCG(seed, 0)), nextRelease(d.release()), i > 0) })
+				inBubble(t, func(t *testing.T) { upgradePurses(t, rand.New(rand.NewPCG(seed, 0)), nextRelease(d.release()), strings.Contains(d.name, "without")) })
 			}
 		})
 	}
 }
 
-func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves bool) {
+func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, mayWait bool) {
 	const rows = 3100 // four steps
 	c := startPurses(t, 3, rows, nil)
 	defer c.close()
@@ -104,7 +105,7 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	c.replace(0, release)
 	c.lead(0)
 	c.exercise(r, rows, 30, false)
-	c.verifyWhole(0, moves)
+	c.verifyWhole(0, mayWait)
 	if got := fmt.Sprint(c.migrations(0)); got != "[{purses waiting 0 }]" {
 		t.Errorf("the migrations are %s", got)
 	}
@@ -130,7 +131,7 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 		time.Sleep(time.Millisecond)
 	}
 	c.isolate(leader)
-	c.verifyStale(1-leader, moves)
+	c.verifyStale(1-leader, mayWait)
 	c.heal()
 	c.stop(leader)
 	c.startAs(leader, release)
@@ -149,6 +150,43 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, moves b
 	if log := c.log.String(); strings.Contains(log, "stuck") || strings.Contains(log, "not part of this release") {
 		t.Errorf("the log has complaints:\n%s", log)
 	}
+}
+
+// The writes of a loop move rows that its scan has found in the old table.
+func TestMigration_LoopThatWritesDuringAMove(t *testing.T) {
+	testkit.Sequential(t)
+	inBubble(t, func(t *testing.T) {
+		c := startPurses(t, 3, 3100, nil)
+		defer c.close()
+		release := nextRelease(movedPurses(textKey, numberKey))
+		c.replace(0, release)
+		c.replace(1, release)
+		c.lead(1)
+		c.net.Delay(host(1), host(0), func() time.Duration { return 20 * time.Millisecond })
+		c.stop(2)
+		for c.migrations(1)[0].Done == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		c.must(c.nodes[1].Update(t.Context(), func(tx *quorate.Tx) error {
+			if state, _ := bridge.StateOf(tx); !schema.HasRows(state, "purses") {
+				t.Error("the move has finished")
+			}
+			for id, row := range newPurses.all(&tx.View, false) {
+				if row.Cents != c.cents[id] {
+					t.Fatalf("purse %d has %d cents, want %d", id, row.Cents, c.cents[id])
+				}
+				for _, pay := range []Pay{{ID: id + 1, Euros: 1}, {ID: id + 7}} {
+					if c.cents[pay.ID] > 0 {
+						_, _ = pay.in(newPurses, tx)
+						c.paid(pay)
+					}
+				}
+			}
+			return nil
+		}))
+		c.awaitMigrated(1)
+		c.must(c.verify(1))
+	})
 }
 
 // like is a command of the next release that does not use the migrated table.
@@ -242,24 +280,26 @@ func (c purseCluster) payInOneSlice(i int) {
 }
 
 // verifyStale reads from the state of a node in the middle of a migration.
-func (c purseCluster) verifyStale(i int, moves bool) {
+func (c purseCluster) verifyStale(i int, mayWait bool) {
 	c.t.Helper()
 	err := c.nodes[i].View(c.t.Context(), func(view *quorate.View) error {
+		for _, indexed := range []bool{false, true} {
+			count := 0
+			for range newPurses.all(view, indexed) {
+				count++
+			}
+			if count != len(c.cents) {
+				c.t.Errorf("a range has %d of %d rows (in the index: %v)", count, len(c.cents), indexed)
+			}
+		}
 		for id, want := range c.cents {
 			if row, _ := newPurses.get(view, id); row.Cents != want {
 				c.t.Fatalf("purse %d has %d cents, want %d", id, row.Cents, want)
 			}
 		}
-		count := 0
-		for range newPurses.all(view, false) {
-			count++
-		}
-		if count != len(c.cents) {
-			c.t.Errorf("a range has %d of %d rows", count, len(c.cents))
-		}
 		return nil
 	}, quorate.Stale(time.Hour))
-	if err != nil && (!moves || !strings.Contains(err.Error(), "wallets")) {
+	if err != nil && (!mayWait || !strings.Contains(err.Error(), "no oldKey")) {
 		c.t.Fatal(err)
 	}
 }

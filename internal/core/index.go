@@ -100,6 +100,9 @@ func (x *Index) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
 		return Scan{}
 	}
 	within := x.open(view).entryRange(view, bounds, backward)
+	if c := view.chainOf(x.table); c != nil {
+		c.shareCursors(view, bounds, func(table string) string { return index.ID{Table: table, Name: x.Name}.Entries() })
+	}
 	pager := beginPage(bounds, x.prefix, &within, backward)
 	return Scan{view, pager.limit(x.rows(view, within, backward))}
 }
@@ -142,8 +145,11 @@ func (x *Index) entryRange(view *Handle, bounds []Bound, backward bool) keyRange
 func (x *Index) rows(view *Handle, within keyRange, backward bool) iter.Seq[*Slot] {
 	return func(yield func(*Slot) bool) {
 		view.checkTable(x.table)
-		view.awaitWhole(x.table)
 		if within.empty() {
+			return
+		}
+		if c := view.unfinishedChain(x.table); c != nil { // even a ready index has only the rows that have arrived
+			c.scanIndex(view, x, within, backward)(yield)
 			return
 		}
 		if !x.ready(view) {
@@ -199,7 +205,13 @@ func (x *Index) keyInEntry(entry, rowKey []byte) []byte {
 
 // rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
 func (x *Index) rowWithEntry(view *Handle, entry, rowKey []byte) *Slot {
-	if stored, found := view.get(rowKey); found {
+	stored, _ := view.get(rowKey)
+	return x.withEntry(view, entry, rowKey, stored)
+}
+
+// withEntry is rowWithEntry for what a row stores; nil if there is no row.
+func (x *Index) withEntry(view *Handle, entry, rowKey, stored []byte) *Slot {
+	if stored != nil {
 		row := x.table.decodeInput(view, rowKey, stored)
 		if own, _ := x.entry(view, rowKey, row); bytes.Equal(own, entry) {
 			row.position = entry

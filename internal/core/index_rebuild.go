@@ -18,7 +18,7 @@ func (x *Index) IsFilled(view *Handle) bool {
 		return false
 	}
 	view.checkTable(x.open(view).table)
-	return x.ready(view) || x.TableIsEmpty(view.state)
+	return view.unfinishedChain(x.table) == nil && (x.ready(view) || x.TableIsEmpty(view.state))
 }
 
 // ReplaceIndex returns the part that keeps an index beside its successor. It panics if they cannot be paired.
@@ -59,7 +59,7 @@ func (x *Index) computeEntries(view *Handle, within keyRange) (found []computedE
 			if err != nil || size > computedBytesMax || time.Until(deadline) < 0 {
 				return false
 			}
-			if entry != nil && bytes.Compare(within.start, entry) <= 0 && bytes.Compare(entry, within.end) < 0 {
+			if entry != nil && within.contains(entry) {
 				found = append(found, computedEntry{entry, bytes.Clone(rowKey)})
 				size += cap(entry) + len(rowKey) + computedEntryBytes
 			}

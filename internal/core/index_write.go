@@ -174,7 +174,9 @@ func (x *Index) checkUnique(tx *Handle, entry, rowKey []byte) {
 	if l := tx.chainOf(x.table); l != nil && !x.ready(tx) && l.waits(tx) {
 		return // a failed row was replaced, so another rehearsal will compare all keys
 	}
-	tx.awaitWhole(x.table)
+	if c := tx.unfinishedChain(x.table); c != nil {
+		c.awaitWrite(tx)
+	}
 	if x.isTaken(tx, entry, rowKey) {
 		tx.fail(x.Conflict())
 	}

@@ -12,8 +12,8 @@ import (
 // goes from any earlier name and version to the table in one write.
 //
 // Until the migrations have begun, the rows stay as the older release reads them. Afterwards each row is in exactly one
-// table of the chain. A write to a row moves it first, and a read of one key looks into all tables. Everything else
-// waits until the old tables are gone.
+// table of the chain. A write to a row moves it first, and a read of one key looks into all tables. Other reads
+// scan all tables: see migration_scan.go.
 type chain struct {
 	table  *Table // nil if the rows are deleted
 	routes []*route
@@ -176,9 +176,34 @@ func (c *chain) waits(view *Handle) bool {
 	return version < c.table.version && (stage != schema.Unrecorded || view.at.Optimistic)
 }
 
-// await ends a transaction or query that has to wait for the migrations of a table in the chain.
-func (c *chain) await(view *Handle, table string) {
-	view.await(schema.NotReady{Table: table, Begun: !c.waits(view), Failed: view.failedRehearsal() != nil})
+// await ends a transaction or query that has to wait for the migrations of the chain. what says which access waits.
+func (c *chain) await(view *Handle, what string) {
+	view.await(schema.NotReady{
+		What: what, Table: c.migratedTable(view), Begun: !c.waits(view), Failed: view.failedRehearsal() != nil, Level: view.at.Level,
+	})
+}
+
+// awaitWrite is await for a write.
+func (c *chain) awaitWrite(tx *Handle) {
+	c.await(tx, fmt.Sprintf("a write to table %s waits", c.name()))
+}
+
+// name returns the name of the chain's table, or of a table whose rows the chain deletes.
+func (c *chain) name() string {
+	if c.table == nil {
+		return c.routes[0].from.name
+	}
+	return c.table.name
+}
+
+// migratedTable returns the name under which the status lists the unfinished migration of the chain.
+func (c *chain) migratedTable(view *Handle) string {
+	for _, r := range c.routes {
+		if r.stage(view) != schema.Gone {
+			return r.from.name
+		}
+	}
+	return c.name()
 }
 
 // await ends the transaction or query with an error after which it is retried.

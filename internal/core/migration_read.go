@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"fmt"
 	"iter"
 	"time"
 
@@ -16,19 +17,6 @@ func (h *Handle) chainOf(t *Table) *chain {
 	return h.service.chains[t.name]
 }
 
-// awaitWhole ends the transaction or query unless a table has all its rows.
-func (h *Handle) awaitWhole(t *Table) {
-	c := h.chainOf(t)
-	if c == nil {
-		return
-	}
-	for _, r := range c.routes {
-		if r.stage(h) != schema.Gone {
-			c.await(h, t.name)
-		}
-	}
-}
-
 // origins yields the keys in the old tables under which a row may still be stored, with their routes.
 func (c *chain) origins(view *Handle, newKey []byte) iter.Seq2[*route, []byte] {
 	return func(yield func(*route, []byte) bool) {
@@ -37,7 +25,7 @@ func (c *chain) origins(view *Handle, newKey []byte) iter.Seq2[*route, []byte] {
 				continue
 			}
 			if !r.reversible() {
-				c.await(view, c.table.name)
+				c.await(view, fmt.Sprintf("the use of a single row of table %s waits, because its quorate.Move has no oldKey", c.table.name))
 			}
 			if oldKey := r.back(view, newKey); oldKey != nil && !yield(r, oldKey) {
 				return

@@ -46,7 +46,7 @@ func (h *Handle) mayHaveMoved(t *Table, rowKey []byte) bool {
 func (c *chain) deleteWaiting(tx *Handle, table *Table, rowKey []byte) {
 	failure := tx.failedRehearsal()
 	if failure == nil {
-		c.await(tx, table.name)
+		c.awaitWrite(tx)
 	}
 	if table == c.table {
 		if r, oldKey := c.locate(tx, rowKey, failure); r != nil {
@@ -85,11 +85,11 @@ func (c *chain) locate(view *Handle, newKey []byte, failure *schema.Failure) (vi
 func (c *chain) beginByRepair(tx *Handle, rowKey []byte) (unindexed bool) {
 	failure := tx.failedRehearsal()
 	if failure == nil || !failure.Complete || c.leavesFailedRows(tx, rowKey, failure) {
-		c.await(tx, c.table.name)
+		c.awaitWrite(tx)
 	}
 	release := SchemaOf(tx.service)
 	if !bytes.Equal(schema.Digest(release), failure.Release) {
-		c.await(tx, c.table.name)
+		c.awaitWrite(tx)
 	}
 	if err := schema.Begin(tx.writable, release); err != nil {
 		tx.fault("%v", err)
@@ -116,7 +116,7 @@ func (c *chain) isOldForm(view *Handle, table *Table, stored []byte) bool {
 func (c *chain) replaceFailed(tx *Handle, table *Table, row Row) {
 	failure := tx.failedRehearsal()
 	if failure == nil || !tx.unindex(table, row.Key, failure) {
-		c.await(tx, table.name)
+		c.awaitWrite(tx)
 	}
 	c.admitOldForm(tx, table, row.Key, row.Stored, failure)
 	tx.setWithExpiry(row.Key, row.Stored, row.Expiry)
@@ -129,7 +129,7 @@ func (c *chain) replaceFailed(tx *Handle, table *Table, row Row) {
 // that only the older release can update.
 func (c *chain) admitOldForm(tx *Handle, table *Table, rowKey, stored []byte, failure *schema.Failure) {
 	if !failure.Lists(rowKey) || !c.isOldForm(tx, table, stored) {
-		c.await(tx, table.name)
+		c.awaitWrite(tx)
 	}
 	if table == c.table {
 		table.checkConverted(tx, rowKey, rowKey, table.current(tx, rowKey, stored))
@@ -225,7 +225,7 @@ func newReplayGate(tx *Handle) *replayGate {
 // admit is called before the first write to a row of a waiting table. It removes the row from its indexes.
 func (g *replayGate) admit(name string, rowKey []byte) {
 	if g.failure == nil {
-		g.waiting[name].await(g.tx, name)
+		g.waiting[name].awaitWrite(g.tx)
 	}
 	table, _ := g.tx.service.storedTable(name)
 	g.tx.unindex(table, rowKey, g.failure)

@@ -31,6 +31,8 @@ type Pager struct {
 	prefix string
 	last   []byte
 	more   bool
+	// formerPrefix, unless it is empty, replaces prefix in the cursor that End returns: see shareCursors.
+	formerPrefix string
 }
 
 // NewPager returns the pager for the page after a cursor.
@@ -100,7 +102,7 @@ func (p *Pager) End() (next string, more bool, err error) {
 	case p.prefix == "":
 		return "", false, Errorf(CodeInternal, "the function for PageOf has not passed its bounds to Range or Backward")
 	case p.last == nil:
-		return p.after, false, nil
+		return renameCursor(p.after, p.prefix, p.formerPrefix), false, nil
 	}
-	return p.cursor(p.last), p.more, nil
+	return renameCursor(p.cursor(p.last), p.prefix, p.formerPrefix), p.more, nil
 }

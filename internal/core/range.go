@@ -118,6 +118,10 @@ func (s *keyRange) lowerEnd(end []byte) {
 	}
 }
 
+func (s *keyRange) contains(key []byte) bool {
+	return bytes.Compare(s.start, key) <= 0 && bytes.Compare(key, s.end) < 0
+}
+
 func (s *keyRange) empty() bool { return bytes.Compare(s.start, s.end) >= 0 }
 
 // successor returns the first key after key, which is key with a zero byte appended.

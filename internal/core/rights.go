@@ -53,13 +53,8 @@ func (h *Handle) forbid(verb string, t *Table, rowKey []byte) {
 // scan yields the rows within a range of a table that the user may read. It ends the transaction if the user
 // may read no part of the table, so that a command does not take it for empty.
 func (h *Handle) scan(t *Table, within keyRange, backward bool) iter.Seq2[[]byte, []byte] {
-	h.awaitWhole(t)
-	scan := ReadState.Scan
-	if backward {
-		scan = ReadState.ScanBackward
-	}
 	if !h.restricts(t) {
-		return scan(h.state, within.start, within.end)
+		return h.scanAll(t, within, backward)
 	}
 	parts := h.readable(t, within)
 	if backward {
@@ -67,13 +62,24 @@ func (h *Handle) scan(t *Table, within keyRange, backward bool) iter.Seq2[[]byte
 	}
 	return func(yield func([]byte, []byte) bool) {
 		for _, part := range parts {
-			for key, value := range scan(h.state, []byte(part.Start), []byte(part.End)) {
+			for key, value := range h.scanAll(t, keyRange{[]byte(part.Start), []byte(part.End)}, backward) {
 				if !yield(key, value) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// scanAll is scan without rights.
+func (h *Handle) scanAll(t *Table, within keyRange, backward bool) iter.Seq2[[]byte, []byte] {
+	if c := h.unfinishedChain(t); c != nil {
+		return c.scan(h, within, backward)
+	}
+	if backward {
+		return h.state.ScanBackward(within.start, within.end)
+	}
+	return h.state.Scan(within.start, within.end)
 }
 
 // readable returns the parts of a range of a table that the user may read, with errors as for scan.

@@ -132,6 +132,9 @@ func (t *Table) scan(view *Handle, bounds []Bound, backward bool, decode func(t 
 		return Scan{}
 	}
 	within := t.open(view).keyRange(view, bounds)
+	if c := view.chainOf(t); c != nil {
+		c.shareCursors(view, bounds, func(table string) string { return table + "\x00" })
+	}
 	pager := beginPage(bounds, t.prefix, &within, backward)
 	if within.empty() {
 		return Scan{view: view}

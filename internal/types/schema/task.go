@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/shape"
 )
@@ -178,22 +179,30 @@ func Step(state index.State, table string, convert func(rowKey, row []byte) int)
 // NotReady is the cause of the error of a call that has to wait for a migration. The call is retried, and
 // its reply is not kept.
 type NotReady struct {
-	Table string
+	// What says which access waits, and Table is the name of the migration in the status.
+	What, Table string
+	// Level is the cluster level; 0 without a cluster.
+	Level int
 	// Begun is false if a node of the older release can still answer the call.
 	Begun bool
 	// Failed is true if the rehearsal has failed.
 	Failed bool
 }
 
-// Error says what the table waits for.
+// Error says what waits, and for what.
 func (e NotReady) Error() string {
-	if e.Begun {
-		return fmt.Sprintf("rows are being moved to table %s; the status shows the progress, and the leader's log shows whether the move is stuck", e.Table)
+	var state string
+	switch {
+	case e.Begun:
+		state = "is still moving rows; the status shows the progress, and the leader's log shows whether the move is stuck"
+	case e.Failed:
+		state = "has not begun, because the rehearsal has failed: repair the rows that the status names (rows put, in the type that rows get shows, or rows delete), deploy a corrected release, or roll back"
+	case e.Level == level.First:
+		state = "has not begun: that needs this release on every member, and then cluster level 2 (upgrade finish)"
+	default:
+		state = "has not begun: it begins when the voters with the older release, which the status names, have stopped and its rehearsal has succeeded"
 	}
-	if e.Failed {
-		return fmt.Sprintf("the migration of table %s has not begun, because the rehearsal has failed: repair the rows that the status names (rows put, in the type that rows get shows, or rows delete), deploy a corrected release, or roll back", e.Table)
-	}
-	return fmt.Sprintf("the migration of table %s has not begun: that needs this release on every running voter, cluster level 2 (upgrade finish), and a rehearsal on all rows", e.Table)
+	return fmt.Sprintf("%s: the migration of table %s %s", e.What, e.Table, state)
 }
 
 // Awaited implements the cause that index.Awaited looks for.
