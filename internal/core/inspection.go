@@ -16,8 +16,8 @@ const (
 	examplesMax, examplesBytesMax = 10, 1000
 )
 
-// Inspection searches a unique index for duplicates, or a table for rows that its operations would not write. It only reads,
-// and runs no function of an index. Its steps may see different states. A copy continues independently.
+// Inspection compares an index with its rows, searches a unique index for duplicates, or searches a table for rows that its
+// operations would not write. It only reads. Its steps may see different states. A copy continues independently.
 type Inspection struct {
 	// Finding is complete after the last step. Its Count is 0 if nothing was found.
 	schema.Finding
@@ -33,7 +33,9 @@ func Inspections(s *Service, allRows bool) (all []Inspection) {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
-		if x := s.indexes[name]; x.unique {
+		x := s.indexes[name]
+		all = append(all, Inspection{schema.Finding{Kind: schema.IndexDiffers, Table: x.Table, Index: name}, x.table, x, prefixRange(x.table.prefix)})
+		if x.unique {
 			all = append(all, Inspection{schema.Finding{Kind: schema.DuplicateKeys, Table: x.Table, Index: name}, x.table, x, prefixRange(x.prefix)})
 		}
 	}
@@ -54,11 +56,15 @@ func (n *Inspection) Step(view *Handle) (ready, more bool) {
 	switch {
 	case n.index == nil:
 		return true, n.checkRows(view)
-	case n.index.ready(view):
-		return true, n.compareEntries(view)
+	case !n.index.ready(view):
+		return false, true
+	case n.comparesRows():
+		return true, n.compareRows(view)
 	}
-	return false, true
+	return true, n.compareEntries(view)
 }
+
+func (n *Inspection) comparesRows() bool { return n.Kind == schema.IndexDiffers }
 
 func (n *Inspection) checkRows(view *Handle) (more bool) {
 	read := 0

@@ -13,9 +13,13 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// Any earlier leader may have had a release in which an index was not unique, and the state does not record that. So each
-// leader inspects the data once. During its term only a fill, a move or a restore of rows can add duplicates. An inspection
-// waits for the fill, and is repeated when the record of shapes is written, as the other two do.
+// Any earlier leader may have had a release in which an index was not unique or had another function, and the state does not
+// record that. So each leader inspects the data once. During its term only a fill, a move or a restore of rows can add duplicates.
+// An inspection waits for the fill, and is repeated when the record of shapes is written, as the other two do.
+
+// inspectionPauseFactor is how much longer than a step the pause after it is. A new leader needs its CPU for the calls that have
+// waited for the election, so each inspection takes a tenth of a core.
+const inspectionPauseFactor = 9
 
 // findings has the results of the inspections in the latest term that this node has led.
 type findings struct {
@@ -84,9 +88,10 @@ func (n *inspector) step(context.Context) (Result, error) {
 	if n.pass == nil {
 		n.pass, n.began, n.changed = new(n.start), time.Now(), n.leader.Machine.ShapesChanged()
 	}
+	began := time.Now()
 	ready, more, err := n.leader.Machine.Inspect(n.pass)
 	if err == nil && ready && more {
-		return Result{}, nil
+		return Result{Wait: inspectionPauseFactor * time.Since(began)}, nil
 	}
 	finding := n.pass.Finding
 	n.pass = nil
@@ -108,9 +113,12 @@ func (n *inspector) step(context.Context) (Result, error) {
 
 func logFinding(log *slog.Logger, f schema.Finding) {
 	log = log.With("table", f.Table)
-	if f.Kind == schema.DuplicateKeys {
+	switch f.Kind {
+	case schema.IndexDiffers:
+		log.Error("an index does not match its rows, because its function has changed: give the index a new name", "index_name", f.Index, "count", f.Count, "rows", f.Rows)
+	case schema.DuplicateKeys:
 		log.Error("rows have the same key in a unique index: change or delete one of each pair", "index_name", f.Index, "count", f.Count, "rows", f.Rows)
-	} else {
+	default:
 		log.Warn("rows are stored that a write would refuse: replace or delete them", "count", f.Count, "rows", f.Rows)
 	}
 }

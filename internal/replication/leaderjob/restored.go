@@ -1,7 +1,10 @@
 package leaderjob
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -24,8 +27,8 @@ type restored struct {
 }
 
 // RehearseRestored rehearses all unfinished migrations on a restored state, with the time limit that calls will have
-// in the cluster, and returns the number of rows. It also logs what InspectRestored does, but fills the unique indexes first.
-// The state must be discarded afterwards.
+// in the cluster, and returns the number of rows. It then fills the indexes, and fails if one differs from its rows. It logs
+// the other findings as InspectRestored does. The state must be discarded afterwards.
 func RehearseRestored(ctx context.Context, data *localdata.Data, log *slog.Logger, callTimeout time.Duration) (rows uint64, err error) {
 	r := restored{data.Machine.Reader(callTimeout), data.Service(), log}
 	defer r.machine.Guard().Close()
@@ -39,23 +42,34 @@ func RehearseRestored(ctx context.Context, data *localdata.Data, log *slog.Logge
 	if err := rehearsal.Failure.Err(); err != nil {
 		return rehearsal.Done, err
 	}
-	return rehearsal.Done, r.inspect(ctx, true)
+	var differing []error
+	err = r.inspect(ctx, true, func(f schema.Finding) {
+		if f.Kind != schema.IndexDiffers {
+			logFinding(log, f)
+			return
+		}
+		differing = append(differing, fmt.Errorf("index %q does not match the rows of table %q, because its function has changed or depends on more than the row: "+
+			"give the index a new name; entries that are missing or wrong: %d (%s)", f.Index, f.Table, f.Count, f.Rows))
+	})
+	return rehearsal.Done, cmp.Or(err, errors.Join(differing...))
 }
 
 // InspectRestored logs how this release differs from a restored state, and the findings in all its rows. It changes nothing.
 func InspectRestored(data *localdata.Data, log *slog.Logger) {
 	shapeguard.LogWarnings(log, data.Machine.ShapeWarnings()...)
-	_ = restored{data.Machine, data.Service(), log}.inspect(context.Background(), false) // only its context can fail it
+	if log.Enabled(context.Background(), slog.LevelError) {
+		r := restored{data.Machine, data.Service(), log}
+		_ = r.inspect(context.Background(), false, func(f schema.Finding) { logFinding(log, f) }) // only its context can fail it
+	}
 }
 
 // inspect makes all inspections. Without fill it leaves the indexes that are not ready to the cluster.
-func (r restored) inspect(ctx context.Context, fill bool) error {
-	if !r.log.Enabled(ctx, slog.LevelError) {
-		return nil
-	}
+func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Finding)) error {
+	var last string // the inspections of one index follow each other
 	for _, n := range core.Inspections((*core.Service)(r.service), true) {
 		var err error
-		if fill && n.Index != "" {
+		if fill && n.Index != "" && n.Index != last {
+			last = n.Index
 			err = r.fill(ctx, index.ID{Table: n.Table, Name: n.Index})
 		}
 		for ready, more := true, true; ready && more && err == nil && ctx.Err() == nil; {
@@ -67,7 +81,7 @@ func (r restored) inspect(ctx context.Context, fill bool) error {
 		case err != nil:
 			r.log.Warn("rows could not be inspected; a leader would meet the same error", "table", n.Table, "index_name", n.Index, "error", err)
 		case n.Count > 0:
-			logFinding(r.log, n.Finding)
+			report(n.Finding)
 		}
 	}
 	return nil

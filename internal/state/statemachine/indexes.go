@@ -51,6 +51,15 @@ func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
 
 // Inspect makes one step of an inspection on the current state. After an error, the inspection must begin again.
 func (m *Machine) Inspect(n *core.Inspection) (ready, more bool, err error) {
+	// The function of an index may hang. Its query is then abandoned, and may still write to its own copies.
+	own, ownReady, ownMore := new(*n), false, false
+	if query := own.Query((*core.Service)(m.service), &ownReady, &ownMore); query != nil {
+		if err := m.Read([]quorate.Call{bridge.LocalCall(query)}, 0)[0].Err; err != nil {
+			return false, false, err
+		}
+		*n = *own
+		return ownReady, ownMore, nil
+	}
 	err = m.RunView(context.Background(), 0, Actor{}, measureTimeMax, func(view *quorate.View) error {
 		ready, more = n.Step((*core.Handle)(view))
 		return nil

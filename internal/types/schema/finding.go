@@ -3,6 +3,7 @@ package schema
 // The kinds of findings.
 const (
 	DuplicateKeys = "duplicate_keys"
+	IndexDiffers  = "index_differs"
 	InvalidRows   = "invalid_rows"
 	TableOmitted  = "table_omitted"
 )
@@ -11,8 +12,8 @@ const (
 // rows and never stored, so they do not depend on which releases have led before.
 type Finding struct {
 	Kind, Table, Index string
-	// Count is the number of invalid rows, or of rows with the same key in the index as an earlier row. Rows names the
-	// first of them.
+	// Count is the number of invalid rows, of rows with the same key in the index as an earlier row, or of entries that are
+	// missing or wrong. Rows names the first of them.
 	Count uint64
 	Rows  string
 }
