@@ -8,7 +8,8 @@ type Service core.Service
 func (s *Service) core() *core.Service { return (*core.Service)(s) }
 func (s *Service) corePart() core.Part { return s.core() }
 
-// Part is a Table, Counters, an Index, a Backfill, an Operation, a *Service, or the result of SizeLimit, Trigger, OnRestore, Move, Rename or Drop.
+// Part is a Table, Counters, an Index, a Backfill, an Operation, a *Service, or the result of SizeLimit, ProgramVersion, Trigger,
+// OnRestore, Move, Rename or Drop.
 type Part interface{ corePart() core.Part }
 
 // part is a Part that has no other methods.
@@ -39,6 +40,20 @@ func Define(name string, parts ...Part) *Service {
 
 // Name returns the name of the service.
 func (s *Service) Name() string { return s.core().Name() }
+
+// ProgramVersion returns a part of a service that states the version of the program, in place of the version that the go command
+// takes from version control. The status shows it for each member, and so do backups, metrics and the command version.
+//
+//	var version string // go build -ldflags "-X main.version=v1.4.0"
+//
+//	func main() { cli.Main(quorate.Define("shop", shop.Service, quorate.ProgramVersion(version))) }
+//
+// A version has at most 64 printable ASCII characters. An empty version has no effect. The version of a service replaces the
+// versions of the services that it includes.
+func ProgramVersion(version string) Part { return part{core.ProgramVersion(version)} }
+
+// ProgramVersion returns the version that a part states, or else the version of the main module. It is empty if neither is known.
+func (s *Service) ProgramVersion() string { return s.core().ProgramVersion() }
 
 // Operations returns the commands and queries in the order of Define, followed by TXN, which every service
 // has and which runs several calls as one transaction. The slice must not be modified.

@@ -192,7 +192,7 @@ serve uses 9 when a restart would not help: see serve --help.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		// Without a template: once text/template can run, the linker keeps every exported method.
-		Version: build(),
+		Version: p.build(),
 	}
 	root.SetIn(p.in)
 	root.SetOut(p.out)

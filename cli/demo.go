@@ -86,7 +86,7 @@ func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 	if browse {
 		openBrowser(page)
 	}
-	if err := cluster.Serve(ctx, demo.Front{Listeners: opened, Redis: p.table, CommandLine: p.commandLine(flags), Version: version()}); err != nil {
+	if err := cluster.Serve(ctx, demo.Front{Listeners: opened, Redis: p.table, CommandLine: p.commandLine(flags), Version: p.version()}); err != nil {
 		return failed("%v", err)
 	}
 	return nil

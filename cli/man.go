@@ -18,7 +18,7 @@ func (p *program) manCommand() *cobra.Command {
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			page := manPage{flags: make(map[string]bool)}
-			page.program(cmd.Root())
+			page.program(cmd.Root(), p.version())
 			_, err := io.WriteString(p.out, page.String())
 			return printed(err)
 		},
@@ -32,10 +32,10 @@ type manPage struct {
 	flags map[string]bool
 }
 
-func (m *manPage) program(root *cobra.Command) {
+func (m *manPage) program(root *cobra.Command, version string) {
 	name := filepath.Base(root.Use)
 	date, _, _ := strings.Cut(stamped("vcs.time"), "T")
-	fmt.Fprintf(m, ".TH %s 1 %q %q\n.ad l\n.nh\n", strings.ToUpper(name), date, name+" "+version())
+	fmt.Fprintf(m, ".TH %s 1 %q %q\n.ad l\n.nh\n", strings.ToUpper(name), date, name+" "+version)
 	fmt.Fprintf(m, ".SH NAME\n%s \\- %s\n", roff(name), roff(root.Short))
 	fmt.Fprintf(m, ".SH SYNOPSIS\n.B %s\n.I command\n.RI [ flags ]\n.SH DESCRIPTION\n", roff(name))
 	m.text(root.Long)

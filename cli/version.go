@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -21,24 +22,19 @@ func (p *program) versionCommand() *cobra.Command {
 		Long:  "Print the version of this program, its commit, and the versions of the formats that it stores and sends.",
 		Args:  noWords,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintf(p.out, "%s %s\ncommit   %s\nformats  %s\n", filepath.Base(p.name), build(), commit(), formats())
+			_, err := fmt.Fprintf(p.out, "%s %s\ncommit   %s\nformats  %s\n", filepath.Base(p.name), p.build(), commit(), formats())
 			return printed(err)
 		},
 	}
 }
 
 // build returns the program's version and platform.
-func build() string {
-	return fmt.Sprintf("%s %s %s/%s", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+func (p *program) build() string {
+	return fmt.Sprintf("%s %s %s/%s", p.version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// version returns the version of the main module, or unknown.
-func version() string {
-	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Version != "" {
-		return build.Main.Version
-	}
-	return "unknown"
-}
+// version returns the version of the program, or unknown.
+func (p *program) version() string { return cmp.Or(p.service.ProgramVersion(), "unknown") }
 
 // commit returns the commit of the program, or unknown.
 func commit() string {

@@ -37,6 +37,7 @@ func complete(p platform.Platform, m staged) (hash uint64, err error) {
 	if m.Cluster != "" {
 		// Release v0.2.0 must not start here: it would drop the field "migration", and cannot read the longest raw keys.
 		id.RaiseLevel(p.LevelMax)
+		id.RaisedBy = m.Service.ProgramVersion()
 	}
 	dir := datadir.At(m.Dir, p, nil)
 	dir.SetIdentity(&id)

@@ -3,10 +3,11 @@ package node
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quorate/quorate/internal/cluster/peerinfo"
 )
 
 // The rules of concernRules for the work of the cluster: jobs, migrations, upgrades and backups.
@@ -42,26 +43,32 @@ func migrationsBlocked(s *Status) (all []Concern) {
 	return all
 }
 
+// migrationWaiting says what the migration of a table waits for.
+func migrationWaiting(s *Status, table string) Concern {
+	c := Concern{Cause: fmt.Sprintf("the migration of table %s is waiting", table)}
+	voters, others := s.lacking(table)
+	if voters != nil {
+		c.Cause += " for the voters with the older release: " + strings.Join(voters, ", ")
+	}
+	switch {
+	case slices.ContainsFunc(s.Migrations, MigrationStatus.isBlocked):
+		c.Next = "Repair the blocked migration: all migrations begin together."
+	case s.Level == 1:
+		c.Next = "Deploy the new release on every member, and run `quorate upgrade finish`."
+	case voters != nil:
+		c.Next = "The migration begins when the last of them stops or fails, and then you cannot roll back. Take a backup, and deploy the new release on each."
+	default:
+		c.Next = "Deploy the new release on every voter. The migration begins after its rehearsal, once no voter with the older release answers."
+	}
+	if others != nil {
+		c.Next += " Members without a vote stop when it begins, so first deploy it on " + peerinfo.JoinNames(others) + "."
+	}
+	return c
+}
+
 func migrationsWaiting(s *Status) (all []Concern) {
-	next := "Deploy the new release on every voter. The migration begins after its rehearsal."
-	if slices.ContainsFunc(s.Migrations, MigrationStatus.isBlocked) {
-		next = "Repair the blocked migration: all migrations begin together."
-	} else if s.Level == 1 {
-		next = "Deploy the new release on every member, and run `quorate upgrade finish`."
-	}
-	waits := make(map[string]bool)
-	for _, m := range s.Members {
-		for _, table := range m.WaitingTables {
-			waits[table] = true
-		}
-	}
-	for _, m := range s.Migrations {
-		waits[m.Table] = m.Phase == "waiting" && !m.isBlocked() && (s.NotReady == "" || waits[m.Table])
-	}
-	for _, table := range slices.Sorted(maps.Keys(waits)) {
-		if waits[table] {
-			all = append(all, Concern{Cause: fmt.Sprintf("the migration of table %s is waiting", table), Next: next})
-		}
+	for _, table := range s.waitingTables() {
+		all = append(all, migrationWaiting(s, table))
 	}
 	for _, x := range s.Indexes {
 		if x.Phase == "waiting" {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/cluster/backupfile"
-	"github.com/quorate/quorate/internal/cluster/datadir"
 )
 
 // BackupInfo describes a backup.
@@ -75,7 +74,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 		return n.withStopCause(err)
 	}
 	id := n.dir.Identity()
-	info := backupfile.Info{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: datadir.ProgramVersion()}
+	info := backupfile.Info{Service: id.Service, Cluster: id.Cluster, MadeAt: n.config.platform.Now().UTC().Truncate(time.Millisecond), Version: n.service.ProgramVersion()}
 	header := backupfile.Header{Info: info, Lineage: id.Lineage}
 	if wall := n.replica.Data().Clock.Target(); snapshot.Meta().Clock.Offset.Ahead(wall) > 0 {
 		header.WallOffset = wall

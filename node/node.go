@@ -58,11 +58,12 @@ type Node struct {
 	// clockOffset is the last Status.ClockOffset. Backups are dated by the clocks of the majority.
 	clockOffset atomic.Int64
 	// backingUp is true while Backup runs.
-	backingUp   atomic.Bool
-	backupTimes backupTimes
-	roundTrips  roundTrips
-	waiting     waitingTables
-	started     time.Time
+	backingUp    atomic.Bool
+	backupTimes  backupTimes
+	roundTrips   roundTrips
+	waiting      waitingTables
+	declarations declarations
+	started      time.Time
 
 	// ctx ends when the node begins to close.
 	ctx        context.Context
@@ -109,6 +110,7 @@ func Open(ctx context.Context, service *quorate.Service, config Config) (*Node, 
 // directory. Only if the log or the identity of the node is damaged, Start waits up to 3 s for a majority from which the
 // node can be repaired. Without one, its error wraps ErrRestart.
 func Start(service *quorate.Service, config Config) (n *Node, err error) {
+	config.platform.Version = service.ProgramVersion()
 	if config, err = config.withDefaults(); err != nil {
 		return nil, err
 	}
@@ -154,6 +156,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 		config.Log.Warn("the JSON of a type differs from its declaration", "error", warning)
 	}
 	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
+	n.declarations = declarationsOf(service)
 	n.descentFunc = n.currentDescent
 	n.leaderFunc = n.leaderAddr
 	n.ctx, n.cancel = context.WithCancel(context.Background())

@@ -196,6 +196,9 @@ type Member struct {
 	// WaitingTables names tables whose migration waits on the member. A node with an older release of the service does not
 	// know them.
 	WaitingTables []string `json:"waiting_tables,omitempty"`
+	// LacksMigrations names the tables whose waiting migration the member's release does not declare. A voter holds those
+	// migrations back until it stops. Any other member stops when they begin.
+	LacksMigrations []string `json:"lacks_migrations,omitempty"`
 	// Certificates has the results of Config.Certificates, and the earliest end in each of CertificateChains.
 	Certificates map[string]time.Time `json:"certificates,omitempty"`
 	// CertificateChains has the results of Config.CertificateChains. It is empty for release v0.4.0 and older ones.
@@ -235,6 +238,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		n.clockOffset.Store(int64(s.ClockOffset()))
 	}
 	s.markNonFollowers()
+	s.markLackedMigrations(replies)
 	s.Backups = n.clusterBackups(s.Members, replies)
 	leader := leaderStatus(replies)
 	s.Jobs, s.Findings = leader.Jobs, leader.Findings
@@ -419,6 +423,8 @@ type statusReply struct {
 	Usage         Usage                `json:"usage,omitzero"`
 	Certificates  map[string]time.Time `json:"certificates,omitempty"`
 	WaitingTables []string             `json:"waiting_tables,omitempty"`
+	// Declarations is nil for release v0.5.0 and older ones.
+	Declarations declarations `json:"declarations"`
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
 	LevelMax int   `json:"level_max"`
@@ -443,6 +449,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	reply.WaitingTables = n.waiting.recent()
 	reply.Certificates, reply.Chains = n.ownCertificates()
 	reply.LevelMax = n.dir.LevelMax
+	reply.Declarations = n.declarations
 	if backups := n.ownBackups(); backups != nil && (reply.Role == Leader || backups.Member != "") {
 		reply.Backups = backups
 	} else {

@@ -1,8 +1,8 @@
 package server
 
 import (
+	"cmp"
 	"context"
-	"runtime/debug"
 
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/metrics"
@@ -78,15 +78,10 @@ func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 			return n.PlanRecovery(ctx, lost...)
 		},
 		Voters:  n.Voters,
-		Version: version(),
+		Version: s.version(),
 		Log:     s.config.Log,
 	})
 }
 
-// version returns the version of the main module, or unknown.
-func version() string {
-	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Version != "" {
-		return build.Main.Version
-	}
-	return "unknown"
-}
+// version returns the version of the program, or unknown.
+func (s *Server) version() string { return cmp.Or(s.service.ProgramVersion(), "unknown") }

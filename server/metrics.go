@@ -14,7 +14,7 @@ import (
 // metricsOf returns what the metrics of an instance are read from.
 func (s *Server) metricsOf(in *instance) metrics.Config {
 	return metrics.Config{
-		Node: in.node, Version: version(), Certificates: s.config.Node.Certificates,
+		Node: in.node, Version: s.version(), Certificates: s.config.Node.Certificates,
 		Connections: map[string]func() int{
 			ports.HTTP: func() int { return in.http.Connections() }, // in.http is set before the first scrape
 			ports.RESP: in.resp.Connections,

@@ -28,7 +28,8 @@ type Service struct {
 	extensions []*Extension
 	included   []*Service // the services among its parts, for the errors of Define
 	info       ServiceInfo
-	sizeLimit  int // 0 for the default
+	sizeLimit  int    // 0 for the default
+	version    string // as its own ProgramVersion states it
 	// shapes returns the shapes of its calls. It is nil in the zero service.
 	shapes func() *shape.Calls
 	// inDatabases returns the operations of the databases other than 0.

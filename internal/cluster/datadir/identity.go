@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"runtime/debug"
-	"sync"
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/fatal"
@@ -132,6 +130,9 @@ func (d *Dir) Update(change func(*Identity)) error {
 		}
 	}
 	change(&id)
+	if id.Version > d.Identity().Version {
+		id.RaisedBy = d.platform.Version
+	}
 	id.Checksum = ""
 	data, err := json.MarshalIndent(id, "", "  ")
 	if err == nil {
@@ -160,12 +161,3 @@ func (d *Dir) Self() (transport.ClusterID, transport.Member) {
 func (id *Identity) RemovedIn(c raftgroup.Configuration) bool {
 	return c.Index > id.Since && !c.Has(id.Node)
 }
-
-// ProgramVersion returns the version of the program, "" if it is not known. ReadBuildInfo parses the list of all
-// modules, which is too slow for Node.Leader.
-var ProgramVersion = sync.OnceValue(func() string {
-	if build, ok := debug.ReadBuildInfo(); ok {
-		return build.Main.Version
-	}
-	return ""
-})

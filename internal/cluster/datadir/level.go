@@ -29,8 +29,4 @@ func (d *Dir) RaiseLevel(to int) error {
 }
 
 // RaiseLevel notes that the cluster has reached a level.
-func (id *Identity) RaiseLevel(to int) {
-	if to > id.Version {
-		id.Version, id.RaisedBy = to, ProgramVersion()
-	}
-}
+func (id *Identity) RaiseLevel(to int) { id.Version = max(id.Version, to) }

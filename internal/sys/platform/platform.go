@@ -44,6 +44,8 @@ type Platform struct {
 	MemtableBytes int
 	// Memory is the budget of the node. Default: the memory limit of the process.
 	Memory share.Budget
+	// Version is the version of the program. A node takes it from its service.
+	Version string
 	// AlwaysCold reads keys ahead however fast the disk is.
 	AlwaysCold bool
 	// Merged is called after each log entry with the revision and the log time since 1970, also
