@@ -46,7 +46,8 @@ type history struct {
 	// any later time, and the time to check the history grows exponentially with them.
 	unknown map[string]int
 	// refusal says why the last dropped operation was not applied.
-	refusal string
+	refusal   string
+	functions functions
 }
 
 func newHistory() *history { return &history{unknown: make(map[string]int)} }

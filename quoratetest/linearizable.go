@@ -213,13 +213,15 @@ func (r *round) failures() []string {
 // totals counts calls and faults over all rounds.
 type totals struct {
 	answers
-	faults map[string]int
+	functions functions
+	faults    map[string]int
 }
 
 // add adds those of a round.
 func (f *totals) add(r *round) {
 	one := r.history.answered()
 	f.commands, f.queries, f.stale, f.unknown = f.commands+one.commands, f.queries+one.queries, f.stale+one.stale, f.unknown+one.unknown
+	f.functions.add(r.history.functions)
 	for kind, count := range r.nemesis.counts {
 		f.faults[kind] += count
 	}
@@ -231,6 +233,6 @@ func (f totals) String() string {
 	for _, kind := range slices.Sorted(maps.Keys(f.faults)) {
 		faults = append(faults, fmt.Sprintf("%d %s", f.faults[kind], kind))
 	}
-	return fmt.Sprintf("%d commands, %d queries and %d stale queries answered, %d commands of unknown outcome; faults: %s",
-		f.commands, f.queries, f.stale, f.unknown, strings.Join(faults, ", "))
+	return fmt.Sprintf("%d commands, %d queries and %d stale queries answered, %d commands of unknown outcome; faults: %s%v",
+		f.commands, f.queries, f.stale, f.unknown, strings.Join(faults, ", "), f.functions)
 }

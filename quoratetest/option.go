@@ -25,6 +25,8 @@ type settings struct {
 	nodes     int
 	observers int
 	calls     int
+	// choseObservers is set if observers comes from an option.
+	choseObservers bool
 	// upgrades is set if each round begins with the release old.
 	upgrades bool
 	old      *quorate.Service
@@ -54,8 +56,13 @@ func Callers(count int) Option { return func(e *settings) { e.callers = count } 
 func Members(count int) Option { return func(e *settings) { e.nodes = count } }
 
 // Observers adds nodes that never vote to the cluster; see Cluster.AddObserver. They get calls and faults like the other
-// nodes. The default is 0.
-func Observers(count int) Option { return func(e *settings) { e.observers = count } }
+// nodes. The default is 0, and 1 with UpgradeFrom.
+func Observers(count int) Option {
+	return func(e *settings) {
+		e.observers = count
+		e.choseObservers = true
+	}
+}
 
 // Environment variables that override options.
 const (
@@ -68,6 +75,9 @@ func settingsOf(t testing.TB, options []Option) settings {
 	e := settings{seed: 1, span: spanDefault, callers: callersDefault, nodes: nodesDefault, calls: callsDefault}
 	for _, option := range options {
 		option(&e)
+	}
+	if e.upgrades && !e.choseObservers {
+		e.observers = 1
 	}
 	if text := os.Getenv(seedVariable); text != "" {
 		seed, err := notation.Uint(text)

@@ -17,6 +17,11 @@ import (
 // that it returns. The calls go through all nodes during the whole round, as the calls of old and new
 // clients do. A call that a node refuses, such as one that its release lacks, is not given to the
 // model: use CheckSchema to find operations that have changed in a way that breaks their callers.
+//
+// The cluster has one observer, unless Observers says otherwise. A fifth of the operations run inside an
+// Update or a View, as in a program that embeds a node. The model checks the answers to those queries,
+// and those commands are undone. The log of t counts the functions that had to wait for the end of the
+// rollout, and names one.
 func UpgradeFrom(old *quorate.Service) Option {
 	return func(e *settings) { e.upgrades, e.old = true, old }
 }

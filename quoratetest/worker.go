@@ -26,6 +26,8 @@ const (
 	// unknownMax is how many commands of a part may have an unknown outcome. All later ones there
 	// carry an id, so that their outcome can be found out.
 	unknownMax = 3
+	// functionsOneIn is the share of the calls of a rolling upgrade that run in an Update or a View.
+	functionsOneIn = 5
 )
 
 // worker makes one call after the other.
@@ -58,6 +60,10 @@ func (c *worker) callOnce() {
 		part: c.trial.model.part(made), writes: op.Writes(),
 	}
 	c.made++
+	if c.trial.upgrades && c.random.IntN(functionsOneIn) == 0 {
+		c.callInFunction(o, c.random.IntN(2) == 0)
+		return
+	}
 	// Draw all numbers always, so that later ones do not depend on the kind of call.
 	anonymous, aged, age := c.random.IntN(8) == 0, c.random.IntN(3) == 0, c.random.Int64N(int64(staleMax))
 	switch {
@@ -104,17 +110,21 @@ func generatedCall(t testing.TB, service *quorate.Service, operation any) quorat
 	return call
 }
 
-// attempt sends a call through a random running node, if there is one.
-func (c *worker) attempt(call quorate.Call) quorate.Reply {
+// randomNode returns a running node, if there is one.
+func (c *worker) randomNode() *Node {
 	all := c.nodes.all()
 	first := c.random.IntN(len(all))
-	n := all[first]
 	for i := range all {
-		if other := all[(first+i)%len(all)]; other.running() != nil {
-			n = other
-			break
+		if n := all[(first+i)%len(all)]; n.running() != nil {
+			return n
 		}
 	}
+	return all[first]
+}
+
+// attempt sends a call through a random node.
+func (c *worker) attempt(call quorate.Call) quorate.Reply {
+	n := c.randomNode()
 	ctx, cancel := context.WithTimeout(c.over, attemptTimeout)
 	defer cancel()
 	return n.Execute(ctx, []quorate.Call{call})[0]
