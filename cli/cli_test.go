@@ -396,6 +396,25 @@ func TestRun_Version(t *testing.T) {
 	}
 }
 
+func TestRun_StatedVersion(t *testing.T) {
+	service := quorate.Define("app", quorate.ProgramVersion(""), quorate.Define("inner", quorate.ProgramVersion("v7.1")))
+	for _, command := range []string{"--version", "version", "man"} {
+		if got := runOf(t, service, command); got.exit != 0 || !strings.Contains(got.out, " v7.1") {
+			t.Errorf("%s: exit %d, output %.200q", command, got.exit, got.out)
+		}
+	}
+	for _, versions := range [][2]string{{"a\x1b[2J", ""}, {strings.Repeat("1", 65), ""}, {"v1", "v2"}} {
+		func() {
+			defer func() {
+				if p := fmt.Sprint(recover()); !strings.Contains(p, "quorate.ProgramVersion") {
+					t.Errorf("with the versions %q, Define panics with %s", versions, p)
+				}
+			}()
+			quorate.Define("app", quorate.ProgramVersion(versions[0]), quorate.ProgramVersion(versions[1]))
+		}()
+	}
+}
+
 func TestRun_Interrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
