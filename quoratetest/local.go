@@ -314,6 +314,9 @@ func (l *memoryLog) append(data []byte) statemachine.Entry {
 // FirstIndex implements feed.Log.
 func (l *memoryLog) FirstIndex() uint64 { return 1 }
 
+// HasAfter implements feed.Log. An entry is merged as soon as it is added.
+func (l *memoryLog) HasAfter(uint64) bool { return false }
+
 // Entry implements feed.Log.
 func (l *memoryLog) Entry(_ context.Context, index uint64) (statemachine.Entry, error) {
 	l.mu.Lock()

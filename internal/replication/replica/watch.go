@@ -62,6 +62,11 @@ type committedLog struct {
 // FirstIndex implements feed.Log.
 func (l committedLog) FirstIndex() uint64 { return l.wal.FirstIndex() }
 
+// HasAfter implements feed.Log.
+func (l committedLog) HasAfter(index uint64) bool {
+	return l.wal.IsWriting() || l.wal.LastIndex() > index
+}
+
 // Entry implements feed.Log.
 func (l committedLog) Entry(ctx context.Context, index uint64) (statemachine.Entry, error) {
 	e, err := l.group.CommittedEntry(ctx, index)

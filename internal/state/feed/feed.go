@@ -8,7 +8,7 @@
 //	log.go      finds a revision in the log, and decodes the entries after it into blocks
 //	cursor.go   collects the changes for one step, and completes values that were logged as patches
 //	waiters.go  one goroutine passes new blocks to the steps that wait
-//	pacer.go    slows many busy watchers down, so that writers keep their speed
+//	pacer.go    delays watchers while they compete with writers
 //	listing.go  pages of all rows
 //	guard.go    ends the steps that wait on a node that cannot serve
 package feed
@@ -34,6 +34,8 @@ import (
 type Log interface {
 	// FirstIndex returns the index of the oldest entry; 0 if there is none.
 	FirstIndex() uint64
+	// HasAfter reports whether the log has an entry after an index, or is writing one.
+	HasAfter(index uint64) bool
 	// Entry returns an entry that the state reflects. Its Data is nil unless it is for the state machine. The
 	// error is ErrGone if the log does not have it.
 	Entry(ctx context.Context, index uint64) (statemachine.Entry, error)
@@ -45,6 +47,7 @@ var ErrGone = errors.New("the log does not have the changes")
 // Feed serves the watches of one node.
 type Feed struct {
 	machine *statemachine.Machine
+	log     Log
 	fresh   func(ctx context.Context, age time.Duration) error
 	// Each class of steps has waiters and blocks of its own, so that no other class delays it.
 	paced, quiet, eager *waiters
@@ -58,7 +61,7 @@ type Feed struct {
 func New(machine *statemachine.Machine, log Log, memory share.Budget, fresh func(ctx context.Context, age time.Duration) error) *Feed {
 	p := &pacer{machine: machine}
 	f := &Feed{
-		machine: machine, fresh: fresh, pacer: p, listings: newListings(machine),
+		machine: machine, log: log, fresh: fresh, pacer: p, listings: newListings(machine),
 		guard: newGuard(func() error { return nil }, freshMax),
 		paced: newWaiters(machine, log, memory), quiet: newWaiters(machine, log, memory), eager: newWaiters(machine, log, memory),
 	}
@@ -111,6 +114,7 @@ func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
 }
 
 func (f *Feed) page(ctx context.Context, call *quorate.Call) (page watchstep.Page, err error) {
+	basis := f.machine.StepBasis()
 	step, keys, err := f.machine.ReadStep(call)
 	if err != nil {
 		return page, err
@@ -130,10 +134,10 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page watchstep.Pag
 			page, err = f.listings.first(ctx, keys, turns)
 		}
 	}
-	if err != nil {
+	if err != nil || f.machine.StepBasis() == basis {
 		return page, err
 	}
-	// The page may have been written after the user lost a right.
+	// The page may have been written after the user lost a right, or after a migration began.
 	if _, now, err := f.machine.ReadStep(call); err != nil || slices.Equal(now, keys) {
 		return page, err
 	}
@@ -164,7 +168,8 @@ func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Range
 	if err != nil {
 		return watchstep.Page{}, err
 	}
-	present := f.machine.Meta().Revision
+	state := f.machine.Meta()
+	present := state.Revision
 	if step.After > present {
 		return watchstep.Page{}, ErrGone // it is a revision of another cluster
 	}
@@ -180,14 +185,14 @@ func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Range
 		f.pacer.active.Add(1)
 		defer f.pacer.active.Add(-1)
 	}
-	hold, quiet := f.pacer.hold(step.Unpaid)
+	hold, paced := f.pacer.hold(step.Unpaid, present > step.After || f.log.HasAfter(state.Index))
 	earliest := time.Now().Add(hold)
 	var unpaid int64
 	c, waiters := newCursor(step.After, keys, step.Eager), f.paced
 	switch {
 	case step.Eager:
 		waiters = f.eager
-	case !quiet:
+	case paced:
 		unpaid = f.pacer.pay(waiting, step.Unpaid)
 	case step.Wait > 0:
 		waiters = f.quiet
@@ -218,7 +223,6 @@ func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Range
 	}
 	if cost > 0 && !step.Eager {
 		page.Unpaid = int64(cost)
-		f.pacer.notePage(quiet && hold > 0)
 	}
 	return page, ctx.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,6 +39,8 @@ type node struct {
 	feed    *feed.Feed
 	term    uint64
 	now     logtime.Time
+	// writing is set while the log is to look as if it were writing an entry.
+	writing atomic.Bool
 
 	// mu guards the fields below.
 	mu      sync.Mutex
@@ -136,6 +139,8 @@ func (n *node) FirstIndex() uint64 {
 	defer n.mu.Unlock()
 	return n.first
 }
+
+func (n *node) HasAfter(uint64) bool { return n.writing.Load() }
 
 func (n *node) Entry(_ context.Context, index uint64) (statemachine.Entry, error) {
 	n.mu.Lock()

@@ -12,25 +12,20 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// The intervals are for one processor. A page costs about 0.15 ms on its way to a client on the same machine, and a
-// row 1 µs. So watchers get about a hundredth of a node while writers are busy.
+// The intervals are for one processor. A page costs about 50 µs on its way to a client on the same machine, and a
+// row 1 µs. So watchers get about a fortieth of a node beside writers, and a hundredth while those are busy.
 const (
 	pageInterval     = 4 * time.Millisecond
-	busyPageInterval = 25 * time.Millisecond
+	busyPageInterval = 12 * time.Millisecond
 	busyRowInterval  = 200 * time.Microsecond
-	// pageBurst is how many pages are not delayed after a quiet time: a few changes for a thousand watchers.
-	pageBurst = 4000
-	// quietPageInterval is for the pages that quiet watchers get early: at most another 1.5 % of a node. Their hold for
-	// each row is rowHoldMin, and doubles with each doublingPages beyond that rate, up to doublingsMax times.
-	quietPageInterval           = 10 * time.Millisecond
-	rowHoldMin                  = 100 * time.Microsecond
-	doublingPages, doublingsMax = 256, 16
-	// lingerMax bounds how long news are held back to fill a page.
-	lingerMax = 4 * time.Second
-	// It takes about 1 µs to look for the keys of a waiter in a block. The rest after that is restMin, and restEach or
-	// busyRestEach for each waiter, up to restMax.
-	restMin, restMax       = time.Millisecond, 500 * time.Millisecond
-	restEach, busyRestEach = 20 * time.Microsecond, 500 * time.Microsecond
+	// The hold for each row grows by rowHoldStep after doublingPages of debt, and by twice as much after each further
+	// doublingPages. So it stays below 10 ms while one change reaches a thousand watchers.
+	rowHoldStep   = 100 * time.Microsecond
+	doublingPages = 256
+	// holdMax bounds how long news is held back. It is less than the wait of a step.
+	holdMax = 4 * time.Second
+	// roundsPerHold is how often paced waiters get new blocks during the longest hold.
+	roundsPerHold = 16
 	// fewWatchers is how many watchers can follow at any rate of writes.
 	fewWatchers = 8
 	// pacedRowsMax is the number of rows at which a page ends if it has to be paid for.
@@ -41,26 +36,29 @@ const (
 	sampleInterval = 50 * time.Millisecond
 )
 
-// pacer bounds what watchers cost.
+// pacer bounds what watchers take from writers.
 //
-// Pages: if there are too many, each watcher gets fewer and larger ones. That delays changes by seconds at most.
+// A page competes with writers if the log has a newer entry by the time its watcher asks for the next page, or if writers
+// are busy. Other pages use time that no writer wants, so they are free. Competing pages beyond a rate are debt.
 //
-// Rows: while writers are busy, many watchers share a number of rows per second. Each waits for the rows of
-// its last page before it gets the next, so only those with much to read fall behind. They read on from
-// the log later.
+// Pages: a step holds back news for a time for each row of the watcher's last page. That time is zero without debt, and
+// grows with the debt. If a watcher's rows arrive less often than that, its pages shrink to one row, and the hold is over
+// before the next row: the watcher is quiet. Otherwise its pages grow until it has the longest hold, at which all active
+// watchers together get the rate once more: the watcher is paced. Its pages then add no debt, so the busiest watchers are
+// paced first, and only as many as necessary.
 //
-// Quiet watchers are exempt from both. News is held back for a time for each row of the watcher's last page. If its rows
-// arrive less often than that, its pages shrink to one row, and the hold is over before the next row. Otherwise its
-// pages grow until the limits above apply. That time rises while there are too many early pages, so the busiest
-// watchers lose the exemption first.
+// Rows: while writers are busy, many paced watchers also share a number of rows per second. Each waits for the rows of
+// its last page before it gets the next, so only those with much to read fall behind. They read on from the log later.
 type pacer struct {
 	machine *statemachine.Machine
 	// active counts the steps of watchers whose last page had rows, and paying those of them that wait in pay.
 	active, paying atomic.Int64
 
 	// mu guards the fields below.
-	mu                sync.Mutex
-	pages, quietPages bucket
+	mu sync.Mutex
+	// debt is in pages, as of the time updated.
+	debt    float64
+	updated time.Time
 	// sample describes the state at the time sampled, and busy the interval before.
 	sample  storage.Meta
 	sampled time.Time
@@ -69,69 +67,41 @@ type pacer struct {
 
 func perProcessor(d time.Duration) time.Duration { return d / time.Duration(runtime.GOMAXPROCS(0)) }
 
-// bucket counts the pages beyond a rate.
-type bucket struct{ refilled time.Time }
-
-func (b *bucket) take(interval time.Duration, owedMax int) {
-	owed := max(time.Until(b.refilled), 0) + interval
-	b.refilled = time.Now().Add(min(owed, time.Duration(owedMax)*interval))
-}
-
-func (b *bucket) owed(interval time.Duration) int {
-	return int(max(time.Until(b.refilled), 0) / interval)
-}
-
-// notePage counts a page. An early one has used the exemption of quiet watchers.
-func (p *pacer) notePage(early bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.pages.take(perProcessor(pageInterval), 2*pageBurst)
-	if early {
-		p.quietPages.take(perProcessor(quietPageInterval), doublingPages*doublingsMax)
-	}
-}
-
-// hold returns how long a step holds back news after a page with some rows, and whether its watcher is quiet.
-func (p *pacer) hold(rows int64) (_ time.Duration, quiet bool) {
+// hold counts the last page of a watcher, which had some rows and may have overlapped a write. It returns how long the
+// next step holds back news, and whether the watcher is paced.
+func (p *pacer) hold(rows int64, overlapped bool) (_ time.Duration, paced bool) {
 	if rows <= 0 {
-		return 0, true
-	}
-	linger := p.linger()
-	if linger == 0 || rows >= pacedRowsMax {
-		return linger, rows < pacedRowsMax
+		return 0, false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	doublings := p.quietPages.owed(perProcessor(quietPageInterval)) / doublingPages
-	hold := time.Duration(rows) * rowHoldMin << min(doublings, doublingsMax)
-	return min(hold, linger), hold < linger
+	p.update()
+	perRow := rowHoldStep<<int(p.debt/doublingPages) - rowHoldStep
+	hold, longest := float64(rows)*float64(perRow), p.longestHold()
+	if hold >= float64(longest) || p.busy && rows >= pacedRowsMax {
+		return longest, true
+	}
+	if overlapped || p.busy {
+		p.debt++ // it is bounded: once perRow has reached holdMax, every watcher is paced
+	}
+	return time.Duration(hold), false
 }
 
-// linger returns how long the step of an active watcher holds back news.
-func (p *pacer) linger() time.Duration {
-	busy := p.isBusy()
+// rest returns the pause after new entries were passed on to the paced waiters.
+func (p *pacer) rest() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	interval := perProcessor(pageInterval)
-	if busy {
-		interval = perProcessor(busyPageInterval)
-	} else if p.pages.owed(interval) <= pageBurst {
-		return 0
-	}
-	return min(time.Duration(p.active.Load())*interval, lingerMax)
-}
-
-// rest returns the pause after new entries were passed on to some waiters.
-func (p *pacer) rest(waiters int) time.Duration {
-	each := restEach
-	if p.isBusy() {
-		each = busyRestEach
-	}
-	return min(restMin+time.Duration(waiters)*each, restMax)
+	p.update()
+	return p.longestHold() / roundsPerHold
 }
 
 // limitsRows reports whether rows have to be paid for.
-func (p *pacer) limitsRows() bool { return p.active.Load() > fewWatchers && p.isBusy() }
+func (p *pacer) limitsRows() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.update()
+	return p.busy && p.active.Load() > fewWatchers
+}
 
 // pay waits for some rows while they are limited. It returns how many are left when ctx ends.
 func (p *pacer) pay(ctx context.Context, rows int64) (unpaid int64) {
@@ -148,14 +118,30 @@ func (p *pacer) pay(ctx context.Context, rows int64) (unpaid int64) {
 	return 0
 }
 
-func (p *pacer) isBusy() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := p.machine.Meta()
+// The callers of the methods below hold p.mu.
+
+// update brings debt and busy up to date.
+func (p *pacer) update() {
+	now, state := time.Now(), p.machine.Meta()
+	p.debt = max(0, p.debt-float64(now.Sub(p.updated))/float64(p.interval()))
+	p.updated = now
 	// A pause of the writers, such as a slow sync, must not release all watchers at once.
-	if since := time.Since(p.sampled); since >= sampleInterval && now.Index > p.sample.Index || since >= time.Second {
-		p.busy = now.Revision-p.sample.Revision > busyCalls*(now.Index-p.sample.Index)
-		p.sample, p.sampled = now, time.Now()
+	if since := now.Sub(p.sampled); since >= sampleInterval && state.Index > p.sample.Index || since >= time.Second {
+		p.busy = state.Revision-p.sample.Revision > busyCalls*(state.Index-p.sample.Index)
+		p.sample = state
+		p.sampled = now
 	}
-	return p.busy
+}
+
+// interval returns the time in which one page of debt is paid.
+func (p *pacer) interval() time.Duration {
+	if p.busy {
+		return perProcessor(busyPageInterval)
+	}
+	return perProcessor(pageInterval)
+}
+
+// longestHold returns the hold of a paced watcher.
+func (p *pacer) longestHold() time.Duration {
+	return min(time.Duration(p.active.Load())*p.interval(), holdMax)
 }

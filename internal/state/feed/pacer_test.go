@@ -27,10 +27,11 @@ func (n *node) follow(ctx context.Context, running *sync.WaitGroup, prefix strin
 	})
 }
 
-// writeQuietKey writes the quiet key every 100 ms, between entries with so many calls on busy keys. Each write must
-// raise seen before any time passes.
+// writeQuietKey writes the quiet key every 100 ms, between entries with so many calls on busy keys, of which one is
+// always under way. Each write must raise seen before any time passes.
 func (n *node) writeQuietKey(rounds int64, calls int, seen *atomic.Int64) {
 	n.t.Helper()
+	n.writing.Store(true)
 	var batch []func(*quorate.Tx)
 	for i := range calls {
 		batch = append(batch, put(fmt.Sprint("busy", i), "1"))

@@ -21,8 +21,8 @@ const idleRoundsMax = 8
 type waiters struct {
 	machine *statemachine.Machine
 	blocks  *blocks
-	// rest returns how long the goroutine rests when it has passed on all entries to some waiters. May be nil.
-	rest    func(waiters int) time.Duration
+	// rest returns how long the goroutine rests when it has passed on all entries. May be nil.
+	rest    func() time.Duration
 	ctx     context.Context // ends with close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -132,9 +132,12 @@ func (ws *waiters) wait(ctx context.Context, w *waiter, earliest time.Time) bool
 	for news := w.news; ; {
 		select {
 		case <-news:
-			if news, lingered = nil, time.After(time.Until(earliest)); !time.Now().Before(earliest) {
+			hold := time.Until(earliest)
+			if hold <= 0 {
 				return true
 			}
+			news = nil
+			lingered = time.After(hold)
 		case <-lingered:
 			return true
 		case <-ctx.Done():
@@ -161,12 +164,11 @@ func (ws *waiters) run(head uint64) {
 			return // each waiter reads on by itself, and gets the error
 		}
 		head, idle = b.end.Revision, idle+1
-		count := ws.pass(b)
-		if count > 0 {
+		if ws.pass(b) > 0 {
 			idle = 0
 		}
 		if head >= state.Revision && ws.rest != nil {
-			backoff.Sleep(ws.ctx, ws.rest(count))
+			backoff.Sleep(ws.ctx, ws.rest())
 		}
 	}
 }

@@ -31,6 +31,15 @@ func (m *Machine) usersOf(view *storage.View) *acl.List {
 	return users
 }
 
+// StepBasis is the part of the state on which ReadStep depends. While it stays equal, so do the results for a call.
+type StepBasis struct {
+	users  *acl.List
+	shapes *shapes
+}
+
+// StepBasis returns the basis of the current state.
+func (m *Machine) StepBasis() StepBasis { return StepBasis{m.Users(), m.currentShapes()} }
+
 // ReadStep returns the step in a call of a watch, and the keys in it that its user may read now.
 func (m *Machine) ReadStep(call *quorate.Call) (watchstep.Step, acl.Ranges, error) {
 	var at core.ApplyContext

@@ -183,6 +183,9 @@ func (l *Log) LastIndex() uint64 {
 	return l.index.lastIndex()
 }
 
+// IsWriting reports whether a write or a sync of the stream is under way. Its entries may not count in LastIndex yet.
+func (l *Log) IsWriting() bool { return len(l.writeMu) > 0 }
+
 // Bytes returns the size of the entries on disk.
 func (l *Log) Bytes() int64 {
 	l.mu.Lock()

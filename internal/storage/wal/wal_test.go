@@ -339,6 +339,23 @@ func TestLog_Entry_WhileTruncating(t *testing.T) {
 // TestLog_NoLockDuringIO runs the log in a bubble on a disk whose operations take a virtual
 // millisecond. A goroutine that waits for a mutex would stop the virtual clock, and the test would
 // hang.
+func TestLog_IsWriting_UntilTheEntryCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := mustOpen(t, small(errorfs.Wrap(vfs.NewMem(), &counter{pause: time.Millisecond})))
+		var appending sync.WaitGroup
+		appending.Go(func() { mustAppend(t, l, entry(1, 1, 10)) })
+		synctest.Wait()
+		if !l.IsWriting() || l.LastIndex() != 0 {
+			t.Errorf("during an append: writing %v, last index %d", l.IsWriting(), l.LastIndex())
+		}
+		appending.Wait()
+		if l.IsWriting() {
+			t.Error("the log is writing after the append")
+		}
+		mustClose(t, l)
+	})
+}
+
 func TestLog_NoLockDuringIO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := mustOpen(t, small(errorfs.Wrap(vfs.NewMem(), &counter{pause: time.Millisecond})))
