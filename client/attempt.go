@@ -167,7 +167,7 @@ func (e unsentError) Unwrap() []error { return []error{e.error, errUnsent} }
 
 // try sends calls to one node once.
 func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []quorate.Reply {
-	if !c.active.Load() {
+	if !c.active.Load() && bridge.Raw(&calls[0]).StepWait == 0 {
 		c.active.Store(true)
 	}
 	cn, err := c.pickFor(ctx, calls, h)

@@ -43,7 +43,7 @@ func (c *Client) runBlocked(ctx context.Context, shared *conn, call *quorate.Cal
 	}
 	a.timeout = a.wait.Max + waitingMargin
 	k := c.beginStep(h.node, false)
-	defer c.endStep(k)
+	defer c.endStep(k, 0)
 	err = c.runWaiting(ctx, k.ctx, h.node, h.cluster, a, func(value resp.Value) (err error) {
 		replies, err = a.decode(value)
 		return err

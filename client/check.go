@@ -20,12 +20,19 @@ import (
 //	cannot be dialed for waitingMargin    moves to the rival
 //	says that it cannot serve             moves if calls wait and the rival still serves; the node itself ends its watches
 //
+// A page with a higher revision shows that its node advances, so it postpones the comparison for the sake of watches.
+// Otherwise the questions would cost the nodes more than the pages.
+//
 // To move, the client closes its connections to the node. Their calls are sent again as after any lost connection.
 // Where all nodes are slow, none is ahead of the leader, so the client moves once at most.
 
 const (
 	// checkInterval is the pause between two comparisons. It is halved while calls wait or a rival is sought.
 	checkInterval = 500 * time.Millisecond
+	// pageGapMax is how long a page postpones the comparison, which is enough for two changes a second. postponeMax bounds
+	// the time without a comparison, since a node may advance and still fall behind.
+	pageGapMax  = 600 * time.Millisecond
+	postponeMax = 5 * time.Second
 	// lagMax is how long a node may take to reach the revision of its rival: five times the delay with which a
 	// follower learns of a commit.
 	lagMax = 500 * time.Millisecond
@@ -67,6 +74,9 @@ type check struct {
 	steps int
 	// listing is set if one since the last comparison has asked for more rows, which only this node has.
 	listing bool
+	// pageRevision is the highest revision of a page from the node, and advanced is when that page arrived.
+	pageRevision uint64
+	advanced     time.Time
 }
 
 // comparison is what one comparison goes by.
@@ -106,16 +116,26 @@ func (c *Client) beginStep(n *node, listing bool) *check {
 	return k
 }
 
-func (c *Client) endStep(k *check) {
+// endStep takes the revision of the step's page, or 0.
+func (c *Client) endStep(k *check, revision uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k.steps--
+	if revision > k.pageRevision {
+		k.pageRevision = revision
+		k.advanced = time.Now()
+	}
 }
 
 // runCheck compares a node with others until nothing waits on it, or the client has moved.
 func (c *Client) runCheck(k *check, delay time.Duration) {
 	defer k.cancel()
+	var compared time.Time
 	for backoff.Sleep(k.ctx, delay) {
+		if delay = c.postponement(k, compared); delay > 0 {
+			continue
+		}
+		compared = time.Now()
 		round, needed := c.nextComparison(k)
 		if !needed {
 			return
@@ -129,6 +149,17 @@ func (c *Client) runCheck(k *check, delay time.Duration) {
 			delay /= 2
 		}
 	}
+}
+
+// postponement returns how long pages postpone the next comparison.
+func (c *Client) postponement(k *check, compared time.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// A rival must be known before the node fails. And pages say nothing about a connection on which calls wait.
+	if !k.rivalServes || slices.ContainsFunc(k.node.conns, (*conn).isStalled) {
+		return 0
+	}
+	return min(pageGapMax-time.Since(k.advanced), postponeMax-time.Since(compared))
 }
 
 // nextComparison chooses the rival, which is nil if there is none. It ends a check that is no longer needed.

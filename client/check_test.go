@@ -29,6 +29,8 @@ type ailing struct {
 	client    *client.Client
 	dials     atomic.Int64
 	left      leftCounter
+	// questions counts how often the client asks a node for its progress or for the members.
+	questions atomic.Int64
 	// healed ends the syncs that wait.
 	healed chan struct{}
 }
@@ -39,6 +41,16 @@ type leftCounter struct{ atomic.Int64 }
 func (c *leftCounter) Write(line []byte) (int, error) {
 	c.Add(int64(bytes.Count(line, []byte("another node is healthier"))))
 	return len(line), nil
+}
+
+type questionCounter struct {
+	net.Conn
+	count *atomic.Int64
+}
+
+func (c questionCounter) Write(data []byte) (int, error) {
+	c.count.Add(int64(bytes.Count(data, []byte("PROGRESS")) + bytes.Count(data, []byte("CLUSTER"))))
+	return c.Conn.Write(data)
 }
 
 // withAiling runs f with a client that uses one of the nodes.
@@ -54,7 +66,11 @@ func withAiling(t *testing.T, used int, f func(a *ailing)) {
 				return nil, errors.New("not yet")
 			}
 			a.dials.Add(1)
-			return a.net.Host("c").Dial(ctx, addr)
+			conn, err := a.net.Host("c").Dial(ctx, addr)
+			if err != nil {
+				return nil, err
+			}
+			return questionCounter{conn, &a.questions}, nil
 		}})
 		defer mustClose(t, a.client)
 		_, err := inc(t.Context(), a.client, "hits")
@@ -223,6 +239,29 @@ func TestClient_OnlyAWatch_LeavesAFollowerThatLags(t *testing.T) {
 		time.AfterFunc(time.Second, func() { ailments["hung disk"](a, 1) })
 		if gap := a.load(within(a.t, 4*time.Second), a.nodes[0], false)["the watch"].longest; gap > 1500*time.Millisecond {
 			a.t.Errorf("the watch had no service for %v", gap)
+		}
+	})
+}
+
+func TestClient_WatchThatGetsPages_AsksLittle(t *testing.T) {
+	withAiling(t, 1, func(a *ailing) {
+		before := a.questions.Load()
+		a.load(within(a.t, 12*time.Second), a.nodes[0], false)
+		// Three comparisons have two questions each. The others are handshakes, and refreshes of the members.
+		if asked := a.questions.Load() - before; asked > 12 {
+			a.t.Errorf("the client asked %d questions beside 48 pages", asked)
+		}
+	})
+}
+
+// The follower falls behind so gradually that its pages never pause.
+func TestClient_OnlyAWatch_LeavesAFollowerThatAdvancesLate(t *testing.T) {
+	withAiling(t, 1, func(a *ailing) {
+		began := time.Now()
+		a.net.Delay(hostOf(0), hostOf(1), func() time.Duration { return min(time.Since(began)/4, 900*time.Millisecond) })
+		a.load(within(a.t, 12*time.Second), a.nodes[0], false)
+		if a.left.Load() == 0 {
+			a.t.Error("the client has stayed")
 		}
 	})
 }

@@ -88,7 +88,7 @@ type Client struct {
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc
 	running sync.WaitGroup // a goroutine for each connection and check, refreshMembers and closeSessions
-	// active is set by each call, and reset by refreshMembers.
+	// active is set by each call but the step of a watch, and reset by refreshMembers.
 	active atomic.Bool
 	// anyRefusal is set once a node has had refusals.
 	anyRefusal atomic.Bool
@@ -159,6 +159,7 @@ func (c *Client) Close() error {
 	c.closed = true
 	c.mu.Unlock()
 	c.cancel(errClosed)
+	c.waiting.close()
 	c.running.Wait()
 	c.ownDialer.Close()
 	c.logQueue.Flush(context.Background())

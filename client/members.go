@@ -21,7 +21,7 @@ const (
 	// refreshInterval is how often a client that makes calls asks for the members: more often than
 	// a machine can be replaced.
 	refreshInterval = time.Second
-	// idleIntervals is after how many intervals a client without calls asks, too.
+	// idleIntervals is after how many intervals a client asks that is idle or only watches.
 	idleIntervals = 10
 	// nodesMax bounds the configured and learned addresses.
 	nodesMax = 2 * addrsMax

@@ -22,17 +22,18 @@ const idleMax = 30 * time.Second
 // waitingConns holds the idle connections for calls that wait on the node, as the steps of a watch do. A node
 // answers in order, so each such call has a connection to itself.
 type waitingConns struct {
-	// mu guards idle.
-	mu   sync.Mutex
-	idle []*waitingConn
+	// mu guards the fields below.
+	mu     sync.Mutex
+	idle   []*waitingConn
+	closed bool
 }
 
 // waitingConn is a connection that no goroutine reads between its calls.
 type waitingConn struct {
 	*greeted
 	node *node
-	// stop cancels the closing of an idle connection, and reports whether it is still open.
-	stop func() bool
+	// expiry runs while the connection is idle, and closes it. It is nil before the first call has ended.
+	expiry *time.Timer
 }
 
 // runStep sends the step of a watch to the node that has its snapshot, or else to that of the history. The
@@ -44,12 +45,16 @@ func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate
 		h.node = n
 	}
 	k := c.beginStep(h.node, bound)
-	defer c.endStep(k)
 	var replies []quorate.Reply
 	err := c.runWaiting(ctx, k.ctx, h.node, h.cluster, a, func(value resp.Value) (err error) {
 		replies, err = a.decode(value)
 		return err
 	})
+	var revision uint64
+	if err == nil && replies[0].Err == nil {
+		revision = replies[0].Revision
+	}
+	c.endStep(k, revision)
 	affinity.Node = nil
 	if err == nil && (replies[0].Err == nil || bound && quorate.CodeOf(replies[0].Err) == quorate.CodeOverloaded) {
 		affinity.Node = h.node
@@ -61,9 +66,9 @@ func (c *Client) runStep(ctx context.Context, h *history, a *attempt) ([]quorate
 // waits until ctx ends, or staying does: the client is closed or has left the node.
 func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster string, a *attempt, read func(resp.Value) error) error {
 	caller := ctx
-	ctx, leave := context.WithCancel(ctx)
-	defer leave()
-	defer context.AfterFunc(staying, leave)()
+	ctx, leave := context.WithCancelCause(ctx)
+	defer leave(nil)
+	defer context.AfterFunc(staying, func() { leave(nil) })()
 	cn := c.waiting.take(n, cluster)
 	if cn == nil {
 		var err error
@@ -75,8 +80,7 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 			return unsent(err)
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, errNoAnswer)
-	defer cancel()
+	defer time.AfterFunc(a.timeout, func() { leave(errNoAnswer) }).Stop()
 	sent, answered := make(chan struct{}), make(chan struct{})
 	defer close(answered)
 	withdraws := a.wait != nil
@@ -91,7 +95,7 @@ func (c *Client) runWaiting(ctx, staying context.Context, n *node, cluster strin
 	err := cn.exchange(a, sent, read)
 	switch open := stop(); {
 	case open && err == nil:
-		c.waiting.put(c.ctx, cn)
+		c.waiting.put(cn)
 	case open:
 		_ = cn.Close() // the error says more
 	case err == nil:
@@ -159,7 +163,7 @@ func (w *waitingConns) take(n *node, cluster string) *waitingConn {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, cn := range slices.Backward(w.idle) {
-		if cn.node == n && cn.cluster.id == cluster && cn.stop() {
+		if cn.node == n && cn.cluster.id == cluster && cn.expiry.Stop() {
 			w.idle = slices.Delete(w.idle, i, i+1)
 			return cn
 		}
@@ -167,20 +171,38 @@ func (w *waitingConns) take(n *node, cluster string) *waitingConn {
 	return nil
 }
 
-// put keeps a connection until it has been idle for too long, or ctx ends.
-func (w *waitingConns) put(ctx context.Context, cn *waitingConn) {
+// put keeps a connection until it has been idle for too long, or the client is closed.
+func (w *waitingConns) put(cn *waitingConn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, idleMax)
-	stop := context.AfterFunc(ctx, func() {
-		_ = cn.Close() // nothing is in flight
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.idle = slices.DeleteFunc(w.idle, func(other *waitingConn) bool { return other == cn })
-	})
-	cn.stop = func() bool {
-		defer cancel()
-		return stop()
-	}
 	w.idle = append(w.idle, cn)
+	keep := idleMax
+	if w.closed {
+		keep = 0
+	}
+	if cn.expiry == nil {
+		cn.expiry = time.AfterFunc(keep, func() { w.drop(cn) })
+	} else {
+		cn.expiry.Reset(keep)
+	}
+}
+
+// drop closes an idle connection whose time is over.
+func (w *waitingConns) drop(cn *waitingConn) {
+	_ = cn.Close() // nothing is in flight
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.idle = slices.DeleteFunc(w.idle, func(other *waitingConn) bool { return other == cn })
+}
+
+// close ends the time of all idle connections.
+func (w *waitingConns) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.closed = true
+	for _, cn := range w.idle {
+		if cn.expiry.Stop() {
+			cn.expiry.Reset(0) // not here, since closing a TLS connection may block
+		}
+	}
 }
