@@ -4,12 +4,14 @@
 //	peers                compares Quorate with etcd, dragonboat and Redis
 //	strain               finds the limits of Quorate: memory, restarts, large state, wake-ups, leases, slow links and syncs
 //	commands             three commands of a user's service: their serial time, and their rates beside dragonboat
+//	reads                lists, counts and watches of a user's service, beside etcd
 //	counter              the same small service on four systems, for docs/when.md and the scenario footprint
 //	internal/program     command line, data directory and exit of the programs
 //	internal/cluster     starts and stops the nodes of each system
 //	internal/delay       delays the bytes between nodes, and their syncs
 //	internal/member      runs a node inside a copy of the benchmark program
 //	internal/shop        the service of commands on both systems, with a load that verifies the state
+//	internal/registry    the service of reads on both systems, with their clients
 //	internal/fill        stores many keys fast
 //	internal/loop        closed-loop load generator
 //	internal/redisbench  runs redis-benchmark and parses its output

@@ -39,7 +39,7 @@ type Node struct {
 	*procs.Process
 	// Dir is its data directory.
 	Dir string
-	// RESP, HTTP and Client are the addresses of its servers, or empty. Client is for etcd.
+	// RESP, HTTP and Client are the addresses of its servers, or empty. Client is for the Go clients of Etcd and Registry.
 	RESP, HTTP, Client string
 
 	syncDelay atomic.Int64 // a time.Duration

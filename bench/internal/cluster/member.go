@@ -42,6 +42,11 @@ func Shop(ctx context.Context, dir, system string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, system)
 }
 
+// Registry starts three processes that serve package registry on Quorate. main must call member.Main first.
+func Registry(ctx context.Context, dir string) (*Cluster, error) {
+	return Conditions{}.members(ctx, dir, member.QuorateRegistry)
+}
+
 // members starts copies of this program that run members of a system.
 func (under Conditions) members(ctx context.Context, dir, system string) (*Cluster, error) {
 	self, err := os.Executable()
@@ -63,7 +68,7 @@ func (under Conditions) members(ctx context.Context, dir, system string) (*Clust
 	}
 	for i, n := range c.Nodes {
 		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: peers}
-		if system == "etcd" {
+		if system == "etcd" || system == member.QuorateRegistry {
 			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
 		}
 		n.Process = c.newProcess(i, self, member.Args(config)...)

@@ -29,7 +29,7 @@ const eventsFile = 3
 
 // Config is the configuration of a member.
 type Config struct {
-	// System is "etcd", "dragonboat", "quorate", QuorateShop or DragonboatShop.
+	// System is "etcd", "dragonboat", "quorate", QuorateShop, DragonboatShop or QuorateRegistry.
 	System string
 	// Dir is the data directory. It exists, and is empty at the first start.
 	Dir string
@@ -40,7 +40,7 @@ type Config struct {
 	// Listen is the address on which etcd listens for its peers. It differs from that in Peers
 	// behind a link with a delay.
 	Listen string `json:",omitempty"`
-	// Client is the address of the client API of etcd.
+	// Client is the address for the Go clients of etcd or QuorateRegistry.
 	Client string `json:",omitempty"`
 }
 
@@ -92,11 +92,12 @@ type member interface {
 // systems returns a function for each system that opens a node.
 func systems() map[string]func(Config) (member, error) {
 	return map[string]func(Config) (member, error){
-		"etcd":         openEtcd,
-		"dragonboat":   openDragonboat,
-		"quorate":      openQuorate,
-		QuorateShop:    openQuorateShop,
-		DragonboatShop: openDragonboatShop,
+		"etcd":          openEtcd,
+		"dragonboat":    openDragonboat,
+		"quorate":       openQuorate,
+		QuorateShop:     openQuorateShop,
+		DragonboatShop:  openDragonboatShop,
+		QuorateRegistry: openQuorateRegistry,
 	}
 }
 

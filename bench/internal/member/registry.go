@@ -1,0 +1,46 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/quorate/quorate/bench/internal/registry"
+	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/server"
+)
+
+// QuorateRegistry is the system that serves package registry to Go clients.
+const QuorateRegistry = "quorate registry"
+
+// serverMember is a Quorate node with its server.
+type serverMember struct {
+	quorateMember
+	stop func() error
+}
+
+func openQuorateRegistry(c Config) (member, error) {
+	s, err := server.New(registry.Service, server.Config{Node: node.Config{Dir: c.Dir, Peer: c.Peers[c.ID], Join: c.Peers}, RESP: c.Client})
+	if err != nil {
+		return nil, err
+	}
+	running, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- s.Run(running) }()
+	stop := func() error {
+		cancel()
+		return <-ended
+	}
+	starting, cancelStart := context.WithTimeout(running, startMax)
+	defer cancelStart()
+	n, err := s.Node(starting)
+	if err == nil {
+		err = n.Ready(starting)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start node %d: %w", c.ID, errors.Join(err, stop()))
+	}
+	return serverMember{quorateMember{n}, stop}, nil
+}
+
+func (m serverMember) close() { _ = m.stop() } // the data is not needed any more
