@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/values"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // Go compiles a generic function in each package that uses it, once for each type. So the typed methods only move keys and
@@ -133,7 +133,7 @@ func resultOf[R any](h *core.Handle, result R, err error) (Value, error) {
 	return valueFrom(result)
 }
 
-// valueFrom is values.Of for a result whose type is known. It does not convert common results to an
+// valueFrom is packed.Of for a result whose type is known. It does not convert common results to an
 // interface, which would allocate them.
 func valueFrom[R any](result R) (Value, error) {
 	if value, ok := core.CommonValue(&result); ok {
@@ -142,5 +142,5 @@ func valueFrom[R any](result R) (Value, error) {
 	if txn, ok := any(&result).(*TxnResult); ok {
 		return txn.value(), nil
 	}
-	return values.Of(result)
+	return packed.Of(result)
 }

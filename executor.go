@@ -120,6 +120,7 @@ func prepare(ctx context.Context, on Executor, operation any, options []Option) 
 // execute runs the only call of a slice, and sets what result points to.
 func execute(ctx context.Context, on Executor, calls []Call, result any) error {
 	op, revision := calls[0].core().Op, calls[0].core().Raw.Revision // an Executor may change the call
+	calls[0].core().Raw.Packed = true
 	replies := on.Execute(ctx, calls)
 	if len(replies) != 1 {
 		return &Error{Code: CodeInternal, OutcomeUnknown: true, Message: "the executor did not answer"}
@@ -135,7 +136,7 @@ func execute(ctx context.Context, on Executor, calls []Call, result any) error {
 	}
 	value := replies[0].Value
 	if op != nil {
-		value, _ = op.Info().Signature.Result.WithOwnNames(value)
+		value = op.Info().Signature.WithOwnNames(value)
 	}
 	return readResult(value, result)
 }

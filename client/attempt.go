@@ -353,7 +353,7 @@ func (a *attempt) decode(v resp.Value) ([]quorate.Reply, error) {
 	case v.Kind() != resp.Bulk:
 		return nil, fmt.Errorf("the answer is a value of kind %s", v.Kind())
 	}
-	replies, err := entry.ReadReplies([]byte(v.Text()))
+	replies, err := entry.ReadRepliesText(v.Text())
 	if err != nil {
 		return nil, fmt.Errorf("malformed answer: %w", err)
 	}

@@ -147,6 +147,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, name string, op *qu
 func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.Call, memory *share.Account) (err error) {
 	raw := bridge.Raw(call)
 	raw.Memory, raw.Port = memory, share.Port(r.RemoteAddr)
+	raw.Packed = true
 	buffer := s.buffer()
 	defer s.release(buffer)
 	body, err := readBody(buffer, r, bodyLimit(s.config.Service), memory)

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
 )
 
@@ -171,7 +172,7 @@ const ageUnit = time.Microsecond
 
 // succeed sends a reply without an error.
 func (s *Server) succeed(w http.ResponseWriter, reply quorate.Reply, aged bool) {
-	if reply.Value.Size() > bodyBytesSmall {
+	if packed.Memory(reply.Value) > bodyBytesSmall {
 		sendLarge(w, reply, aged)
 		return
 	}

@@ -67,6 +67,22 @@ func (s *Server) translateResults(f *frame) {
 	f.replies = f.legacy.invalid.Merge(f.replies)
 }
 
+// replyLegacyFrame is the end of replyFrame for an old frame, whose replies are encoded in a copy.
+func (c *conn) replyLegacyFrame(f *frame) int {
+	size := entry.RepliesSize(f.replies)
+	if f.upkeep {
+		size = 0 // as in executeUntil
+	}
+	fits := c.replies.Grow(size)
+	f.fit(fits)
+	body := c.server.appendLegacyReplies(nil, f)
+	c.out.appendBulk(body)
+	if fits {
+		c.replies.Shrink(size)
+	}
+	return len(body)
+}
+
 // appendLegacyReplies appends the replies of an old frame to dst. The addresses of the leader fit the 16 MiB that
 // clients accept beyond frameReplyBytesMax: each has less than 256 bytes.
 func (s *Server) appendLegacyReplies(dst []byte, f *frame) []byte {

@@ -5,8 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/types/packed"
+	"github.com/quorate/quorate/values"
 )
 
 // output is all that a connection sends: replies, and the pushes between them, which are invalidations and
@@ -116,12 +120,33 @@ func (o *output) appendReply(v resp.Value) {
 	}
 }
 
-// appendFrame appends the reply to QUORATE EXECUTE, inside respond.
-func (o *output) appendFrame(body []byte) {
-	o.bytes = resp.AppendBulkPieces(o.pending(), body, outputBytesMax, o.writePiece)
-	if len(o.bytes) >= outputBytesMax {
-		o.bytes = o.writePiece(o.bytes)
+// appendResult is appendReply for the result of an operation. It builds no tree.
+func (o *output) appendResult(result quorate.Value) {
+	if !o.inExec {
+		o.appendInvalidations()
 	}
+	packed.Walk(result, func(element quorate.Value, count int) {
+		switch element.Kind() {
+		case values.KindList:
+			o.bytes = resp.AppendArray(o.pending(), count)
+		case values.KindMap:
+			o.bytes = resp.AppendMap(o.pending(), o.version, count/2)
+		default:
+			o.bytes = resp.AppendPieces(o.pending(), o.version, replyValue(element), outputBytesMax, o.writePiece)
+		}
+		o.bytes = o.spill(o.bytes, "")
+	})
+}
+
+// appendFrame appends the reply to QUORATE EXECUTE, inside respond. size is the encoded size of the replies.
+func (o *output) appendFrame(replies []quorate.Reply, size int) {
+	body := entry.AppendRepliesInPieces(resp.BeginBulk(o.pending(), size), replies, o.spill)
+	o.bytes = o.spill(resp.EndBulk(body), "")
+}
+
+// appendBulk is appendFrame for replies that are encoded already.
+func (o *output) appendBulk(body []byte) {
+	o.bytes = o.spill(resp.AppendBulkPieces(o.pending(), body, outputBytesMax, o.writePiece), "")
 }
 
 // beginExec begins the reply to EXEC, inside respond. The replies until endExec are its elements. If the client
@@ -183,6 +208,16 @@ func (o *output) appendPush(message resp.Value) {
 	if len(o.bytes) >= outputBytesMax {
 		_ = o.write() // the next write returns the error too
 	}
+}
+
+// spill is an entry.Spill. It writes the encoded replies whenever they have outputBytesMax.
+func (o *output) spill(encoded []byte, text string) []byte {
+	for len(encoded)+len(text) >= outputBytesMax {
+		n := max(0, outputBytesMax-len(encoded))
+		encoded = o.writePiece(append(encoded, text[:n]...))
+		text = text[n:]
+	}
+	return append(encoded, text...)
 }
 
 // writePiece writes encoded replies before the end of the pipeline, and returns a slice for more.

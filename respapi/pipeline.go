@@ -134,6 +134,7 @@ func (s *Server) prepare(one *pendingCall) {
 			one.refused = refusal(err)
 		}
 	}
+	bridge.Raw(call).Packed = one.cmd.operation != nil
 	if one.database != 0 {
 		bridge.Raw(call).Database = one.database
 	}
@@ -167,6 +168,19 @@ func (one *pendingCall) with(o callOptions) error {
 		one.call.StaleMax = o.staleMax
 	}
 	return nil
+}
+
+// appendAnswer sends what answer returns. It sends the result of an operation without that copy, which may be many times as large.
+func (c *conn) appendAnswer(one *pendingCall, reply quorate.Reply) {
+	if op := one.cmd.operation; op != nil && one.refused == nil && reply.Err == nil {
+		shown, err := one.guard.Shown(op, &one.call, reply.Value)
+		if err == nil {
+			c.out.appendResult(shown)
+			return
+		}
+		reply = quorate.Reply{Revision: reply.Revision, Err: err}
+	}
+	c.appendReply(one.answer(reply))
 }
 
 // answer returns the reply to the client.
@@ -239,7 +253,7 @@ func (c *conn) runCalls() {
 		}
 		errors := c.errors
 		if !one.muted {
-			c.appendReply(one.answer(reply))
+			c.appendAnswer(one, reply)
 		}
 		if one.tracked {
 			c.tracker.replied(one, reply.Revision, one.writes)

@@ -121,6 +121,7 @@ func (c *conn) addFrame(f *frame) {
 	c.translateFrame(f)
 	for i := range f.calls {
 		bridge.Raw(&f.calls[i]).Shapes = c.shapes
+		bridge.Raw(&f.calls[i]).Packed = f.legacy == nil
 	}
 	f.muted = c.replyMode.muted()
 	if len(c.pipeline.calls) > 0 || !c.pipeline.frames.fits(f) {
@@ -289,48 +290,34 @@ func (c *conn) replyFrame(f *frame) int {
 			f.replies[i] = quorate.Reply{Revision: f.replies[i].Revision, Err: e}
 		}
 	}
-	size := 0
-	for i := range f.replies {
-		size += f.replies[i].Value.Size()
-	}
-	if f.upkeep {
-		size = 0 // as in executeUntil
-	}
-	fits := c.replies.Grow(size) // the encoded copy
-
-	var small [128]byte // most replies fit, and need no allocation
-	body := f.body(small[:0], fits)
 	if f.legacy != nil {
-		body = c.server.appendLegacyReplies(body[:0], f)
+		return c.replyLegacyFrame(f)
 	}
-	c.out.appendFrame(body)
-	if fits {
-		c.replies.Shrink(size)
-	}
-	return len(body)
+	size := f.fit(true)
+	c.out.appendFrame(f.replies, size)
+	return size
 }
 
-// body encodes the replies of a frame into an empty buffer. Replies that do not fit are replaced by an error; their
+// fit makes the replies of a frame fit, and returns their encoded size. Replies that do not fit are replaced by an error; their
 // calls may have taken effect. Replies as small as that error are kept, such as that a call was not
 // applied. Without memory no others are.
-func (f *frame) body(body []byte, memory bool) []byte {
+func (f *frame) fit(memory bool) int {
+	if size := entry.RepliesSize(f.replies); memory && size <= frameReplyBytesMax {
+		return size
+	}
 	lost, left := *callreply.ErrNoMemory, 0
 	if memory {
-		if body = entry.AppendReplies(body, f.replies); len(body) <= frameReplyBytesMax {
-			return body
-		}
 		lost = *quorate.Errorf(quorate.CodeTooLarge, "the replies exceed the limit of %d bytes", frameReplyBytesMax)
 		left = frameReplyBytesMax - droppedBytesMax*(len(f.replies)+1) // one more for the count
 	}
 	lost.OutcomeUnknown = f.writes
 	for i, reply := range f.replies {
-		body = entry.AppendReply(body[:0], reply)
-		switch more := max(0, len(body)-droppedBytesMax); {
+		switch more := max(0, entry.ReplySize(reply)-droppedBytesMax); {
 		case more <= left:
 			left -= more
 		default:
 			f.replies[i] = quorate.Reply{Revision: reply.Revision, Err: &lost}
 		}
 	}
-	return entry.AppendReplies(body[:0], f.replies)
+	return entry.RepliesSize(f.replies)
 }

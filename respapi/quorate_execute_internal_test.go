@@ -16,7 +16,8 @@ func TestFrame_CachedReplyWithoutMemory_IsUnknown(t *testing.T) {
 			replies: []quorate.Reply{{Value: values.Bytes(strings.Repeat("x", 2*droppedBytesMax)), Revision: 7}},
 		}
 		f.classify(quorate.Define("empty"))
-		replies, err := entry.ReadReplies(f.body(nil, false))
+		f.fit(false)
+		replies, err := entry.ReadReplies(entry.AppendReplies(nil, f.replies))
 		if err != nil || quorate.CodeOf(replies[0].Err) != quorate.CodeOverloaded || !quorate.OutcomeUnknown(replies[0].Err) {
 			t.Errorf("%s: got %+v, %v", name, replies, err)
 		}

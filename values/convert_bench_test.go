@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// BenchmarkConvert converts a result as a node and its caller do. Unlike the codecs, both classify types for each value.
+// BenchmarkConvert converts a result as a node and its caller do.
 func BenchmarkConvert(b *testing.B) {
 	type item struct {
 		Name  string

@@ -45,32 +45,40 @@ func (v Value) WriteJSON(w io.Writer) error {
 
 // appendJSON is AppendJSON. It calls flush, if not nil, after each piece.
 func (v Value) appendJSON(dst []byte, flush func([]byte) ([]byte, error)) ([]byte, error) {
-	if v.form != plain {
-		return v.appendShown(dst, flush)
+	return new(cursor).appendJSON(dst, itemOf(&v), flush)
+}
+
+// appendJSON appends the item that c has just read.
+func (c *cursor) appendJSON(dst []byte, it item, flush func([]byte) ([]byte, error)) ([]byte, error) {
+	if it.part != nil && it.part.form != plain {
+		return it.part.appendShown(dst, flush)
 	}
-	switch v.kind {
+	switch it.kind {
 	case KindNone:
 		return append(dst, "null"...), nil
 	case KindBool:
-		return strconv.AppendBool(dst, v.Bool()), nil
+		return strconv.AppendBool(dst, it.num == 1), nil
 	case KindInt:
-		return strconv.AppendInt(dst, v.Int(), 10), nil
+		return strconv.AppendInt(dst, int64(it.num), 10), nil
 	case KindUint:
-		return strconv.AppendUint(dst, v.num, 10), nil
+		return strconv.AppendUint(dst, it.num, 10), nil
 	case KindFloat:
-		if f := v.Float(); math.IsNaN(f) || math.IsInf(f, 0) {
-			return strconv.AppendQuote(dst, v.String()), nil
+		f := math.Float64frombits(it.num)
+		if math.IsNaN(f) || math.IsInf(f, 0) {
+			return strconv.AppendQuote(dst, Float(f).String()), nil
 		}
-		return append(dst, v.String()...), nil
+		return strconv.AppendFloat(dst, f, 'g', -1, 64), nil
 	case KindBytes:
-		if flush != nil && len(v.text) > pieceBytes {
-			return appendLongText(dst, v.text, flush)
+		if flush != nil && len(it.text) > pieceBytes {
+			return appendLongText(dst, it.text, flush)
 		}
-		return appendText(dst, v.text)
-	case KindList:
-		return v.appendJSONList(dst, flush)
+		return appendText(dst, it.text)
 	}
-	return v.appendJSONMap(dst, flush)
+	elements, count := c.enter(it, new(cursor))
+	if it.kind == KindList {
+		return elements.appendJSONList(dst, count, flush)
+	}
+	return elements.appendJSONMap(dst, count, flush)
 }
 
 // appendShown is appendJSON for a value that is not plain.
@@ -90,13 +98,13 @@ func (v Value) appendShown(dst []byte, flush func([]byte) ([]byte, error)) ([]by
 	return line.Bytes(), err
 }
 
-func (v Value) appendJSONList(dst []byte, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
+func (c *cursor) appendJSONList(dst []byte, count int, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
 	dst = append(dst, '[')
-	for i, element := range v.list {
+	for i := range count {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst, err = element.appendJSON(dst, flush); err == nil && flush != nil {
+		if dst, err = c.appendJSON(dst, c.next(), flush); err == nil && flush != nil {
 			dst, err = flush(dst)
 		}
 		if err != nil {
@@ -106,16 +114,21 @@ func (v Value) appendJSONList(dst []byte, flush func([]byte) ([]byte, error)) (_
 	return append(dst, ']'), nil
 }
 
-func (v Value) appendJSONMap(dst []byte, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
-	dst, v.list = append(dst, '{'), v.Visible()
-	for i := 0; i+1 < len(v.list); i += 2 {
+func (c *cursor) appendJSONMap(dst []byte, count int, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
+	dst = append(dst, '{')
+	for i := 0; i+1 < count; i += 2 {
+		name := c.nextName()
+		if c.hides(name, count-i-1) {
+			c.skip(c.next())
+			break
+		}
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst, err = jsonwire.AppendQuoted(dst, jsonwire.NameOfKey(v.list[i].text)); err != nil {
+		if dst, err = jsonwire.AppendQuoted(dst, jsonwire.NameOfKey(name.text)); err != nil {
 			return nil, err
 		}
-		if dst, err = v.list[i+1].appendJSON(append(dst, ':'), flush); err == nil && flush != nil {
+		if dst, err = c.appendJSON(append(dst, ':'), c.next(), flush); err == nil && flush != nil {
 			dst, err = flush(dst)
 		}
 		if err != nil {

@@ -88,10 +88,14 @@ func (v Value) Shown() (Value, error) {
 	if err := v.into(r); err != nil {
 		return Value{}, err
 	}
+	if v.isPacked() {
+		return planOf(r.Type(), true).pack(r)
+	}
 	return valueOf(r, true)
 }
 
 func (v Value) shownParts() (_ Value, err error) {
+	v = v.unpacked()
 	v.form, v.list = plain, slices.Clone(v.list)
 	for i, part := range v.list {
 		if part.form == plain {
@@ -225,9 +229,18 @@ func jsonValue(text, trimmed []byte, t reflect.Type, m *gotype.Methods) Value {
 	return Value{kind: KindBytes, form: literal, text: string(text)}
 }
 
-// showEmbedded replaces the fields of each embedded struct that has a marshaler, which may hide a secret. pairs has an
-// entry for each field.
-func showEmbedded(r reflect.Value, fields []jsonwire.Field, pairs []Value) ([]Value, error) {
+// showEmbedded returns the names and values of a struct. It replaces the fields of each embedded struct that has a marshaler,
+// which may hide a secret.
+func showEmbedded(r reflect.Value, plans []fieldPlan) ([]Value, error) {
+	pairs := make([]Value, 0, 2*len(plans))
+	for _, f := range plans {
+		v, err := f.pack(r.FieldByIndex(f.index))
+		if err != nil {
+			return nil, fmt.Errorf("field %s: %w", f.name, err)
+		}
+		pairs = append(pairs, Bytes(f.name), v.unpacked())
+	}
+	fields := gotype.Of(r.Type()).Shown
 	var shown []Value
 	for i, end := 0, 0; i < len(fields); i = end {
 		end = i + 1
@@ -275,7 +288,7 @@ func membersOf(outer reflect.Value, path []int, fields []jsonwire.Field, pairs [
 	if err != nil {
 		return nil, fmt.Errorf("field %s: %w", f.Name, err)
 	}
-	members, err := jsonwire.Object([]byte(v.text))
+	members, err := jsonwire.Object([]byte(v.Text()))
 	if v.form != literal || err != nil {
 		return append(shown, Bytes(jsonwire.FieldName(f)), v), nil
 	}

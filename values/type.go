@@ -8,8 +8,9 @@ import (
 )
 
 var (
-	valueType = reflect.TypeFor[Value]()
-	timeType  = reflect.TypeFor[time.Time]()
+	valueType    = reflect.TypeFor[Value]()
+	durationType = reflect.TypeFor[time.Duration]()
+	timeType     = reflect.TypeFor[time.Time]()
 )
 
 // IsTime reports whether a type is time.Time or a type defined from it.

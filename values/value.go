@@ -39,10 +39,12 @@ func (k Kind) String() string {
 // None. An argument is an integer or a string.
 type Value struct {
 	kind Kind
-	form form    // see show.go
-	num  uint64  // Bool, Int, Uint and Float, as bits
-	text string  // Bytes
-	list []Value // List; for Map, alternating names and values
+	// depth is 0 unless the value is a packed list or map (packed.go). Then depth, text and list are its layout.Content.
+	depth uint8
+	form  form    // see show.go
+	num   uint64  // Bool, Int, Uint and Float, as bits
+	text  string  // Bytes
+	list  []Value // List; for Map, alternating names and values
 }
 
 // Bool makes a Value of kind Bool.
@@ -103,27 +105,39 @@ func (v Value) Float() float64 {
 }
 
 // Text returns the value of kind Bytes, empty for other kinds.
-func (v Value) Text() string { return v.text }
+func (v Value) Text() string {
+	if v.isPacked() {
+		return ""
+	}
+	return v.text
+}
 
 // List returns the elements of a List, or the alternating names and values of a Map. The caller
 // must not modify it.
-func (v Value) List() []Value { return v.list }
+func (v Value) List() []Value {
+	if v.isPacked() {
+		return v.tree()
+	}
+	return v.list
+}
 
 // Visible is like List, but omits the Map entry whose name is of kind None. That entry comes last and holds
 // the fields of a struct that are tagged json:"-" quorate:"store". Only Into reads it.
 func (v Value) Visible() []Value {
-	if n := len(v.list); v.kind == KindMap && n >= 2 && v.list[n-2].kind == KindNone && v.list[n-1].kind == KindMap {
-		return v.list[:n-2]
+	list := v.List()
+	if n := len(list); v.kind == KindMap && n >= 2 && list[n-2].kind == KindNone && list[n-1].kind == KindMap {
+		return list[:n-2]
 	}
-	return v.list
+	return list
 }
 
 // Field returns the value of a name in a Map, of kind None if there is none.
 func (v Value) Field(name string) Value {
 	if v.kind == KindMap {
-		for i := 0; i+1 < len(v.list); i += 2 {
-			if v.list[i].text == name {
-				return v.list[i+1]
+		list := v.List()
+		for i := 0; i+1 < len(list); i += 2 {
+			if list[i].Text() == name {
+				return list[i+1]
 			}
 		}
 	}
@@ -135,6 +149,9 @@ const valueBytes = 56
 
 // Size returns the approximate size of the value in memory.
 func (v Value) Size() int {
+	if v.isPacked() {
+		return v.treeSize()
+	}
 	size := valueBytes + len(v.text)
 	for _, element := range v.list {
 		size += element.Size()
@@ -144,8 +161,8 @@ func (v Value) Size() int {
 
 // Equal reports whether both values have the same kind and content.
 func (v Value) Equal(w Value) bool {
-	return v.kind == w.kind && v.num == w.num && v.text == w.text &&
-		slices.EqualFunc(v.list, w.list, Value.Equal)
+	return v.kind == w.kind && v.num == w.num && v.Text() == w.Text() &&
+		slices.EqualFunc(v.List(), w.List(), Value.Equal)
 }
 
 // String returns a human-readable form of the value.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
 )
 
@@ -22,7 +23,7 @@ func (h *Handle) Call(call args.Call) (value values.Value, err error) {
 	nested := callInTxn(call)
 	err = errEnded() // also if the call is abandoned
 	h.use(func() { value, err = h.runNested(nested.Name, &nested.Call, false) })
-	return value, err
+	return packed.Unpack(value), err
 }
 
 // Step runs a nested call that the service has chosen, as a step of its own operation. So the user needs no right for it, and its

@@ -45,6 +45,8 @@ type FromCaller struct {
 	// Guessed means that this release cannot encode the call, which has a Refusal. Its name and Args are what another
 	// release has probably made of it, so a cached reply with another fingerprint may still belong to it.
 	Guessed bool
+	// Packed means that the caller reads the result without a tree, so the Executor may return it packed.
+	Packed bool
 }
 
 // FromServer is written by the server that has received the call, whatever its client has sent. A forwarded call keeps its client.

@@ -121,6 +121,12 @@ func AppendBulkPieces[T string | []byte](dst []byte, text T, size int, flush fun
 	return append(dst, "\r\n"...)
 }
 
+// BeginBulk begins a bulk string. The caller appends n bytes, and then calls EndBulk.
+func BeginBulk(dst []byte, n int) []byte { return appendHeader(dst, '$', n) }
+
+// EndBulk ends a bulk string.
+func EndBulk(dst []byte) []byte { return append(dst, "\r\n"...) }
+
 // AppendNull appends a null.
 func AppendNull(dst []byte, version Version) []byte {
 	if version < RESP3 {

@@ -55,6 +55,9 @@ func (a *Account) CouldHold(n int64) bool {
 	return Fair(taken, a.pool.limit-taken)
 }
 
+// HalfPool returns half of the bytes of the pool.
+func (a *Account) HalfPool() int { return int(a.pool.limit / 2) }
+
 // takenFor returns what an account that holds n bytes takes from its pool: 0 for few bytes.
 func takenFor(n int64) int64 { return (n - accountFree + accountStep - 1) / accountStep * accountStep }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // Shown returns a result as the APIs show it. The error is that of a marshaler, which runs after the call has
@@ -28,7 +29,11 @@ func NotShown(err error) error {
 
 // WithTypes notes the Go type of each result that the APIs show by marshaling methods, and returns the replies. A
 // result arrives without its type from another node or from the cache of replies. Each Executor applies it.
+// It also unpacks the results for the callers that have not asked for them packed.
 func WithTypes(s *quorate.Service, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
+	for i := range min(len(calls), len(replies)) {
+		unpack(&calls[i], &replies[i])
+	}
 	if !bridge.Describe(s).OwnResults {
 		return replies
 	}
@@ -39,6 +44,13 @@ func WithTypes(s *quorate.Service, calls []quorate.Call, replies []quorate.Reply
 		}
 	}
 	return replies
+}
+
+// unpack builds the tree of a result, unless the caller needs none.
+func unpack(call *quorate.Call, reply *quorate.Reply) {
+	if !bridge.Raw(call).Packed {
+		reply.Value = packed.Unpack(reply.Value)
+	}
 }
 
 // typed is WithTypes for one result.

@@ -320,6 +320,10 @@ type reader struct {
 	err error
 	// dryRun marks the first pass, which returns and allocates nothing.
 	dryRun bool
+	// immutable means that data is the memory of a string.
+	immutable bool
+	// lastReply is set in the second pass while it reads the last reply of the data.
+	lastReply bool
 	// argsCount counts the arguments of all calls so far.
 	argsCount int
 	// idBytes is the length of all ids, callers and addresses. The first pass counts it.

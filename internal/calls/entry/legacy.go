@@ -36,7 +36,7 @@ func AppendLegacyReplies(dst []byte, replies []quorate.Reply, leader func(quorat
 		dst = appendText(dst, string(code))
 		dst = appendText(dst, e.Message)
 		dst = appendText(dst, leader(reply))
-		dst = appendValue(append(dst, outcome), e.Value)
+		dst = appendValue(append(dst, outcome), e.Value, nil)
 	}
 	return dst
 }

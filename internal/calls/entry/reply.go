@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"time"
+	"unsafe"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/packed"
+	"github.com/quorate/quorate/internal/types/packed/layout"
 	"github.com/quorate/quorate/values"
 )
 
@@ -59,6 +63,10 @@ func Check(reply quorate.Reply) error {
 }
 
 func checkValue(v quorate.Value, depth int) error {
+	// The data of a packed value is valid. If its bound on the depth is not enough to pass it, the tree decides.
+	if content, ok := packed.ContentOf(v); ok && content.Depth <= depth && checkValues(content.Parts, depth-content.Depth) == nil {
+		return nil
+	}
 	switch {
 	case v.Kind() != values.KindList && v.Kind() != values.KindMap:
 		return nil
@@ -67,8 +75,12 @@ func checkValue(v quorate.Value, depth int) error {
 	case v.Kind() == values.KindMap && len(v.List())%2 != 0:
 		return errOddMap
 	}
-	for _, element := range v.List() {
-		if err := checkValue(element, depth-1); err != nil {
+	return checkValues(v.List(), depth-1)
+}
+
+func checkValues(list []quorate.Value, depth int) error {
+	for _, element := range list {
+		if err := checkValue(element, depth); err != nil {
 			return err
 		}
 	}
@@ -82,21 +94,89 @@ var (
 
 // AppendReplies appends the number of replies and the encoded replies to dst.
 func AppendReplies(dst []byte, replies []quorate.Reply) []byte {
+	return AppendRepliesInPieces(dst, replies, nil)
+}
+
+// A Spill appends text to dst, like append. It may write bytes out meanwhile, and then returns only those that remain.
+type Spill func(dst []byte, text string) []byte
+
+func (s Spill) append(dst []byte, text string) []byte {
+	if s == nil {
+		return append(dst, text...)
+	}
+	return s(dst, text)
+}
+
+// AppendRepliesInPieces is AppendReplies without a whole copy of the results: it calls spill, if not nil, for their bytes.
+func AppendRepliesInPieces(dst []byte, replies []quorate.Reply, spill Spill) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(replies)))
 	for i := range replies {
-		dst = AppendReply(dst, replies[i])
+		dst = spill.append(appendReply(dst, &replies[i], spill), "")
 	}
 	return dst
 }
 
+// RepliesSize returns how many bytes AppendReplies appends.
+func RepliesSize(replies []quorate.Reply) int {
+	size := uvarintSize(uint64(len(replies)))
+	for i := range replies {
+		size += ReplySize(replies[i])
+	}
+	return size
+}
+
+// ReplySize returns how many bytes AppendReply appends.
+func ReplySize(reply quorate.Reply) int {
+	size := 1 + uvarintSize(reply.Revision)
+	if reply.Err != nil {
+		head, value := appendError(nil, reply.Err)
+		return size + len(head) + valueSize(value)
+	}
+	if reply.Age > 0 {
+		size += uvarintSize(uint64(reply.Age))
+	}
+	return size + valueSize(reply.Value)
+}
+
+func valueSize(v quorate.Value) (size int) {
+	text, elements := packed.Held(v)
+	switch kind := v.Kind(); {
+	case kind == values.KindNone:
+		return 1
+	case kind == values.KindBool:
+		return 2
+	case kind == values.KindBytes:
+		return 1 + uvarintSize(uint64(len(text))) + len(text)
+	case kind != values.KindList && kind != values.KindMap:
+		return 1 + 8
+	case text != "": // it is packed, and one byte stands for each part
+		size = len(text) - len(elements)
+	default:
+		size = 1 + uvarintSize(uint64(len(elements)))
+	}
+	for _, element := range elements {
+		size += valueSize(element)
+	}
+	return size
+}
+
+func uvarintSize(n uint64) int { return (bits.Len64(n|1) + 6) / 7 }
+
 // ReadReplies decodes what AppendReplies has encoded.
-func ReadReplies(data []byte) ([]quorate.Reply, error) {
+func ReadReplies(data []byte) ([]quorate.Reply, error) { return readReplies(data, false) }
+
+// ReadRepliesText is ReadReplies for a string, which a result may then share instead of copying it.
+func ReadRepliesText(text string) ([]quorate.Reply, error) {
+	return readReplies(unsafe.Slice(unsafe.StringData(text), len(text)), true) // a reader never writes to its data
+}
+
+func readReplies(data []byte, immutable bool) ([]quorate.Reply, error) {
 	dry := reader{data: data, dryRun: true}
 	dry.replies()
 	if err := dry.finish("reply"); err != nil {
 		return nil, err
 	}
-	r := reader{data: data}
+	r := reader{data: data, immutable: immutable}
 	return r.replies(), r.err
 }
 
@@ -115,23 +195,26 @@ func (r *reader) replies() []quorate.Reply {
 	}
 	replies := make([]quorate.Reply, count)
 	for i := range replies {
+		r.lastReply = i == count-1
 		replies[i] = r.reply()
 	}
 	return replies
 }
 
 // AppendReply appends an encoded reply to dst.
-func AppendReply(dst []byte, reply quorate.Reply) []byte {
+func AppendReply(dst []byte, reply quorate.Reply) []byte { return appendReply(dst, &reply, nil) }
+
+func appendReply(dst []byte, reply *quorate.Reply, spill Spill) []byte {
 	if reply.Err == nil && reply.Age > 0 {
 		dst = binary.AppendUvarint(append(dst, replyWithAge), reply.Revision)
-		return appendValue(binary.AppendUvarint(dst, uint64(reply.Age)), reply.Value)
+		return appendValue(binary.AppendUvarint(dst, uint64(reply.Age)), reply.Value, spill)
 	}
 	if reply.Err == nil {
 		dst = binary.AppendUvarint(append(dst, replyValue), reply.Revision)
-		return appendValue(dst, reply.Value)
+		return appendValue(dst, reply.Value, spill)
 	}
-	dst = binary.AppendUvarint(append(dst, replyError), reply.Revision)
-	return appendError(dst, reply.Err)
+	dst, value := appendError(binary.AppendUvarint(append(dst, replyError), reply.Revision), reply.Err)
+	return appendValue(dst, value, spill)
 }
 
 // ReadReply decodes what AppendReply has encoded.
@@ -141,7 +224,7 @@ func ReadReply(data []byte) (quorate.Reply, error) {
 	if err := dry.finish("reply"); err != nil {
 		return quorate.Reply{}, err
 	}
-	r := reader{data: data}
+	r := reader{data: data, lastReply: true}
 	return r.reply(), r.err
 }
 
@@ -154,9 +237,9 @@ func (r *reader) reply() quorate.Reply {
 		if reply.Age = time.Duration(r.uvarint()); reply.Age <= 0 {
 			r.fail(errors.New("the age of a reply is out of range"))
 		}
-		reply.Value = r.value(depthMax)
+		reply.Value = r.value()
 	case replyValue:
-		reply.Value = r.value(depthMax)
+		reply.Value = r.value()
 	case replyError:
 		if e := r.error(); !r.dryRun {
 			e.Message, e.Wraps = splitWraps(e.Message)
@@ -168,7 +251,8 @@ func (r *reader) reply() quorate.Reply {
 	return reply
 }
 
-func appendError(dst []byte, err error) []byte {
+// appendError appends an error up to its value, which it returns.
+func appendError(dst []byte, err error) ([]byte, quorate.Value) {
 	e, ok := errors.AsType[*quorate.Error](err)
 	if !ok {
 		// The outcome of any other error is unknown.
@@ -181,13 +265,13 @@ func appendError(dst []byte, err error) []byte {
 	if quorate.OutcomeUnknown(e) {
 		outcome = outcomeUnknown
 	}
-	return appendValue(append(dst, outcome), e.Value)
+	return append(dst, outcome), e.Value
 }
 
 func (r *reader) error() core.ErrorFields {
 	e := core.ErrorFields{Code: r.text(), Message: r.text()}
 	e.OutcomeUnknown = r.byte() != notApplied // anything but this byte is unknown
-	e.Value = r.value(depthMax)
+	e.Value = packed.Unpack(r.value())
 	return e
 }
 
@@ -196,7 +280,16 @@ func appendText(dst []byte, text string) []byte {
 	return append(dst, text...)
 }
 
-func appendValue(dst []byte, v quorate.Value) []byte {
+func appendValue(dst []byte, v quorate.Value, spill Spill) []byte {
+	if content, ok := packed.ContentOf(v); ok {
+		rest := content.Data
+		for _, part := range content.Parts {
+			var before string
+			before, rest = layout.CutAtPart(rest)
+			dst = appendValue(spill.append(dst, before), part, spill)
+		}
+		return spill.append(dst, rest)
+	}
 	dst = append(dst, byte(v.Kind()))
 	switch v.Kind() {
 	case values.KindBool:
@@ -211,18 +304,24 @@ func appendValue(dst []byte, v quorate.Value) []byte {
 	case values.KindFloat:
 		return binary.LittleEndian.AppendUint64(dst, math.Float64bits(v.Float()))
 	case values.KindBytes:
-		return appendText(dst, v.Text())
+		return spill.append(binary.AppendUvarint(dst, uint64(len(v.Text()))), v.Text())
 	case values.KindList, values.KindMap:
 		dst = binary.AppendUvarint(dst, uint64(len(v.List())))
 		for _, element := range v.List() {
-			dst = appendValue(dst, element)
+			dst = spill.append(appendValue(dst, element, spill), "")
 		}
 	}
 	return dst
 }
 
-func (r *reader) value(depth int) quorate.Value {
-	switch kind := values.Kind(r.byte()); kind {
+// value decodes a value. A list or map stays packed.
+func (r *reader) value() quorate.Value {
+	from := r.at
+	if r.dryRun {
+		r.skipValues(1, depthMax)
+		return quorate.Value{}
+	}
+	switch values.Kind(r.byte()) { // the dry run has checked it
 	case values.KindNone:
 		return quorate.Value{}
 	case values.KindBool:
@@ -235,36 +334,50 @@ func (r *reader) value(depth int) quorate.Value {
 		return values.Float(math.Float64frombits(r.uint64()))
 	case values.KindBytes:
 		return values.Bytes(r.text())
-	case values.KindList:
-		return values.List(r.values(r.count(1), depth)...)
-	case values.KindMap:
-		n := r.count(1)
-		if n%2 != 0 {
-			r.fail(errOddMap)
-			return quorate.Value{}
+	}
+	if r.lastReply {
+		r.at = len(r.data) // a reply ends with its value, and the dry run has found nothing after the last reply
+	} else {
+		r.at = from
+		r.skipValues(1, depthMax)
+	}
+	data := r.data[from:r.at]
+	if r.immutable && 2*len(data) > len(r.data) { // a small result must not keep a large frame in memory
+		return packed.FromWire(unsafe.String(&data[0], len(data)), depthMax)
+	}
+	return packed.FromWire(string(data), depthMax)
+}
+
+// skipValues checks and skips n values, in which lists and maps may be nested to a depth.
+func (r *reader) skipValues(n, depth int) {
+	for ; n > 0 && r.err == nil; n-- {
+		switch kind := values.Kind(r.byte()); kind {
+		case values.KindNone:
+		case values.KindBool:
+			r.skip(1)
+		case values.KindInt, values.KindUint, values.KindFloat:
+			r.skip(8)
+		case values.KindBytes:
+			r.skip(r.uvarint())
+		case values.KindList, values.KindMap:
+			switch count := r.count(1); {
+			case kind == values.KindMap && count%2 != 0:
+				r.fail(errOddMap)
+			case depth == 0:
+				r.fail(errTooDeep)
+			default:
+				r.skipValues(count, depth-1)
+			}
+		default:
+			r.fail(fmt.Errorf("value of kind %d: %w", kind, ErrNewer))
 		}
-		return values.Map(r.values(n, depth)...)
-	default:
-		r.fail(fmt.Errorf("value of kind %d: %w", kind, ErrNewer))
-		return quorate.Value{}
 	}
 }
 
-// values decodes n values of a list or map.
-func (r *reader) values(n, depth int) []quorate.Value {
-	if depth == 0 {
-		r.fail(errTooDeep)
-		return nil
+func (r *reader) skip(n uint64) {
+	if n > uint64(r.left()) {
+		r.fail(errTruncated)
+		return
 	}
-	if r.dryRun {
-		for i := 0; i < n && r.err == nil; i++ {
-			r.value(depth - 1)
-		}
-		return nil
-	}
-	values := make([]quorate.Value, n)
-	for i := range values {
-		values[i] = r.value(depth - 1)
-	}
-	return values
+	r.at += int(n)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/stats"
+	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
@@ -136,7 +137,7 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 			r.reader.acknowledged.Advance(replies[i].Revision)
 		}
 		if budget := bridge.Raw(&calls[i]).Budget; budget != nil {
-			budget.Take(replies[i].Value.Size())
+			budget.Take(packed.Memory(replies[i].Value))
 		}
 		if call := &calls[i]; callreply.Hold(call, &replies[i]) {
 			continue
@@ -270,13 +271,12 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 // appendForwarded encodes replies. From the first reply on that does not fit, they are replaced by
 // an error. That happens to queries: the results of commands have a budget.
 func appendForwarded(replies []quorate.Reply, writes bool) []byte {
-	body := entry.AppendReplies(nil, replies)
-	if len(body) <= forwardedBytesMax {
-		return body
+	if size := entry.RepliesSize(replies); size <= forwardedBytesMax {
+		return entry.AppendReplies(make([]byte, 0, size), replies)
 	}
 	size, fit := 0, 0
-	for size += len(entry.AppendReply(nil, replies[0])); size+droppedBytesMax*(len(replies)-fit) <= forwardedBytesMax; fit++ {
-		size += len(entry.AppendReply(nil, replies[fit+1]))
+	for size += entry.ReplySize(replies[0]); size+droppedBytesMax*(len(replies)-fit) <= forwardedBytesMax; fit++ {
+		size += entry.ReplySize(replies[fit+1])
 	}
 	dropped := quorate.Errorf(quorate.CodeTooLarge, "the reply is too large to be sent through another node")
 	dropped.OutcomeUnknown = writes

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 const (
@@ -45,7 +46,7 @@ func largeAmong(calls []quorate.Call, replies []quorate.Reply) (large []*largeRe
 		if bridge.Raw(&calls[i]).AckedBelow == 0 {
 			continue
 		}
-		if bytes := replies[i].Value.Size(); bytes >= largeReplyBytes {
+		if bytes := packed.Memory(replies[i].Value); bytes >= largeReplyBytes {
 			large = append(large, &largeReply{id: calls[i].ID, reply: replies[i], bytes: bytes})
 		}
 	}
@@ -88,7 +89,7 @@ func (l *largeReplies) restore(calls []quorate.Call, replies []quorate.Reply) {
 		first, ok := l.find(calls[i].ID, replies[i].Revision)
 		budget := bridge.Raw(&calls[i]).Budget
 		switch {
-		case !ok, budget != nil && !budget.Take(len(entry.AppendReply(nil, first))):
+		case !ok, budget != nil && !budget.Take(entry.ReplySize(first)):
 		case callreply.Hold(&calls[i], &first):
 			replies[i] = first
 		default:

@@ -27,7 +27,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/state/statemachine"
-	"github.com/quorate/quorate/values"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // Log is the log of a node.
@@ -107,7 +107,7 @@ func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	reply := quorate.Reply{Revision: page.Revision}
-	if reply.Value, reply.Err = values.Of(page); !callreply.Hold(call, &reply) {
+	if reply.Value, reply.Err = packed.Of(page); !callreply.Hold(call, &reply) {
 		return quorate.Reply{Err: callreply.ErrNoMemory}
 	}
 	return reply

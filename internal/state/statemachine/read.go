@@ -148,7 +148,10 @@ func (q *queries) answer(op *quorate.Operation, call *quorate.Call) {
 	reply := m.newReply(call, q.at.Revision, value, err)
 	q.repliesBytes += replyBytes(&reply)
 	switch {
-	case q.state.releaseRows() || !callreply.Hold(call, &reply):
+	case q.state.releaseRows():
+		q.refuseRest(callreply.ErrNoMemory)
+	case !callreply.Hold(call, &reply):
+		q.replies = append(q.replies, quorate.Reply{Err: callreply.Refusal(call, &reply)})
 		q.refuseRest(callreply.ErrNoMemory)
 	case reply.Err != nil && schema.NotBegun(reply.Err):
 		// The older release will answer the query. It can be retried only together with the next ones.

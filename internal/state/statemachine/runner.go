@@ -20,6 +20,7 @@ import (
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
@@ -295,7 +296,7 @@ func (r *runner) refuse(err error) quorate.Reply {
 // replyBytes estimates the memory that a reply takes.
 func replyBytes(reply *quorate.Reply) int {
 	const replyBytes = 96
-	size := replyBytes + reply.Value.Size()
+	size := replyBytes + packed.Memory(reply.Value)
 	if reply.Err == nil {
 		return size
 	}
@@ -313,7 +314,7 @@ func reserveReply(call *quorate.Call, reply *quorate.Reply) error {
 	}
 	size := replyBytes(reply)
 	if size > budget.Left() { // the estimate is far too high for many small values
-		size = len(entry.AppendReply(nil, *reply))
+		size = entry.ReplySize(*reply)
 	}
 	if size > budget.Max {
 		return quorate.Errorf(quorate.CodeTooLarge, "a result of %d bytes is over the limit of %d; none of the writes were applied: return less at a time", size, budget.Max)

@@ -31,7 +31,8 @@ func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 			target = hooks
 		}
 		imported, _ := f.selected(target)
-		if imported != module+"/internal/core" && imported != module+"/internal/sys/platform" && imported != module+"/internal/sys/dial" {
+		if imported != module+"/internal/core" && imported != module+"/internal/sys/platform" && imported != module+"/internal/sys/dial" &&
+			imported != module+"/internal/types/packed/layout" {
 			return false
 		}
 	}
@@ -53,7 +54,7 @@ func checkEndings(files []file) (broken []string) {
 			switch n := node.(type) {
 			case *ast.FuncDecl:
 				if n.Recv == nil && n.Name.Name == "init" && !f.onlySetsHooks(n.Body) {
-					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/core, internal/sys/platform and internal/sys/dial")
+					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/core, internal/sys/platform, internal/sys/dial and internal/types/packed/layout")
 				}
 			case *ast.SelectorExpr:
 				imported, name := f.selected(n)

@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
+	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
 )
 
@@ -80,11 +81,13 @@ type Signature struct {
 	Result Schema
 	// OwnResult is the Go type of the result if the APIs need it to show the result, and otherwise nil.
 	OwnResult reflect.Type
+
+	resultType reflect.Type
 }
 
 // NewSignature returns the signature of an operation whose result has a Go type and the schema of ResultSchema.
 func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
-	s := Signature{Codec: c, Result: schema}
+	s := Signature{Codec: c, Result: schema, resultType: result}
 	if !gotype.ShownAsSent(result) {
 		s.OwnResult = result
 	}
@@ -96,8 +99,16 @@ func (s *Signature) Typed(result values.Value) values.Value {
 	if s.OwnResult == nil {
 		return result
 	}
+	return s.WithOwnNames(result).As(s.OwnResult)
+}
+
+// WithOwnNames is Schema.WithOwnNames for a result of the operation. It builds no tree if the names are right already.
+func (s *Signature) WithOwnNames(result values.Value) values.Value {
+	if s.resultType != nil && packed.HasNames(result, s.resultType) {
+		return result
+	}
 	result, _ = s.Result.WithOwnNames(result)
-	return result.As(s.OwnResult)
+	return result
 }
 
 // Schemas returns the JSON Schemas, of the edition 2020-12, of the arguments in JSON and of the
