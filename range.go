@@ -62,12 +62,17 @@ type Page[K, V any] struct {
 //		return quorate.PageOf(view, byOwner.Range, l.After, l.Limit, quorate.Equal(l.Owner))
 //	}
 //
-// A row that keeps its keys from the first page to the last is on exactly one page. A page ends early after 10,000 rows or 4 MiB.
+// A row that keeps its keys from the first page to the last is on exactly one page. A page ends early at 10,000 rows, or at 4 MiB of
+// its reply, but never before its first row.
 // The error has CodeInvalid if limit is below 1, or if after is not from this table or index. No after leads outside the bounds.
 func PageOf[I, K, V any](from Reader, rows func(Reader, ...Bound[I]) iter.Seq2[K, V], after string, limit int, bounds ...Bound[I]) (Page[K, V], error) {
 	var page Page[K, V]
 	pager := core.NewPager(after, limit)
 	for key, row := range rows(from, append(slices.Clip(bounds), Bound[I]{kind: core.BoundPage, detail: pager})...) {
+		if count := len(page.Rows); count == cap(page.Rows) {
+			page.Keys = slices.Grow(page.Keys, pager.Growth(count))
+			page.Rows = slices.Grow(page.Rows, pager.Growth(count))
+		}
 		page.Keys = append(page.Keys, key)
 		page.Rows = append(page.Rows, row)
 	}

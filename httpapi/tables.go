@@ -101,7 +101,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 				return false
 			}
 			page.Rows, size = append(page.Rows, line), size+len(line)
-			fits = memory.Grow(2 * len(line)) // the response is a copy
+			fits = memory.Grow(callreply.Charge(memory, len(line), 2)) // the response is a copy
 			return fits
 		})
 		if !fits {

@@ -104,7 +104,7 @@ func (s *watchStream) serve(on quorate.Executor, table *core.Table) {
 	var refused error
 	err := table.WatchJSON(r.Context(), bridge.Executor(withOrigin{on, acl.OriginOf(r.Context())}), watch, func(changes watchstep.JSONChanges) bool {
 		text := s.appendChanges(nil, &changes)
-		held := pageCopies * len(text)
+		held := callreply.Charge(s.memory, len(text), pageCopies)
 		if !s.memory.Grow(held) {
 			refused = callreply.ErrNoMemory
 			return false

@@ -44,6 +44,11 @@ const shownBytesMax = 4 << 20
 // shown returns a stored value as operations return it: collections as maps and lists, a stream as shownStream does. One that is too
 // large is an empty list, which no key can hold.
 func shown(from quorate.Reader, value quorate.Value) quorate.Value {
+	return shownWithin(from, value, shownBytesMax)
+}
+
+// shownWithin is shown with another limit for a collection.
+func shownWithin(from quorate.Reader, value quorate.Value, bytesMax int) quorate.Value {
 	typ := collection.TypeOf(value)
 	if typ == "" {
 		return value
@@ -56,7 +61,7 @@ func shown(from quorate.Reader, value quorate.Value) quorate.Value {
 	if typ == collection.Stream {
 		slice = large.Entries
 	}
-	list, err := slice(0, large.Len(), shownBytesMax)
+	list, err := slice(0, large.Len(), bytesMax)
 	switch {
 	case err != nil:
 		return values.List()

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/text/glob"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // Scan returns a page of keys in the order of their bytes. While More is true, the caller requests
@@ -51,9 +52,11 @@ const (
 	scanLimitDefault = 100
 	// scanVisitsMax bounds the keys that one page reads if few match the pattern: some 10 ms.
 	scanVisitsMax = 10_000
-	// pageBytesMax ends a page early. One more key and value can exceed it, so it is half of
-	// the limit for a result.
-	pageBytesMax = resultBytesMax / 2
+	// pageBytesMax ends a page early. It bounds both the rows that the page reads and the memory of its reply. Only the
+	// last key and its row can exceed it.
+	pageBytesMax = core.PageBytesMax
+	// entryBytes is the memory of a key, its value and its version in a reply, without their texts.
+	entryBytes = 2*(1+packed.ValueBytes) + 9
 	// patternBytesMax bounds a pattern. Longer ones could match, but have no practical use.
 	patternBytesMax = quorate.KeyBytesMax
 	// compareMax ends a page early if its pattern is slow. It bounds the sum of pattern length
@@ -100,6 +103,7 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 		}
 		visits++
 		compared += len(s.Pattern) * len(key)
+		previous := page.Next
 		page.Next = key
 		if len(s.Pattern) > 0 && !glob.Match(s.Pattern, []byte(key)) {
 			continue
@@ -113,13 +117,24 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 		if s.Type != "" && s.Type != TypeOf(value) {
 			continue
 		}
-		page.Keys = append(page.Keys, page.Next)
-		bytes += len(page.Next)
 		if s.Values {
-			result := shown(view, value)
+			room := shownBytesMax
+			if previous != "" {
+				room = min(room, max(pageBytesMax-bytes, 0))
+			}
+			result := shownWithin(view, value, room)
+			if isTooLarge(result) && room < shownBytesMax { // it may fit the next page
+				page.Next, page.More = previous, true
+				break
+			}
+			if isTooLarge(result) {
+				bytes += room // which it has read in vain
+			}
 			bytes += max(sizeOf(result)-sizeOf(value), 0)
 			page.Values = append(page.Values, result)
 		}
+		page.Keys = append(page.Keys, page.Next)
+		bytes += entryBytes + len(page.Next)
 		if s.Versions {
 			page.Versions = append(page.Versions, row.revision())
 		}

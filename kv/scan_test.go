@@ -80,7 +80,7 @@ func TestScan_LargeValues(t *testing.T) {
 		}
 	}
 	page, err := quorate.Ask(t.Context(), on, kv.Scan{Values: true})
-	if err != nil || len(page.Keys) != 9 || len(page.Values) != 9 || page.Next != "08" || !page.More {
+	if err != nil || len(page.Keys) != 4 || len(page.Values) != 4 || page.Next != "03" || !page.More {
 		t.Errorf("a page of %d keys, next %q, more %v: %v", len(page.Keys), page.Next, page.More, err)
 	}
 	page, err = quorate.Ask(t.Context(), on, kv.Scan{})

@@ -5,7 +5,10 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"iter"
+	"reflect"
 	"slices"
+
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // The cursor of a page is the position of its last row, in base64 for URLs without padding:
@@ -16,10 +19,12 @@ import (
 // Callers keep cursors across an upgrade, so this never changes. The checksum only catches mistakes. A forged cursor does no harm,
 // because it can only narrow the range.
 
-// A page ends early at these limits, so that it takes some 10 ms. With one more row of the highest size limit, it fits a reply.
+// A page ends early at these limits, so that it takes some 10 ms.
 const (
-	pageRowsMax  = 10_000
-	pageBytesMax = 4 << 20
+	pageRowsMax = 10_000
+	// PageBytesMax counts the memory of the reply, as packed.Memory does. One caller may hold 6 MiB of the smallest memory
+	// budget. Only the first row may take a page over this limit: see callreply.Charge.
+	PageBytesMax = 4 << 20
 )
 
 // Pager is the bound by which quorate.PageOf limits a scan to one page, and learns where that has ended.
@@ -46,7 +51,7 @@ func NewPager(after string, limit int) *Pager {
 
 // beginPage returns the pager among some bounds, or nil, and limits a range to the rows after its cursor.
 func beginPage(bounds []Bound, prefix string, within *keyRange, backward bool) *Pager {
-	i := slices.IndexFunc(bounds, func(b Bound) bool { return b.Kind == BoundPage })
+	i := slices.IndexFunc(bounds, isPager)
 	if i < 0 {
 		return nil
 	}
@@ -66,6 +71,28 @@ func beginPage(bounds []Bound, prefix string, within *keyRange, backward bool) *
 	return p
 }
 
+func isPager(b Bound) bool { return b.Kind == BoundPage }
+
+// decodeForPage is decodeInput without copying the strings of the row. They share the memory of the scan, which holds little
+// else than the page.
+func (t *Table) decodeForPage(view *Handle, rowKey, stored []byte) *Slot {
+	view.noteInput(rowKey, stored)
+	s := t.decodeKey(view, rowKey)
+	s.reader.InPlace = true
+	t.readRow(view, rowKey, stored, s)
+	s.position = rowKey
+	return s
+}
+
+// Growth returns for how many more rows to make room in a page that is full with count rows. Append would copy a long page
+// several times over.
+func (p *Pager) Growth(count int) int {
+	if count >= p.rowsMax { // the function for PageOf ignores the bounds
+		return 1
+	}
+	return min(max(4, 3*count), p.rowsMax-count)
+}
+
 func (p *Pager) cursor(position []byte) string {
 	raw := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(position))
 	return base64.RawURLEncoding.EncodeToString(append(raw, position[len(p.prefix):]...))
@@ -77,15 +104,21 @@ func (p *Pager) limit(rows iter.Seq[*Slot]) iter.Seq[*Slot] {
 		return rows
 	}
 	return func(yield func(*Slot) bool) {
+		var keySize, rowSize func(reflect.Value) int
 		count, bytes := 0, 0
 		for row := range rows {
-			if count == p.rowsMax || bytes >= pageBytesMax {
+			if count == 0 {
+				keySize, rowSize = packed.Sizer(row.key.Type()), packed.Sizer(row.row.Type())
+			}
+			if count < p.rowsMax {
+				bytes += keySize(row.key) + rowSize(row.row)
+			}
+			if count == p.rowsMax || count > 0 && bytes > PageBytesMax {
 				p.more = true
 				row.Release()
 				return
 			}
 			count++
-			bytes += row.storedBytes
 			p.last = row.position
 			if !yield(row) {
 				return

@@ -19,9 +19,8 @@ type Slot struct {
 	buf      []byte
 	reader   codec.Reader
 	pool     *sync.Pool
-	// position is the key of the state at which a scan has found the row, and storedBytes the size of the row there.
-	position    []byte
-	storedBytes int
+	// position is the key of the state at which a scan has found the row.
+	position []byte
 }
 
 // slotBytesMax bounds the buffer that a slot keeps. Most rows fit.
@@ -96,7 +95,7 @@ func (t *Table) decodeKey(view *Handle, rowKey []byte) *Slot {
 func (t *Table) decode(view *Handle, rowKey, stored []byte) *Slot {
 	s := t.decodeKey(view, rowKey)
 	t.readRow(view, rowKey, stored, s)
-	s.position, s.storedBytes = rowKey, len(rowKey)+len(stored)
+	s.position = rowKey
 	return s
 }
 

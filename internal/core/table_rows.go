@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -118,6 +119,9 @@ func (t *Table) Delete(tx *Handle, s *Slot) {
 
 // ScanRows returns the keys and rows within all bounds.
 func (t *Table) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
+	if slices.ContainsFunc(bounds, isPager) {
+		return t.scan(view, bounds, backward, (*Table).decodeForPage)
+	}
 	return t.scan(view, bounds, backward, (*Table).decodeInput)
 }
 

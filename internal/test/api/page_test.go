@@ -152,7 +152,7 @@ func TestPageOf_Cursors(t *testing.T) {
 
 func TestPageOf_LargePage_EndsEarly(t *testing.T) {
 	table := quorate.NewTable[int, []byte]("t")
-	for size, want := range map[int]int{1 << 20: 4, 0: 10_000} {
+	for size, want := range map[int]int{1 << 20: 3, 0: 10_000} {
 		tx := sample.OnState(inmem.State{})
 		for i := range want + 1 {
 			table.Put(tx, i, make([]byte, size))
