@@ -1,0 +1,52 @@
+//go:build long
+
+package chaos
+
+import (
+	"fmt"
+	"os/exec"
+	"testing"
+
+	"github.com/quorate/quorate/internal/test/procs"
+	"github.com/quorate/quorate/internal/test/testkit"
+)
+
+const resultsSource = "testdata/results/main.go"
+
+// Clients, followers and leaders of v0.5.0 and of this release read each other's results, whether those are fresh, forwarded or cached.
+func TestUpgrade_ResultsPassBetweenReleases(t *testing.T) {
+	if !testkit.Soaking() {
+		t.Skip("runs with -tags=long,soak")
+	}
+	old, current := testkit.ReleaseNamed(t, "v0.5.0").Build(t, resultsSource), procs.MustBuild(t, ".", resultsSource)
+	c := newCluster(t, settings{program: old, env: []string{}, resp: true})
+	for _, i := range []int{1, 2} {
+		c.stop(i)
+		c.nodes[i].program = current
+		c.start(i)
+		c.waitReady(i)
+	}
+	for _, leader := range []int{0, 1} {
+		c.mustRun(current, "members", "make-leader", c.nodes[leader].config.Peer)
+		if c.leader() != leader {
+			t.Fatalf("node %d does not lead", leader)
+		}
+		var released []byte
+		for node := range c.nodes {
+			for _, program := range []string{old, current} {
+				if out, err := exec.Command(program, "check", c.nodes[node].config.RESP).CombinedOutput(); err != nil {
+					t.Errorf("client %s, node %d, leader %d: %v: %s", program, node, leader, err, out)
+				}
+			}
+			for _, path := range []string{"/query", "/command"} {
+				got, _ := c.postUntilAnswered(c.http, node, call{path: path, body: `{"seed":7}`, id: fmt.Sprint(path[1:], leader, node)})
+				if released == nil {
+					released = got.Value
+				}
+				if len(got.Value) < 100 || string(got.Value) != string(released) {
+					t.Errorf("%s on node %d, leader %d:\n got %.500s\nwant %.500s", path, node, leader, got.Value, released)
+				}
+			}
+		}
+	}
+}
