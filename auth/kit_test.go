@@ -70,7 +70,7 @@ func serve(t *testing.T, n *node.Node, config auth.Config) *server {
 	}).Handler()
 	l, err := s.network.Listen(address)
 	s.must(err)
-	testkit.Serve(t, respapi.New(respapi.Config{Executor: n, Table: table, Users: s.users, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, FinishUpgrade: n.FinishUpgrade}), l)
+	testkit.Serve(t, respapi.New(respapi.Config{Executor: n, Table: table, Users: s.users, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, FinishUpgrade: n.FinishUpgrade, MarkStopping: n.MarkStopping}), l)
 	return s
 }
 

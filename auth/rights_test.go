@@ -214,7 +214,7 @@ func TestRights_Administration(t *testing.T) {
 		for _, line := range []string{
 			"ACL LIST", "ACL USERS", "ACL GETUSER ann", "ACL SETUSER ann +@admin", "ACL DELUSER ann", "ACL AUDIT", "ACL DRYRUN default GET a",
 			"CLIENT LIST", "CLIENT KILL USER default", "CONFIG RESETSTAT", "QUORATE REMOVE-MEMBER n1:7302", "QUORATE MAKE-LEADER n1:7302", "QUORATE RECOVER YES",
-			"QUORATE FINISH-UPGRADE",
+			"QUORATE FINISH-UPGRADE", "QUORATE STOPPING n1:7302",
 		} {
 			ann.want(line, "NOPERM .*")
 			ann.want("MULTI;"+line+";EXEC", "NOPERM .*")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/node"
 )
@@ -23,6 +25,9 @@ const (
 	// outageMin is how long a cluster must be out of service before a stop can do no more harm. It is far longer
 	// than an election.
 	outageMin = 30 * time.Second
+	// allStoppingMin is how long all voters that answer must be marked as stopping before they no longer wait for the others.
+	// It is three times the lifetime of a mark, so the mark of a hook that was killed expires first.
+	allStoppingMin = 30 * time.Second
 	// hookMark is the annotation of the command prestop.
 	hookMark = "hook"
 )
@@ -44,8 +49,10 @@ The command itself stops nothing. It exits with code 0 as soon as one of these i
   - the node is not a voter, or all other voters can serve
   - the node cannot serve, and a majority of the voters can
   - for 30 s nothing has listened at the address, or no member has been able to serve
-  - no member's host name resolves any more, apart from those of observers: the cluster
-    is being uninstalled
+  - for 30 s every voter that answers has been running this command: all pods were deleted
+
+While it waits, the node has "stopping" in its status, and logs the voters that it waits for.
+With a login instead of the secret, that needs +@admin.
 
 Kubernetes stops a pod even if its hook fails, so no error ends the wait. After --timeout
 the command exits with code 4, or with the code of the last error.
@@ -56,7 +63,7 @@ On the node's own machine, --secret-file is sufficient whatever certificate the 
 		Args:        noWords,
 		Annotations: map[string]string{hookMark: ""},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			reason, err := awaitSpare(cmd.Context(), nodes.timeout, newOwnNode(nodes).readStatus, net.DefaultResolver.LookupHost)
+			reason, err := awaitSpare(cmd.Context(), nodes.timeout, newOwnNode(nodes))
 			if err == nil && nodes.output.value == outputTable {
 				_, err = fmt.Fprintln(p.out, "the node may stop:", reason)
 				return printed(err)
@@ -78,11 +85,20 @@ func delayHookFailure(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// ownNode reads the status of the node that will stop.
+// stoppingNode is the node that will stop.
+type stoppingNode interface {
+	readStatus(ctx context.Context) (node.Status, error)
+	// markStopping is node.Node.MarkStopping. It is called only after readStatus has succeeded.
+	markStopping(ctx context.Context, awaited []string) error
+}
+
+// ownNode is the stoppingNode at --addr.
 type ownNode struct {
 	nodes *clientFlags
 	// checked is true once the flags are valid and their files were read. A pipe can be read only once.
 	checked bool
+	// accepted has the credentials with which the status was last read.
+	accepted *clientFlags
 	// gone is whether the last dial has shown that no process listens at the address.
 	gone atomic.Bool
 }
@@ -122,34 +138,43 @@ func (o *ownNode) readStatus(ctx context.Context) (node.Status, error) {
 
 func (o *ownNode) ask(ctx context.Context, nodes *clientFlags) (node.Status, error) {
 	_, status, err := nodes.readStatus(ctx, pollTimeout)
-	if err != nil && o.gone.Load() {
+	if err == nil {
+		o.accepted = nodes
+	} else if o.gone.Load() {
 		return status, nodeGoneError{err}
 	}
 	return status, err
 }
 
-// lookupFunc returns the addresses of a host name.
-type lookupFunc func(ctx context.Context, host string) ([]string, error)
+func (o *ownNode) markStopping(ctx context.Context, awaited []string) error {
+	words := [][]byte{[]byte("STOPPING")}
+	for _, name := range awaited {
+		words = append(words, []byte(name))
+	}
+	_, err := o.accepted.ask(ctx, pollTimeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
+	return err
+}
 
-// awaitSpare waits until the node that answers readStatus may stop, and returns the reason.
-func awaitSpare(ctx context.Context, timeout time.Duration, readStatus func(context.Context) (node.Status, error), lookup lookupFunc) (reason string, err error) {
+// awaitSpare waits until a node may stop, and returns the reason.
+func awaitSpare(ctx context.Context, timeout time.Duration, own stoppingNode) (reason string, err error) {
 	end, served := time.Now().Add(timeout), time.Now()
+	var teardown teardownWatch
 	for {
-		status, err := readStatus(ctx)
+		status, err := own.readStatus(ctx)
 		if _, gone := errors.AsType[nodeGoneError](err); err != nil && !gone {
 			served = time.Now() // a node that cannot be asked may still vote
 		}
 		if err == nil {
-			needed := whyNeeded(status)
+			awaited := awaitedVoters(status)
 			switch {
-			case needed == "":
+			case len(awaited) == 0:
 				return "the cluster does not depend on it", nil
-			case hostsAreGone(ctx, status.Members, lookup):
-				return "the host names of the members no longer resolve", nil
+			case teardown.observe(status):
+				return fmt.Sprintf("for %v every voter that answers has been waiting to stop", allStoppingMin), nil
 			case slices.ContainsFunc(status.Members, monitor.Serves):
 				served = time.Now()
 			}
-			err = unavailable(false, "the cluster still needs this node, because %s", needed)
+			err = announceWait(ctx, own, awaited)
 		}
 		if time.Since(served) >= outageMin {
 			return fmt.Sprintf("for %v nothing has listened at its address, or no member has served", outageMin), nil
@@ -163,8 +188,8 @@ func awaitSpare(ctx context.Context, timeout time.Duration, readStatus func(cont
 	}
 }
 
-// whyNeeded returns why the cluster cannot spare the node whose status this is; "" if it can.
-func whyNeeded(status node.Status) (reason string) {
+// awaitedVoters returns the voters that must serve before the cluster can spare the node whose status this is.
+func awaitedVoters(status node.Status) (awaited []node.Member) {
 	var self node.Member
 	voters, serving := 0, 0
 	for _, m := range status.Members {
@@ -175,33 +200,71 @@ func whyNeeded(status node.Status) (reason string) {
 		switch {
 		case m.ID == status.ID:
 			self = m
-		case !m.Reached:
-			reason = m.Name + " does not answer"
-		case m.NotReady != "":
-			reason = cannotServe(m)
-		default:
+		case monitor.Serves(m):
 			serving++
+		default:
+			awaited = append(awaited, m)
 		}
 	}
 	if !self.Voter || !monitor.Serves(self) && serving > voters/2 {
-		return ""
+		return nil
 	}
-	return reason
+	return awaited
 }
 
-// hostsAreGone reports whether DNS denies the host name of each member. Kubernetes deletes those names with the
-// Service, and a missing member will not return after that. Observers do not count: they may belong to an application that stays.
-func hostsAreGone(ctx context.Context, members []node.Member, lookup lookupFunc) bool {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	for _, m := range slices.DeleteFunc(slices.Clone(members), monitor.IsObserver) {
-		host, _, err := net.SplitHostPort(m.Peer)
-		if err == nil {
-			_, err = lookup(ctx, host)
+// announceWait renews the node's mark, and returns the error with which the command ends if its time is up.
+func announceWait(ctx context.Context, own stoppingNode, awaited []node.Member) error {
+	var names, reasons []string
+	for _, m := range awaited {
+		names = append(names, m.Name)
+		if m.Reached {
+			reasons = append(reasons, cannotServe(m))
+		} else {
+			reasons = append(reasons, escape(m.Name)+" does not answer")
 		}
-		if denied, ok := errors.AsType[*net.DNSError](err); !ok || !denied.IsNotFound {
+	}
+	needed := "the cluster still needs this node, because " + strings.Join(reasons, " and ")
+	// A node without the mark only makes the hooks wait longer, so the wait continues.
+	if err := own.markStopping(ctx, names); err != nil {
+		return unavailable(false, "%s; the node could not be marked as stopping: %v", needed, err)
+	}
+	return unavailable(false, "%s", needed)
+}
+
+// teardownWatch finds out whether all pods were deleted. The awaited voters will then not return.
+//
+// An update or a drain never looks like that. An update deletes the next pod only when the last one is ready again. The
+// disruption budget refuses an eviction while a pod is down or terminating. So each has one hook running at a time, and one
+// voter is no majority of the two or more that a wait implies. Only a second deletion can add a hook: by hand, or by a further
+// update, which begins again at the highest pod. If that leaves no running voter undeleted, no hook can tell it from a teardown.
+type teardownWatch struct {
+	// since is when a status first showed a majority that is stopping, after the last one that showed a voter that stays.
+	// It is zero if there was no such status.
+	since time.Time
+}
+
+// observe takes the newest status, and reports whether all voters that answer have been stopping for allStoppingMin.
+func (w *teardownWatch) observe(status node.Status) bool {
+	voters, stopping := 0, 0
+	for _, m := range status.Members {
+		if !m.Voter {
+			continue // observers may belong to an application that stays, and a learner has no mark because it never waits
+		}
+		voters++
+		if m.Stopping {
+			stopping++
+		} else if m.Reached {
+			// This voter stays, as far as anyone knows: it has no hook, its hook was killed and the mark has expired, or it
+			// runs v0.5.0 or older, which has no marks. It needs this node for a majority.
+			w.since = time.Time{}
 			return false
 		}
 	}
-	return true
+	// Silence is no evidence, since a voter that stays may only be slow to answer. So only a majority starts the time. Silence
+	// does not restart the time either, because the voters whose hooks end first fall silent. If a minority alone is left,
+	// no member can serve, and outageMin ends the wait.
+	if w.since.IsZero() && stopping > voters/2 {
+		w.since = time.Now()
+	}
+	return !w.since.IsZero() && time.Since(w.since) >= allStoppingMin
 }

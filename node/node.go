@@ -64,6 +64,7 @@ type Node struct {
 	waiting      waitingTables
 	declarations declarations
 	started      time.Time
+	stopMark     stopMark
 
 	// ctx ends when the node begins to close.
 	ctx        context.Context

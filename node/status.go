@@ -167,6 +167,8 @@ type Member struct {
 	// NotReady says why a member that was reached cannot serve; empty if it can. A member of release v0.2.0
 	// does not report that, and is judged by its role and term.
 	NotReady string `json:"not_ready,omitempty"`
+	// Stopping is true while the member has the mark of Node.MarkStopping. It is false for release v0.5.0 and older ones.
+	Stopping bool `json:"stopping,omitempty"`
 	// LeaderPriority is Config.LeaderPriority of the member.
 	LeaderPriority int `json:"leader_priority,omitempty"`
 	// ElectionTimeoutMS is Config.ElectionTimeout of the member, in milliseconds. It is 0 for release v0.4.0 and older ones.
@@ -382,6 +384,7 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
 	m.Usage, m.Certificates, m.WaitingTables = status.Usage, status.Certificates, status.WaitingTables
 	m.SizeLimit, m.CertificateChains, m.ElectionTimeoutMS = status.SizeLimit, status.Chains, status.ElectionTimeoutMS
+	m.Stopping = status.Stopping
 	if status.LevelMax > 0 { // not v0.2.0
 		m.FirstIndex = status.FirstIndex
 	}
@@ -431,6 +434,8 @@ type statusReply struct {
 	// SizeLimit and ElectionTimeoutMS are as in Member.
 	SizeLimit         int   `json:"size_limit,omitempty"`
 	ElectionTimeoutMS int64 `json:"election_timeout_ms,omitempty"`
+	// Stopping is as in Member.
+	Stopping bool `json:"stopping,omitempty"`
 	// Chains is Member.CertificateChains.
 	Chains map[string][]Certificate `json:"certificate_chains,omitempty"`
 	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups. It is not in
@@ -447,6 +452,7 @@ func (n *Node) ownReply() (statusReply, error) {
 	reply.Usage = Usage(n.replica.Usage())
 	reply.SizeLimit, reply.ElectionTimeoutMS = n.service.SizeLimit(), n.config.ElectionTimeout.Milliseconds()
 	reply.WaitingTables = n.waiting.recent()
+	reply.Stopping = n.stopMark.isSet()
 	reply.Certificates, reply.Chains = n.ownCertificates()
 	reply.LevelMax = n.dir.LevelMax
 	reply.Declarations = n.declarations

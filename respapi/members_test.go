@@ -56,6 +56,8 @@ func TestQuorate_Members(t *testing.T) {
 		{"QUORATE REMOVE-MEMBER n3 60001", "-ERR the timeout must be a number of milliseconds from 1 to 60000"},
 		{"QUORATE FINISH-UPGRADE 9000", "+OK"},
 		{"QUORATE FINISH-UPGRADE 9000 dry-run", "-ERR usage: QUORATE FINISH-UPGRADE [<timeout in milliseconds>]"},
+		{"QUORATE STOPPING n2", "-ERR this server cannot mark its node as stopping"},
+		{"QUORATE STOPPING", "-ERR wrong number of arguments for 'quorate|stopping' command"},
 		{"QUORATE RECOVER plan", "-ERR there is nothing to recover"},
 		{"QUORATE RECOVER plan n2 n3", `$38 {"confirmed":false,"lost":["n2","n3"]}`},
 		{"QUORATE RECOVER YES n2", `$32 {"confirmed":true,"lost":["n2"]}`},

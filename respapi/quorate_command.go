@@ -64,6 +64,10 @@ func quorateCommands() map[string]*command {
 					docs:    NewDocs("quorate|recover", -3, "noscript", "server", "Plans (PLAN) or performs (YES) the recovery of a cluster after permanent loss of quorum"),
 					handler: recoverCluster,
 				},
+				"STOPPING": {
+					docs:    NewDocs("quorate|stopping", -3, "noscript", "server", "Marks the node for 10 seconds as one that will be stopped when the named voters can serve"),
+					handler: markStopping,
+				},
 				"HELP": {docs: NewDocs("quorate|help", 2, "noscript", "server", "Show helpful text about the different subcommands"), handler: help},
 			},
 		},
@@ -151,6 +155,27 @@ func finishUpgrade(c *conn, args [][]byte) {
 	default:
 		c.administer("finish-upgrade", args[2:], c.server.config.FinishUpgrade)
 	}
+}
+
+// markStopping answers QUORATE STOPPING <awaited voter> [<awaited voter> ...]. It must work without a majority, and is
+// repeated every second, so it adds nothing to the audit trail.
+func markStopping(c *conn, args [][]byte) {
+	if c.server.config.MarkStopping == nil {
+		c.reply(ErrorReply(errorf("this server cannot mark its node as stopping")))
+		return
+	}
+	ctx, cancel := c.callContext(c.server.config.Timeout)
+	defer cancel()
+	if err := c.server.config.Users.CheckAdmin(ctx); err != nil {
+		c.reply(ErrorReply(err))
+		return
+	}
+	var awaited []string
+	for _, member := range args[2:] {
+		awaited = append(awaited, string(member))
+	}
+	c.server.config.MarkStopping(awaited...)
+	c.replyOK()
 }
 
 // administer runs the action of an administrator. rest may begin with a timeout.

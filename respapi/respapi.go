@@ -16,6 +16,7 @@
 //	QUORATE REMOVE-MEMBER n3 [<ms>] name, id or peer address of a member
 //	QUORATE MAKE-LEADER n2 [<ms>]   transfers leadership
 //	QUORATE RECOVER PLAN [n2 ...]   the recovery plan, as JSON; YES instead of PLAN performs it
+//	QUORATE STOPPING n2 [n3 ...]    marks the node as stopping, once these voters can serve
 //	QUORATE EXECUTE <ms> <calls>    calls in the binary format of package entry,
 //	                                and replies in the same format
 //	QUORATE SHAPES <digest> [<json>] the shapes by which the client encodes those calls
@@ -97,6 +98,8 @@ type Config struct {
 	RemoveMember, MakeLeader func(ctx context.Context, member string) error
 	// FinishUpgrade serves QUORATE FINISH-UPGRADE, which is refused without it.
 	FinishUpgrade func(context.Context) error
+	// MarkStopping serves QUORATE STOPPING, which is refused without it.
+	MarkStopping func(awaited ...string)
 	// Recover serves QUORATE RECOVER, which is refused without it. Its result is encoded as JSON. It
 	// changes nothing unless confirmed is true.
 	Recover func(ctx context.Context, confirmed bool, lost []string) (any, error)

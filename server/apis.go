@@ -71,6 +71,7 @@ func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 		RemoveMember:  n.RemoveMember,
 		MakeLeader:    n.MakeLeader,
 		FinishUpgrade: n.FinishUpgrade,
+		MarkStopping:  n.MarkStopping,
 		Recover: func(ctx context.Context, confirmed bool, lost []string) (any, error) {
 			if confirmed {
 				return n.Recover(ctx, lost...)
