@@ -15,6 +15,8 @@ COPY --from=release /quorate_*/LICENSES.txt /quorate_*/sbom.cdx.json /usr/share/
 # A new volume inherits the owner of this folder.
 COPY --from=release --chown=65532:65532 /empty /data
 ENV PATH=/usr/bin
+# The image has no /tmp, and /data is the only folder that is writable under a read-only root.
+ENV TMPDIR=/data
 USER 65532:65532
 VOLUME /data
 EXPOSE 7300 7301 7302
