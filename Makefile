@@ -61,7 +61,7 @@ tags:
 
 # Renews the manifests for Kubernetes after a change of the chart. Needs helm.
 manifests:
-	helm template quorate deploy/helm/quorate > deploy/kubernetes/quorate.yaml
+	helm template quorate deploy/helm/quorate --skip-tests > deploy/kubernetes/quorate.yaml
 
 # Quorate beside etcd, dragonboat and redis-server, in about 35
 # minutes: tables, figures and a chart in bench/results. A first look:

@@ -12,7 +12,7 @@ fi
 needs helm
 
 helm lint --quiet --strict "$deploy/helm/quorate"
-helm template quorate "$deploy/helm/quorate" | diff --ignore-blank-lines "$deploy/kubernetes/quorate.yaml" - || fail 'run make manifests'
+helm template quorate "$deploy/helm/quorate" --skip-tests | diff --ignore-blank-lines "$deploy/kubernetes/quorate.yaml" - || fail 'run make manifests'
 
 # renders SETTINGS TEXT... checks that the manifests for some settings have each text.
 renders() {
