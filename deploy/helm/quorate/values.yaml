@@ -6,7 +6,7 @@ image: quorate:latest
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# At least 3. New replicas join automatically; to scale down, see docs/operate/install.md.
+# At least 3. New replicas join automatically; to scale down, see docs/operate/kubernetes.md.
 replicas: 3
 
 # Members that have all data and serve every API, but never vote. They are a second StatefulSet and Service, NAME-observers,
@@ -23,9 +23,10 @@ observers:
 # How long a voter that is told to stop keeps running while another voter is down or catching up; 0 for no wait.
 stopWaitSeconds: 3600
 
-# A Secret with the key "secret", which you create: see docs/operate/install.md. Default: the name of the objects.
+# A Secret with the key "secret", which you create: see docs/operate/kubernetes.md. Default: the name of the objects.
 secretName: ""
 
+# These apply at the installation. To enlarge the volumes later, see docs/operate/kubernetes.md.
 storage:
   size: 10Gi
   className: "" # the default class
