@@ -29,7 +29,7 @@ jobs:
           cache: false
       - id: list
         run: |
-          steps=$(.ci/run --list slow | jq --compact-output --null-input --raw-input '[inputs]')
+          steps=$(.ci/run --list slow | jq --compact-output --null-input --raw-input '[inputs] - ["kubernetes"]')
           echo "steps=$steps" >>"$GITHUB_OUTPUT"
 
   slow:
@@ -41,6 +41,28 @@ jobs:
     uses: ./.github/workflows/steps.yml
     with:
       step: ${{ matrix.step }}
+
+  # The runner has cgroup v2, so this step gets its cluster from kind. The runner has buildah, kubectl and helm.
+  kubernetes:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the tests build v0.5.0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: helm/kind-action@v1
+        with:
+          cluster_name: kind
+      - name: Let the tests enlarge claims
+        run: |
+          kubectl patch storageclass standard --patch '{"allowVolumeExpansion": true}'
+      - run: .ci/run kubernetes
+        env:
+          LOAD_IMAGE: kind load image-archive
 
   # This is no step of .ci/run, because its result depends on a database and not only on the tree.
   govulncheck:

@@ -5,7 +5,7 @@ source "$(dirname "$0")/common.sh"
 
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
-checks=(reproducible deb compose statefulset chart)
+checks=(reproducible deb compose chart)
 declare -A pids
 for check in "${checks[@]}"; do
   "$deploy/test/$check.sh" "$dist" >"$logs/$check" 2>&1 &
