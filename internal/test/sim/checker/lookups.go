@@ -3,6 +3,7 @@ package checker
 import (
 	"errors"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -11,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/test/sim/service"
 	"github.com/quorate/quorate/internal/test/sim/world"
 	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // indexLookup compares the index of the ledger with its table, on one snapshot.
@@ -20,7 +22,7 @@ type indexLookup struct {
 }
 
 var lookupCheck = feature.NewCheck(feature.Check[indexLookup]{
-	Name: "lookups", Promise: 10, Rule: "a node of any release that can read a small table finds the same rows through its index",
+	Name: "lookups", Promise: 10, Rule: "a node of any release can range over a small table, also before it is moved, and finds the same rows through its index",
 	Holds: func(e indexLookup) bool { return !e.Refused && maps.Equal(e.ByIndex, e.ByRange) }, Broken: indexLookup{Refused: true},
 })
 
@@ -45,6 +47,9 @@ func checkLookup(a *feature.Actor, l *world.Process) {
 		return nil
 	})
 	_, e.Refused = errors.AsType[index.NotReady](err)
+	if cause, waits := errors.AsType[schema.NotReady](err); waits { // only the row of a faulty release may stop a range
+		e.Refused = !strings.Contains(cause.What, "cannot be converted")
+	}
 	if err == nil || e.Refused {
 		lookupCheck.On(a.World, e)
 	}
