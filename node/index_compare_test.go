@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -80,4 +81,26 @@ func TestIndexFunction_Changed_IsFound(t *testing.T) {
 			c.mustFind("")
 		})
 	}
+}
+
+func TestIndexFunction_ThatHangs_IsCalledOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		first, hosts := hostRelease("name", "first", false)
+		c := startCensus(t, first)
+		defer c.close()
+		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error { hosts.Put(tx, 1, "a"); return nil }))
+		var calls atomic.Int32
+		end := make(chan struct{})
+		defer close(end)
+		hanging := quorate.NewIndex(quorate.NewTable[int64, string]("hosts"), "name", func(int64, string) (string, bool) {
+			calls.Add(1)
+			<-end
+			return "", false
+		})
+		c.upgrade(0, quorate.Define("app", hanging, kv.Service, lease.Service))
+		time.Sleep(time.Minute)
+		if items := fmt.Sprint(c.nodes[0].Status(t.Context()).Attention); calls.Load() != 1 || !strings.Contains(items, `index "name" has not returned`) {
+			t.Errorf("after %d calls, the items are %s", calls.Load(), items)
+		}
+	})
 }

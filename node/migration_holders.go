@@ -38,7 +38,7 @@ func declarationsOf(service *quorate.Service) declarations {
 // markLackedMigrations sets Member.LacksMigrations. replies has the reply of each member.
 func (s *Status) markLackedMigrations(replies []statusReply) {
 	for _, table := range s.waitingTables() {
-		newest := 0
+		newest := 1 // any declaration is higher, also one that a member of release v0.5.0 does not report
 		for _, reply := range replies {
 			newest = max(newest, reply.Declarations[table])
 		}

@@ -86,7 +86,9 @@ func TestMigration_RollingUpgrade(t *testing.T) {
 				testkit.Long(t)
 			}
 			for seed := range seeds.From(t, testkit.Size[uint64](1, 1, 20)) {
-				inBubble(t, func(t *testing.T) { upgradePurses(t, rand.New(rand.NewPCG(seed, 0)), nextRelease(d.release()), strings.Contains(d.name, "without")) })
+				inBubble(t, func(t *testing.T) {
+					upgradePurses(t, rand.New(rand.NewPCG(seed, 0)), nextRelease(d.release()), strings.Contains(d.name, "without"))
+				})
 			}
 		})
 	}

@@ -18,12 +18,17 @@ func (n *Inspection) Query(service *Service, ready, more *bool) *Operation {
 	}
 	start := *n
 	run := func(view *Handle, _ [][]byte) (values.Value, error) {
+		start.running.Store(true)
+		defer start.running.Store(false)
 		*n = start // a query is repeated if a snapshot replaces its state
 		*ready, *more = n.Step(view)
 		return values.Value{}, nil
 	}
 	return &Operation{name: "Inspection", service: service, run: run, info: OperationInfo{Container: true, UserCode: InBody}}
 }
+
+// Hangs reports whether the function of the index has not returned from an abandoned step.
+func (n *Inspection) Hangs() bool { return n.running != nil && n.running.Load() }
 
 // compareRows compares the next rows or entries. Each comparison reads one state, so writes between steps do no harm.
 func (n *Inspection) compareRows(view *Handle) (more bool) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -24,6 +25,8 @@ type Inspection struct {
 	table *Table
 	index *Index // nil for the inspection of a table
 	rest  keyRange
+	// running is true during the query of a step. Copies share it. It is nil unless the inspection compares rows.
+	running *atomic.Bool
 }
 
 // Inspections returns the inspections of a service, which may be nil. Without allRows, a table is checked only for the
@@ -34,9 +37,9 @@ func Inspections(s *Service, allRows bool) (all []Inspection) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
 		x := s.indexes[name]
-		all = append(all, Inspection{schema.Finding{Kind: schema.IndexDiffers, Table: x.Table, Index: name}, x.table, x, prefixRange(x.table.prefix)})
+		all = append(all, Inspection{schema.Finding{Kind: schema.IndexDiffers, Table: x.Table, Index: name}, x.table, x, prefixRange(x.table.prefix), new(atomic.Bool)})
 		if x.unique {
-			all = append(all, Inspection{schema.Finding{Kind: schema.DuplicateKeys, Table: x.Table, Index: name}, x.table, x, prefixRange(x.prefix)})
+			all = append(all, Inspection{schema.Finding{Kind: schema.DuplicateKeys, Table: x.Table, Index: name}, x.table, x, prefixRange(x.prefix), nil})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.tables)) {
@@ -45,7 +48,7 @@ func Inspections(s *Service, allRows bool) (all []Inspection) {
 			if !allRows {
 				within.end = successor(within.start)
 			}
-			all = append(all, Inspection{schema.Finding{Kind: schema.InvalidRows, Table: name}, t, nil, within})
+			all = append(all, Inspection{schema.Finding{Kind: schema.InvalidRows, Table: name}, t, nil, within, nil})
 		}
 	}
 	return all

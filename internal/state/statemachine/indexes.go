@@ -51,6 +51,9 @@ func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
 
 // Inspect makes one step of an inspection on the current state. After an error, the inspection must begin again.
 func (m *Machine) Inspect(n *core.Inspection) (ready, more bool, err error) {
+	if n.Hangs() { // each further step would leave one more goroutine behind
+		return false, false, quorate.Errorf(quorate.CodeTooSlow, "the function of index %q has not returned for a row; the leader's log has its stack", n.Index)
+	}
 	// The function of an index may hang. Its query is then abandoned, and may still write to its own copies.
 	own, ownReady, ownMore := new(*n), false, false
 	if query := own.Query((*core.Service)(m.service), &ownReady, &ownMore); query != nil {
