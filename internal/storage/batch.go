@@ -429,6 +429,13 @@ func (b *Batch) ScanBackward(space Space, start, end []byte) *Scan {
 	return b.scan(space, start, end, descending)
 }
 
+// Keys is like Scan, but reads no stored values. The caller must ignore the values that it yields.
+func (b *Batch) Keys(space Space, start, end []byte) *Scan {
+	s := b.scan(space, start, end, ascending)
+	s.before.view.iter.keysOnly = true
+	return s
+}
+
 func (b *Batch) scan(space Space, start, end []byte, d direction) *Scan {
 	before := b.scanBefore(space, start, end, d)
 	return &Scan{batch: b, space: space, direction: d, written: b.iter(before.view.lower, before.view.upper, d), before: before, startedAt: b.writeCount}

@@ -61,6 +61,7 @@ func (m *modeled) scan() {
 	if got, want := scanned(m.batch.ScanBackward(sp, start, end).All()), reversed(want); !slices.Equal(got, want) {
 		m.t.Fatalf("ScanBackward(%c, %q, %q) = %q, want %q", sp, start, end, got, want)
 	}
+	mustShowKeys(m.t, m.batch.Keys(sp, start, end).All(), want)
 }
 
 // scanWriting writes during a scan in either direction, and sometimes nests another scan or ends it

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -137,6 +138,27 @@ func mustShow(t rapid.TB, who string, state core.ReadState, m model, start, end 
 	}
 	if got, want := scanned(state.ScanBackward(start, end)), reversed(want); !slices.Equal(got, want) {
 		t.Fatalf("%s shows %.20q from %q back to %q, want %.20q", who, got, end, start, want)
+	}
+	if view, ok := state.(*storage.View); ok {
+		mustShowKeys(t, view.Keys(start, end), want)
+		for key, value := range view.Keys(start, end) {
+			if value != nil {
+				t.Fatalf("%s has read the value of %q in a scan of keys", who, key)
+			}
+		}
+	}
+}
+
+// mustShowKeys compares the keys of a scan with those of a result of scanned.
+func mustShowKeys(t rapid.TB, scan iter.Seq2[[]byte, []byte], want []string) {
+	t.Helper()
+	got := scanned(scan)
+	equal := len(got) == len(want)
+	for i := 0; equal && i < len(got); i += 2 {
+		equal = got[i] == want[i]
+	}
+	if !equal {
+		t.Fatalf("a scan of keys shows %.20q, want the keys of %.20q", got, want)
 	}
 }
 

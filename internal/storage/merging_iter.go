@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -38,7 +37,7 @@ func (d direction) compare(a, b []byte) int {
 }
 
 // mergingIter iterates over the keys of a space in order, merged from the memtables and Pebble. Key
-// and value are valid until the next call of next or close.
+// and value are valid until the next call of next or close. A value from a memtable stays valid.
 type mergingIter struct {
 	// sequence is the newest commit that the iterator sees.
 	sequence uint64
@@ -55,13 +54,16 @@ type mergingIter struct {
 	steps, pebbleSteps int64
 	// ahead is the next gap; nil if there is none.
 	ahead *gap
-	// gaps, which may be nil, and direction are set before open.
+	// gaps, which may be nil, direction and keysOnly are set before open. With keysOnly, value is always nil.
 	gaps      *gapTree
 	direction direction
+	keysOnly  bool
 	valid     bool // the iterator is at a key, and there was no error
 	key       []byte
 	value     []byte
 	fullKey   []byte // key with its space; key is a part of it
+	inPebble  bool   // value is memory of Pebble
+	limit     []byte // memory for pebbleLimit
 }
 
 // iterLevel is one source of sorted keys: a run of a memtable, or Pebble.
@@ -181,7 +183,9 @@ func (m *mergingIter) jump(g *gap) {
 // nextKey consumes the first key in all levels. Its value is that of the newest level with a
 // visible write of the key.
 func (m *mergingIter) nextKey() {
-	m.fullKey = append(m.fullKey[:0], m.levels[0].key...)
+	// The key and the value need no copy: a record of a memtable never changes, and Pebble only pauses here. It moves
+	// when the next key is asked for.
+	m.fullKey = m.levels[0].key
 	m.steps++
 	found := false
 	for len(m.levels) > 0 && bytes.Equal(m.levels[0].key, m.fullKey) {
@@ -196,16 +200,18 @@ func (m *mergingIter) nextKey() {
 // read reads the value of a level at its key. It returns false if no write of the key is visible
 // there; a visible delete is one.
 func (m *mergingIter) read(l *iterLevel) bool {
-	if l.memtable == nil {
-		value, err := m.iterator.ValueAndErr()
-		m.value = append(m.value[:0], value...)
-		m.valid, m.err = true, err
+	m.inPebble = l.memtable == nil
+	if m.inPebble {
+		m.valid = true
+		if !m.keysOnly {
+			m.value, m.err = m.iterator.ValueAndErr()
+		}
 		return true
 	}
-	r, ok := l.memtable.Get(l.key, m.sequence)
-	if ok && !r.Deleted() {
-		m.value = append(m.value[:0], r.Value...)
-		m.valid = true
+	r, ok := l.iter.Get(m.sequence)
+	m.valid = ok && !r.Deleted()
+	if m.valid && !m.keysOnly {
+		m.value = r.Value
 	}
 	return ok
 }
@@ -271,10 +277,8 @@ func (m *mergingIter) pebbleLimit() []byte {
 	case m.direction == descending:
 		return m.levels[0].key // this limit is inclusive
 	}
-	// fullKey is free until nextKey.
-	key := m.levels[0].key
-	m.fullKey = append(append(slices.Grow(m.fullKey[:0], len(key)+1), key...), 0)
-	return m.fullKey
+	m.limit = append(append(m.limit[:0], m.levels[0].key...), 0)
+	return m.limit
 }
 
 // before reports whether level a is visited before level b.

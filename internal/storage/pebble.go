@@ -94,5 +94,6 @@ func adaptIterator(it *pebble.Iterator, err error) (iterator, error) {
 }
 
 func (it iteratorAdapter) steps() int64 {
-	return int64(it.Stats().ForwardStepCount[pebble.InternalIterCall] + it.Stats().ReverseStepCount[pebble.InternalIterCall])
+	stats := it.Stats()
+	return int64(stats.ForwardStepCount[pebble.InternalIterCall] + stats.ReverseStepCount[pebble.InternalIterCall])
 }

@@ -139,18 +139,24 @@ func (v *View) openIter(c *mergingIter, lower, upper []byte) {
 
 // Scan yields the keys of the Data space from start up to, but without, end.
 func (v *View) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
-	return v.all(start, end, ascending)
+	return v.all(start, end, ascending, false)
 }
 
 // ScanBackward is like Scan in descending order, from the last key before end down to start.
 func (v *View) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
-	return v.all(start, end, descending)
+	return v.all(start, end, descending, false)
+}
+
+// Keys is like Scan, but reads no values, and yields nil in their place.
+func (v *View) Keys(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return v.all(start, end, ascending, true)
 }
 
 // all yields a range of the Data space.
-func (v *View) all(start, end []byte, d direction) iter.Seq2[[]byte, []byte] {
+func (v *View) all(start, end []byte, d direction, keysOnly bool) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		s := v.scan(Data, start, end, d)
+		s.iter.keysOnly = keysOnly
 		defer s.close() // also when yield panics
 		for one, ok := s.next(); ok && yield(one.key, one.value); one, ok = s.next() {
 		}
@@ -207,7 +213,12 @@ func (s *viewIter) next() (one keyValue, ok bool) {
 	}
 	ok = s.open && s.iter.valid
 	if ok {
-		one = keyValue{key: s.copy(s.iter.key), value: s.copy(s.iter.value)}
+		// A value from a memtable is returned as Get returns it. A key is always copied: callers keep keys for long, and
+		// would keep the row beside them.
+		one = keyValue{key: s.copy(s.iter.key), value: s.iter.value}
+		if s.iter.inPebble && !s.iter.keysOnly {
+			one.value = s.copy(one.value)
+		}
 	}
 	if steps = s.iter.steps - steps; steps >= gapStepsMin && s.iter.err == nil {
 		s.view.addGap(gapBetween(s.iter.direction, s.lower, s.upper, s.last.key, one.key, steps))

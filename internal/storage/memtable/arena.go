@@ -53,6 +53,8 @@ const (
 type arena struct {
 	// chunks have consecutive addresses, chunkBytes apart.
 	chunks atomic.Pointer[[][]byte]
+	// overwritten has, for each chunk, the first writes of the keys that were written again.
+	overwritten atomic.Pointer[[]*recordSet]
 	// current is the chunk that is being filled, used the number of bytes used in it.
 	current, used int
 	// size is the number of bytes of all chunks.
@@ -70,9 +72,26 @@ const (
 	ownChunkBytesMin = chunkBytes / 8
 )
 
+// recordSet is a set of the records that begin in one chunk. It has a bit for every recordBytesMin bytes.
+type recordSet [chunkBytes / recordBytesMin / 64]atomic.Uint64
+
+const (
+	// recordBytesMin is less than the size of any record, so no two records have the same bit.
+	recordBytesMin = 16
+	recordSetBytes = chunkBytes / recordBytesMin / 8
+)
+
+// overwrittenBit returns the word and the bit that say whether the key of a first write has a later write. The bit is beside
+// the record and not in it, because readers read a record without synchronization.
+func (a *arena) overwrittenBit(address uint32) (word *atomic.Uint64, bit uint64) {
+	at := address & (chunkBytes - 1) / recordBytesMin
+	return &(*a.overwritten.Load())[address>>chunkBits][at/64], 1 << (at % 64)
+}
+
 func (a *arena) init() {
+	a.overwritten.Store(&[]*recordSet{new(recordSet)})
 	a.chunks.Store(&[][]byte{make([]byte, firstChunkBytes)})
-	a.size.Store(firstChunkBytes)
+	a.size.Store(firstChunkBytes + recordSetBytes)
 	a.used = firstAddress
 }
 
@@ -145,7 +164,10 @@ func (a *arena) addChunk(n int) int {
 	chunks = append(chunks, make([]byte, n))
 	chunks = append(chunks, make([][]byte, chunksFor(n)-1)...)
 	invariant.Must(len(chunks) <= math.MaxUint32>>chunkBits, "the addresses of a memtable fit 32 bits")
-	a.size.Add(int64(n))
+	sets := append(*a.overwritten.Load(), new(recordSet))
+	sets = append(sets, make([]*recordSet, chunksFor(n)-1)...)
+	a.size.Add(int64(n + recordSetBytes))
+	a.overwritten.Store(&sets)
 	a.chunks.Store(&chunks)
 	return number
 }

@@ -70,7 +70,12 @@ func (t *Table) Put(sequence uint64, hash uint32, key, value []byte, deleted boo
 	before := t.find(&p, key)
 	if before != 0 {
 		r.link = before
-		t.newestBytes += len(r.Value) - len(t.arena.at(before).Value)
+		previous := t.arena.at(before)
+		t.newestBytes += len(r.Value) - len(previous.Value)
+		if previous.flags&flagFirst != 0 {
+			word, bit := t.arena.overwrittenBit(before)
+			word.Or(bit)
+		}
 		p.Set(t.arena.add(r))
 		return
 	}

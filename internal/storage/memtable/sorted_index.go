@@ -50,14 +50,15 @@ func (t *Table) Runs(space byte) []Run {
 
 // Iter iterates over a range of a run.
 type Iter struct {
-	arena *arena
-	run   Run // keys left
+	table *Table
+	run   Run    // keys left
+	first uint32 // address of the first write of the key that was returned last
 }
 
 // Iter returns an iterator over the keys of a run from lower up to, but without, upper.
 func (t *Table) Iter(run Run, lower, upper []byte) Iter {
 	run = run[t.arena.search(run, lower):]
-	return Iter{arena: &t.arena, run: run[:t.arena.search(run, upper)]}
+	return Iter{table: t, run: run[:t.arena.search(run, upper)]}
 }
 
 // Next removes the first key that is left and returns it.
@@ -65,8 +66,9 @@ func (i *Iter) Next() (key []byte, ok bool) {
 	if len(i.run) == 0 {
 		return nil, false
 	}
-	key, i.run = i.arena.key(i.run[0]), i.run[1:]
-	return key, true
+	i.first = i.run[0]
+	i.run = i.run[1:]
+	return i.table.arena.key(i.first), true
 }
 
 // Prev removes the last key that is left and returns it.
@@ -75,15 +77,27 @@ func (i *Iter) Prev() (key []byte, ok bool) {
 	if last < 0 {
 		return nil, false
 	}
-	key, i.run = i.arena.key(i.run[last]), i.run[:last]
-	return key, true
+	i.first = i.run[last]
+	i.run = i.run[:last]
+	return i.table.arena.key(i.first), true
+}
+
+// Get is Table.Get for the key that Next or Prev has returned last. It looks the key up only if it has several writes.
+func (i *Iter) Get(sequence uint64) (r Record, ok bool) {
+	r = i.table.arena.at(i.first)
+	// The writer sets the bit before it publishes the commit of the second write. So if the bit is clear, no second write
+	// is visible at sequence.
+	if word, bit := i.table.arena.overwrittenBit(i.first); word.Load()&bit != 0 {
+		return i.table.Get(r.Key, sequence)
+	}
+	return r, r.sequence <= sequence
 }
 
 // DropBefore removes the keys before a key.
-func (i *Iter) DropBefore(key []byte) { i.run = i.run[i.arena.search(i.run, key):] }
+func (i *Iter) DropBefore(key []byte) { i.run = i.run[i.table.arena.search(i.run, key):] }
 
 // DropFrom removes a key and the keys after it.
-func (i *Iter) DropFrom(key []byte) { i.run = i.run[:i.arena.search(i.run, key)] }
+func (i *Iter) DropFrom(key []byte) { i.run = i.run[:i.table.arena.search(i.run, key)] }
 
 // addRun adds a run to others. It merges those that are not twice as long as the new one into it.
 func (a *arena) addRun(runs []Run, added Run) []Run {
