@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/lease"
 )
 
 // entryTime is the form in which the time of a log entry is printed. It is rounded down, so that --until
@@ -42,11 +43,9 @@ TTL, as by the command expire. A row whose TTL has ended is listed under "delete
 			}
 			out := bufio.NewWriter(p.out)
 			history := ""
-			// In a service without package lease, a table with such a name is the user's.
-			hidesLeases := !withLeases && (*core.Service)(p.service).HasTable(acl.LockTable)
 			for e, err := range backup.Entries(cmd.Context(), store, p.service.Name(), backup.Point(since)) {
-				if hidesLeases {
-					e.Changes = slices.DeleteFunc(e.Changes, func(c backup.Change) bool { return strings.HasPrefix(c.Table, "lease.") })
+				if !withLeases {
+					e.Changes = slices.DeleteFunc(e.Changes, func(c backup.Change) bool { return isLeaseTable(p.service, c.Table) })
 				}
 				if err == nil && len(e.Changes) == 0 && e.Level == 0 {
 					continue
@@ -70,6 +69,12 @@ TTL, as by the command expire. A row whose TTL has ended is listed under "delete
 	cmd.Flags().StringVar(&since.History, "history", "", "id of the cluster whose log is listed (default: all)")
 	cmd.Flags().BoolVar(&withLeases, "leases", false, "also list the writes to sessions, locks and their entries")
 	return cmd
+}
+
+// isLeaseTable reports whether a table of a service belongs to package lease. A user's table may have a name such as
+// lease.notes, and even the name of one of these tables if the service lacks that package.
+func isLeaseTable(service *quorate.Service, table string) bool {
+	return (*core.Service)(service).HasTable(acl.LockTable) && (*core.Service)(lease.Service).HasTable(table)
 }
 
 // describeEntry returns a line with the keys that an entry has written, and whether it raises the level. The line has

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/lease"
 )
 
 func TestDescribeEntry_KeysAsRowsTakesThem(t *testing.T) {
@@ -76,5 +77,17 @@ func TestDescribeEntry_ShowsEveryKey(t *testing.T) {
 	}
 	if got := describeEntry(kv.Service, entry); !strings.HasSuffix(got, want) {
 		t.Errorf("the line ends with %q", got[len(got)-40:])
+	}
+}
+
+func TestIsLeaseTable_SparesTheTablesOfUsers(t *testing.T) {
+	notes := quorate.NewTable[string, string]("lease.notes")
+	withLeases := quorate.Define("rentals", lease.Service, notes)
+	without := quorate.Define("rentals", notes, quorate.NewTable[string, string]("lease.sessions"))
+	if !isLeaseTable(withLeases, "lease.sessions") {
+		t.Error("the sessions of package lease are listed")
+	}
+	if isLeaseTable(withLeases, "lease.notes") || isLeaseTable(without, "lease.notes") || isLeaseTable(without, "lease.sessions") {
+		t.Error("a user's table is hidden")
 	}
 }
