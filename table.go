@@ -82,7 +82,7 @@ func (t Table[K, V]) Backward(from Reader, bounds ...Bound[K]) iter.Seq2[K, V] {
 	return typedRows[K, V](t.impl.ScanRows(from.handle(), untypedBounds(bounds), true))
 }
 
-// Keys yields the keys of Range without decoding the rows.
+// Keys yields the keys of Range without reading the rows.
 func (t Table[K, V]) Keys(from Reader, bounds ...Bound[K]) iter.Seq[K] {
 	return typedKeys[K](t.impl.ScanKeys(from.handle(), untypedBounds(bounds)))
 }

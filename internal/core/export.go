@@ -107,7 +107,7 @@ func ListRows(view *Handle, name string, from []byte, yield func(key, line []byt
 	}
 	within := prefixRange(t.prefix)
 	within.start = append([]byte(t.prefix), from...)
-	for stateKey, stored := range view.unexpired(view.scan(t, within, false)) {
+	for stateKey, stored := range view.unexpired(view.scan(t, within, rowsForward)) {
 		line, err := t.appendRow(nil, view, stateKey, stored, view.rowExpiry(t, stateKey), rowjson.ForDisplay)
 		if err != nil || !yield(stateKey[len(t.prefix):], line) {
 			return err

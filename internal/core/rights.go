@@ -52,17 +52,17 @@ func (h *Handle) forbid(verb string, t *Table, rowKey []byte) {
 
 // scan yields the rows within a range of a table that the user may read. It ends the transaction if the user
 // may read no part of the table, so that a command does not take it for empty.
-func (h *Handle) scan(t *Table, within keyRange, backward bool) iter.Seq2[[]byte, []byte] {
+func (h *Handle) scan(t *Table, within keyRange, kind scanKind) iter.Seq2[[]byte, []byte] {
 	if !h.restricts(t) {
-		return h.scanAll(t, within, backward)
+		return h.scanAll(t, within, kind)
 	}
 	parts := h.readable(t, within)
-	if backward {
+	if kind == rowsBackward {
 		slices.Reverse(parts)
 	}
 	return func(yield func([]byte, []byte) bool) {
 		for _, part := range parts {
-			for key, value := range h.scanAll(t, keyRange{[]byte(part.Start), []byte(part.End)}, backward) {
+			for key, value := range h.scanAll(t, keyRange{[]byte(part.Start), []byte(part.End)}, kind) {
 				if !yield(key, value) {
 					return
 				}
@@ -72,12 +72,14 @@ func (h *Handle) scan(t *Table, within keyRange, backward bool) iter.Seq2[[]byte
 }
 
 // scanAll is scan without rights.
-func (h *Handle) scanAll(t *Table, within keyRange, backward bool) iter.Seq2[[]byte, []byte] {
-	if c := h.unfinishedChain(t); c != nil {
-		return c.scan(h, within, backward)
-	}
-	if backward {
+func (h *Handle) scanAll(t *Table, within keyRange, kind scanKind) iter.Seq2[[]byte, []byte] {
+	switch c := h.unfinishedChain(t); {
+	case c != nil:
+		return c.scan(h, within, kind == rowsBackward)
+	case kind == rowsBackward:
 		return h.state.ScanBackward(within.start, within.end)
+	case kind == keysOnly && !t.dropsRows: // otherwise the row decides whether its key is hidden
+		return ScanKeys(h.state, within.start, within.end)
 	}
 	return h.state.Scan(within.start, within.end)
 }

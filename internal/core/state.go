@@ -23,6 +23,20 @@ type ReadState interface {
 	Expiry(key []byte) logtime.Time
 }
 
+// KeyScanner is a ReadState that can scan its keys without reading their values.
+type KeyScanner interface {
+	// ScanKeys yields the keys of Scan. The values beside them mean nothing.
+	ScanKeys(start, end []byte) iter.Seq2[[]byte, []byte]
+}
+
+// ScanKeys calls KeyScanner.ScanKeys if a state has it, and otherwise Scan.
+func ScanKeys(state ReadState, start, end []byte) iter.Seq2[[]byte, []byte] {
+	if keys, ok := state.(KeyScanner); ok {
+		return keys.ScanKeys(start, end)
+	}
+	return state.Scan(start, end)
+}
+
 // State is an ordered key space that a command can write. It retains the slices passed to Set.
 //
 // A scan shows the newest value of a key that is written during the scan. It does not show keys

@@ -117,20 +117,33 @@ func (t *Table) Delete(tx *Handle, s *Slot) {
 	tx.deleteRow(t, t.takeKey(tx, s, toWrite))
 }
 
+// scanKind is the order of a scan of a table, and whether it needs the rows.
+type scanKind uint8
+
+const (
+	rowsForward scanKind = iota
+	rowsBackward
+	keysOnly // in ascending order
+)
+
 // ScanRows returns the keys and rows within all bounds.
 func (t *Table) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
-	if slices.ContainsFunc(bounds, isPager) {
-		return t.scan(view, bounds, backward, (*Table).decodeForPage)
+	kind := rowsForward
+	if backward {
+		kind = rowsBackward
 	}
-	return t.scan(view, bounds, backward, (*Table).decodeInput)
+	if slices.ContainsFunc(bounds, isPager) {
+		return t.scan(view, bounds, kind, (*Table).decodeForPage)
+	}
+	return t.scan(view, bounds, kind, (*Table).decodeInput)
 }
 
-// ScanKeys returns the keys within all bounds, in ascending order. It decodes no row.
+// ScanKeys returns the keys within all bounds, in ascending order. It reads no row.
 func (t *Table) ScanKeys(view *Handle, bounds []Bound) Scan {
-	return t.scan(view, bounds, false, func(t *Table, view *Handle, rowKey, _ []byte) *Slot { return t.decodeKey(view, rowKey) })
+	return t.scan(view, bounds, keysOnly, func(t *Table, view *Handle, rowKey, _ []byte) *Slot { return t.decodeKey(view, rowKey) })
 }
 
-func (t *Table) scan(view *Handle, bounds []Bound, backward bool, decode func(t *Table, view *Handle, rowKey, stored []byte) *Slot) Scan {
+func (t *Table) scan(view *Handle, bounds []Bound, kind scanKind, decode func(t *Table, view *Handle, rowKey, stored []byte) *Slot) Scan {
 	defer view.leave()
 	if !view.enter() {
 		return Scan{}
@@ -139,11 +152,11 @@ func (t *Table) scan(view *Handle, bounds []Bound, backward bool, decode func(t 
 	if c := view.chainOf(t); c != nil {
 		c.shareCursors(view, bounds, func(table string) string { return table + "\x00" })
 	}
-	pager := beginPage(bounds, t.prefix, &within, backward)
+	pager := beginPage(bounds, t.prefix, &within, kind == rowsBackward)
 	if within.empty() {
 		return Scan{view: view}
 	}
-	stored := view.scan(t, within, backward)
+	stored := view.scan(t, within, kind)
 	return Scan{view, pager.limit(func(yield func(*Slot) bool) {
 		stored(func(rowKey, row []byte) bool { return view.hidden(rowKey, row) || yield(decode(t, view, rowKey, row)) })
 	})}

@@ -66,6 +66,14 @@ func (w *Work) Add(units int) (waited time.Duration) {
 	return w.Resume()
 }
 
+// Count is Add without the wait. It reports whether the caller must call Resume before it continues.
+func (w *Work) Count(units int) (needsTurn bool) {
+	w.units += units
+	return w.needsTurn()
+}
+
+func (w *Work) needsTurn() bool { return w.units >= longWork && w.turns.free != nil && w.turn == nil }
+
 // Pause ends the turn. It must be called before anything that waits for others.
 func (w *Work) Pause() {
 	if w.turn != nil {
@@ -76,7 +84,7 @@ func (w *Work) Pause() {
 
 // Resume waits for a turn if the work is long and has none. It returns how long it waited.
 func (w *Work) Resume() (waited time.Duration) {
-	if w.units < longWork || w.turns.free == nil || w.turn != nil {
+	if !w.needsTurn() {
 		return 0
 	}
 	began := time.Now()

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -127,6 +128,14 @@ func (g *guard) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 // ScanBackward implements core.State.
 func (g *guard) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return g.scan((*storage.Batch).ScanBackward, start, end)
+}
+
+// A state without ScanKeys would work, but would read every row.
+var _ = []core.KeyScanner{(*guard)(nil), (*limitedView)(nil), (*recorder)(nil), (*accessRecorder)(nil)}
+
+// ScanKeys implements core.KeyScanner.
+func (g *guard) ScanKeys(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return g.scan((*storage.Batch).Keys, start, end)
 }
 
 // batchScan is a method of a batch that begins a scan.

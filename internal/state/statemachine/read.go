@@ -339,12 +339,10 @@ const valueUnit = 128
 
 // step counts an access to the state that returned a value.
 func (l *limitedView) step(value []byte) {
-	if l.run != nil {
-		l.run.Queued.Store(true)
-		defer l.run.Queued.Store(false)
-	}
 	l.mustRun()
-	l.waited(l.work.Add(1 + len(value)/valueUnit))
+	if l.work.Count(1 + len(value)/valueUnit) {
+		l.queue(l.work.Resume)
+	}
 	if l.steps++; l.steps%stepsPerCheck != 0 {
 		return
 	}
@@ -356,12 +354,16 @@ func (l *limitedView) step(value []byte) {
 		l.overdue = debug.Stack()
 		panic(core.ErrAbandoned)
 	}
-	l.waited(l.work.Yield(now))
+	l.queue(func() time.Duration { return l.work.Yield(now) })
 }
 
-// waited notes that the query has waited for a turn.
-func (l *limitedView) waited(d time.Duration) {
-	if d > 0 && !l.started.IsZero() {
+// queue calls a function that may wait for a turn. That time counts for no timeout.
+func (l *limitedView) queue(wait func() time.Duration) {
+	if l.run != nil {
+		l.run.Queued.Store(true)
+		defer l.run.Queued.Store(false)
+	}
+	if d := wait(); d > 0 && !l.started.IsZero() {
 		l.started = l.started.Add(d)
 	}
 }
@@ -413,6 +415,14 @@ func (l *limitedView) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 func (l *limitedView) ScanBackward(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		l.View.ScanBackward(start, end)(l.counting(yield))
+		l.mustRun()
+	}
+}
+
+// ScanKeys implements core.KeyScanner.
+func (l *limitedView) ScanKeys(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func([]byte, []byte) bool) {
+		l.View.Keys(start, end)(l.counting(yield))
 		l.mustRun()
 	}
 }

@@ -234,6 +234,12 @@ func (r *recorder) ScanBackward(start, end []byte) keyValues {
 	return r.limited(recordedScan(&r.ranges, start, end, true, r.DataState.ScanBackward))
 }
 
+// ScanKeys implements core.KeyScanner.
+func (r *recorder) ScanKeys(start, end []byte) keyValues {
+	keys := func(start, end []byte) keyValues { return r.Batch.Keys(storage.Data, start, end).All() }
+	return r.limited(recordedScan(&r.ranges, start, end, false, keys))
+}
+
 // limited returns a scan that ends the function after its time limit, or if the state is closed.
 func (r *recorder) limited(scan keyValues) keyValues {
 	return func(yield func([]byte, []byte) bool) {

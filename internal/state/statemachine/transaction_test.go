@@ -3,6 +3,7 @@ package statemachine_test
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"iter"
 	"maps"
 	"math/rand/v2"
@@ -412,8 +413,18 @@ type inTable struct{ *quorate.Tx }
 
 func (s inTable) Get(key string) (string, bool) { return rows.Get(s.Tx, key) }
 
+// Scan reads only the keys for half of the ranges. They must conflict with the same writes.
 func (s inTable) Scan(start, end string) iter.Seq2[string, string] {
-	return rows.Range(s.Tx, quorate.From(start), quorate.Before(end))
+	if crc32.ChecksumIEEE([]byte(start+end))%2 == 0 {
+		return rows.Range(s.Tx, quorate.From(start), quorate.Before(end))
+	}
+	return func(yield func(string, string) bool) {
+		for key := range rows.Keys(s.Tx, quorate.From(start), quorate.Before(end)) {
+			if value, _ := s.Get(key); !yield(key, value) {
+				return
+			}
+		}
+	}
 }
 
 func (s inTable) Set(key, value string) { rows.Put(s.Tx, key, value) }

@@ -295,6 +295,11 @@ func (a *accessRecorder) ScanBackward(start, end []byte) keyValues {
 	return recordedScan(&a.read, start, end, true, a.State.ScanBackward)
 }
 
+// ScanKeys implements core.KeyScanner.
+func (a *accessRecorder) ScanKeys(start, end []byte) keyValues {
+	return recordedScan(&a.read, start, end, false, func(start, end []byte) keyValues { return core.ScanKeys(a.State, start, end) })
+}
+
 // Set implements core.State.
 func (a *accessRecorder) Set(key, value []byte) {
 	a.written = append(a.written, bytes.Clone(key))

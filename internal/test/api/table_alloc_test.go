@@ -6,6 +6,7 @@ package api_test
 
 import (
 	"iter"
+	"slices"
 	"testing"
 	"time"
 
@@ -78,6 +79,30 @@ func (r repeated) Scan(_, _ []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		for i := 0; i < r.rows && yield(r.key, r.value); i++ {
 		}
+	}
+}
+
+// keysAlone is a state that fails the test if a scan reads its rows.
+type keysAlone struct {
+	repeated
+	t *testing.T
+}
+
+func (k keysAlone) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
+	k.t.Error("the rows were read")
+	return k.ScanKeys(start, end)
+}
+
+func (k keysAlone) ScanKeys(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return k.repeated.Scan(start, end)
+}
+
+func TestTable_Keys_ReadsNoRows(t *testing.T) {
+	table := quorate.NewTable[int64, leanRow]("accounts")
+	place, _ := sample.Stored(table, 7, leanRow{})
+	view := bridge.NewView(nil, keysAlone{repeated{key: []byte(place), rows: 2}, t}, core.ApplyContext{})
+	if keys := slices.Collect(table.Keys(view)); !slices.Equal(keys, []int64{7, 7}) {
+		t.Errorf("got the keys %v", keys)
 	}
 }
 
