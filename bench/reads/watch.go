@@ -51,6 +51,11 @@ func (w watch) measure(ctx context.Context, s *system, duration time.Duration) (
 	}
 	defer end()
 	writer, otherWriter, watching := clients[0], clients[1], clients[2:]
+	for _, c := range []registry.Client{writer, otherWriter} { // so that no measured write waits for a connection
+		if err := c.Put(ctx, []string{"other/first"}, []registry.Instance{{}}); err != nil {
+			return figures{}, fmt.Errorf("warm up: %w", err)
+		}
+	}
 	s.watches++
 	r := &watchRun{
 		watch: w, base: fmt.Sprint("w/", s.watches, "/"), began: time.Now(),

@@ -96,12 +96,13 @@ func (q quorateClient) Load(ctx context.Context, prefix string, each func(*Insta
 
 var errWatchEnded = errors.New("the watch has ended")
 
-// Watch implements Client.
+// Watch implements Client. It continues after a temporary error, as etcd's client does.
 func (q quorateClient) Watch(ctx context.Context, prefix string, ready func(), each func(*Instance)) error {
+	last := errWatchEnded
 	for changes, err := range instances.Watch(ctx, q.Client, 0, quorate.Prefix(prefix)) {
 		switch {
 		case err != nil:
-			return err
+			last = err
 		case changes.Reset && len(changes.Rows) > 0:
 			return errors.New("the watch was reset")
 		case changes.Reset:
@@ -111,5 +112,5 @@ func (q quorateClient) Watch(ctx context.Context, prefix string, ready func(), e
 			each(change.Row)
 		}
 	}
-	return errWatchEnded
+	return last
 }
