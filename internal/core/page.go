@@ -73,8 +73,8 @@ func beginPage(bounds []Bound, prefix string, within *keyRange, backward bool) *
 
 func isPager(b Bound) bool { return b.Kind == BoundPage }
 
-// decodeForPage is decodeInput without copying the strings of the row. They share the memory of the scan, which holds little
-// else than the page.
+// decodeForPage is decodeInput without copying the strings of the row. They share the memory of the scan or of a memtable,
+// neither of which ever changes.
 func (t *Table) decodeForPage(view *Handle, rowKey, stored []byte) *Slot {
 	view.noteInput(rowKey, stored)
 	s := t.decodeKey(view, rowKey)

@@ -325,6 +325,44 @@ func TestRollout_Rename_PagesAlternateBetweenReleases(t *testing.T) {
 	})
 }
 
+// listSizes is a query that both releases have, each for its own table.
+type listSizes[K any] struct{ After string }
+
+type sizesPage struct {
+	Sizes []int
+	Next  string
+}
+
+func (l listSizes[K]) Read(view *quorate.View) (sizesPage, error) {
+	table := any(sizesByKey)
+	if _, old := any(l).(listSizes[int]); old {
+		table = sizesByNumber
+	}
+	page, err := quorate.PageOf(view, table.(quorate.Table[K, int]).Range, l.After, 2)
+	return sizesPage{page.Rows, page.Next}, err
+}
+
+var sizesByNumber, sizesByKey = quorate.NewTable[int, int]("pools"), quorate.NewTable[poolKey, int]("networks")
+
+func TestRollout_Move_OldReleaseContinuesItsListing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		move := quorate.Move(sizesByNumber, sizesByKey, func(n, size int) (poolKey, int) { return poolKeyOf(n), size }, nil)
+		c, observer := startRollout(t, poolReleases{
+			old:  quorate.Define("app", sizesByNumber, quorate.Read[listSizes[int]]("LIST", "")),
+			next: quorate.Define("app", move, quorate.Read[listSizes[poolKey]]("LIST", "")),
+			put:  putPool(sizesByNumber, func(n int) int { return n }),
+		}, 6)
+		first, err := quorate.Ask(t.Context(), c.Leader(), listSizes[int]{})
+		mustSucceed(t, err)
+		want, err := quorate.Ask(t.Context(), c.Leader(), listSizes[int]{first.Next})
+		mustSucceed(t, err)
+		got, err := quorate.Ask(t.Context(), observer, listSizes[poolKey]{first.Next})
+		if err != nil || len(got.Sizes) != 2 || !slices.Equal(got.Sizes, want.Sizes) || got.Next != want.Next {
+			t.Errorf("through an upgraded node, the second page is %v, %v; want %v", got, err, want)
+		}
+	})
+}
+
 func TestRollout_WhatWaits_NamesItsCauseAndTheMigration(t *testing.T) {
 	pools := quorate.NewTable[int, int]("pools")
 	const waiting = ": the migration of table pools has not begun: it begins when the voters with the older release"
