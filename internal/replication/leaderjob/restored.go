@@ -91,21 +91,24 @@ func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Fin
 func (r restored) fill(ctx context.Context, id index.ID) (err error) {
 	m := r.machine
 	m.RecordShapes()
-	meta := m.Meta()
-	apply := func(call quorate.Call) {
-		if err = ctx.Err(); err == nil {
-			err = m.ApplyAlone(logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}, call)
-		}
-	}
-	apply(m.BeginMigrations(meta.Term))
+	err = r.apply(ctx, m.BeginMigrations(m.Meta().Term))
 	for step := (&statemachine.IndexStep{More: true}); err == nil && step.More; {
-		apply(step.Call(r.service, id))
+		err = r.apply(ctx, step.Call(r.service, id))
 	}
 	for _, task := range declaredTasks(m) {
 		moves := task.Phase == schema.Moving && m.Release().Destination(task.Table) == id.Table
 		for step := new(core.MigrationStep); err == nil && moves && !step.Finished; {
-			apply(bridge.LocalCall(step.Command((*core.Service)(r.service), task.Table)))
+			err = r.apply(ctx, bridge.LocalCall(step.Command((*core.Service)(r.service), task.Table)))
 		}
 	}
 	return err
+}
+
+// apply executes a call on the restored state.
+func (r restored) apply(ctx context.Context, call quorate.Call) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	meta := r.machine.Meta()
+	return r.machine.ApplyAlone(logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}, call)
 }

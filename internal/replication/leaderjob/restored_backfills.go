@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/localdata"
@@ -110,13 +108,4 @@ func (r restored) finishMigrations(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// apply executes a call on the restored state.
-func (r restored) apply(ctx context.Context, call quorate.Call) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	meta := r.machine.Meta()
-	return r.machine.ApplyAlone(logtime.Stamp{Time: meta.Clock.Time, Term: meta.Term, Offset: meta.Clock.Offset}, call)
 }
