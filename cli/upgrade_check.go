@@ -14,10 +14,10 @@ func (p *program) upgradeCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE|LOCATION",
 		Short: "Rehearse this release on a backup",
-		Long: `Check that this release can run on the data in a backup, and try its migrations on all
-rows. The command fails if serve would refuse the data, if a migration fails for a row, or if
-an index does not match its rows because its function has changed. It names the table and the
-rows. It contacts no node, and does not change the backup.
+		Long: `Check that this release can run on the data in a backup, and try its migrations and
+backfills on all rows. The command fails if serve would refuse the data, if one of those fails
+for a row, or if an index does not match its rows because its function has changed. It names
+the table and the rows. It contacts no node, and does not change the backup.
 
 It also warns of a table with rows that this release omits, and of duplicates under a unique
 index. Warnings go to standard error, and do not change the exit code.

@@ -115,8 +115,8 @@ func (n *Node) replaceOutdated(err error) bool {
 	return true
 }
 
-// WaitMigrated waits until the release of the last Upgrade has finished its migrations and filled its
-// indexes. It ends the test if they make no progress, such as while a node runs an older release.
+// WaitMigrated waits until the release of the last Upgrade has finished its migrations, filled its indexes and
+// completed its backfills. It ends the test if they make no progress, such as while a node runs an older release.
 func (c *Cluster) WaitMigrated() {
 	c.t.Helper()
 	var last string
