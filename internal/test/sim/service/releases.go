@@ -181,7 +181,10 @@ func (r *Release) define(features []quorate.Part) {
 	r.Index = quorate.NewIndex(r.Table, fmt.Sprint(r.name, ".group", r.indexShift), func(_ string, row LedgerRow) (int64, bool) {
 		return row.Group + r.indexShift, true
 	})
-	parts := []quorate.Part{r.Table, r.Index, Newer, redis.Service}
+	parts := []quorate.Part{r.Table, r.Index, Hosts, HostLabels, Newer, redis.Service}
+	if r.HasBackfills() {
+		parts = append(parts, FillLabels, PruneLabels)
+	}
 	table, offset := r.Table, r.offset
 	for _, declare := range slices.Backward(r.sources) {
 		var part quorate.Part
