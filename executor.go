@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // Executor runs the operations of a service. It is a node, a client, or a wrapper that embeds an
@@ -135,6 +136,9 @@ func execute(ctx context.Context, on Executor, calls []Call, result any) error {
 		return err
 	}
 	value := replies[0].Value
+	if packed.IntoKnown(value, result) {
+		return nil // only an unknown name can be that of a renamed field
+	}
 	if op != nil {
 		value = op.Info().Signature.WithOwnNames(value)
 	}

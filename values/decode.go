@@ -17,6 +17,17 @@ func (v Value) into(r reflect.Value) error {
 	return new(cursor).decode(itemOf(&v), planOf(r.Type(), false), r)
 }
 
+var errUnknownField = errors.New("the result has an unknown field")
+
+func (v Value) intoKnown(target any) bool {
+	r := reflect.ValueOf(target)
+	if _, converts := target.(interface{ FromValue(v Value) error }); converts || !v.isPacked() || r.Kind() != reflect.Pointer || r.IsNil() {
+		return false
+	}
+	c := cursor{strict: true}
+	return c.decode(itemOf(&v), planOf(r.Type().Elem(), false), r.Elem()) == nil
+}
+
 // decode stores the item that c has just read in r, which is addressable and has the type of the plan.
 func (c *cursor) decode(it item, p *plan, r reflect.Value) error {
 	switch {
@@ -160,6 +171,9 @@ func (c *cursor) decodeFields(count int, fields, hidden []fieldPlan, r reflect.V
 				at = slices.IndexFunc(fields, func(f fieldPlan) bool { return f.name == name.text })
 			}
 		}
+		if at < 0 && c.strict {
+			return errUnknownField
+		}
 		if at < 0 {
 			c.skip(c.next())
 			continue
@@ -173,9 +187,12 @@ func (c *cursor) decodeFields(count int, fields, hidden []fieldPlan, r reflect.V
 }
 
 // cutName reports whether the data continues with the name of a field, and then skips that name.
-func (c *cursor) cutName(f *fieldPlan) (found bool) {
-	c.data, found = strings.CutPrefix(c.data, f.encodedName)
-	return found
+func (c *cursor) cutName(f *fieldPlan) bool {
+	if !strings.HasPrefix(c.data[c.at:], f.encodedName) {
+		return false
+	}
+	c.at += len(f.encodedName)
+	return true
 }
 
 func (v Value) hasNames(t reflect.Type) bool {

@@ -14,7 +14,7 @@ import (
 func init() {
 	layout.Hooks = layout.Funcs[Value]{
 		Of: pack, FromWire: fromWire, ContentOf: Value.content, Unpack: Value.unpacked, Walk: Value.walk, HasNames: Value.hasNames,
-		Sizer: func(t reflect.Type) func(reflect.Value) int { return planOf(t, false).size },
+		IntoKnown: Value.intoKnown, Sizer: func(t reflect.Type) func(reflect.Value) int { return planOf(t, false).size },
 	}
 }
 
@@ -73,8 +73,12 @@ func (v Value) tree() []Value {
 
 // cursor reads elements in order, depth first. The cursor of a tree has no data: all its elements are parts.
 type cursor struct {
-	data  string
+	data string
+	// at is the offset of the next element in data. Cutting data instead would cost a write barrier for each element.
+	at    int
 	parts []Value
+	// strict makes decode fail at a name that is no field.
+	strict bool
 	// texts is the block to which ownText copies.
 	texts []byte
 }
@@ -102,9 +106,9 @@ func (v *Value) elements() (cursor, int) {
 
 // next reads the next element, which must exist.
 func (c *cursor) next() item {
-	if c.data != "" {
-		kind, num, text, rest := layout.Cut(c.data)
-		c.data = rest
+	if c.at < len(c.data) {
+		kind, num, text, rest := layout.Cut(c.data[c.at:])
+		c.at = len(c.data) - len(rest)
 		if kind != layout.Part {
 			return item{kind: Kind(kind), num: num, text: text}
 		}
@@ -121,6 +125,7 @@ func (c *cursor) enter(it item, spare *cursor) (_ *cursor, count int) {
 		return c, int(it.num)
 	}
 	*spare, count = it.part.elements()
+	spare.strict = c.strict
 	return spare, count
 }
 
@@ -168,7 +173,7 @@ func (c *cursor) ownText(it item) string {
 	case size > textBlockBytes/4:
 		return strings.Clone(it.text)
 	case size > cap(c.texts)-len(c.texts):
-		c.texts = make([]byte, 0, min(textBlockBytes, size+len(c.data)))
+		c.texts = make([]byte, 0, min(textBlockBytes, size+len(c.data)-c.at))
 	}
 	begin := len(c.texts)
 	c.texts = append(c.texts, it.text...)
@@ -199,7 +204,7 @@ func (c *cursor) values(count int, shared bool) []Value {
 
 // treeSize returns the Size of a packed value.
 func (v Value) treeSize() (size int) {
-	for c := (cursor{data: v.text, parts: v.list}); c.data != ""; {
+	for c := (cursor{data: v.text, parts: v.list}); c.at < len(c.data); {
 		if it := c.next(); it.part != nil {
 			size += it.part.Size()
 		} else {

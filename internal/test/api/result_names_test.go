@@ -1,11 +1,14 @@
 package api_test
 
 import (
+	"context"
 	"encoding/json"
 	"reflect"
 	"testing"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
 )
 
@@ -48,5 +51,41 @@ func TestResult_RenamedFields(t *testing.T) {
 			text, _ := json.Marshal(got)
 			t.Errorf("%s: %s is read as %s, %v", tt.name, before, text, err)
 		}
+	}
+}
+
+type (
+	listPets struct{}
+	pet      struct {
+		Age  int
+		Name string
+	}
+)
+
+func (listPets) Read(*quorate.View) ([]pet, error) { return nil, nil }
+
+// fixedResult answers every call with one result.
+type fixedResult struct {
+	service *quorate.Service
+	result  quorate.Value
+}
+
+func (f fixedResult) Service() *quorate.Service { return f.service }
+
+func (f fixedResult) Execute(context.Context, []quorate.Call) []quorate.Reply {
+	return []quorate.Reply{{Value: f.result}}
+}
+
+func TestAsk_PackedResultWithARenamedField(t *testing.T) {
+	result, err := packed.Of([]struct {
+		Age   int
+		Title string
+	}{{3, "rex"}, {4, "tom"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	on := fixedResult{quorate.Define("pets", quorate.Read[listPets]("LIST", "")), result}
+	if got, err := quorate.Ask(t.Context(), on, listPets{}); !reflect.DeepEqual(got, []pet{{3, "rex"}, {4, "tom"}}) {
+		t.Errorf("got %v, %v", got, err)
 	}
 }

@@ -51,6 +51,12 @@ func HasNames(v values.Value, t reflect.Type) bool {
 	return v.Kind() >= values.KindList && hooks.HasNames(v, t)
 }
 
+// IntoKnown is Value.Into for a packed value whose names are all fields of the target, and reports whether it has succeeded.
+// Otherwise it may have set some fields, which Into sets again.
+func IntoKnown(v values.Value, target any) bool {
+	return v.Kind() >= values.KindList && hooks.IntoKnown(v, target)
+}
+
 // Sizer returns a function for values of a type. That function returns a close upper bound of what the value adds to the
 // Memory of a result that contains it.
 func Sizer(t reflect.Type) func(reflect.Value) int { return hooks.Sizer(t) }

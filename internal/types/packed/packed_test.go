@@ -61,6 +61,12 @@ func TestOf_AgreesWithTheTreesOfARelease(t *testing.T) {
 					same("error of Into", fmt.Sprint(err), fmt.Sprint(wantErr))
 					same("Into "+target.String(), dump(got.Elem()), dump(want.Elem()))
 				}
+				if known := reflect.New(target); packed.IntoKnown(v, known.Interface()) {
+					same("error of IntoKnown", nil, wantErr)
+					same("IntoKnown", dump(known.Elem()), dump(want.Elem()))
+				} else if _, isPacked := packed.ContentOf(v); isPacked && target == r.Type() {
+					same("IntoKnown fails", true, wantErr != nil)
+				}
 				same("Into fails", err != nil, wantErr != nil) // of several faults, it may name another one
 			}
 			same("Equal", v.Equal(tree) && tree.Equal(v), true)
@@ -249,6 +255,14 @@ func TestHasNames_OtherFields(t *testing.T) {
 	}
 }
 
+func TestIntoKnown_UnknownName_Fails(t *testing.T) {
+	for _, sent := range []any{[]struct{ A, C int }{{}}, []values.Value{values.Map(values.Bytes("c"), values.Int(1))}} {
+		if packed.IntoKnown(must(packed.Of(sent)), new([]struct{ A, B int })) {
+			t.Errorf("%T has only known names", sent)
+		}
+	}
+}
+
 // BenchmarkPage has the steps that a page of 1,000 rows takes on the node and in the client.
 func BenchmarkPage(b *testing.B) {
 	type row struct {
@@ -272,7 +286,6 @@ func BenchmarkPage(b *testing.B) {
 		{"encode", func() { must(packed.Of(result)) }},
 		{"JSON", func() { text = must(v.AppendJSON(text[:0])) }},
 		{"receive", func() { must(entry.ReadReply(wire)) }},
-		{"names", func() { packed.HasNames(v, reflect.TypeFor[page]()) }},
 		{"decode", func() { must(0, v.Into(new(page))) }},
 	} {
 		b.Run(step.name, func(b *testing.B) {

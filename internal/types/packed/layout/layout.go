@@ -86,6 +86,7 @@ type Funcs[V any] struct {
 	Unpack    func(V) V
 	Walk      func(v V, visit func(element V, count int))
 	HasNames  func(v V, t reflect.Type) bool
+	IntoKnown func(v V, target any) bool
 	Sizer     func(t reflect.Type) func(reflect.Value) int
 }
 
