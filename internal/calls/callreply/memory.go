@@ -2,6 +2,7 @@ package callreply
 
 import (
 	"errors"
+	"unsafe"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
@@ -32,13 +33,16 @@ func Hold(call *quorate.Call, reply *quorate.Reply) bool {
 		return true
 	}
 	unpack(call, reply) // the tree is what this caller will hold
-	size, ok := holdTexts(memory, reply.Value)
-	if e, failed := errors.AsType[*quorate.Error](reply.Err); failed && ok {
-		var more int
-		more, ok = holdTexts(memory, e.Value)
-		size += more + len(e.Message)
+	f := footprintOf(reply)
+	if total := f.total(); total <= deliveredBytesMax && !memory.CouldHold(int64(total)) {
+		return memory.Grow(Charge(memory, total, 1)) // its texts alone may be more than a caller can ever hold
 	}
-	return ok && memory.Grow(Charge(memory, size, 1))
+	for _, text := range f.texts {
+		if !memory.GrowText(text) {
+			return false
+		}
+	}
+	return memory.Grow(Charge(memory, f.size, 1))
 }
 
 // Charge returns how much of its caller's memory a reply takes, of which the node keeps some copies.
@@ -55,29 +59,48 @@ func Charge(memory *share.Account, size, copies int) int {
 
 // Refusal returns the error of a query whose reply Hold has refused. It invites a retry only if the reply could ever fit.
 func Refusal(call *quorate.Call, reply *quorate.Reply) error {
-	content, _ := packed.ContentOf(reply.Value) // its parts may be texts that count only once
-	if size := len(content.Data); size > deliveredBytesMax && !bridge.Raw(call).Memory.CouldHold(int64(size)) {
+	if size := footprintOf(reply).total(); size > deliveredBytesMax && !bridge.Raw(call).Memory.CouldHold(int64(size)) {
 		return quorate.Errorf(quorate.CodeTooLarge, "a result of %d bytes is over this node's memory for one client: request less at a time, or raise its memory budget", size)
 	}
 	return ErrNoMemory
 }
 
-// holdTexts takes the memory of the long texts in a value, and returns the size of the rest.
-func holdTexts(memory *share.Account, v quorate.Value) (size int, ok bool) {
-	size, ok = packed.ValueBytes, true
+// footprint is the memory of a reply.
+type footprint struct {
+	// texts has the long texts, each once. They count once for all replies that share them. size is the rest.
+	texts map[*byte]string
+	size  int
+}
+
+func footprintOf(reply *quorate.Reply) (f footprint) {
+	f.add(reply.Value)
+	if e, failed := errors.AsType[*quorate.Error](reply.Err); failed {
+		f.add(e.Value)
+		f.size += len(e.Message)
+	}
+	return f
+}
+
+func (f *footprint) add(v quorate.Value) {
+	f.size += packed.ValueBytes
 	text, elements := packed.Held(v)
 	if len(text) < share.TextBytesMin || v.Kind() != values.KindBytes {
-		size += len(text)
-	} else {
-		ok = memory.GrowText(text)
+		f.size += len(text)
+	} else if memory := unsafe.StringData(text); len(text) > len(f.texts[memory]) {
+		if f.texts == nil {
+			f.texts = make(map[*byte]string)
+		}
+		f.texts[memory] = text
 	}
 	for _, element := range elements {
-		if !ok {
-			break
-		}
-		var more int
-		more, ok = holdTexts(memory, element)
-		size += more
+		f.add(element)
 	}
-	return size, ok
+}
+
+func (f footprint) total() int {
+	total := f.size
+	for _, text := range f.texts {
+		total += len(text)
+	}
+	return total
 }
