@@ -32,7 +32,7 @@ func (v Value) intoKnown(target any) bool {
 func (c *cursor) decode(it item, p *plan, r reflect.Value) error {
 	switch {
 	case p.class == gotype.Value:
-		*r.Addr().Interface().(*Value) = c.value(it, false)
+		*r.Addr().Interface().(*Value) = c.value(it)
 	case it.kind == KindNone:
 	case p.class == gotype.Pointer:
 		r.Set(reflect.New(p.element.typ))

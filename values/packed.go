@@ -62,7 +62,7 @@ func (v Value) tree() []Value {
 		return cell.list
 	}
 	c, count := v.elements()
-	list := c.values(count, true)
+	list := c.values(count)
 	// Of concurrent callers only one writes the cell. The others return their own trees, which are equal.
 	if atomic.CompareAndSwapUint32(state, cellEmpty, cellClaimed) {
 		cell.list = list
@@ -180,24 +180,22 @@ func (c *cursor) ownText(it item) string {
 	return unsafe.String(&c.texts[begin], len(it.text)) // a block only grows, so these bytes never change
 }
 
-// value returns the item that c has just read, as a tree. If shared is true, its texts share the memory of the data.
-func (c *cursor) value(it item, shared bool) Value {
+// value returns the item that c has just read, as a tree. Its texts are copies, since a program may keep one of them for long.
+func (c *cursor) value(it item) Value {
 	switch {
 	case it.part != nil:
 		return it.part.unpacked()
 	case it.kind >= KindList:
-		return Value{kind: it.kind, list: c.values(int(it.num), shared)}
-	case !shared:
-		it.text = c.ownText(it)
+		return Value{kind: it.kind, list: c.values(int(it.num))}
 	}
-	return Value{kind: it.kind, num: it.num, text: it.text}
+	return Value{kind: it.kind, num: it.num, text: c.ownText(it)}
 }
 
 // values is value for the next elements.
-func (c *cursor) values(count int, shared bool) []Value {
+func (c *cursor) values(count int) []Value {
 	list := make([]Value, count)
 	for i := range list {
-		list[i] = c.value(c.next(), shared)
+		list[i] = c.value(c.next())
 	}
 	return list
 }
