@@ -73,14 +73,15 @@ func beginPage(bounds []Bound, prefix string, within *keyRange, backward bool) *
 
 func isPager(b Bound) bool { return b.Kind == BoundPage }
 
-// decodeForPage is decodeInput without copying the strings of the row. They share the memory of the scan or of a memtable,
-// neither of which ever changes.
+// decodeForPage is decodeInput without copying the strings of the row. They share the memory of the scan, which holds little
+// else than the page.
 func (t *Table) decodeForPage(view *Handle, rowKey, stored []byte) *Slot {
 	view.noteInput(rowKey, stored)
 	s := t.decodeKey(view, rowKey)
 	s.reader.InPlace = true
 	t.readRow(view, rowKey, stored, s)
 	s.position = rowKey
+	s.storedBytes = len(rowKey) + len(stored)
 	return s
 }
 
@@ -111,7 +112,8 @@ func (p *Pager) limit(rows iter.Seq[*Slot]) iter.Seq[*Slot] {
 				keySize, rowSize = packed.Sizer(row.key.Type()), packed.Sizer(row.row.Type())
 			}
 			if count < p.rowsMax {
-				bytes += keySize(row.key) + rowSize(row.row)
+				// A stored row is the larger one if it has fields that only a newer release knows. The page keeps it in memory.
+				bytes += max(keySize(row.key)+rowSize(row.row), row.storedBytes)
 			}
 			if count == p.rowsMax || count > 0 && bytes > PageBytesMax {
 				p.more = true

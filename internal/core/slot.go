@@ -19,8 +19,9 @@ type Slot struct {
 	buf      []byte
 	reader   codec.Reader
 	pool     *sync.Pool
-	// position is the key of the state at which a scan has found the row.
-	position []byte
+	// position is the key of the state at which a scan has found the row, and storedBytes the size of the row there.
+	position    []byte
+	storedBytes int
 }
 
 // slotBytesMax bounds the buffer that a slot keeps. Most rows fit.
@@ -96,6 +97,7 @@ func (t *Table) decode(view *Handle, rowKey, stored []byte) *Slot {
 	s := t.decodeKey(view, rowKey)
 	t.readRow(view, rowKey, stored, s)
 	s.position = rowKey
+	s.storedBytes = len(rowKey) + len(stored)
 	return s
 }
 

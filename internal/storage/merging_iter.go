@@ -37,7 +37,7 @@ func (d direction) compare(a, b []byte) int {
 }
 
 // mergingIter iterates over the keys of a space in order, merged from the memtables and Pebble. Key
-// and value are valid until the next call of next or close. A value from a memtable stays valid.
+// and value are valid until the next call of next or close.
 type mergingIter struct {
 	// sequence is the newest commit that the iterator sees.
 	sequence uint64
@@ -62,7 +62,6 @@ type mergingIter struct {
 	key       []byte
 	value     []byte
 	fullKey   []byte // key with its space; key is a part of it
-	inPebble  bool   // value is memory of Pebble
 	limit     []byte // memory for pebbleLimit
 }
 
@@ -200,8 +199,7 @@ func (m *mergingIter) nextKey() {
 // read reads the value of a level at its key. It returns false if no write of the key is visible
 // there; a visible delete is one.
 func (m *mergingIter) read(l *iterLevel) bool {
-	m.inPebble = l.memtable == nil
-	if m.inPebble {
+	if l.memtable == nil {
 		m.valid = true
 		if !m.keysOnly {
 			m.value, m.err = m.iterator.ValueAndErr()

@@ -213,11 +213,10 @@ func (s *viewIter) next() (one keyValue, ok bool) {
 	}
 	ok = s.open && s.iter.valid
 	if ok {
-		// A value from a memtable is returned as Get returns it. A key is always copied: callers keep keys for long, and
-		// would keep the row beside them.
-		one = keyValue{key: s.copy(s.iter.key), value: s.iter.value}
-		if s.iter.inPebble && !s.iter.keysOnly {
-			one.value = s.copy(one.value)
+		// Even a record of a memtable is copied. The strings of a page point into their rows, and each would keep a whole chunk.
+		one.key = s.copy(s.iter.key)
+		if !s.iter.keysOnly {
+			one.value = s.copy(s.iter.value)
 		}
 	}
 	if steps = s.iter.steps - steps; steps >= gapStepsMin && s.iter.err == nil {

@@ -174,3 +174,20 @@ func TestBounds_ThatDoNotFit(t *testing.T) {
 		}
 	}
 }
+
+// An older release decodes only the first field of these rows, but has to read all of them.
+func TestPageOf_CountsFieldsThatItDoesNotKnow(t *testing.T) {
+	type older struct{ Name string }
+	type newer struct {
+		Name string
+		Blob []byte
+	}
+	tx := sample.OnState(inmem.State{})
+	for key := range 20 {
+		quorate.NewTable[int, newer]("documents").Put(tx, key, newer{"name", make([]byte, 500<<10)})
+	}
+	page, err := quorate.PageOf(tx, quorate.NewTable[int, older]("documents").Range, "", 10_000)
+	if err != nil || len(page.Rows) != 8 || !page.More {
+		t.Errorf("got %d rows, and %v; want the 8 that fit 4 MiB", len(page.Rows), err)
+	}
+}
