@@ -97,8 +97,24 @@ func TestAwaitSpare(t *testing.T) {
 	}
 }
 
-// In an update or a drain, one hook runs. The last voter is down. The others are silent at random and for any time. They may also
-// have the mark of a hook that was killed, which lasts 10 s, while a voter is seen again within the 20 s after that.
+func TestAwaitSpare_AVoterThatStaysRestartsTheTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const expired, renewed = 20 * time.Second, 25 * time.Second
+		began := time.Now()
+		_, err := awaitSpare(t.Context(), time.Hour, scriptedNode(func() string {
+			if since := time.Since(began); since >= expired && since < renewed {
+				return "*+-"
+			}
+			return "**-"
+		}))
+		if want := renewed + allStoppingMin; err != nil || time.Since(began) != want {
+			t.Errorf("ends after %v with %v, want %v", time.Since(began), err, want)
+		}
+	})
+}
+
+// In an update or a drain, one hook runs. The last voter is down. The others are silent at random and for any time. Once they also
+// have the mark of a hook that was killed, which lasts 10 s. They then answer at least once within 30 s.
 func TestAwaitSpare_OneHookNeverStopsASecondVoter(t *testing.T) {
 	const timeout = 5 * time.Minute
 	for seed := range uint64(200) {
