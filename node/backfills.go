@@ -28,7 +28,7 @@ const backfillErrorsMax = 10
 func incompleteBackfills(r *replica.Replica) (all []BackfillStatus) {
 	for _, b := range r.IncompleteBackfills(backfillErrorsMax) {
 		name, _ := b.Backfill()
-		all = append(all, BackfillStatus{name, b.Table, b.PhaseName(), b.Done, b.Pass().Failed, b.Errors})
+		all = append(all, BackfillStatus{name, b.VisitedTable(), b.PhaseName(), b.Done, b.Pass().Failed, b.Errors})
 	}
 	slices.SortStableFunc(all, func(a, b BackfillStatus) int { return strings.Compare(a.Name, b.Name) })
 	return all

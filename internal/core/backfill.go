@@ -74,7 +74,7 @@ func (b *Backfill) IsComplete(view *Handle) bool {
 func (h *Handle) restartBackfills(declared map[string]bool) {
 	for _, id := range h.service.info.Backfills {
 		if !declared[string(id.DeclaredKey())] && id.Restart(h.writable) {
-			schema.Touch(h.writable, id.Table)
+			schema.Touch(h.writable, id.VisitedTable())
 		}
 	}
 }

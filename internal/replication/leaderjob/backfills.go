@@ -44,7 +44,7 @@ type backfiller struct {
 
 func newBackfiller(service *quorate.Service, id index.ID, log *slog.Logger, execute func(context.Context, quorate.Call) error) *backfiller {
 	name, _ := id.Backfill()
-	return &backfiller{service: service, id: id, log: log.With("backfill", name, "table", id.Table), execute: execute}
+	return &backfiller{service: service, id: id, log: log.With("backfill", name, "table", id.VisitedTable()), execute: execute}
 }
 
 // failedRows is the error of a step after which only failed rows remain.

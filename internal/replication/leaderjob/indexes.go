@@ -25,7 +25,7 @@ func (x indexer) jobs() (jobs []Job, changed <-chan struct{}) {
 	for _, task := range tasks {
 		if name, ok := task.Backfill(); ok {
 			step := newBackfiller(x.Service, task.ID, x.Log, x.execute).step
-			jobs = append(jobs, Job{ID: ID{Kind: Backfill, Name: name, Scope: task.Table}, Step: step, Heavy: true})
+			jobs = append(jobs, Job{ID: ID{Kind: Backfill, Name: name, Scope: task.VisitedTable()}, Step: step, Heavy: true})
 			continue
 		}
 		jobs = append(jobs, Job{

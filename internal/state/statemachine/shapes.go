@@ -189,13 +189,13 @@ func (r *runner) reconcile(s *shapes) {
 func (m *Machine) knownIndexes(state index.Reader, recorded *shape.Schema) []index.ID {
 	known := slices.Clone(bridge.Describe(m.service).Indexes)
 	for _, id := range index.Ready(state) {
-		if schema.Holds(recorded, m.release, id.Table) && !id.IsBackfill() { // a backfill also depends on other tables
+		if schema.Holds(recorded, m.release, id.Table) {
 			known = append(known, id)
 		}
 	}
 	for _, id := range bridge.Describe(m.service).Backfills {
 		// A moved row does not pass the function. The end of the move changes the record, and the backfill begins then.
-		if !m.awaitsRows(state, id.Table) {
+		if !m.awaitsRows(state, id.VisitedTable()) {
 			known = append(known, id)
 		}
 	}

@@ -139,6 +139,23 @@ func TestBackfill_RollBack(t *testing.T) {
 	})
 }
 
+// The leader's Drop of the copies waits for the other voters, so it keeps the marks of that table's indexes. It does so by the
+// same code as release v0.5.0, which knows no backfills.
+func TestBackfill_LeaderThatDropsTheTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSplit(t)
+		c := s.start(3, 3)
+		upgradeAll(c, s.newer)
+		s.mustComplete(c)
+		dropping := c.All()[0]
+		c.Upgrade(dropping, quorate.Define("split", s.source, quorate.Drop("copies")))
+		makeLeader(t, dropping)
+		s.write(dropping, func(tx *quorate.Tx) { s.source.Delete(tx, 1) })
+		c.Upgrade(dropping, s.newer)
+		s.mustComplete(c)
+	})
+}
+
 func TestBackfill_WriteOfOtherNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSplit(t)

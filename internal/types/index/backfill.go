@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"iter"
@@ -10,24 +11,34 @@ import (
 	"time"
 )
 
-// A backfill is kept as an index whose name no index can have. It is complete while it has the mark of a ready index. So
-// the leader of any release that lacks it takes the mark before its first write, and deletes its keys. Its entries are
-// the rows for which its function has failed, and its task in the phase Filling has a pass in place of the next key:
+// A backfill is kept as an index. It is complete while it has the mark of a ready index. So the leader of any release that
+// lacks it takes the mark before its first write, and deletes its keys. The index belongs to no table, because a leader keeps the
+// marks of a table that it does not write, while a backfill also depends on other tables. Its entries are the rows for which its
+// function has failed, and its task in the phase Filling has a pass in place of the next key:
 //
+//	ID      empty table; as the name: the visited table, 00, the name of the backfill
 //	entry   first 64 bytes of the key in the table, 16 bytes of its SHA-256  ->  length, key in the table, error
 //	pass    retrying u8, failed, length, end, next key
 //
 // The digest is needed because the longest key of a row leaves no room for a prefix.
-const backfillPrefix = "\x00backfill "
 
 // BackfillID returns the ID of a backfill.
-func BackfillID(table, name string) ID { return ID{table, backfillPrefix + name} }
+func BackfillID(table, name string) ID { return ID{Name: table + "\x00" + name} }
 
 // Backfill returns the name of the backfill that the ID identifies, if it is one.
-func (id ID) Backfill() (name string, ok bool) { return strings.CutPrefix(id.Name, backfillPrefix) }
+func (id ID) Backfill() (name string, ok bool) {
+	_, name, ok = strings.Cut(id.Name, "\x00")
+	return name, ok
+}
 
 // IsBackfill reports whether the ID identifies a backfill.
-func (id ID) IsBackfill() bool { return strings.HasPrefix(id.Name, backfillPrefix) }
+func (id ID) IsBackfill() bool { return id.Table == "" }
+
+// VisitedTable returns the table whose rows the index or backfill is filled from.
+func (id ID) VisitedTable() string {
+	table, _, _ := strings.Cut(cmp.Or(id.Table, id.Name), "\x00")
+	return table
+}
 
 // DeclaredKey is never stored. A follower whose release has the backfill deletes it in each transaction, so that the leader
 // can tell the transactions of other releases. Leaders without backfills ignore it, like all keys with Prefix.

@@ -69,7 +69,7 @@ func idOf(key []byte, prefix string) ID {
 func (id ID) Entries() string { return string(id.key(entryPrefix)) + "\x00" }
 
 // rows returns the prefix of the rows of its table.
-func (id ID) rows() string { return id.Table + "\x00" }
+func (id ID) rows() string { return id.VisitedTable() + "\x00" }
 
 // ReadyKey returns the key that exists while the index is ready.
 func (id ID) ReadyKey() []byte { return id.key(readyPrefix) }

@@ -14,7 +14,7 @@ func OfTable(state Reader, table string) []ID {
 			ids = append(ids, task.ID)
 		}
 	}
-	return slices.DeleteFunc(ids, func(id ID) bool { return id.Table != table || id.IsBackfill() })
+	return slices.DeleteFunc(ids, func(id ID) bool { return id.Table != table })
 }
 
 // RemoveRow searches the index for the entry of a row whose index key is unknown, and deletes that entry. It returns the
