@@ -1,9 +1,10 @@
 package core
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -111,6 +112,8 @@ type BackfillStep struct {
 	// Fatal has the errors of the rows that have failed a whole step, by the key of the row. The step records these errors, and does
 	// not call the function for their rows.
 	Fatal map[string]error
+	// Hanging has earlier steps whose function has not returned. The step fails their rows too, unless those have changed since.
+	Hanging []*BackfillStep
 
 	// The results are valid if the call has succeeded. Errors has the first error in the state once all failed rows were retried,
 	// and Failure is the first error of this step.
@@ -118,9 +121,22 @@ type BackfillStep struct {
 	Errors  []string
 	Failure error
 
-	// current is the key of the last row for which the function was called.
-	current atomic.Pointer[[]byte]
+	// current is the last row for which the function was called, and running is true until that call returns.
+	current atomic.Pointer[visitedRow]
+	running atomic.Bool
 }
+
+// visitedRow is the key of a row, and the checksum of its value.
+type visitedRow struct {
+	key string
+	sum uint32
+}
+
+// errHangs is the error of a row in BackfillStep.Hanging.
+var errHangs = errors.New("the function took too long, and has not returned; the leader's log has its stack")
+
+// Hangs reports whether the function of the backfill still runs in a step that was abandoned.
+func (s *BackfillStep) Hangs() bool { return s.running.Load() }
 
 // Command returns the operation that makes the step. It has the limits of any command.
 func (s *BackfillStep) Command(service *Service, id index.ID) *Operation {
@@ -138,10 +154,18 @@ func (s *BackfillStep) Command(service *Service, id index.ID) *Operation {
 }
 
 func (s *BackfillStep) visit(tx *Handle, b *Backfill, rowKey, stored []byte) index.Visit {
-	err := s.Fatal[string(rowKey)]
+	row := visitedRow{string(rowKey), crc32.ChecksumIEEE(stored)}
+	err := s.Fatal[row.key]
+	if slices.ContainsFunc(s.Hanging, func(earlier *BackfillStep) bool { return *earlier.current.Load() == row }) {
+		err = errHangs // each further call would leave one more goroutine behind
+	}
 	if err == nil {
-		s.current.Store(&rowKey)
-		err = tx.Isolate(func() error { return b.call(tx, rowKey, stored) })
+		s.current.Store(&row)
+		err = tx.Isolate(func() error {
+			s.running.Store(true)
+			defer s.running.Store(false)
+			return b.call(tx, rowKey, stored)
+		})
 	}
 	outcome := index.Visit{Full: tx.writtenBytes >= backfillStepBytes}
 	switch {
@@ -189,5 +213,5 @@ func (s *BackfillStep) Culprit(err error) []byte {
 	if code := CodeOf(err); row == nil || code != CodeTooSlow && code != CodeTooLarge && code != CodePanicked {
 		return nil
 	}
-	return bytes.Clone(*row)
+	return []byte(row.key)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -17,8 +18,8 @@ const (
 	// backfillPause follows a step that waits for an index or a migration, or that begins a backfill again. An older release
 	// may restart a backfill with each of its writes, and little work is then wasted.
 	backfillPause = 500 * time.Millisecond
-	// slowRowPause is between the retries of rows that exceed the time limit of a command, during which all writes wait.
-	slowRowPause = time.Minute
+	// hangingMax bounds the abandoned calls of one backfill that still run, as package usercode does for an operation.
+	hangingMax = 32
 )
 
 // backfiller makes the steps of the task of one backfill.
@@ -34,10 +35,10 @@ type backfiller struct {
 	visited uint64
 	// fatal is core.BackfillStep.Fatal for the next steps. It is replaced and never modified, since an abandoned step may read it.
 	fatal map[string]error
+	// hanging is core.BackfillStep.Hanging for the next steps.
+	hanging []*core.BackfillStep
 	// passes counts the passes that have begun, and rounds how often all failed rows were retried.
 	passes, rounds int
-	// wasSlow is true if a row has exceeded the time limit since the last round ended.
-	wasSlow bool
 	// loggedFailure is true once the log has the error of a row, with its stack.
 	loggedFailure bool
 }
@@ -61,8 +62,12 @@ func (e failedRows) Error() string {
 }
 
 func (b *backfiller) step(ctx context.Context) (Result, error) {
+	b.hanging = slices.DeleteFunc(b.hanging, func(earlier *core.BackfillStep) bool { return !earlier.Hangs() })
+	if len(b.hanging) >= hangingMax {
+		return Result{}, fmt.Errorf("the function has not returned for %d rows, so no further row is visited; the leader's log has its stack", hangingMax)
+	}
 	began := time.Now()
-	step := &core.BackfillStep{Fatal: b.fatal}
+	step := &core.BackfillStep{Fatal: b.fatal, Hanging: slices.Clone(b.hanging)}
 	if err := b.execute(ctx, bridge.LocalCall(step.Command((*core.Service)(b.service), b.id))); err != nil {
 		return b.afterError(step, err, time.Since(began))
 	}
@@ -86,7 +91,9 @@ func (b *backfiller) step(ctx context.Context) (Result, error) {
 			result.Progress = Progress{}
 		}
 	case step.Retried && step.More:
-		result.Wait = b.endRound()
+		b.rounds++
+		b.fatal = nil
+		result.Wait = retries.After(b.rounds)
 		return result, failedRows{step.Pass().Failed, step.Errors[0]}
 	default:
 		result.Finished = !step.More
@@ -107,24 +114,15 @@ func (b *backfiller) afterError(step *core.BackfillStep, err error, took time.Du
 		}
 	}
 	b.fatal = fatal
-	b.wasSlow = b.wasSlow || quorate.CodeOf(err) == quorate.CodeTooSlow
+	if step.Hangs() {
+		b.hanging = append(b.hanging, step)
+	}
 	// Callers have waited for the step, which may have taken far longer than pacing charges.
 	return Result{Wait: max(took, retries.Min)}, fmt.Errorf("%s: %w", core.DescribeKey((*core.Service)(b.service), row), err)
 }
 
 // fatalRowsMax bounds backfiller.fatal. It exceeds the rows of one step, which could otherwise never succeed.
 const fatalRowsMax = 1024
-
-// endRound returns the pause after all failed rows were retried.
-func (b *backfiller) endRound() time.Duration {
-	b.rounds++
-	b.fatal = nil
-	if b.wasSlow {
-		b.wasSlow = false
-		return slowRowPause
-	}
-	return retries.After(b.rounds)
-}
 
 func (b *backfiller) logStep(step *core.BackfillStep) {
 	if step.Failure != nil && !b.loggedFailure {
