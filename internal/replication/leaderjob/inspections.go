@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -16,9 +17,10 @@ import (
 // Any earlier leader may have had a release in which an index was not unique or had another function, and the state does not
 // record that. So each leader inspects the data once. During its term only a fill, a move or a restore of rows can add duplicates.
 // An inspection waits for the fill, and is repeated when the record of shapes is written, as the other two do.
+// An index that matches its rows is not compared again: only this leader's function makes entries during the term.
 
 // inspectionPauseFactor is how much longer than a step the pause after it is. A new leader needs its CPU for the calls that have
-// waited for the election, so each inspection takes a tenth of a core.
+// waited for the election, so the inspections take turns, and together take a tenth of a core.
 const inspectionPauseFactor = 9
 
 // findings has the results of the inspections in the latest term that this node has led.
@@ -54,9 +56,10 @@ func (s *Set) inspectionJobs() ([]Job, <-chan struct{}) {
 	defer s.findings.mu.Unlock()
 	s.findings.byJob = make(map[ID][]schema.Finding)
 	jobs := []Job{{ID: ID{Kind: Inspection}, Step: s.findOmitted}}
+	turn := make(chan struct{}, 1)
 	for _, start := range core.Inspections((*core.Service)(s.leader.Service), false) {
-		n := &inspector{Set: s, id: ID{Kind: Inspection, Name: cmp.Or(start.Index, start.Table), Scope: start.Kind}, start: start}
-		jobs = append(jobs, Job{ID: n.id, Step: n.step})
+		n := &inspector{Set: s, id: ID{Kind: Inspection, Name: cmp.Or(start.Index, start.Table), Scope: start.Kind}, start: start, turn: turn}
+		jobs = append(jobs, Job{ID: n.id, Step: n.step, Urgent: true})
 	}
 	return jobs, nil
 }
@@ -78,20 +81,38 @@ type inspector struct {
 	*Set
 	id    ID
 	start core.Inspection
-	// pass is nil between two passes. The other fields are from its beginning.
+	// turn is a lock that all inspectors share. It is held during a step and the pause after it.
+	turn chan struct{}
+	// pass is nil between two passes. changed is from its beginning, and took is the time of its turns.
 	pass    *core.Inspection
-	began   time.Time
 	changed <-chan struct{}
+	took    time.Duration
 }
 
-func (n *inspector) step(context.Context) (Result, error) {
-	if n.pass == nil {
-		n.pass, n.began, n.changed = new(n.start), time.Now(), n.leader.Machine.ShapesChanged()
+// inspect makes one step of the pass in its turn.
+func (n *inspector) inspect(ctx context.Context) (ready, more bool, err error) {
+	select {
+	case n.turn <- struct{}{}:
+		defer func() { <-n.turn }()
+	case <-ctx.Done():
+		return false, false, ctx.Err()
 	}
 	began := time.Now()
-	ready, more, err := n.leader.Machine.Inspect(n.pass)
+	ready, more, err = n.leader.Machine.Inspect(n.pass)
+	backoff.Sleep(ctx, inspectionPauseFactor*min(time.Since(began), pacedTimeMax))
+	n.took += time.Since(began)
+	return ready, more, err
+}
+
+func (n *inspector) step(ctx context.Context) (Result, error) {
+	if n.pass == nil {
+		n.pass = new(n.start)
+		n.changed = n.leader.Machine.ShapesChanged()
+		n.took = 0
+	}
+	ready, more, err := n.inspect(ctx)
 	if err == nil && ready && more {
-		return Result{Wait: inspectionPauseFactor * time.Since(began)}, nil
+		return Result{}, nil
 	}
 	finding := n.pass.Finding
 	n.pass = nil
@@ -102,13 +123,13 @@ func (n *inspector) step(context.Context) (Result, error) {
 		return Result{Wait: refreshInterval}, nil
 	case finding.Count == 0:
 		n.findings.replace(n.id, nil)
-		return Result{Wake: n.changed}, nil
+		return Result{Finished: finding.Kind == schema.IndexDiffers, Wake: n.changed}, nil
 	}
 	if n.findings.replace(n.id, []schema.Finding{finding}) {
 		logFinding(n.leader.Log, finding)
 	}
 	// Any write or expiry may end the finding.
-	return Result{Wait: max(rehearsalPauseMin, rehearsalPauseFactor*time.Since(n.began)), Wake: n.changed}, nil
+	return Result{Wait: max(rehearsalPauseMin, rehearsalPauseFactor*n.took), Wake: n.changed}, nil
 }
 
 func logFinding(log *slog.Logger, f schema.Finding) {

@@ -47,7 +47,7 @@ type Job struct {
 	// Step does a bounded part of the work. Its context ends with the term. After an error it is called again, with
 	// a growing pause unless the result has a Wait.
 	Step func(ctx context.Context) (Result, error)
-	// Urgent exempts the job from pacing, because callers wait for its steps.
+	// Urgent exempts the job from pacing, because callers wait for its steps, or because it paces itself.
 	Urgent bool
 	// Heavy makes pacing charge each step twice, because its writes also keep the storage busy after the step.
 	Heavy bool
