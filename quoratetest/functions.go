@@ -16,16 +16,14 @@ import (
 // errUndone ends the Update in which a command was tried.
 var errUndone = errors.New("the command was only tried")
 
-// callInFunction runs an operation in an Update or a View, on a node whose release has the operation.
-func (c *worker) callInFunction(o *operation, inUpdate bool) {
+// callInFunction runs the call of an operation in an Update or a View. The node's release finds the operation by its name, since
+// the Go type may be that of the other release.
+func (c *worker) callInFunction(o *operation, call quorate.Call, inUpdate bool) {
 	n := c.randomNode()
-	if _, err := n.Service().Call(o.call); err != nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(c.over, attemptTimeout)
 	defer cancel()
 	if o.writes {
-		c.tryCommand(ctx, n, o)
+		c.tryCommand(ctx, n, o, call)
 		return
 	}
 	var reply quorate.Reply
@@ -34,13 +32,13 @@ func (c *worker) callInFunction(o *operation, inUpdate bool) {
 	if inUpdate {
 		o.text += " in an Update"
 		err = n.Update(ctx, func(tx *quorate.Tx) error {
-			reply = runInside(&tx.View, o.call)
+			reply = runInside(&tx.View, call)
 			return nil
 		})
 	} else {
 		o.text += " in a View"
 		err = n.View(ctx, func(view *quorate.View) error {
-			reply = runInside(view, o.call)
+			reply = runInside(view, call)
 			return nil
 		})
 	}
@@ -55,12 +53,12 @@ func (c *worker) callInFunction(o *operation, inUpdate bool) {
 
 // tryCommand runs a command in an Update, and undoes it. The model cannot judge its result: on a follower, Tx.Revision and
 // Tx.Now are not those of the commit.
-func (c *worker) tryCommand(ctx context.Context, n *Node, o *operation) {
+func (c *worker) tryCommand(ctx context.Context, n *Node, o *operation, call quorate.Call) {
 	o.text += " in an Update"
 	c.callsLeft.Add(1) // it is not part of the history
 	var inner error
 	err := n.Update(ctx, func(tx *quorate.Tx) error {
-		inner = runInside(&tx.View, o.call).Err
+		inner = runInside(&tx.View, call).Err
 		return errUndone
 	})
 	if errors.Is(err, errUndone) {
@@ -72,11 +70,11 @@ func (c *worker) tryCommand(ctx context.Context, n *Node, o *operation) {
 	c.history.noteFunction(o, err)
 }
 
-// runInside runs an operation as DoIn and AskIn do. The reply has no revision if the node's release has changed, and lacks the operation.
-func runInside(view *quorate.View, operation any) quorate.Reply {
+// runInside runs a call as DoIn and AskIn do. The reply has no revision if the node's release lacks the operation, or would misread
+// the call.
+func runInside(view *quorate.View, call quorate.Call) quorate.Reply {
 	h := (*core.Handle)(view)
-	call, err := (*quorate.Service)(h.Service()).Call(operation)
-	if err != nil {
+	if _, err := h.Service().Check(call.Name, "", "", core.CallOf(&call)); err != nil {
 		return quorate.Reply{Err: err}
 	}
 	reply := quorate.Reply{Revision: h.At().Revision}

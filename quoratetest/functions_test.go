@@ -18,9 +18,8 @@ var isWrong func(*core.ApplyContext) bool
 
 func (misplaced) Read(v *quorate.View) (bool, error) { return isWrong((*core.Handle)(v).At()), nil }
 
-func TestUpgradeFrom_ChecksQueriesInFunctions(t *testing.T) {
-	testkit.Long(t)
-	release := func() *quorate.Service { return quorate.Define("bank", bank, quorate.Read[misplaced]("MISPLACED", "")) }
+// misplacedModel returns the model and the generator of a bank in which misplaced must be false.
+func misplacedModel() (quoratetest.Model[ledger], func(*rand.Rand) any) {
 	model := bankModel
 	model.Step = func(paid ledger, call any, got quoratetest.Answer) (ledger, bool) {
 		if call == (misplaced{}) {
@@ -28,7 +27,13 @@ func TestUpgradeFrom_ChecksQueriesInFunctions(t *testing.T) {
 		}
 		return bankModel.Step(paid, call, got)
 	}
-	calls := func(r *rand.Rand) any { return []any{misplaced{}, banking(r)}[r.IntN(2)] }
+	return model, func(r *rand.Rand) any { return []any{misplaced{}, banking(r)}[r.IntN(2)] }
+}
+
+func TestUpgradeFrom_ChecksQueriesInFunctions(t *testing.T) {
+	testkit.Long(t)
+	release := func() *quorate.Service { return quorate.Define("bank", bank, quorate.Read[misplaced]("MISPLACED", "")) }
+	model, calls := misplacedModel()
 	for want, wrong := range map[string]func(*core.ApplyContext) bool{
 		"in a View was answered":    func(at *core.ApplyContext) bool { return at.Parent != nil },
 		"in an Update was answered": func(at *core.ApplyContext) bool { return at.Optimistic },
@@ -43,4 +48,27 @@ func TestUpgradeFrom_ChecksQueriesInFunctions(t *testing.T) {
 			}
 		})
 	}
+}
+
+// misplacedBefore is misplaced in a copy of the package, as the older release is in a user's test.
+type misplacedBefore struct{}
+
+func (misplacedBefore) Read(v *quorate.View) (bool, error) {
+	return (*core.Handle)(v).At().Parent != nil, nil
+}
+
+func TestUpgradeFrom_RunsFunctionsOnOlderNodes(t *testing.T) {
+	testkit.Long(t)
+	older := quorate.Define("bank", bank, quorate.Read[misplacedBefore]("MISPLACED", ""))
+	newer := quorate.Define("bank", bank, quorate.Read[misplaced]("MISPLACED", ""))
+	isWrong = func(*core.ApplyContext) bool { return false }
+	model, calls := misplacedModel()
+	inBubble(t, func(t *testing.T) {
+		found := quoratetest.Fails(func(t testing.TB) {
+			quoratetest.CheckLinearizable(t, newer, model, calls, quoratetest.UpgradeFrom(older))
+		})
+		if !strings.Contains(strings.Join(found, "\n"), "was answered") {
+			t.Errorf("the test fails with %q, want a wrong answer of the older release", found)
+		}
+	})
 }

@@ -19,9 +19,10 @@ import (
 // model: use CheckSchema to find operations that have changed in a way that breaks their callers.
 //
 // The cluster has one observer, unless Observers says otherwise. A fifth of the operations run inside an
-// Update or a View, as in a program that embeds a node. The model checks the answers to those queries,
-// and those commands are undone. The log of t counts the functions that had to wait for the end of the
-// rollout, and names one.
+// Update or a View, as in a program that embeds a node, on nodes of both releases. The model checks the
+// answers to those queries. The log of t counts the functions that had to wait for the end of the
+// rollout, and names one. Those commands are undone, since Tx.Revision and Tx.Now in an Update are not
+// those of its commit. So no Update commits, and none restarts a backfill: test that with Cluster.Upgrade.
 func UpgradeFrom(old *quorate.Service) Option {
 	return func(e *settings) { e.upgrades, e.old = true, old }
 }

@@ -61,7 +61,7 @@ func (c *worker) callOnce() {
 	}
 	c.made++
 	if c.trial.upgrades && c.random.IntN(functionsOneIn) == 0 {
-		c.callInFunction(o, c.random.IntN(2) == 0)
+		c.callInFunction(o, call, c.random.IntN(2) == 0)
 		return
 	}
 	// Draw all numbers always, so that later ones do not depend on the kind of call.
