@@ -58,6 +58,13 @@ func Detach[K, V any](tx *quorate.Tx, table quorate.Table[K, V], key K) {
 	detach(tx, table.Ref(tx, key))
 }
 
+// Owner returns the session to which the row under a key is attached. Use it to attach a row that is derived from that row.
+func Owner[K, V any](tx *quorate.Tx, table quorate.Table[K, V], key K) (id ID, attached bool) {
+	bridge.BeginSpan(&tx.View)
+	defer bridge.EndSpan(&tx.View)
+	return ownerOf(tx, table.Ref(tx, key))
+}
+
 // detach removes the attachments of a row, under its current and its earlier names.
 func detach(tx *quorate.Tx, row quorate.RowRef) {
 	for _, alias := range row.Aliases(tx) {
