@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"errors"
 	"net/netip"
 
 	"github.com/quorate/quorate"
@@ -11,10 +12,11 @@ var (
 
 	fillAddrs = quorate.NewBackfill(hosts, "hosts_by_addr.fill", func(tx *quorate.Tx, text string, _ Host) error {
 		addr, err := netip.ParseAddr(text)
-		if err == nil {
-			copyHost(tx, addr)
+		if err != nil || addr.String() != text { // copyHost would not find the row
+			return errors.New("the key is not an address as netip.Addr prints it") // the status names the row
 		}
-		return err // the status names the row
+		copyHost(tx, addr)
+		return nil
 	})
 	pruneAddrs = quorate.NewBackfill(byAddr, "hosts_by_addr.prune", func(tx *quorate.Tx, addr netip.Addr, _ Host) error {
 		copyHost(tx, addr)
