@@ -79,33 +79,46 @@ func TestRecipe_AttachedHosts(t *testing.T) {
 	})
 }
 
-// The leader adds the delay of the commit to each TTL in the Update of another node, but not to a copied expiry.
+// The leader adds the delay of the commit to each expiry that the Update of another node changes, also to a copied one.
 func TestRecipes_DerivedRowsExpireWithTheirSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := quoratetest.NewCluster(t, quorate.Define("hosts", hosts, machines, notes, byAddr, labels), 1)
-		observer, addr := c.AddObserver(), netip.MustParseAddr("10.0.0.1")
+		second := quorate.Define("hosts", notes, fillMachines, pruneMachines, fillAddrs, pruneAddrs, fillLabels, pruneLabels)
+		c := quoratetest.NewCluster(t, quorate.Define("hosts", hosts), 1)
+		leader, observer, addr := c.Leader(), c.AddObserver(), netip.MustParseAddr("10.0.0.1")
 		text := addr.String()
-		for name, write := range map[string]func(tx *quorate.Tx, h Host){
-			"a kept expiry":   func(tx *quorate.Tx, h Host) { hosts.Replace(tx, text, h) },
-			"the same expiry": func(tx *quorate.Tx, h Host) { hosts.PutWithExpiry(tx, text, h, hosts.Expiry(tx, text)) },
-			"a new expiry":    func(tx *quorate.Tx, h Host) { hosts.PutWithExpiry(tx, text, h, tx.Now().Add(time.Minute)) },
-		} {
-			update(t, c, func(tx *quorate.Tx) error { hosts.PutWithExpiry(tx, text, Host{}, tx.Now().Add(time.Hour)); return nil })
+		relabel := func(names ...string) {
 			update(t, observer, func(tx *quorate.Tx) error {
 				time.Sleep(20 * time.Millisecond)
-				write(tx, Host{Labels: []string{name}})
-				syncLabels(tx, text, name)
+				hosts.Replace(tx, text, Host{Labels: names})
+				syncLabels(tx, text, names...)
 				copyHost(tx, addr)
 				return splitHost(tx, text)
 			})
-			update(t, c, func(tx *quorate.Tx) error {
-				for _, got := range []time.Time{machines.Expiry(tx, text), notes.Expiry(tx, text), byAddr.Expiry(tx, addr), labels.Expiry(tx, Label{name, text})} {
-					if want := hosts.Expiry(tx, text); !got.Equal(want) {
-						t.Errorf("with %s, a derived row expires %v after its source", name, got.Sub(want))
-					}
-				}
-				return nil
-			})
 		}
+		update(t, leader, func(tx *quorate.Tx) error {
+			hosts.PutWithExpiry(tx, text, Host{}, tx.Now().Add(time.Minute))
+			return nil
+		})
+		c.Upgrade(observer, second)
+		relabel("db") // the backfills correct the expiry of these new rows
+		c.Upgrade(leader, second)
+		c.WaitMigrated()
+		relabel("db", "web")
+
+		var left time.Duration
+		update(t, leader, func(tx *quorate.Tx) error { left = hosts.Expiry(tx, text).Sub(tx.Now()); return nil })
+		time.Sleep(left + time.Millisecond)
+		update(t, leader, func(tx *quorate.Tx) error {
+			_, hasHost := hosts.Get(tx, text)
+			_, hasNotes := notesOf(tx, text)
+			_, hasCopy := hostAt(tx, addr)
+			if found := slices.Concat(withLabel(tx, "db"), withLabel(tx, "web")); hasHost || hasNotes || hasCopy || len(found) > 0 {
+				t.Errorf("after its expiry, the host exists: %v, its notes: %v, its copy: %v; labels find %q", hasHost, hasNotes, hasCopy, found)
+			}
+			if _, stored := labels.Get(tx, Label{"web", text}); !stored {
+				t.Error("the added label has not outlived its host, so the test proves nothing")
+			}
+			return nil
+		})
 	})
 }

@@ -48,7 +48,9 @@ func withLabel(from quorate.Reader, name string) (addrs []string) {
 
 func labeled(from quorate.Reader, name string) (addrs []string) {
 	for key := range labels.Keys(from, quorate.PrefixFields(Label{Label: name}, 1)) {
-		addrs = append(addrs, key.Addr)
+		if h, _ := hosts.Get(from, key.Addr); slices.Contains(h.Labels, name) { // a label may expire just after its host
+			addrs = append(addrs, key.Addr)
+		}
 	}
 	return addrs
 }
