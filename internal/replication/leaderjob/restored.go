@@ -63,10 +63,14 @@ func InspectRestored(data *localdata.Data, log *slog.Logger) {
 	}
 }
 
-// inspect makes all inspections. Without fill it leaves the indexes that are not ready to the cluster.
+// inspect makes all inspections. Without fill it leaves the indexes that are not ready to the cluster, and also the comparison of
+// indexes with their rows: that would prolong an outage, and the first leader repeats it.
 func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Finding)) error {
 	var last string // the inspections of one index follow each other
 	for _, n := range core.Inspections((*core.Service)(r.service), true) {
+		if !fill && n.Kind == schema.IndexDiffers {
+			continue
+		}
 		var err error
 		if fill && n.Index != "" && n.Index != last {
 			last = n.Index

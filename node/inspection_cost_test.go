@@ -1,0 +1,73 @@
+package node_test
+
+import (
+	"bytes"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/node"
+)
+
+// The functions of the indexes sleep, so that their virtual time stands for the CPU time of the comparison.
+func TestIndexComparison_Cost(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const indexes, rows, callTime = 20, 50, time.Millisecond
+		var slow atomic.Bool
+		var calls atomic.Int64
+		table := quorate.NewTable[int, int]("numbers")
+		var parts []quorate.Part
+		for i := range indexes {
+			parts = append(parts, quorate.NewIndex(table, fmt.Sprint("index", i), func(key, _ int) (int, bool) {
+				if slow.Load() {
+					calls.Add(1)
+					time.Sleep(callTime)
+				}
+				return key, true
+			}))
+		}
+		older := quorate.Define("app", parts...)
+		newer := quorate.Define("app", older, quorate.NewBackfill(table, "nothing", func(*quorate.Tx, int, int) error { return nil }))
+		c := startCensus(t, older, older, older)
+		defer c.close()
+		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
+			for key := range rows {
+				table.Put(tx, key, key)
+			}
+			return nil
+		}))
+		backup := c.mustBackup(0)
+		c.upgrade(0, newer)
+		c.upgrade(1, newer)
+		lead := func(i int) { c.must(c.nodes[i].MakeLeader(t.Context(), c.nodes[i].Status(t.Context()).ID)) }
+		lead(1)
+		time.Sleep(time.Second)
+
+		slow.Store(true)
+		began := time.Now()
+		lead(0)
+		time.Sleep(5 * time.Second)
+		if worked := time.Duration(calls.Load()) * callTime; worked == 0 || worked > time.Since(began)/8 {
+			t.Errorf("a new leader has compared indexes for %v of %v", worked, time.Since(began))
+		}
+		time.Sleep(time.Minute)
+		if got := calls.Swap(0); got != 2*indexes*rows {
+			t.Errorf("the comparison has made %d calls, want one for each row and entry", got)
+		}
+
+		slow.Store(false)
+		c.must(c.nodes[2].Update(t.Context(), func(tx *quorate.Tx) error { table.Delete(tx, 0); return nil }))
+		slow.Store(true)
+		time.Sleep(10 * time.Second)
+		if got := calls.Swap(0); got != 0 {
+			t.Errorf("the restart of a backfill has led to %d calls", got)
+		}
+
+		config, _ := withWarnings()
+		if _, err := node.Restore(older, config, bytes.NewReader(backup)); err != nil || calls.Load() != 0 {
+			t.Errorf("a restore has made %d calls, and returns %v", calls.Load(), err)
+		}
+	})
+}
