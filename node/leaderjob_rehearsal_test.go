@@ -81,7 +81,7 @@ func TestRehearsal_Failure_NamesTheRowAndKeepsRollback(t *testing.T) {
 			c.must(c.verify(0))
 			backup = c.mustBackup(0)
 		}
-		c.mustLog("rehearsal_test.go") // the stack of the panic
+		c.mustLog("leaderjob_rehearsal_test.go") // the stack of the panic
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 
 // These tests cover the outcomes of calls that a follower forwards. Errors of raft itself are
 // covered in internal/replication/raftgroup; broken connections, lost replies and a paused leader in
-// once_test.go.
+// replica_call_id_test.go.
 
 func TestForward_NotSent_IsNotApplied(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
