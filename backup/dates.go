@@ -37,12 +37,13 @@ func (h *history) measuredClocks() wallClocks {
 	return wallClocks{c.Offset, c.clock().Time, c.Index, true, h.record.ClockSteps}
 }
 
-// readClocks is measuredClocks, but also works for the checkpoints of releases up to v0.4.0. It takes the offset of the last write
-// before the checkpoint, and lowers it if that write would be later than the checkpoint.
+// readClocks is measuredClocks, but also works without a measurement. It then takes the offset of the last write before
+// the checkpoint, and lowers it if that write would be later than the checkpoint.
 func (h *history) readClocks(ctx context.Context, store Store) wallClocks {
 	if clocks := h.measuredClocks(); clocks.measured {
 		return clocks
 	}
+	// Legacy(v0.4.0): the checkpoints of that release have no offset.
 	c, last := h.record.checkpoint(), h.newest().clock
 	if c.Index < h.newest().Index {
 		c = checkpoint{Index: h.newest().Index, Time: h.newest().madeBefore()}
@@ -63,7 +64,8 @@ func (h *history) readClocks(ctx context.Context, store Store) wallClocks {
 		return wallClocks{}
 	}
 	clocks := wallClocks{offset: last.Offset, at: last.Time, index: c.Index}
-	if h.record == nil { // release v0.2.0 has no checkpoints
+	// Legacy(v0.2.0): that release writes no record, and so no checkpoints.
+	if h.record == nil {
 		clocks.index = h.lastIndex()
 	} else {
 		clocks.offset = min(clocks.offset, logtime.Offset(c.Time.UnixNano()-int64(last.Time)))

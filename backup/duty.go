@@ -272,12 +272,13 @@ func (d *duty) noteRecordFound(found bool) {
 	}
 }
 
-// firstRecord returns the record for a history that has none. It keeps what the files of release v0.2.0 imply.
+// firstRecord returns the record for a history that has none.
 func (c *catalog) firstRecord(own *history, now time.Time) *record {
 	r := &record{Cluster: own.cluster, Lineage: own.lineage, Arrived: now}
 	if !own.established {
 		return r
 	}
+	// Legacy(v0.2.0): that release makes backups without a record. The new record keeps what its files imply.
 	r.State = Current
 	r.Start = own.start()
 	r.Arrived = r.Start

@@ -112,8 +112,8 @@ func (h *history) ranSince(then mark) bool {
 	if !now.Alive.IsZero() && !now.Alive.Equal(then.Alive) {
 		return true
 	}
-	// Release v0.2.0 runs without heartbeats. But a member that is left without a majority still archives the writes
-	// from just after the last one.
+	// Legacy(v0.2.0): that release runs without heartbeats, so only new files show that it has run. They must be
+	// much newer than the last heartbeat: a member without a majority still archives the writes from just after it.
 	return now.Index > then.Index && h.outlivedRecord()
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 )
 
+// Legacy(v0.3.0): this file keeps a location usable for that release after a rollback.
+
 // In a store that replaces nothing, release v0.3.0 sees only the first record of a cluster. If that record said Waiting or
 // Refused, that release would make no backups after a rollback, and would restore the predecessor without a warning. So
 // there, a cluster keeps its record under a provisional name until it is admitted.

@@ -10,7 +10,8 @@ import (
 
 // printAttention prints what needs attention, after an empty line. It prints nothing if all is well.
 func (p *program) printAttention(w io.Writer, s node.Status, access string) error {
-	if s.Time.IsZero() { // release v0.3.0 or older
+	// Legacy(v0.3.0): the status of that release has neither a time nor the list of concerns.
+	if s.Time.IsZero() {
 		s.Attention = s.Concerns()
 	}
 	var text strings.Builder

@@ -211,7 +211,8 @@ serve uses 9 when a restart would not help: see serve --help.`,
 	}
 	builtIn, kvCommands := root.Commands(), p.kvCommands()
 	if p.namedKV() {
-		builtIn = slices.Concat(builtIn, kvCommands) // here they win over operations, as in release v0.2.0
+		// Legacy(v0.2.0): these commands win over the operations of such a service, as in that release.
+		builtIn = slices.Concat(builtIn, kvCommands)
 	}
 	root.AddCommand(p.operationCommands(builtIn)...)
 	p.reserveShadowing(root)

@@ -80,6 +80,7 @@ func variableName(prefix, flag string) string {
 func (p *program) fromEnvironment(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		variable := p.variableOf(f)
+		// Legacy(v0.3.0): the plain variable applies if the separate one is not set; see env_separate.go.
 		if os.Getenv(variable) == "" {
 			variable = p.variable(f.Name)
 		}

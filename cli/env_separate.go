@@ -36,6 +36,8 @@ func (p *program) variableOf(f *pflag.Flag) string {
 
 // jobEnvironment returns the environment for a child process. A plain variable that this command has taken for a flag
 // with a separate one is renamed, so that it means the same to the child.
+//
+// Legacy(v0.3.0): only the plain variables, which that release documented, need to be renamed.
 func (p *program) jobEnvironment() []string {
 	environment := os.Environ()
 	for _, f := range p.borrowed {

@@ -31,8 +31,10 @@ func (p *program) has(name string, sample any) bool {
 	return err == nil && call.Name == name
 }
 
-// namedKV reports whether the service has the name of the built-in one. Release v0.2.0 took each such service for
-// the built-in one, so it keeps its commands, its variables and its directory.
+// namedKV reports whether the service has the name of the built-in one.
+//
+// Legacy(v0.2.0): that release took each such service for the built-in one, so the service keeps its commands, its
+// variables and its directory.
 func (p *program) namedKV() bool { return p.service.Name() == kv.Service.Name() }
 
 // kvCommands returns the commands that only the key-value service has. A service that only has its name

@@ -20,8 +20,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// This file accepts the command lines and variables of the first release, v0.1.0. The help shows none of
-// them. A command line that release v0.2.0 accepts keeps the meaning that it has there.
+// Legacy(v0.1.0): this file accepts the command lines and variables of that release. The help shows none of them. A
+// command line that release v0.2.0 accepts keeps the meaning that it has there.
 
 // fromOldVariables sets --tls-cert and --tls-key from the variables of their former names, unless
 // something else has set them.

@@ -356,8 +356,9 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 	return p.printAttention(w, status, access)
 }
 
-// hasSchedule says whether a member has a backup schedule. A follower of release v0.2.0 does not tell.
+// hasSchedule says whether a member has a backup schedule.
 func hasSchedule(m node.Member) string {
+	// Legacy(v0.2.0): a follower of that release does not tell.
 	if !m.Backups && m.Reached && m.LevelMax <= level.First && m.Role != node.Leader {
 		return "unknown"
 	}

@@ -60,7 +60,8 @@ func passwordIn(content []byte) (password string, isText bool) {
 }
 
 // formerPassword reads a file as release v0.2.0 does, which knows only one form of UTF-16, and keeps most blank lines.
-// The hash of a user may be of that password.
+//
+// Legacy(v0.2.0): the hash of a user may be of the password that this function returns.
 func formerPassword(content []byte) string {
 	text := strings.TrimPrefix(string(content), "\ufeff")
 	if wide, ok := bytes.CutPrefix(content, []byte("\xff\xfe")); ok && len(wide)%2 == 0 {
@@ -74,6 +75,8 @@ func formerPassword(content []byte) string {
 }
 
 // choosePassword logs in with the former password of the file if the nodes refuse its text.
+//
+// Legacy(v0.2.0): see formerPassword.
 func (r *clientFlags) choosePassword() {
 	if r.password == nil || !r.password.isAmbiguous() {
 		return

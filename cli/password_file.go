@@ -74,6 +74,8 @@ func (f *passwordFile) reread() (password string, replacing bool) {
 }
 
 // isAmbiguous reports whether release v0.2.0 has read another password from the file.
+//
+// Legacy(v0.2.0): this method, useFormer and the field former exist for formerPassword.
 func (f *passwordFile) isAmbiguous() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

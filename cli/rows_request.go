@@ -53,6 +53,7 @@ func (r *clientFlags) postRows(ctx context.Context, route string, body openBody)
 		}
 		unknown = unknown || last.OutcomeUnknown
 		last.OutcomeUnknown = unknown
+		// Legacy(v0.3.0): that release has no routes for rows.
 		if last.Code == quorate.CodeUnknownOperation {
 			last.Message = "rows needs a release after v0.3.0: upgrade " + members[0].Name
 			continue

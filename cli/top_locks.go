@@ -37,7 +37,8 @@ func readLocks(ctx context.Context, nodes *clientFlags) lockPanel {
 	switch {
 	case err == nil:
 		return lockPanel{summary: &summary}
-	case quorate.CodeOf(err) == quorate.CodeUnknownOperation: // an older release
+	case quorate.CodeOf(err) == quorate.CodeUnknownOperation:
+		// Legacy(v0.3.0): that release has no lease.Overview.
 		return lockPanel{}
 	}
 	return lockPanel{err: err}

@@ -79,7 +79,8 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 	if err != nil {
 		return status, err
 	}
-	if status.Cluster != "" && status.Level == 0 { // it does not know the command
+	// Legacy(v0.2.0): that release reports no level, and does not know the command.
+	if status.Cluster != "" && status.Level == 0 {
 		return status, failed("the cluster stays at level 1: the node at %s runs Quorate release v0.2.0; upgrade it first", status.Peer)
 	}
 	if _, f := nodes.change(ctx, end, "FINISH-UPGRADE"); f != nil {

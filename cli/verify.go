@@ -105,6 +105,7 @@ func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun, lack
 		case code == http.StatusOK:
 			return answer, nil
 		case code == http.StatusNotFound && codeOf(answer) != quorate.CodeNotFound:
+			// Legacy(v0.4.0): that release lacks the route choose, and earlier releases also lack verify.
 			outdated = append(outdated, m.Name)
 		case slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, code): // another member would say the same
 			return nil, failed("%s", errorText(code, answer))

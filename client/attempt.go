@@ -209,6 +209,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		a.upkeep = bridge.AllUpkeep(c.service, calls)
 		replies, err = cn.run(ctx, a)
 	}
+	// Legacy(v0.3.0): that release refuses a call with a trace, so the call is sent again without it.
 	if traced && refusesTraces(err) {
 		h.node.untraced.Store(true)
 		h.node = nil

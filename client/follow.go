@@ -100,7 +100,8 @@ func (c *Client) redial(n *node) {
 
 // learn keeps what a node says about the cluster of the client. c.mu must be held.
 func (c *Client) learn(named *cluster) {
-	if named.Revision >= c.cluster.Revision { // a node of release v0.2.0 names no descent
+	// Legacy(v0.2.0): a node of that release names no descent, and must not replace the descent that is known.
+	if named.Revision >= c.cluster.Revision {
 		c.cluster = named
 	}
 	c.setMembers(named.members)

@@ -35,6 +35,7 @@ type node struct {
 	// backingOff is set while backoffUntil is.
 	backingOff atomic.Bool
 	// untraced is set if the node has refused a trace since it was last without a connection.
+	// Legacy(v0.3.0): only that release and earlier ones refuse traces.
 	untraced atomic.Bool
 	// leader is the other configured node that this node has last named as the leader, or nil.
 	leader atomic.Pointer[node]

@@ -89,6 +89,7 @@ func (c *Client) poll(ctx context.Context, cn *conn, call *quorate.Call, h *hist
 	a.userCode = c.runsUserCode([]quorate.Call{*call})
 	a.upkeep = bridge.IsUpkeep(c.service, call)
 	replies, err = cn.run(polling, a)
+	// Legacy(v0.3.0): that release does not know the command for a poll.
 	if refused, ok := errors.AsType[frameRefusal](err); ok && strings.HasPrefix(string(refused), "ERR unknown ") && !writes {
 		replies, err = pollOlder(polling, cn, a)
 	}
@@ -104,8 +105,10 @@ func (c *Client) poll(ctx context.Context, cn *conn, call *quorate.Call, h *hist
 	return replies, err
 }
 
-// pollOlder polls a node of release v0.3.0 with an ordinary query. Its reply does not say whether the query is blocked, so
-// an error of the operation is not final until the call has a connection, or its wait ends.
+// pollOlder polls a node with an ordinary query. Its reply does not say whether the query is blocked, so an error of the
+// operation is not final until the call has a connection, or its wait ends.
+//
+// Legacy(v0.3.0): later releases have a command for polls.
 func pollOlder(ctx context.Context, cn *conn, a *attempt) ([]quorate.Reply, error) {
 	a.wait, a.polls = nil, false
 	replies, err := cn.run(ctx, a)

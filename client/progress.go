@@ -60,6 +60,7 @@ func (c *Client) idleConn(n *node, cluster string) *conn {
 // readProgress reads the answer to QUORATE HEALTH PROGRESS: OK or why the node cannot serve, the id of its server,
 // its revision, and after release v0.3.0 its call timeout in milliseconds. Later releases may append more.
 func readProgress(answer resp.Value) (progress, error) {
+	// Legacy(v0.2.0): that release does not know PROGRESS.
 	if answer.IsError() && answer.Prefix() == "ERR" {
 		return progress{serves: true, callTimeout: quorate.TxTimeMax}, nil
 	}
@@ -71,6 +72,7 @@ func readProgress(answer resp.Value) (progress, error) {
 }
 
 func readCallTimeout(fields []resp.Value) time.Duration {
+	// Legacy(v0.3.0): that release sends no call timeout.
 	if len(fields) > 0 {
 		if ms, err := strconv.ParseUint(fields[0].Text(), 10, 32); err == nil {
 			return time.Duration(ms) * time.Millisecond

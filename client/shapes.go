@@ -34,7 +34,8 @@ func (g *greeted) confirmShapes(shapes *shape.Calls) error {
 		}
 	}
 	if err == nil && strings.HasPrefix(answer.Text(), "ERR unknown ") {
-		return nil // a node of release v0.2.0
+		// Legacy(v0.2.0): that release does not know the command, and checks no shapes.
+		return nil
 	}
 	if err := handshakeError(answer, err); err != nil {
 		return err

@@ -2,7 +2,7 @@ package httpapi
 
 import "strconv"
 
-// This file has the JSON fields of the first release, v0.1.0, that later ones do not document.
+// Legacy(v0.1.0): this file has the JSON fields of that release that later ones do not document.
 
 // appendLegacyIndex appends the field index of a reply.
 //

@@ -76,6 +76,7 @@ type failure struct {
 	// outcome.
 	effect bool
 	// leader is for appendLegacyLeader.
+	// Legacy(v0.1.0): only the clients of that release read it.
 	leader string
 }
 

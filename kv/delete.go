@@ -127,8 +127,8 @@ func deleteBatch(tx *quorate.Tx, from keyRange, dryRun bool) Flushed {
 		bytes int
 		began = time.Now()
 	)
-	// A replay must delete the keys that release v0.1.0 did. That had no limit on time, counted their prefix, and left the
-	// empty key.
+	// Legacy(v0.1.0): a replay must delete the keys that the release did. It had no limit on time, counted their prefix,
+	// and left the empty key.
 	state, _ := bridge.StateOf(tx)
 	_, replays := state.(core.ReplayState)
 	for key := range records(tx).Keys(tx, from.bounds()...) {

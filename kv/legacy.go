@@ -2,9 +2,9 @@ package kv
 
 import "github.com/quorate/quorate/internal/text/glob"
 
-// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
-// programs compile. An Executor never calls these methods Check, not even for a struct that embeds
-// one of the types: see quorate.Checker.
+// Legacy(v0.1.0): this file has the names of that release that later releases replaced. They stay, so that its programs
+// compile. An Executor never calls these methods Check, not even for a struct that embeds one of the types: see
+// quorate.Checker.
 
 // Match reports whether a Redis glob pattern matches all of key.
 //

@@ -120,8 +120,8 @@ func cleanupTime(ctx context.Context) time.Duration {
 
 // renewUntilEnd renews the session, whose last renewal was sent at a time.
 //
-// After a Reconcile that has failed, the next attempt is a Renew. A member of release v0.3.0 refuses the former, and as
-// the leader it holds the call back until another member leads.
+// Legacy(v0.3.0): after a Reconcile that has failed, the next attempt is a Renew. A member of that release refuses a
+// Reconcile, and as the leader it holds the call back until another member leads.
 func (s *Session) renewUntilEnd(sent time.Time) {
 	defer s.lapse.Stop()
 	interval := s.ttl / renewalsPerTTL

@@ -26,8 +26,10 @@ type claimKey struct {
 	Number  uint64
 }
 
-// claim is a row of claims. Fields that release v0.3.0 lacks are hidden from JSON, here and in the other tables, so that an
-// export has the stored bytes, which that release can import.
+// claim is a row of claims.
+//
+// Legacy(v0.3.0): fields that the release lacks are hidden from JSON, here and in the other tables, so that an export has
+// the stored bytes, which that release can import.
 type claim struct {
 	// Ticket is its place in the queue. Token is 0 until it is granted.
 	Ticket, Token uint64

@@ -49,10 +49,10 @@ func (s scrape) checks(status node.Status, now time.Time, limit time.Duration, w
 	s.gauge("integrity_wait_seconds", help, waits.comparison.observe(now, compared, limit > 0 && leadsComparisons(status)).Seconds(), "check", "comparison")
 }
 
-// leadsComparisons reports whether a node leads, and has another member with which it can compare its contents. A member
-// of release v0.3.0 or older has never verified or compared anything.
+// leadsComparisons reports whether a node leads, and has another member with which it can compare its contents.
 func leadsComparisons(status node.Status) bool {
 	return status.Role == node.Leader && slices.ContainsFunc(status.Members, func(m node.Member) bool {
+		// Legacy(v0.3.0): a member of that release has never verified or compared anything.
 		return m.ID != status.ID && m.Reached && (!m.Integrity.Verified.IsZero() || m.Integrity.Comparison != nil)
 	})
 }

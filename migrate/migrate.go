@@ -23,6 +23,8 @@ import (
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
+// Legacy(v0.1.0): the whole package exists for the data directories of that release.
+
 // Config configures a migration. Dir is required.
 type Config struct {
 	// Dir is the data directory of a stopped node. Its disk needs free space of up to twice its size.

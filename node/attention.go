@@ -95,6 +95,7 @@ func ConcernKinds() map[string]Severity {
 
 // Concerns computes Attention from the other fields. Use it for a status of release v0.3.0 or older, which has no such list.
 func (s Status) Concerns() (all []Concern) {
+	// Legacy(v0.3.0): the status of that release has no time.
 	if s.Time.IsZero() {
 		s.Time = time.Now()
 	}

@@ -45,7 +45,8 @@ func voteKept(s *Status, m *Member) []Concern {
 		case !other.Voter || other.ID == m.ID:
 		case !other.Reached || other.NotReady != "":
 			failing = append(failing, other.Name)
-		case other.ElectionTimeoutMS == 0: // release v0.4.0 or older
+		case other.ElectionTimeoutMS == 0:
+			// Legacy(v0.4.0): that release, which does not know observers, reports no election timeout.
 			older = append(older, other.Name)
 		}
 	}

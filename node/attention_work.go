@@ -54,6 +54,7 @@ func migrationWaiting(s *Status, table string) Concern {
 	case slices.ContainsFunc(s.Migrations, MigrationStatus.isBlocked):
 		c.Next = "Repair the blocked migration: all migrations begin together."
 	case s.Level == 1:
+		// Legacy(v0.2.0): no migration begins while the cluster may go back to that release.
 		c.Next = "Deploy the new release on every member, and run `quorate upgrade finish`."
 	case voters != nil:
 		c.Next = "The migration begins when the last of them stops or fails, and then you cannot roll back. Take a backup, and deploy the new release on each."
@@ -151,7 +152,8 @@ func backupFailing(s *Status, b *BackupStatus) []Concern {
 }
 
 func backupLate(s *Status, b *BackupStatus) []Concern {
-	every := cmp.Or(time.Duration(b.EveryMS)*time.Millisecond, time.Hour) // release v0.3.0 does not report it
+	// Legacy(v0.3.0): that release does not report the interval.
+	every := cmp.Or(time.Duration(b.EveryMS)*time.Millisecond, time.Hour)
 	limit := every + max(every, backupSlack)
 	switch {
 	case b.Last.IsZero() && time.Duration(s.UptimeMS)*time.Millisecond > limit:

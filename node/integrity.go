@@ -225,6 +225,7 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 		m := VerifiedMember{ID: member.ID, Name: member.Name, Found: damage}
 		switch err := found.Errors[id]; {
 		case err != nil && integrity.IsOlderRelease(err):
+			// Legacy(v0.3.0): that release cannot verify its files.
 			m.Error = "it runs release v0.3.0 or an older one"
 		case err != nil:
 			m.Error = peerinfo.Cause(err).Error()

@@ -6,8 +6,8 @@ import (
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 )
 
-// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
-// programs compile.
+// Legacy(v0.1.0): this file has the names of that release that later releases replaced. They stay, so that its programs
+// compile.
 
 // HandOver transfers leadership to another node if this one leads.
 //

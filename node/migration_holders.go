@@ -38,13 +38,15 @@ func declarationsOf(service *quorate.Service) declarations {
 // markLackedMigrations sets Member.LacksMigrations. replies has the reply of each member.
 func (s *Status) markLackedMigrations(replies []statusReply) {
 	for _, table := range s.waitingTables() {
-		newest := 1 // any declaration is higher, also one that a member of release v0.5.0 does not report
+		// Legacy(v0.5.0): any declaration is higher than 1, also one that a member of that release does not report.
+		newest := 1
 		for _, reply := range replies {
 			newest = max(newest, reply.Declarations[table])
 		}
 		for i, reply := range replies {
 			lacks := reply.Declarations[table] < newest
-			if reply.Declarations == nil { // as from release v0.5.0
+			// Legacy(v0.5.0): that release reports no declarations.
+			if reply.Declarations == nil {
 				lacks = !slices.Contains(reply.WaitingTables, table)
 			}
 			if m := &s.Members[i]; m.Reached && lacks {

@@ -385,11 +385,13 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.Usage, m.Certificates, m.WaitingTables = status.Usage, status.Certificates, status.WaitingTables
 	m.SizeLimit, m.CertificateChains, m.ElectionTimeoutMS = status.SizeLimit, status.Chains, status.ElectionTimeoutMS
 	m.Stopping = status.Stopping
-	if status.LevelMax > 0 { // not v0.2.0
+	// Legacy(v0.2.0): that release, which sends no LevelMax, serves no entries of its log.
+	if status.LevelMax > 0 {
 		m.FirstIndex = status.FirstIndex
 	}
 	m.Backups = status.Backups != nil || status.IdleBackups != nil
-	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First) // v0.2.0 sends neither
+	// Legacy(v0.2.0): that release sends neither level.
+	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First)
 	return status
 }
 
@@ -438,8 +440,8 @@ type statusReply struct {
 	Stopping bool `json:"stopping,omitempty"`
 	// Chains is Member.CertificateChains.
 	Chains map[string][]Certificate `json:"certificate_chains,omitempty"`
-	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups. It is not in
-	// Status.Backups, which release v0.2.0 takes for the status of the cluster's backups.
+	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups.
+	// Legacy(v0.2.0): it is not in Status.Backups, which that release takes for the status of the cluster's backups.
 	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
 }
 

@@ -37,6 +37,7 @@ type Upgrade struct {
 
 // Upgrade returns the progress of the cluster's upgrade.
 func (s Status) Upgrade() Upgrade {
+	// Legacy(v0.2.0): the status of that release has no levels. Here and below, they count as level.First.
 	u := Upgrade{Level: max(s.Level, level.First)}
 	for _, m := range s.Members {
 		u.Level, u.LevelMax = max(u.Level, m.Level), max(u.LevelMax, m.LevelMax)
@@ -61,10 +62,12 @@ func (s Status) Upgrade() Upgrade {
 	case s.Cluster == "":
 		return Upgrade{Summary: "the cluster has not formed yet"}
 	case s.Level == 0:
+		// Legacy(v0.2.0): that release reports no level.
 		u.Summary = "level 1; the node that answers runs Quorate release v0.2.0, which knows no other level"
 	case u.FinishDue:
 		u.Summary = fmt.Sprintf("level %d; all members support level %d, so upgrade finish is due", u.Level, u.LevelMax)
-	case len(u.Older) > 0 && u.LevelMax == level.LargeRows: // the status of v0.4.0 or v0.5.0
+	case len(u.Older) > 0 && u.LevelMax == level.LargeRows:
+		// Legacy(v0.5.0): that release and v0.4.0 offer level 3 only with a raised size limit.
 		u.Summary = fmt.Sprintf("level %d; level %d needs a release with a raised size limit on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
 	case len(u.Older) > 0:
 		u.Summary = fmt.Sprintf("level %d; level %d needs a newer release on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))

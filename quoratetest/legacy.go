@@ -8,8 +8,8 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
-// tests compile.
+// Legacy(v0.1.0): this file has the names of that release that later releases replaced. They stay, so that its tests
+// compile.
 
 // Nodes is a cluster in memory.
 //

@@ -52,6 +52,8 @@ func (c *conn) selection(arg []byte, current int) (int, error) {
 
 // checkLevel returns an error if the cluster is known to have only database 0. Without an answer it returns nil, so
 // that clients can connect during an outage: each call is checked again.
+//
+// Legacy(v0.2.0): every later level has all databases.
 func (c *conn) checkLevel() error {
 	if c.server.hasLevel.Load() {
 		return nil

@@ -162,7 +162,8 @@ func (inv *invalidator) await(revision uint64) bool {
 	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
 	defer cancel()
 	if inv.revision(localStaleMax) < revision {
-		inv.revision(0) // a leader of v0.3.0 does not announce its commits
+		// Legacy(v0.3.0): a leader of that release does not announce its commits.
+		inv.revision(0)
 	}
 	return inv.passed.Wait(ctx, revision) == nil
 }

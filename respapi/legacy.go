@@ -1,7 +1,7 @@
 package respapi
 
-// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
-// programs compile.
+// Legacy(v0.1.0): this file has the names of that release that later releases replaced. They stay, so that its programs
+// compile.
 
 // Refusal is an error in Redis format.
 //

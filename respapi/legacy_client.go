@@ -8,6 +8,8 @@ import (
 	"github.com/quorate/quorate/internal/legacy"
 )
 
+// Legacy(v0.1.0): this file translates the calls and replies of the Go client of that release.
+
 // dialect is the form of the calls and replies of QUORATE EXECUTE on a connection. The greeting of a client decides
 // it, before any call is sent: a client of the first release, v0.1.0, begins each connection with a frame
 // without calls, and later ones begin with QUORATE CLUSTER and never send such a frame.

@@ -9,6 +9,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
+// Legacy(v0.2.0): this file keeps the export command of that release from exporting a stream as a hash.
+
 // refuseLegacyStreams stops the export command of v0.2.0 at a stream, which it would silently export as a hash.
 // That command declares no shapes, and reads each key with a GET and a TTL in one frame. A GET alone is answered.
 func (f *frame) refuseLegacyStreams() {

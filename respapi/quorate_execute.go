@@ -31,7 +31,7 @@ type frame struct {
 	muted   bool
 	replies []quorate.Reply
 	budget  core.ReplyBudget
-	// legacy is nil unless the client is of the first release.
+	// Legacy(v0.1.0): legacy is nil unless the client is of that release.
 	legacy *legacyFrame
 }
 

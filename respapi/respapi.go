@@ -163,6 +163,7 @@ func (config Config) withDefaults() Config {
 		config.Voters = func() int { return 1 }
 	}
 	if config.Users == nil {
+		// Legacy(v0.1.0): Config.Password is for the programs of that release.
 		config.Users = auth.New(config.Executor, auth.Config{Password: config.Password, Aliases: config.Table.Aliases, Log: config.Log})
 		config.Password = "" // Serve refuses one that is not in effect
 	}

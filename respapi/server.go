@@ -155,6 +155,7 @@ const acceptPause = 50 * time.Millisecond
 // Serve accepts connections until Shutdown, and then returns nil. It closes listener.
 func (s *Server) Serve(listener net.Listener) error {
 	defer listener.Close()
+	// Legacy(v0.1.0): Config.Password is for the programs of that release.
 	if s.config.Password != "" {
 		return errors.New("serve Redis: Config has both Users and Password: move the password to auth.Config")
 	}

@@ -43,6 +43,8 @@ type Config struct {
 	Demo func() any
 }
 
+// Legacy(v0.4.0): the field CommandLine.Shell stays, so that the programs of that release compile.
+
 // CommandLine describes how to call the operations of a service from a shell.
 type CommandLine struct {
 	// Program is the beginning of each command, and Flags its end, such as " --addr a:7301".

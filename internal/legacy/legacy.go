@@ -1,8 +1,10 @@
 // Package legacy converts between the calls and replies of release v0.1.0 and today's.
 //
-// The functions and types that exist only for older releases are here, in files named legacy*.go, and in package migrate.
-// Within internal, only such files may import this package.
+// Within internal, only files named legacy*.go may import this package. docs/internals/architecture.md says how to find the
+// other code for older releases.
 package legacy
+
+// Legacy(v0.1.0): the whole package exists for the programs, clients and data of that release.
 
 //lint:file-ignore SA1019 this package serves the deprecated names
 

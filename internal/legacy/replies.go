@@ -12,6 +12,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
+// Legacy(v0.1.0): this file gives replies the form that the clients of that release expect.
+
 // Leader returns the field leader of an error of release v0.1.0: the peer address of the leader,
 // if the node could not serve the call and another node leads. Otherwise it returns "".
 func Leader(member nodeinfo.Member, reply quorate.Reply) string {

@@ -49,7 +49,7 @@ func Table() respapi.Table {
 		d, found := docs[commands[i].Name]
 		invariant.Must(found, "docs.resp3 has %s", commands[i].Name)
 		commands[i].Docs = d
-		// Release v0.2.0 lacks these commands, so its programs may have operations with their names.
+		// Legacy(v0.2.0): that release lacks these commands, so its programs may have operations with their names.
 		_, isStream := streams[commands[i].Name]
 		commands[i].Fallback = isStream || commands[i].Name == "MOVE"
 		acceptEmptyKey(&commands[i])

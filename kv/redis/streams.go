@@ -40,6 +40,8 @@ func loadStream(from quorate.Reader, key []byte) (s *collection.Large, exists bo
 }
 
 // checkStreamLevel refuses a new stream in a cluster that may go back to a release without streams.
+//
+// Legacy(v0.2.0): only that release has level 1 and no streams.
 func checkStreamLevel(tx *quorate.Tx) error {
 	if _, at := bridge.StateOf(tx); at.Level == level.First {
 		return errStreamLevel()
@@ -51,7 +53,9 @@ func errStreamLevel() error {
 	return quorate.Errorf(quorate.CodeConflict, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
 }
 
-// explainOldLeader replaces the error with which a leader of release v0.2.0 refuses a stream command.
+// explainOldLeader replaces the error with which a leader without streams refuses a stream command.
+//
+// Legacy(v0.2.0): every later release knows the stream commands.
 func explainOldLeader(err error) error {
 	const text = " is not a command for hashes, lists, sets or sorted sets"
 	if quorate.CodeOf(err) == quorate.CodeInvalid && strings.HasSuffix(err.Error(), text) {

@@ -7,6 +7,8 @@ import (
 	"github.com/quorate/quorate"
 )
 
+// Legacy(v0.1.0): this file encodes replies for the clients of that release.
+
 // AppendLegacyReplies is AppendReplies for a client of release v0.1.0. There an error has the peer address
 // of the leader, as a length (uvarint) and bytes, between its message and its outcome, and the code too_stale is
 // too_old.

@@ -46,6 +46,7 @@ func AnswerLookup(refusal error, reply quorate.Reply) quorate.Reply {
 	case code == errNotCached.Code && !OutcomeUnknown(reply.Err):
 		return quorate.Reply{Err: refusal}
 	case code == errNotCached.Code, code == quorate.CodeUnknownOperation:
+		// Legacy(v0.2.0): that release answers a lookup with CodeUnknownOperation.
 		return quorate.Reply{Err: Uncertain(refusal)}
 	}
 	return quorate.Reply{Err: Unverified(refusal, reply.Err)}

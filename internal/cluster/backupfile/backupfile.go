@@ -115,8 +115,8 @@ func ReadClock(r io.Reader) (logtime.State, error) {
 // Write writes the backup of a snapshot of a service. It adds the position of the snapshot to the header.
 func Write(ctx context.Context, w io.Writer, header Header, snapshot *storage.Snapshot, service *quorate.Service, log *slog.Logger) (err error) {
 	header.reflect(snapshot.Meta())
-	// Released commands wait only a few seconds for the response to begin, and backupLevel may take longer. It never
-	// refuses these callers, so the response can begin now.
+	// Legacy(v0.3.0): the commands that declare no level wait only a few seconds for the response to begin, and
+	// backupLevel may take longer. It never refuses these callers, so the response can begin now.
 	sent := 0
 	if level.OfReader(ctx) == level.Undeclared {
 		if sent, err = io.WriteString(w, backupMagic); err != nil {
@@ -128,6 +128,7 @@ func Write(ctx context.Context, w io.Writer, header Header, snapshot *storage.Sn
 		return err
 	}
 	var state io.Reader = snapshot
+	// Legacy(v0.5.0): the caller reads only the format of a lower level; see legacy.go.
 	if own := snapshot.Meta().Level(); version < own {
 		header.Level = own
 		if state, err = storage.Relabel(datadir.Group, snapshot, version); err != nil {

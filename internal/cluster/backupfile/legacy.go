@@ -19,6 +19,8 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
+// Legacy(v0.5.0): this file chooses a format that the backup command of that release, or of an earlier one, can read.
+
 // The backup command verifies what it receives, and may be older than the node. A state that uses no feature of its level
 // is also a valid state of a lower level, so an older caller gets it in the format of that level.
 //

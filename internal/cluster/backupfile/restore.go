@@ -26,6 +26,8 @@ func Restore(h datadir.History, backup io.Reader) (Info, error) {
 	if err != nil {
 		return info, err
 	}
+	// Legacy(v0.2.0): after node.Restore, the first start forks again (BeginRestored). That release does not, and may be
+	// the first to start the directory, so the fork here must not be left to the start.
 	if err := h.Fork(lineage); err != nil {
 		return info, err
 	}
@@ -59,7 +61,8 @@ func RestoreState(h datadir.History, backup io.Reader) (info Info, lineage []dat
 	if info.Service != own.Service {
 		return info, nil, fmt.Errorf("the backup belongs to the service %q, but this program runs %q", info.Service, own.Service)
 	}
-	if header.Level > level.First { // the backup was made for an older caller
+	// Legacy(v0.5.0): the backup was made for an older caller, in the format of a lower level than its cluster had.
+	if header.Level > level.First {
 		if snapshot, err = storage.Relabel(datadir.Group, snapshot, min(header.Level, dir.LevelMax)); err != nil {
 			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
 		}

@@ -44,7 +44,9 @@ func ExportRows(h datadir.History, backup io.Reader, w io.Writer) error {
 	return errors.Join(err, out.Flush())
 }
 
-// rowsHeader is the first line of exported rows. Release v0.2.0 requires that it begins with the revision.
+// rowsHeader is the first line of exported rows.
+//
+// Legacy(v0.2.0): that release requires that the line begins with the revision.
 type rowsHeader struct {
 	Revision headerRevision `json:"revision"`
 	Lineage  headerLineage  `json:"lineage,omitempty"`

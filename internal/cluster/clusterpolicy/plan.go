@@ -123,7 +123,7 @@ func (n *Node) Plan(answers []peerinfo.Answer, lost []string) (Report, Action) {
 	report.Newest, report.Led, report.Contact, report.AtRisk = newest.Title(), newest.End.Led, newest.End.Contact, newest.End.AtRisk
 	// Without raft's configuration, learners count as voters.
 	report.LostCannotCommit = MajorityLost(voters, voters-present) && len(n.Voters) > 0
-	// After a migration, a majority needs the member whose state was chosen.
+	// Legacy(v0.1.0): after a migration, a majority needs the member whose state was chosen.
 	stranded := newest.Legacy != nil && !newest.HasChosenState()
 	var err error
 	switch {

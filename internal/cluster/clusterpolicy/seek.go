@@ -67,7 +67,8 @@ func (n *Node) onlyRemembers(addr string) bool {
 
 // counts reports whether an answer is evidence of the cluster that this node should join.
 func (n *Node) counts(a *peerinfo.Answer, all []peerinfo.Answer) bool {
-	if !n.onlyRemembers(a.Addr) || a.Err != nil || n.Seeks == "" { // release v0.5.0 has saved only the address
+	// Legacy(v0.5.0): that release has saved only the address, so Seeks may be empty.
+	if !n.onlyRemembers(a.Addr) || a.Err != nil || n.Seeks == "" {
 		return true
 	}
 	if a.Cluster != n.Seeks && !a.History().IsRecoveryOf(n.Seeks) {
@@ -176,6 +177,7 @@ func (n *Node) form(found []peerinfo.Info, fresh string) Action {
 	var profiles []peerinfo.Profile
 	common := n.LevelMax
 	for _, info := range found {
+		// Legacy(v0.5.0): only that release and v0.4.0 may want a lower level than they support.
 		common = min(common, cmp.Or(info.LevelWanted, info.HighestLevel()))
 		ids = append(ids, info.Node)
 		info.Moved, info.Renamed = true, true // an initial member replaces no other member

@@ -74,8 +74,7 @@ func (h History) Fork(lineage []Ancestor) error {
 }
 
 // BeginRestored forks a directory from node.Restore again at its first start: other histories may have begun since the
-// restore, and the directory may be one of several copies. Restore forks too, because release v0.2.0 may be the
-// first to start the directory.
+// restore, and the directory may be one of several copies.
 func (h History) BeginRestored() error {
 	id := h.Dir.Identity()
 	if id.Starts.Count > 0 || id.Since <= 1 {

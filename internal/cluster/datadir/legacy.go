@@ -12,6 +12,8 @@ import (
 	"github.com/quorate/quorate/internal/text/shellword"
 )
 
+// Legacy(v0.1.0): this file handles the data directories of that release, before and after their migration.
+
 // checkMigrated returns an error for the node.json of a directory that package migrate has to convert
 // first, or has not finished converting. That of release v0.1.0 has version 1 too, but neither starts nor
 // a checksum.

@@ -24,7 +24,8 @@ type Info struct {
 	// v0.2.0 sends neither. They are no part of the profile, because that release passes profiles on without them.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
-	// LevelWanted is the level at which the node would begin a cluster. Only v0.4.0 and v0.5.0 send it; otherwise it is LevelMax.
+	// LevelWanted is the level at which the node would begin a cluster.
+	// Legacy(v0.5.0): only that release and v0.4.0 send it. Any other node wants LevelMax.
 	LevelWanted int `json:"level_wanted,omitempty"`
 	// First is the ids of the members with which the cluster was formed.
 	First []transport.NodeID `json:"first,omitempty"`
@@ -43,7 +44,7 @@ type Info struct {
 	Recovery *datadir.RecoveryPlan `json:"recovery,omitempty"`
 	End      raftgroup.LogEnd      `json:"end,omitzero"`
 	Frozen   bool                  `json:"frozen,omitempty"`
-	// Legacy is as in node.json.
+	// Legacy(v0.1.0): Legacy is as in node.json.
 	Legacy *datadir.LegacyChoice `json:"migration,omitempty"`
 	// Join is the addresses with which a node in no cluster was started. Sees is the ids of all
 	// nodes at those addresses, and its own, if all of them answered.
@@ -60,8 +61,9 @@ func (info *Info) MayHave(id transport.NodeID) bool {
 	return info.Configuration.Index == 0 || info.Configuration.Has(id)
 }
 
-// KnownVoters returns the voters of the cluster. Release v0.3.0 does not name them, so all of its members count.
+// KnownVoters returns the voters of the cluster.
 func (info *Info) KnownVoters() []transport.NodeID {
+	// Legacy(v0.3.0): that release does not name the voters, so all of its members count.
 	if len(info.Voters) == 0 {
 		return info.Configuration.Members
 	}
@@ -85,15 +87,20 @@ func (info *Info) History() lineage.History {
 }
 
 // HighestLevel returns the highest level that the release of a node supports.
+//
+// Legacy(v0.2.0): that release sends no LevelMax.
 func (info *Info) HighestLevel() int { return max(info.LevelMax, level.First) }
 
 // HasChosenState reports whether a member has the state that was chosen, or a later one.
+//
+// Legacy(v0.1.0): only the members of a migrated cluster choose a state.
 func (info *Info) HasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
 
 // NewerThan reports whether a node has a newer log than another one. Of two equal ones, the log of a node that may vote
 // counts as newer, and then the id decides.
 func (info *Info) NewerThan(other *Info) bool {
 	order := info.End.Compare(other.End)
+	// Legacy(v0.1.0): after a migration, the old logs decide.
 	if order == 0 && !info.HasChosenState() {
 		order = info.Legacy.Compare(other.Legacy) // all provisional states end at the same entry
 	}

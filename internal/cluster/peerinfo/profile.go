@@ -28,6 +28,7 @@ type Profile struct {
 	Addrs Addrs `json:"addrs,omitempty"`
 	// NeverVote is Config.NeverVote. KnowsObservers is true if the release has that setting. Otherwise NeverVote is true
 	// if the member was an observer before.
+	// Legacy(v0.4.0): every later release sets KnowsObservers.
 	NeverVote      bool `json:"never_vote,omitempty"`
 	KnowsObservers bool `json:"knows_observers,omitempty"`
 }

@@ -140,6 +140,8 @@ func (a *admitter) checkNew(info peerinfo.Info) error {
 }
 
 // checkReleases returns an error if a new node and a member would be an observer and a possible leader that it has to refuse.
+//
+// Legacy(v0.4.0): every later release knows observers.
 func checkReleases(joining, member peerinfo.Profile) error {
 	switch {
 	case joining.NeverVote && !member.KnowsObservers && !member.NeverVote && member.Start > 0: // without a profile, its release is unknown

@@ -7,6 +7,8 @@ import (
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 )
 
+// Legacy(v0.4.0): this file handles peers that know no observers, and in the case of v0.2.0 no levels.
+
 // replyTo returns the info for a node that has asked for it. Release v0.2.0 knows no levels, and would try to
 // join forever. It does stop at a cluster of another service, and prints the name of that service.
 func replyTo(asker, info peerinfo.Info) peerinfo.Info {

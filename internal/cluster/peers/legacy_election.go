@@ -12,6 +12,8 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// Legacy(v0.1.0): this file chooses the state with which a migrated cluster of that release continues.
+
 // Package migrate converts the directory of each member of a cluster of release v0.1.0 separately, and applies
 // the whole old log, committed or not. So the members start with different, provisional states. Before they
 // take part in raft, they choose one:

@@ -30,7 +30,7 @@ func (r *Roster) successors(id transport.NodeID) (ids []transport.NodeID) {
 		if p.Name != "" && all[at].Name != "" {
 			same = p.Name == all[at].Name && !p.Renamed
 		}
-		// An initial member of release v0.2.0 does not say that it is one.
+		// Legacy(v0.2.0): an initial member of that release does not say that it is one.
 		initial := slices.ContainsFunc(r.dir.Identity().InitialMembers, func(m datadir.InitialMember) bool { return m.Node == p.Node })
 		if p.Node != id && same && !initial {
 			ids = append(ids, p.Node)

@@ -45,8 +45,8 @@ func (m *memberRecords) learn(profiles []peerinfo.Profile, from transport.NodeID
 			p = withObserverFields(p, a.Profile)
 		}
 		if !p.KnowsObservers {
-			// An observer that is rolled back to v0.4.0 or older cannot say what it is. It still comes and goes, so it stays
-			// an observer. Such a release cannot ask to give up a vote either.
+			// Legacy(v0.4.0): an observer that is rolled back to that release cannot say what it is. It still comes and
+			// goes, so it stays an observer. Such a release cannot ask to give up a vote either.
 			votes := slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == p.Node && m.Voter })
 			p.NeverVote = (p.NeverVote || a.Profile.NeverVote) && !votes
 		}

@@ -146,7 +146,9 @@ func decodeMembers(data []byte) (members []memberRecord, err error) {
 		intact := json.Unmarshal(text, &a) == nil
 		if body, ok := bytes.CutSuffix(text, []byte(`,"checksum":"`+a.Checksum+`"}`)); ok {
 			intact = intact && a.Checksum == checksumOf(append(body, '}'))
-		} else { // an older release has written it, unless the name of the checksum is damaged
+		} else {
+			// Legacy(v0.4.0): that release writes records without a checksum. The strict decoder tells such a record from
+			// a record in which the name of the checksum is damaged.
 			strict := json.NewDecoder(bytes.NewReader(text))
 			strict.DisallowUnknownFields()
 			intact = intact && a.Checksum == "" && strict.Decode(&a) == nil

@@ -61,6 +61,7 @@ func (p *Protocols) resume(ctx context.Context) error {
 	if err := h.BeginRecovered(); err != nil {
 		return err
 	}
+	// Legacy(v0.1.0): the members of a migrated cluster first choose one of their states.
 	if p.dir.Identity().Legacy != nil {
 		choice := legacyElection{p.exchange}
 		if err := choice.chooseState(ctx); err != nil {

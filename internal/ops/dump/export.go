@@ -25,7 +25,9 @@ const (
 	exportKeysMax   = 128
 )
 
-// onlyInRows ends the reason for omitting a key that a release up to v0.4.0 has stored, and that no import could store again.
+// onlyInRows ends the reason for omitting a key that no import could store again.
+//
+// Legacy(v0.4.0): no later release stores such keys.
 const onlyInRows = ", which import would refuse: backup rows includes it, and rows delete deletes it"
 
 // Export writes the keys of all databases that the user may read. It accepts replies up to the age staleMax. A failed call is a *CallError.

@@ -173,8 +173,7 @@ func (p part) storeStep() step {
 // expire returns the operation that sets the expiry of the part.
 func (p part) expire() step { return step{"expire", `{"key":` + quote(p.key) + p.expiry.json() + "}"} }
 
-// transaction returns steps as one call. The conditions come last, because release v0.2.0 recognizes a
-// transaction by its first field.
+// transaction returns steps as one call.
 func transaction(conditions string, steps ...step) step {
 	then := make([]string, len(steps))
 	for i, s := range steps {
@@ -183,6 +182,7 @@ func transaction(conditions string, steps ...step) step {
 	if conditions != "" {
 		conditions = `,"if":` + conditions
 	}
+	// Legacy(v0.2.0): the conditions come last, because that release recognizes a transaction by its first field.
 	return step{"txn", `{"then":[` + strings.Join(then, ",") + "]" + conditions + "}"}
 }
 

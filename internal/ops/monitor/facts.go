@@ -28,9 +28,11 @@ func factsOf(now time.Time, s node.Status) (facts []Fact) {
 	}
 	add("backups", cmp.Or(describeNewest(s.Backups), "no member has a schedule; see --backup-to"))
 	add("window", describeWindow(now, s.Backups))
-	if s.LeaderReason != "" || !s.Time.IsZero() { // release v0.3.0 reports neither
+	// Legacy(v0.3.0): that release reports neither a reason nor a time.
+	if s.LeaderReason != "" || !s.Time.IsZero() {
 		add("election", cmp.Or(s.LeaderReason, s.Name+" has seen no change of leader"))
 	}
+	// Legacy(v0.2.0): that release reports no level.
 	if s.Level > 0 {
 		add("level", fmt.Sprint(s.Level))
 	}

@@ -77,7 +77,8 @@ type Monitor struct {
 
 // Observe adds the status of a moment, and returns the cluster as it is then.
 func (m *Monitor) Observe(now time.Time, status node.Status) View {
-	if status.Time.IsZero() { // release v0.3.0 or older
+	// Legacy(v0.3.0): the status of that release has neither a time nor the list of concerns.
+	if status.Time.IsZero() {
 		status.Attention = status.Concerns()
 	}
 	if m.sampledAt.IsZero() {

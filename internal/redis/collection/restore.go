@@ -148,6 +148,7 @@ func (r *restored) Steps() (steps []func(*quorate.Tx) error) {
 	return steps
 }
 
+// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has no streams.
 func (r *restored) checkLevel(tx *quorate.Tx) error {
 	if TypeOf(r.value) == Stream && bridge.Context(&tx.View).Level == level.First {
 		return quorate.Errorf(quorate.CodeFailed, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")

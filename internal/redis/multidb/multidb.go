@@ -56,6 +56,7 @@ func CheckDatabase(view *quorate.View, database int) error {
 	case s != nil && DatabasesOf(s) == 1:
 		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
 	case bridge.Context(view).Level == level.First:
+		// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has only database 0.
 		return core.ErrDatabaseLevel()
 	}
 	return nil
@@ -70,6 +71,8 @@ func DatabaseProbe(staleMax time.Duration) quorate.Call {
 
 // LacksDatabases reports whether the error of a query of package kv in another database means that there is only
 // database 0: because of the cluster level, or because the node runs release v0.2.0.
+//
+// Legacy(v0.2.0): every later level has all databases.
 func LacksDatabases(err error) bool {
 	code := quorate.CodeOf(err)
 	return code == quorate.CodeFailed || code == quorate.CodeUnknownOperation

@@ -8,6 +8,8 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// Legacy(v0.2.0): this file exchanges the free space with members of that release.
+
 // headroomBytes is the length of the reply to MethodHeadroom, which release v0.2.0 has instead of MethodSpace:
 // Total as i64, little-endian, a byte that is 1 if Reclaiming is set, and Reserve as i64.
 const headroomBytes = 8 + 1 + 8

@@ -32,7 +32,7 @@ func resumeStep(reserve int64) int64 { return max(reserve/resumeShare, spaceStep
 type memberSpace struct {
 	transport.Member
 	spaceReport
-	// legacy is true for a member of release v0.2.0.
+	// Legacy(v0.2.0): legacy is true for a member of that release, which cannot stand aside.
 	legacy bool
 	// stalled is true for a voter that has reported its space, but does not help to commit entries.
 	stalled bool

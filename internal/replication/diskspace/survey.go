@@ -131,6 +131,7 @@ func (s *survey) askOne(ctx context.Context, member transport.Member, plan *spac
 	if err == nil {
 		err = json.Unmarshal(answer, &m.spaceReport)
 	}
+	// Legacy(v0.2.0): that release serves MethodHeadroom instead.
 	if !transport.IsNotServed(err, transport.Control, transport.MethodSpace) {
 		return m, err
 	}

@@ -68,6 +68,7 @@ func (m *Monitor) prepareChoice(ctx context.Context, source transport.NodeID) (c
 			if d.equal(chosen) {
 				continue
 			}
+			// Legacy(v0.4.0): that release sends no generation.
 			if d.Generation == 0 {
 				return c, quorate.Errorf(quorate.CodeInvalid, "%s differs, but runs release v0.4.0: upgrade it, or write the right rows", m.parts.Name(id))
 			}

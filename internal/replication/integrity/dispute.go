@@ -138,7 +138,8 @@ func (r *Record) addComparison(c *Comparison, self transport.NodeID, generation 
 	r.Displaced = r.Displaced && len(r.Disputes) > 0
 	for _, d := range c.Differences {
 		if d.IsDispute() {
-			if len(d.Parties) == 0 { // release v0.4.0
+			// Legacy(v0.4.0): that release names no parties.
+			if len(d.Parties) == 0 {
 				d.Parties, d.Index = c.Members, c.Index
 			}
 			r.addDispute(d, self)

@@ -67,8 +67,8 @@ type condition struct {
 	// Generation is that of the state, and Disputes is Record.Disputes.
 	Generation uint64       `json:"generation,omitempty"`
 	Disputes   []Difference `json:"disputes,omitempty"`
-	// Only release v0.4.0 reads the other fields. Damaged is true for known damage, and false for a suspicion. Index is the last
-	// committed entry in the state or the log, and FirstEntry the oldest entry in the log.
+	// Legacy(v0.4.0): only that release reads the other fields. Damaged is true for known damage, and false for a
+	// suspicion. Index is the last committed entry in the state or the log, and FirstEntry the oldest entry in the log.
 	Damaged    bool   `json:"damaged,omitempty"`
 	Index      uint64 `json:"index"`
 	FirstEntry uint64 `json:"first_entry"`

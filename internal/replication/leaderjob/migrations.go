@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// migrationLevel is the cluster level from which a migration can begin. Release v0.2.0 would ignore it.
+	// migrationLevel is the cluster level from which a migration can begin.
+	// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which would ignore the migration.
 	migrationLevel = 2
 	// askVotersInterval is how often the voters are asked whether a migration can begin.
 	askVotersInterval = 100 * time.Millisecond

@@ -159,7 +159,8 @@ func (g *Guard) CheckLeader(ctx context.Context, port *transport.Transport, lead
 	for range recordPagesMax {
 		page, err := port.Call(ctx, leader, transport.Probe, transport.MethodRecord, binary.AppendUvarint(nil, uint64(len(text))))
 		if _, answered := errors.AsType[*transport.RemoteError](err); answered {
-			return nil // release v0.2.0 has no record
+			// Legacy(v0.2.0): that release has no record, and refuses the method.
+			return nil
 		}
 		if err != nil {
 			return err

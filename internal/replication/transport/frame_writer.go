@@ -158,6 +158,7 @@ func (w *frameWriter) writeBatch(batch []byte) error {
 		if err != nil {
 			return err
 		}
+		// Legacy(v0.3.0): that release sends no reports of progress; see progress.go.
 		if n == writeBytesMax && time.Since(began) >= progressInterval {
 			// The buffers were full, so they accepted this piece because earlier bytes have arrived.
 			w.markRead()

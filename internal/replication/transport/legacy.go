@@ -6,6 +6,8 @@ import (
 	"net"
 )
 
+// Legacy(v0.1.0): this file recognizes a node of that release, in order to explain why a dial fails.
+
 // The handshake of release v0.1.0 has version 1 too, but no starts. Such a node finds no checksum where it
 // expects one, and closes the connection. So does a node that requires TLS, so the dialer has to ask again.
 

@@ -33,8 +33,8 @@ const (
 
 // The methods of package replica.
 const (
-	MethodExecute         Method = 11 // replaced by MethodExecuteShaped
-	MethodReadIndex       Method = 13 // replaced by MethodReadIndexInTerm
+	MethodExecute         Method = 11 // Legacy(v0.2.0): replaced by MethodExecuteShaped
+	MethodReadIndex       Method = 13 // Legacy(v0.2.0): replaced by MethodReadIndexInTerm
 	MethodUpdate          Method = 15
 	MethodExecuteShaped   Method = 21
 	MethodSettle          Method = 22
@@ -50,7 +50,7 @@ const (
 // The methods of the other parts of a replica.
 const (
 	MethodTime     Method = 14 // package clocksync
-	MethodHeadroom Method = 18 // package diskspace; replaced by MethodSpace
+	MethodHeadroom Method = 18 // Legacy(v0.2.0): package diskspace; replaced by MethodSpace
 	MethodRecord   Method = 23 // package shapeguard
 	MethodCanRun   Method = 24 // package shapeguard
 	MethodLog      Method = 25 // package logarchive

@@ -9,7 +9,9 @@ const inodesWanted = 10_000
 // Wanted returns how many inodes should be free.
 func (i Inodes) Wanted() int64 { return min(inodesWanted, i.Total/10) }
 
-// Low reports whether fewer than Wanted are free. A member of release v0.5.0 reports a count that is not valid.
+// Low reports whether fewer than Wanted are free.
+//
+// Legacy(v0.5.0): a member of that release may report a count that is not valid.
 func (i Inodes) Low() bool { return i.isValid() && i.Free < i.Wanted() }
 
 // isValid reports whether the numbers are a count. For "unknown", btrfs has a total of 0, and CephFS has -1 free.

@@ -237,7 +237,8 @@ func fieldOf(from jsonwire.Field) (field, error) {
 		return f, nil
 	}
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil && gotype.ClassOf(f.typ) == gotype.Duration {
-		text += "ns" // as in release v0.1.0
+		// Legacy(v0.1.0): in that release, a default without a unit is in nanoseconds.
+		text += "ns"
 	}
 	if f.defaultArg, err = f.codec.fromDefault([]byte(text)); err != nil {
 		return field{}, fmt.Errorf("its default %w", err)

@@ -46,6 +46,7 @@ func validationOf(t reflect.Type) (validation, func(operation any) error) {
 	if how := implementation(t, reflect.TypeFor[validator]()); how != noValidation || embedsValidator(t) {
 		return how, func(operation any) error { return operation.(validator).Validate() }
 	}
+	// Legacy(v0.1.0): the operations of that release have Check instead of Validate.
 	return implementation(t, reflect.TypeFor[checker]()), func(operation any) error { return operation.(checker).Check() }
 }
 

@@ -34,6 +34,8 @@ func MayHaveEmptyCollections(list [][]byte) bool {
 
 // WithoutEmptyCollections returns arguments as release v0.2.0 has them, which leaves out an empty map or slice. It
 // takes an argument for one if the codec, which may be nil, does not know it. It does not modify list.
+//
+// Legacy(v0.2.0): the fingerprint of a call that the cluster has cached may be of those arguments.
 func WithoutEmptyCollections(codec Codec, list [][]byte) ([][]byte, error) {
 	var fields []field
 	switch c := codec.(type) {

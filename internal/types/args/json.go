@@ -138,7 +138,8 @@ func (d *jsonDecoder) decodePlain(v reflect.Value, raw json.RawMessage) error {
 			return err
 		}
 		if d.stored && t == hardwareAddrType {
-			// A release up to v0.5.0 may have stored the text of an address. Its export must restore the same row and key.
+			// Legacy(v0.5.0): that release may have stored the text of an address. Its export must restore the same row
+			// and key.
 			c.plainJSON = bytesCodec.fromJSON
 		}
 		arg, err := c.plainJSON(raw)

@@ -6,6 +6,8 @@ import (
 	"slices"
 )
 
+// Legacy(v0.1.0): this file reads and checks arguments as that release did.
+
 // The arguments of release v0.1.0 differ in two ways. The last field could be a slice, and took all
 // remaining arguments. A default replaced a missing argument, but not a zero one.
 

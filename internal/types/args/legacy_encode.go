@@ -5,6 +5,8 @@ import (
 	"slices"
 )
 
+// Legacy(v0.1.0): this file encodes arguments as that release did.
+
 // Omitted is how a caller of release v0.1.0 sent an argument with a default that is left out today.
 type Omitted uint8
 

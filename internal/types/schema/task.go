@@ -198,6 +198,7 @@ func (e NotReady) Error() string {
 	case e.Failed:
 		state = "has not begun, because the rehearsal has failed: repair the rows that the status names (rows put, in the type that rows get shows, or rows delete), deploy a corrected release, or roll back"
 	case e.Level == level.First:
+		// Legacy(v0.2.0): no migration begins while the cluster may go back to that release.
 		state = "has not begun: that needs this release on every member, and then cluster level 2 (upgrade finish)"
 	default:
 		state = "has not begun: it begins when the voters with the older release, which the status names, have stopped and its rehearsal has succeeded"

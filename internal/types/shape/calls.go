@@ -134,7 +134,8 @@ func (c *Calls) WatchConflict(table string, own, recorded Table) error {
 	case recorded.Row == nil, watcher.Key == own.Key && watcher.Row == own.Row && watcher.Version == own.Version:
 		return nil // nothing is known, or the watcher has the types of the node
 	case watcher.Row == nil:
-		watcher = Table{Version: 1, Key: recorded.Key, Row: recorded.Row} // release v0.2.0 has no other version
+		// Legacy(v0.2.0): a watcher of that release tells no shapes, and knows only version 1 of a table.
+		watcher = Table{Version: 1, Key: recorded.Key, Row: recorded.Row}
 	}
 	return compareTables(recorded, watcher)
 }
