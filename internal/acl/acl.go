@@ -6,6 +6,10 @@
 // change holds from its log entry on, however old the state of the node was that checked the password.
 //
 // Package auth checks passwords and changes users.
+//
+// It is tested through that package:
+//
+//	go test ./auth
 package acl
 
 import (

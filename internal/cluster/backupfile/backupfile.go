@@ -1,5 +1,9 @@
 // Package backupfile writes, verifies and restores one backup, and converts it to and from rows of JSON. Package backup decides
 // when backups are made and where they are stored.
+//
+// Most of its tests need whole nodes, and are in node/backup*_test.go and node/restore*_test.go:
+//
+//	go test ./node -run 'Backup_|Restore|TestExportRows_'
 package backupfile
 
 import (

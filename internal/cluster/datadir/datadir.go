@@ -1,5 +1,9 @@
 // Package datadir keeps the data directory of a node: its lock, its identity, its small files and the data that was set aside.
 // Each file is replaced atomically. Package localdata opens the log and the state in it.
+//
+// Most of its tests need whole nodes, and are in node/datadir*_test.go and node/lineage_test.go:
+//
+//	go test ./node -run 'Test(DataDir|History|Start)_'
 package datadir
 
 import (

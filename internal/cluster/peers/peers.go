@@ -11,6 +11,11 @@
 //	changes*.go                 requests of operators to the leader
 //	discovery.go, presence.go   where the members are, and which of them answer
 //	roster.go, records.go       what this node remembers of them; members with outdated data
+//
+// Most of its tests need whole nodes, and are in node/peers_*_test.go, node/members*_test.go and node/recover*_test.go:
+//
+//	go test ./node -run 'Test(Alone|AloneAfter|Bootstrap|Join|Knock|Rival|WrongCluster)_'
+//	go test ./node -run 'Test(Addrs|Members|OneWay|Outdated|Presence|Recover|RemoveMember)_'
 package peers
 
 import (

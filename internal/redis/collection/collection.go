@@ -20,6 +20,10 @@
 // rows of its collection are garbage then: no key refers to their number any more. The leader finds them among
 // the writes of each entry and notes them, and a trigger deletes them in steps: see Collector. A command that
 // knows of the end makes the first step itself, with Clean.
+//
+// Beside its own tests, it is tested through the Redis commands:
+//
+//	go test ./kv/redis -run 'Test(Collections|Garbage|Streams)_'
 package collection
 
 import (

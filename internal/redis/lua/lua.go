@@ -9,6 +9,10 @@
 // and functions that could allocate any amount by themselves are replaced by bounded ones
 // (compile.go, strings.go, pattern.go). Where it computes other results than Lua, workarounds.go, pcall.go
 // and tables.go correct it.
+//
+// Beside its own tests, it is tested through the Redis commands:
+//
+//	go test ./kv/redis -run 'Test(Eval|Scripts)'
 package lua
 
 import (

@@ -1,5 +1,9 @@
 // Package diskspace keeps the disks of the members from filling up. It decides how much the state and the log may grow, and when
 // deleted data is compacted. Packages admission and raftgroup enforce its limits.
+//
+// Its own tests cover the plan. The tests with full disks need whole nodes, and are in node/diskspace*_test.go:
+//
+//	go test ./node -run 'TestSpace_'
 package diskspace
 
 import (

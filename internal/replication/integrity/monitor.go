@@ -25,6 +25,10 @@
 //
 // Packages storage and wal check the files, and package raftgroup keeps a damaged member in the group. A node whose log
 // cannot be opened is the business of package node.
+//
+// Most of its tests need whole nodes, and are in node/integrity*_test.go:
+//
+//	go test ./node -run 'TestIntegrity_'
 package integrity
 
 import (

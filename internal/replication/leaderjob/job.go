@@ -7,6 +7,11 @@
 // a job that must survive its leader keeps its position in the state.
 //
 // To add a job, write a Source in a file of its own, as in collector.go, and list it in Set.Run. A new Kind also goes into Kinds.
+//
+// The tests of the jobs need whole nodes. They are in node/leaderjob_*_test.go, and for backfills in internal/test/api:
+//
+//	go test ./node -run 'Test(Expiry|Findings|Index|IndexFunction|Jobs|Migration|Rehearsal)_'
+//	go test ./internal/test/api -run 'Test(Backfill|Trigger)_'
 package leaderjob
 
 import (

@@ -1,5 +1,9 @@
 // Package localdata opens and closes what one node stores for its raft group: the log, the state and the note of log time.
 // A replica runs on that data. Restores, recoveries and migrations change it while no group runs.
+//
+// Most of its tests need whole nodes:
+//
+//	go test ./node -run 'Test(Start|Restore|RecoverDirectory)_|PowerFailure'
 package localdata
 
 import (

@@ -1,4 +1,9 @@
 // Package logarchive reads the committed log for backups, from this node or from the members that still have it.
+//
+// Most of its tests need whole nodes:
+//
+//	go test ./node -run 'ArchiveLog|ArchivedLog'
+//	go test ./backup
 package logarchive
 
 import (

@@ -1,4 +1,8 @@
 // Package shapeguard stops a node whose release would misread the data of its cluster. Package shape compares the types.
+//
+// Most of its tests need whole nodes, and are in node/shapes*_test.go:
+//
+//	go test ./node -run 'TestOpen_(ChangedType|SkippedRename)|RecordThatConflicts'
 package shapeguard
 
 import (

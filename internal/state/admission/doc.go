@@ -78,4 +78,8 @@
 //
 // Package share has the pools for the limits of the servers. It is separate because the root package, storage and
 // transport depend on it, whereas this package needs the calls and errors of the root package.
+//
+// Beside its own tests, these tests check the limits on whole nodes:
+//
+//	go test ./node -run 'Test(Throttle|Space)_'
 package admission

@@ -11,6 +11,10 @@
 //	pacer.go    delays watchers while they compete with writers
 //	listing.go  pages of all rows
 //	guard.go    ends the steps that wait on a node that cannot serve
+//
+// Its own tests need no cluster. The tests across restarts and partitions are in node/feed_watch_test.go:
+//
+//	go test ./node -run 'TestWatch_'
 package feed
 
 import (

@@ -1,4 +1,8 @@
 // Package stall measures how long a node waits for its disk, and decides whether the disk hangs. Package raftgroup acts on that.
+//
+// The tests with disks that hang need whole nodes, and are in node/stall_hanging_disk_test.go:
+//
+//	go test ./node -run 'TestNode_(DiskHangs|ReadHangs|AllDisksHang|LongAppend)_'
 package stall
 
 import (

@@ -5,6 +5,10 @@
 // [Begin]. A release that conflicts with the record must not use the state.
 //
 // Package shape compares shapes, and package core converts rows.
+//
+// Most of its tests need whole nodes, and are in node/shapes*_test.go and node/leaderjob_*_test.go:
+//
+//	go test ./node -run 'Test(Open|Rename|Drop|RowRef|Migration|Rehearsal)_'
 package schema
 
 import (
