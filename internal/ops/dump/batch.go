@@ -31,8 +31,8 @@ type importer struct {
 	refused bool
 	// stopped is the error of a batch. No call is sent after it.
 	stopped error
-	// headless is the key of the current lines if its first line was omitted, and otherwise nil.
-	headless *string
+	// skippedKey is the key of the current lines if its first line was omitted, and otherwise nil.
+	skippedKey *string
 	// mayUseMPut is nil until it is needed.
 	mayUseMPut *bool
 }

@@ -108,7 +108,7 @@ func (im *importer) importObject(at Position, text []byte) error {
 		if p, ok := parsePart(line); ok {
 			at.Key = &p.key
 			if p.replaces {
-				im.headless = at.Key
+				im.skippedKey = at.Key
 			}
 		}
 		im.Omit(Omission{at, cause.reason})
@@ -142,7 +142,7 @@ func (im *importer) selectDatabase(line object, text []byte) ([]byte, error) {
 		database, text = int(n), line.json()
 	}
 	if database != im.database {
-		im.database, im.headless = database, nil
+		im.database, im.skippedKey = database, nil
 	}
 	return text, nil
 }
@@ -155,7 +155,7 @@ func (im *importer) callsOfLine(line object, text []byte) ([]queued, error) {
 	if err := checkUnits(line, text); err != nil {
 		return nil, err
 	}
-	if len(text) > echoedBytesMax || im.headless != nil { // a shorter line is always one quick call
+	if len(text) > echoedBytesMax || im.skippedKey != nil { // a shorter line is always one quick call
 		if p, ok := parsePart(line); ok {
 			return im.callsOfPart(p)
 		}
@@ -174,10 +174,10 @@ func (im *importer) callsOfLine(line object, text []byte) ([]queued, error) {
 // callsOfPart is callsOf for a part in a line. Without the first line of a collection, the others would add to what the
 // key holds now.
 func (im *importer) callsOfPart(p part) ([]queued, error) {
-	if im.headless != nil && *im.headless == p.key && p.typ != kv.TypeString && !p.replaces {
+	if im.skippedKey != nil && *im.skippedKey == p.key && p.typ != kv.TypeString && !p.replaces {
 		return nil, keyErrorf("the first line of the %s was skipped", p.typ)
 	}
-	im.headless = nil
+	im.skippedKey = nil
 	return im.callsOf(p)
 }
 
