@@ -24,27 +24,29 @@ type importer struct {
 	ctx    context.Context
 	report Report
 
-	// batch has the calls that are not sent yet, with so many bytes and elements.
+	// batch has the calls that are not sent yet. bytes and elements are the sums of their sizes.
 	batch           []queued
 	bytes, elements int
-	// refused is true if the last call of the last batch was omitted.
+	// refused is true if the cluster refused the last call of the previous batch, and its item was skipped.
 	refused bool
-	// stopped is the error of a batch. No call is sent after it.
+	// stopped is the error that has ended the import. No call is sent after it.
 	stopped error
-	// skippedKey is the key of the current lines if its first line was omitted, and otherwise nil.
+	// skippedKey is a collection whose first line was skipped, or nil. Its later lines are skipped too, because they
+	// would add to what the key holds now.
 	skippedKey *string
-	// mayUseMPut is nil until it is needed.
+	// mayUseMPut caches the result of canUseMPut. It is nil before the first call.
 	mayUseMPut *bool
 }
 
-// queued is a call of an item.
+// queued is a call that waits in the batch. An item, such as a large collection, may need several calls.
 type queued struct {
 	call            quorate.Call
 	bytes, elements int
 	at              Position
 	// optional is true if the import continues without the item when the cluster refuses this call.
 	optional bool
-	// counter is in the report. It is set for the last call of an item.
+	// counter points to the field of the report that counts the item. Only the last call of an item has one, so the item
+	// counts when it is complete.
 	counter *int
 }
 
@@ -52,7 +54,8 @@ func (im *importer) warn(format string, args ...any) {
 	im.report.Warnings = append(im.report.Warnings, fmt.Sprintf(format, args...))
 }
 
-// queue adds a call. It stays in the batch at least until the next call of a method.
+// queue adds a call to the batch. It sends a full batch before it adds the call, and not after, so that endItem still
+// finds the call there.
 func (im *importer) queue(q queued) error {
 	if err := im.flushIfFull(); err != nil {
 		return err
@@ -63,7 +66,7 @@ func (im *importer) queue(q queued) error {
 	return nil
 }
 
-// endItem makes the call that was just queued the last one of its item.
+// endItem marks the call that was just queued as the last call of its item.
 func (im *importer) endItem(counter *int) error {
 	im.batch[len(im.batch)-1].counter = counter
 	return im.flushIfFull()
@@ -93,6 +96,7 @@ func (im *importer) flush() error {
 		case im.refused:
 			im.Omit(Omission{q.at, reply.Err.Error()})
 		case reply.Err != nil:
+			// The calls of a batch succeed or fail separately, so calls after the failed one may have taken effect.
 			later := slices.ContainsFunc(replies[i:], func(r quorate.Reply) bool { return r.Err == nil || quorate.OutcomeUnknown(r.Err) })
 			im.stopped = &StopError{Position: q.at, Err: &CallError{reply.Err}, Later: later}
 			return im.stopped
@@ -105,7 +109,7 @@ func (im *importer) flush() error {
 	return nil
 }
 
-// isRefusalOfKey reports whether a call was not applied for a reason that other keys need not share.
+// isRefusalOfKey reports whether a call was refused because of its key or its size, so that other keys may still succeed.
 func isRefusalOfKey(err error) bool {
 	if err == nil || quorate.OutcomeUnknown(err) {
 		return false
@@ -114,7 +118,8 @@ func isRefusalOfKey(err error) bool {
 	return code == quorate.CodeForbidden || code == quorate.CodeTooLarge
 }
 
-// finish stores what is queued, also if the source has failed with an error. It returns the earlier of two errors.
+// finish stores what is queued, even if the source has failed with err. An error of the queued calls takes precedence,
+// because their items came before the failure of the source.
 func (im *importer) finish(err error) (Report, error) {
 	if flushErr := im.flush(); flushErr != nil {
 		err = flushErr
@@ -122,7 +127,7 @@ func (im *importer) finish(err error) (Report, error) {
 	return im.report, err
 }
 
-// errRefused ends a key that flush has omitted.
+// errRefused stops the reading of a key whose first call the cluster has refused. flush has already reported the key.
 var errRefused = errors.New("the cluster refused the key")
 
 // storeKey stores a key of another store, or omits it. read calls its argument with each part, and may return the
@@ -136,7 +141,9 @@ func (im *importer) storeKey(key string, read func(write func(part) error) error
 			return err
 		}
 		for _, q := range calls {
-			if count == 1 { // without the first call, later ones would add to what the key holds now
+			if count == 1 {
+				// The first call replaces the key, and the later calls add to it. If the first call is refused, they
+				// would add to what the key holds now. So its reply is awaited before the second call is queued.
 				if err := im.flush(); err != nil {
 					return err
 				}
@@ -144,7 +151,8 @@ func (im *importer) storeKey(key string, read func(write func(part) error) error
 					return errRefused
 				}
 			}
-			q.at, q.optional = at, count == 0
+			q.at = at
+			q.optional = count == 0
 			if err := im.queue(q); err != nil {
 				return err
 			}
