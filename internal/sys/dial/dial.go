@@ -1,11 +1,13 @@
 // Package dial turns the address of a node into a connection, for peers, the Go client and the command line.
 //
-// Rules:
-//   - A lookup and each address have time limits of their own. A lookup outlives the dial that began it, so a caller with
-//     a short deadline gets through at a later attempt.
-//   - Each dial looks the name up again, but waits only headStart for the answer if the name has had one. The last
-//     addresses are used until there are new ones.
-//   - An address that is silent delays the next one by staggerDelay. One that has failed comes last the next time.
+// A host name may have several IP addresses, which change over time, and its name server may be slow or down. A Dialer
+// therefore remembers the last answer for each name, and keeps these rules:
+//   - The lookup and the connection to each IP address have separate time limits. A lookup continues after the dial that
+//     began it has ended, so a caller with a short deadline succeeds at a later attempt.
+//   - Each dial looks the name up again. If an earlier answer is known, the dial waits only headStart for the new answer,
+//     and then uses the remembered addresses.
+//   - The addresses are tried in turn. If an address does not answer within staggerDelay, the next address is tried in
+//     parallel. Later dials try an address last if it was passed over in this way, or has failed.
 //   - An error of the lookup is a *LookupError.
 //
 // An address is no identity: the caller checks who answers, and calls Avoid if that is the wrong server. A remembered address
@@ -25,10 +27,11 @@ import (
 const (
 	// ConnectTimeout is the limit for one address: several round trips around the world.
 	ConnectTimeout = 2 * time.Second
-	// lookupTimeout lets a resolver wait 5 s for a dead first name server for each of the four names that it tries in
-	// Kubernetes, and for two more.
+	// lookupTimeout is the limit for a lookup. If the first name server is dead, a resolver waits 5 s for each name that it
+	// tries. In Kubernetes it tries four names, and the limit allows for six.
 	lookupTimeout = 30 * time.Second
-	// headStart lets a nearby name server answer before the last addresses are tried, which another server may have by now.
+	// headStart is how long a dial waits for the lookup before it tries the remembered addresses, which may belong to
+	// another server by now. A nearby name server answers within that time.
 	headStart = 10 * time.Millisecond
 	// staggerDelay is the Connection Attempt Delay of RFC 8305.
 	staggerDelay = 250 * time.Millisecond
@@ -68,7 +71,7 @@ func lookupSystem(ctx context.Context, host string) (addrs []string, err error) 
 type Dialer struct {
 	// Network and NoHeadStart do not change after the first use.
 	Network Network
-	// NoHeadStart tries the last addresses immediately. It is for callers that recognize a wrong server, or ask HasMoved.
+	// NoHeadStart tries the remembered addresses immediately. It is for callers that recognize a wrong server, or ask HasMoved.
 	NoHeadStart bool
 
 	lookups sync.WaitGroup
@@ -85,7 +88,7 @@ var SetForClient func(config any, d *Dialer)
 
 type connectTimeoutKey struct{}
 
-// WithConnectTimeout returns a context under which each address has another limit than ConnectTimeout.
+// WithConnectTimeout returns a context under which the limit for each address is limit instead of ConnectTimeout.
 func WithConnectTimeout(ctx context.Context, limit time.Duration) context.Context {
 	return context.WithValue(ctx, connectTimeoutKey{}, limit)
 }
@@ -114,10 +117,12 @@ func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err == nil {
 		return conn, nil
 	}
+	// If the lookup has failed, only remembered addresses were tried. They may be outdated, so the error names the lookup.
 	if failed := d.lookupFailure(n); failed != nil {
 		return nil, &LookupError{Host: host, Err: failed, Last: err}
 	}
-	if ctx.Err() != nil && waited > max(time.Since(began)/2, headStart) { // the lookup has left too little time
+	// The error also names the lookup if ctx has ended, and the lookup took most of the time that the dial had.
+	if ctx.Err() != nil && waited > max(time.Since(began)/2, headStart) {
 		return nil, &LookupError{Host: host, Err: errLate, Last: err}
 	}
 	return nil, err
@@ -126,7 +131,7 @@ func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 // split returns the host name and the port of an address. The name is "" if it needs no lookup.
 func (d *Dialer) split(addr string) (host, port string) {
 	host, port, _ = net.SplitHostPort(addr) // Connect reports an error
-	if _, err := netip.ParseAddr(host); err == nil || d.Network.Lookup == nil && d.Network.Connect != nil {
+	if _, err := netip.ParseAddr(host); err == nil || (d.Network.Lookup == nil && d.Network.Connect != nil) {
 		return "", port
 	}
 	return host, port
@@ -146,12 +151,15 @@ type attempt struct {
 	err  error
 }
 
-// connectAny returns the first connection to an address of a name. It includes the addresses that a pending lookup
-// returns meanwhile, but does not wait for that lookup.
+// connectAny tries the addresses of a name, each in a goroutine of its own, and returns the first connection that
+// succeeds. answered is closed when the pending lookup ends. The addresses of that answer are tried too, but connectAny
+// does not wait for the lookup once all known addresses have failed.
 func (d *Dialer) connectAny(ctx context.Context, n *name, port string, answered <-chan struct{}) (_ net.Conn, failure error) {
 	ctx, cancel := context.WithCancel(ctx)
-	results, running := make(chan attempt), 0
+	results := make(chan attempt)
+	running := 0
 	defer func() {
+		// Wait for the other attempts. They may still succeed, and nobody else would close their connections.
 		cancel()
 		for range running {
 			if late := <-results; late.err == nil {
@@ -162,8 +170,11 @@ func (d *Dialer) connectAny(ctx context.Context, n *name, port string, answered 
 	var tried []string
 	for {
 		var stagger <-chan time.Time
+		// The first address is tried even if ctx has ended. Otherwise the error would say that the name has no address.
 		if ip := d.nextAddress(n, tried); ip != "" && (tried == nil || ctx.Err() == nil) {
-			tried, running, stagger = append(tried, ip), running+1, time.After(staggerDelay)
+			tried = append(tried, ip)
+			running++
+			stagger = time.After(staggerDelay)
 			go func() {
 				conn, err := d.connect(ctx, net.JoinHostPort(ip, port))
 				results <- attempt{ip, conn, err}
@@ -175,6 +186,7 @@ func (d *Dialer) connectAny(ctx context.Context, n *name, port string, answered 
 		case result := <-results:
 			running--
 			if result.err == nil {
+				// The addresses that were tried before this address have failed, or are slower.
 				d.moveLast(n, tried[:slices.Index(tried, result.ip)]...)
 				n.translated.Store(remoteIP(result.conn) != result.ip)
 				return result.conn, nil
