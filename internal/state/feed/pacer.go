@@ -31,9 +31,10 @@ const (
 	// pacedRowsMax is the number of rows at which a page ends if it has to be paid for.
 	pacedRowsMax = 128
 	// Writers are busy if entries have more than busyCalls transactions in the mean over sampleInterval: then
-	// calls wait for each other.
+	// calls wait for each other. A sample says nothing after sampleAgeMax.
 	busyCalls      = 8
 	sampleInterval = 50 * time.Millisecond
+	sampleAgeMax   = time.Second
 )
 
 // pacer bounds what watchers take from writers.
@@ -123,10 +124,15 @@ func (p *pacer) pay(ctx context.Context, rows int64) (unpaid int64) {
 // update brings debt and busy up to date.
 func (p *pacer) update() {
 	now, state := time.Now(), p.machine.Meta()
-	p.debt = max(0, p.debt-float64(now.Sub(p.updated))/float64(p.interval()))
+	elapsed, interval := now.Sub(p.updated), p.interval()
+	if elapsed >= sampleAgeMax {
+		// The writers may have stopped just after the last page. At the busy rate, debt would add up from burst to burst.
+		interval = perProcessor(pageInterval)
+	}
+	p.debt = max(0, p.debt-float64(elapsed)/float64(interval))
 	p.updated = now
 	// A pause of the writers, such as a slow sync, must not release all watchers at once.
-	if since := now.Sub(p.sampled); since >= sampleInterval && state.Index > p.sample.Index || since >= time.Second {
+	if since := now.Sub(p.sampled); (since >= sampleInterval && state.Index > p.sample.Index) || since >= sampleAgeMax {
 		p.busy = state.Revision-p.sample.Revision > busyCalls*(state.Index-p.sample.Index)
 		p.sample = state
 		p.sampled = now

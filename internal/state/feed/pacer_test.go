@@ -80,6 +80,32 @@ func TestWatch_QuietKey_IsNotDelayed(t *testing.T) {
 	}
 }
 
+// Each burst of the writers leaves less debt than the pause after it pays.
+func TestWatch_BesideBurstsOfWriters_IsNotDelayed(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // the rates depend on it
+	inBubble(t, func(t *testing.T, n *node) {
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		const watchers = 150
+		var rows, seen atomic.Int64
+		for range watchers {
+			n.follow(ctx, &running, "quiet", func(c changes) {
+				if rows.Add(int64(len(c.Rows)))%watchers == 0 {
+					seen.Add(int64(len(c.Rows)))
+				}
+			})
+		}
+		for range 6 {
+			seen.Store(0)
+			n.writeQuietKey(10, 10, &seen)
+			n.writing.Store(false)
+			time.Sleep(3 * time.Second)
+		}
+	})
+}
+
 // Watchers of overlapping ranges wait while random keys are written. Each gets exactly its changes.
 func TestWatch_Waiting_GetTheirChanges(t *testing.T) {
 	for seed := range seeds.From(t, 5) {
