@@ -65,14 +65,14 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	defer cancel()
 	final := false
 	if run, err := r.running(); err == nil {
-		replies, final = run.executeHere(ctx, valid)
+		replies, final = run.executeWithoutID(ctx, valid)
 	}
 	if !final {
-		valid, numbers := r.identify(&r.sessions, valid)
+		valid, numbers := r.assignIDs(&r.sessions, valid)
 		defer r.endCalls(&r.sessions, numbers)
 		replies = r.executeWithRetry(ctx, valid)
 	}
-	return retry.Interrupted(ctx, r.recall(ctx, calls, invalid.Merge(replies)))
+	return retry.Interrupted(ctx, r.withCachedReplies(ctx, calls, invalid.Merge(replies)))
 }
 
 // admit returns calls with what their context says about them, and separates the valid ones as check does.
@@ -109,10 +109,10 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 	attempts, leadersLost := r.policy.Start(calls), 0
 	var crashes retry.Crashes
 	for len(attempts.Pending()) > 0 {
-		changed, pending := r.changed(), attempts.Pending()
-		replies := r.attempt(ctx, pending[:chunk(pending)], changed)
+		changed, pending := r.leaderChanged(), attempts.Pending()
+		replies := r.attempt(ctx, pending[:chunkLen(pending)], changed)
 		crashes.Note(r.service, pending, replies)
-		if slices.ContainsFunc(replies, leaderLost) {
+		if slices.ContainsFunc(replies, isLeaderLost) {
 			leadersLost++
 		}
 		if attempts.Record(replies) && (leadersLost == leadersLostMax || leftToClient(&pending[len(replies)-1], replies[len(replies)-1]) ||
@@ -139,8 +139,8 @@ func (r *Replica) attempt(ctx context.Context, calls []quorate.Call, changed <-c
 	return run.route(ctx, calls, changed)
 }
 
-// chunk returns how many of the first calls fit one attempt.
-func chunk(calls []quorate.Call) int {
+// chunkLen returns how many of the first calls fit one attempt.
+func chunkLen(calls []quorate.Call) int {
 	size := 0
 	for i := range calls {
 		if size += entry.CallSize(&calls[i]); i > 0 && size > chunkBytesMax || i == entry.CallsMax {
@@ -168,8 +168,8 @@ func (r *Replica) pause(ctx context.Context, changed <-chan struct{}, wait time.
 	return ctx.Err() == nil && r.retries.Err() == nil && (r.closing.Err() == nil || forming == nil)
 }
 
-// changed is closed when there may be another leader. It is nil until Start.
-func (r *Replica) changed() <-chan struct{} {
+// leaderChanged is closed when there may be another leader. It is nil until Start.
+func (r *Replica) leaderChanged() <-chan struct{} {
 	if run, err := r.running(); err == nil {
 		return run.group.Changed()
 	}

@@ -53,9 +53,9 @@ func (r *router) forward(ctx context.Context, leader transport.Member, calls []q
 		}
 	}()
 	if r.repeatable(calls) {
-		return r.send(ctx, leader, calls, sentCalls{later: changed})
+		return r.send(ctx, leader, calls, sentCalls{stopWaiting: changed})
 	}
-	sent := r.track(calls)
+	sent := r.tagCalls(calls)
 	replies = r.send(ctx, leader, calls, sent)
 	if slices.ContainsFunc(replies, retry.Lost) {
 		r.findLost(ctx, sent, calls, replies)
@@ -95,15 +95,15 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 	body := appendShapesHeader(make([]byte, 0, requestBytesUsual), shapes)
 	body = sent.appendCalls(append(body, left...), calls, traced)
 	began := time.Now()
-	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.later)
+	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.stopWaiting)
 	if err == nil && len(answer) == 0 {
-		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.later)
+		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.stopWaiting)
 	}
 	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
 		older.Store(new(current))
 		return r.send(ctx, leader, calls, sent)
 	}
-	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
+	return r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, began, err))
 }
 
 // appendCalls appends the part of a request that follows the time until the deadline.
@@ -119,7 +119,7 @@ func (s sentCalls) appendCalls(dst []byte, calls []quorate.Call, traced bool) []
 // readReplies returns the replies to forwarded calls from the results of callLeader.
 func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []quorate.Reply {
 	if err != nil {
-		failure := r.unanswered(calls, !errors.Is(err, transport.ErrUnsent), err)
+		failure := r.unansweredError(calls, !errors.Is(err, transport.ErrUnsent), err)
 		if lost, ok := err.(lostRequest); ok {
 			failure = core.WithCause(failure, lost.leader)
 		}
@@ -130,7 +130,7 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 		err = fmt.Errorf("received %d replies to %d calls", len(replies), len(calls))
 	}
 	if err != nil {
-		return refuse(len(calls), r.unanswered(calls, true, err))
+		return refuse(len(calls), r.unansweredError(calls, true, err))
 	}
 	for i := range replies {
 		if writes(r.service, &calls[i]) {
@@ -149,8 +149,8 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 	return replies
 }
 
-// unanswered returns the error of calls that were forwarded and not answered.
-func (r *router) unanswered(calls []quorate.Call, sent bool, err error) error {
+// unansweredError returns the error of calls that were forwarded and not answered.
+func (r *router) unansweredError(calls []quorate.Call, sent bool, err error) error {
 	if sent && anyWrites(r.service, calls) {
 		return retry.Unknown(err.Error())
 	}
@@ -258,14 +258,14 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 		raw.Refusal = s.machine.CheckCall(&calls[i])
 	}
 	// The other node checked them, perhaps with another release of the service.
-	supported, older := run.supported(from.ID, calls)
+	supported, older := run.countSupported(from.ID, calls)
 	if older != nil {
 		// Last, so that the handover does not interrupt the calls before it.
 		defer run.suggestSuccessor(from.ID, calls[supported])
 	}
 	valid, invalid := check(s.service, s.machine.Guard().Validate(s.service, calls[:supported]), nil)
 	replies := invalid.Merge(route(run.router, ctx, valid))
-	return s.recall(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
+	return s.withCachedReplies(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
 }
 
 // appendForwarded encodes replies. From the first reply on that does not fit, they are replaced by

@@ -28,10 +28,10 @@ func (r *Replica) RunOnLeader(ctx context.Context, run func(ctx context.Context,
 		}
 		err := r.runInTerm(ctx, term, run)
 		// A call of run may have failed because another node leads, before this one knows.
-		if ctx.Err() == nil && r.closing.Err() == nil && r.confirmTerm(ctx, term) {
+		if ctx.Err() == nil && r.closing.Err() == nil && r.stillLeads(ctx, term) {
 			return err
 		}
-		r.pause(ctx, r.changed(), retryPauses.Max)
+		r.pause(ctx, r.leaderChanged(), retryPauses.Max)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (r *Replica) leaderTerm() uint64 {
 // awaitTerm waits until the result of leaderTerm meets a condition. It returns false if ctx ends or the replica closes.
 func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) bool {
 	for ctx.Err() == nil && r.closing.Err() == nil {
-		changed := r.changed()
+		changed := r.leaderChanged()
 		if met(r.leaderTerm()) {
 			return true
 		}
@@ -92,7 +92,7 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for attempts := 1; term != 0 && r.leaderTerm() == term; attempts++ {
-		changed := r.changed()
+		changed := r.leaderChanged()
 		err := r.confirmLeader(ctx)
 		if err == nil && r.leaderTerm() == term {
 			return nil
@@ -104,8 +104,8 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 	return quorate.Errorf(quorate.CodeUnavailable, "this node does not lead in term %d", term)
 }
 
-// confirmTerm reports whether a majority still follows this replica in a term.
-func (r *Replica) confirmTerm(ctx context.Context, term uint64) bool {
+// stillLeads reports whether a majority still follows this replica in a term.
+func (r *Replica) stillLeads(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	err := r.confirmLeader(ctx)

@@ -41,8 +41,8 @@ func (r *router) sendLegacy(ctx context.Context, leader transport.Member, calls 
 	}
 	body := sent.appendCalls(append(make([]byte, 0, requestBytesUsual), left...), calls, false)
 	began := time.Now()
-	answer, err := callLeader(ctx, r.port, leader, transport.Calls, transport.MethodExecute, body, sent.later)
-	return r.readReplies(calls, answer, r.withSuspect(ctx, leader, began, err))
+	answer, err := callLeader(ctx, r.port, leader, transport.Calls, transport.MethodExecute, body, sent.stopWaiting)
+	return r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, began, err))
 }
 
 // readableByLegacy returns the first calls that a leader which is told no shapes reads as they were meant. It is
@@ -74,7 +74,7 @@ func (s *server) serveReadIndex(_ context.Context, from transport.Member, _ []by
 // askLegacyToHandOver answers a call that cannot wait on a leader of release v0.2.0. That leader transfers its
 // leadership to a node which forwards an unknown operation, and no operation has a space in its name.
 func (r *router) askLegacyToHandOver(ctx context.Context, leader transport.Member, name string, changed <-chan struct{}) quorate.Reply {
-	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{later: changed})
+	r.send(ctx, leader, []quorate.Call{{Name: "WAIT " + name}}, sentCalls{stopWaiting: changed})
 	return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, on which calls cannot wait")}
 }
 

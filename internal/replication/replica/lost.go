@@ -22,22 +22,22 @@ import (
 
 // sentCalls says which forwarded calls these are, and where the log can have their replies.
 type sentCalls struct {
-	// term is that of the leader that may execute them. Later is closed when this node hears of a
+	// term is that of the leader that may execute them. stopWaiting is closed when this node hears of a
 	// later one.
-	term  uint64
-	later <-chan struct{}
+	term        uint64
+	stopWaiting <-chan struct{}
 	// tag is the tag of the first call; those of the others follow.
 	tag uint64
-	// before is the position of the state before the calls were sent: their replies come later in
+	// stateBefore is the position of the state before the calls were sent: their replies come later in
 	// the log.
-	before storage.Meta
+	stateBefore storage.Meta
 }
 
-// track prepares to find the replies to calls that are about to be forwarded.
-func (r *router) track(calls []quorate.Call) sentCalls {
+// tagCalls prepares to find the replies to calls that are about to be forwarded.
+func (r *router) tagCalls(calls []quorate.Call) sentCalls {
 	term := max(1, r.group.Term.Index()) // any leader may execute calls of term 0
 	n := uint64(len(calls))
-	return sentCalls{term: term, later: r.group.Term.Reached(term + 1), tag: r.tags.Add(n) - n, before: r.proposer.machine.Meta()}
+	return sentCalls{term: term, stopWaiting: r.group.Term.Reached(term + 1), tag: r.tags.Add(n) - n, stateBefore: r.proposer.machine.Meta()}
 }
 
 // findLost replaces lost replies by those in the log. If ctx ends before the outcome is known, they
@@ -47,7 +47,7 @@ func (r *router) findLost(ctx context.Context, sent sentCalls, calls []quorate.C
 	defer cancel()
 	defer context.AfterFunc(r.proposer.retries, cancel)()
 	logged := refuse(len(replies), errNotExecuted)
-	for index, revision := sent.before.Index+1, sent.before.Revision; anyMissing(replies, logged); index++ {
+	for index, revision := sent.stateBefore.Index+1, sent.stateBefore.Revision; anyMissing(replies, logged); index++ {
 		e, err := r.group.CommittedEntry(ctx, index)
 		if err == nil && e.Term > sent.term {
 			break
@@ -72,13 +72,13 @@ func (r *router) findLost(ctx context.Context, sent sentCalls, calls []quorate.C
 
 var errNotExecuted = quorate.Errorf(quorate.CodeUnavailable, "the leader was lost before the call was committed")
 
-// leaderLost reports whether a call was not applied because its leader was lost.
-func leaderLost(reply quorate.Reply) bool { return reply.Err == errNotExecuted }
+// isLeaderLost reports whether a call was not applied because its leader was lost.
+func isLeaderLost(reply quorate.Reply) bool { return reply.Err == errNotExecuted }
 
 // anyMissing reports whether a reply was lost that was not found in the log either.
 func anyMissing(replies, logged []quorate.Reply) bool {
 	for i := range replies {
-		if retry.Lost(replies[i]) && leaderLost(logged[i]) {
+		if retry.Lost(replies[i]) && isLeaderLost(logged[i]) {
 			return true
 		}
 	}
@@ -91,8 +91,8 @@ type lostRequest struct {
 	leader *retry.Unanswered
 }
 
-// withSuspect returns an error of callLeader, which may be nil, as a lostRequest if it is one.
-func (r *router) withSuspect(ctx context.Context, leader transport.Member, sent time.Time, err error) error {
+// withLeaderProbe returns an error of callLeader, which may be nil, as a lostRequest if it is one.
+func (r *router) withLeaderProbe(ctx context.Context, leader transport.Member, sent time.Time, err error) error {
 	if err == nil || errors.Is(err, transport.ErrUnsent) {
 		return err
 	}

@@ -34,13 +34,13 @@ type proposer struct {
 	// commitTime is how long the last entry took from its submission to its outcome.
 	commitTime atomic.Int64
 
-	window window
+	window cachedWindow
 	// flights passes entries from Submit to Await.
 	flights chan flight
-	// newest is the execution that was submitted last, until it is awaited; nil if its calls were refused. before is
+	// newest is the execution that was submitted last, until it is awaited; nil if its calls were refused. indexBeforeNewest is
 	// the last index of the log before it.
-	newest atomic.Pointer[statemachine.Execution]
-	before uint64
+	newest            atomic.Pointer[statemachine.Execution]
+	indexBeforeNewest uint64
 }
 
 // start starts the batcher, which calls the proposer.
@@ -56,7 +56,7 @@ func (p *proposer) execute(ctx context.Context, calls []quorate.Call) []quorate.
 	began := time.Now()
 	p.group.AwaitTerm(ctx)
 	var timing batch.Timing
-	replies := p.resolve(ctx, calls, p.batch.DoTimed(ctx, calls, &timing))
+	replies := p.awaitOutcomes(ctx, calls, p.batch.DoTimed(ctx, calls, &timing))
 	p.large.restore(calls, replies)
 	if len(replies) > 0 && (replies[0].Err == nil || quorate.CodeOf(replies[0].Err) != quorate.CodeUnavailable) {
 		p.served.Add(1)
@@ -78,22 +78,22 @@ type flight struct {
 	large     []*largeReply
 }
 
-// window is a result of Group.Window, and when it was computed.
-type window struct {
+// cachedWindow is a result of Group.Window, and when it was computed.
+type cachedWindow struct {
 	entries int
 	spacing time.Duration
 	at      time.Time
 }
 
-// windowAge is for how long a window is used. Its measurements change with each heartbeat.
-const windowAge = 50 * time.Millisecond
+// windowCacheTime is for how long a window is used. Its measurements change with each heartbeat.
+const windowCacheTime = 50 * time.Millisecond
 
 // Window implements batch.Log.
 func (p *proposer) Window() (entries int, spacing time.Duration) {
 	w := &p.window
 	if p.platform.Window > 0 {
 		w.entries, w.spacing = p.platform.Window, p.platform.Spacing
-	} else if time.Since(w.at) >= windowAge {
+	} else if time.Since(w.at) >= windowCacheTime {
 		w.entries, w.spacing = p.group.Window()
 		w.at = time.Now()
 	}
@@ -107,7 +107,7 @@ func (p *proposer) Window() (entries int, spacing time.Duration) {
 // fails. An entry after a refused one would name a revision that another state will get.
 func (p *proposer) Accepted() bool {
 	newest := p.newest.Load()
-	return newest != nil && p.group.InLog(p.before, newest.Entry)
+	return newest != nil && p.group.InLog(p.indexBeforeNewest, newest.Entry)
 }
 
 // Submit implements batch.Log.
@@ -125,7 +125,7 @@ func (p *proposer) Submit(calls []quorate.Call, follows bool) (taken int, ok boo
 		p.entryCalls.Observe(len(executed.Replies))
 	}
 	p.space.NoteWritten(executed.Bytes)
-	p.before = p.group.LastLogged()
+	p.indexBeforeNewest = p.group.LastLogged()
 	f := flight{executed: executed, submitted: time.Now(), large: largeAmong(calls, executed.Replies)}
 	f.proposal = p.group.Submit(executed.Entry)
 	p.flights <- f
@@ -178,7 +178,7 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 			// It was abandoned, and must not be retried: it would hold up the next leader too.
 			replies[i] = r
 		case retry.OutcomeUnknown(err):
-			replies[i].Err = &unresolved{err, executed, r}
+			replies[i].Err = &undecidedError{err, executed, r}
 		default:
 			replies[i].Err = err
 		}
@@ -186,8 +186,8 @@ func (p *proposer) Await() ([]quorate.Reply, error) {
 	return replies, err
 }
 
-// unresolved is the error of a call whose entry was proposed before this node was deposed.
-type unresolved struct {
+// undecidedError is the error of a call whose entry was proposed before this node was deposed.
+type undecidedError struct {
 	error
 	executed *statemachine.Execution
 	// reply is the reply to the call if the entry is merged after all.
@@ -195,13 +195,13 @@ type unresolved struct {
 }
 
 // Unwrap returns the error of the entry.
-func (u *unresolved) Unwrap() error { return u.error }
+func (u *undecidedError) Unwrap() error { return u.error }
 
-// resolve waits until the outcome of calls is known whose leader was deposed, or until ctx ends.
+// awaitOutcomes waits until the outcome of calls is known whose leader was deposed, or until ctx ends.
 // Calls with an id need not wait: the next leader answers them.
-func (p *proposer) resolve(ctx context.Context, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
+func (p *proposer) awaitOutcomes(ctx context.Context, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
 	for i := range replies {
-		u, ok := replies[i].Err.(*unresolved)
+		u, ok := replies[i].Err.(*undecidedError)
 		if !ok {
 			continue
 		}

@@ -37,9 +37,9 @@ type reader struct {
 	// closing is closed when the replica begins to close.
 	closing <-chan struct{}
 
-	leader   *readindex.Coalescer // used while this node leads; asks the voters
-	follower *readindex.Coalescer // used while it does not; asks the leader
-	age      stateAge
+	leaderRounds   *readindex.Coalescer // used while this node leads; asks the voters
+	followerRounds *readindex.Coalescer // used while it does not; asks the leader
+	age            stateAge
 	// acknowledged is the newest revision of a write that the leader has answered through this node.
 	acknowledged watermark.Mark
 	// legacy is a leader that does not serve MethodReadIndexInTerm.
@@ -48,13 +48,13 @@ type reader struct {
 
 // start creates the coalescers, which report the duration of each round.
 func (r *reader) start(rounds *stats.Durations) {
-	r.leader, r.follower = readindex.New(r.group), readindex.ForFollower(r.askLeader)
-	r.leader.Rounds, r.follower.Rounds = rounds, rounds
+	r.leaderRounds, r.followerRounds = readindex.New(r.group), readindex.ForFollower(r.askLeader)
+	r.leaderRounds.Rounds, r.followerRounds.Rounds = rounds, rounds
 }
 
 func (r *reader) close() {
-	r.follower.Close()
-	r.leader.Close()
+	r.followerRounds.Close()
+	r.leaderRounds.Close()
 }
 
 // read executes queries as soon as the state of this node is recent enough. It returns errBehind if
@@ -64,15 +64,15 @@ func (r *reader) read(ctx context.Context, calls []quorate.Call) ([]quorate.Repl
 	if err := r.refreshWith(ctx, r.catchUpBriefly); err != nil {
 		return nil, asUnavailable(err)
 	}
-	replies := r.answer(ctx, calls, began)
+	replies := r.executeQueries(ctx, calls, began)
 	if err := r.group.CheckState(); err != nil { // an entry that the read has waited for may not have fit
 		return nil, err
 	}
 	return replies, nil
 }
 
-// answer executes queries on the state as it is. They have waited since they began.
-func (r *reader) answer(ctx context.Context, calls []quorate.Call, began time.Time) []quorate.Reply {
+// executeQueries executes queries on the state as it is. They have waited since they began.
+func (r *reader) executeQueries(ctx context.Context, calls []quorate.Call, began time.Time) []quorate.Reply {
 	ready := time.Now()
 	replies := r.machine.Read(calls, r.clock.Reading().Time)
 	r.slow.queries(calls, time.Since(began), time.Since(ready))
@@ -85,13 +85,13 @@ func (r *reader) readOnLeader(ctx context.Context, calls []quorate.Call) []quora
 	if _, err := r.confirmLeader(ctx); err != nil {
 		return refuse(len(calls), err)
 	}
-	return r.answer(ctx, calls, began)
+	return r.executeQueries(ctx, calls, began)
 }
 
 // confirmLeader returns once this node is confirmed as the leader.
 func (r *reader) confirmLeader(ctx context.Context) (readindex.Confirmed, error) {
 	r.group.AwaitTerm(ctx)
-	return r.leader.Index(ctx)
+	return r.leaderRounds.Index(ctx)
 }
 
 // errBehind is the error of a read for which the state of this node did not catch up in time.
@@ -114,7 +114,7 @@ func (r *reader) refreshWith(ctx context.Context, catchUp func(context.Context, 
 	if err := r.group.CheckState(); err != nil {
 		return err
 	}
-	confirm := r.follower.Index
+	confirm := r.followerRounds.Index
 	if r.group.IsLeader() {
 		confirm = r.confirmLeader
 	}
@@ -228,7 +228,7 @@ func (s *server) answerReadIndex(witness readindex.Witness, reply func([]byte, e
 // readIndex returns the applied index of this node, after it was confirmed as the leader for the reads of a follower.
 func (r *reader) readIndex(ctx context.Context, witness readindex.Witness) ([]byte, error) {
 	r.group.AwaitTerm(ctx)
-	if err := r.leader.ConfirmFor(ctx, witness); err != nil {
+	if err := r.leaderRounds.ConfirmFor(ctx, witness); err != nil {
 		return nil, err
 	}
 	answer := readindex.Answer{Index: r.machine.Applied().Index()}

@@ -27,15 +27,15 @@ const sharedRoundPause = 50 * time.Millisecond
 type lookups struct {
 	// rates counts the rounds of each user, apart from its calls.
 	rates admission.Rates
-	// turn holds a value while a caller runs a shared round. It guards settled.
-	turn chan struct{}
+	// roundLock holds a value while a caller runs a shared round. It guards settled.
+	roundLock chan struct{}
 	// begun counts the shared rounds, and settled is the number of the last successful one.
 	begun   atomic.Uint64
 	settled uint64
 }
 
-// recall replaces the refusals among the replies to calls by cached replies, and returns the replies.
-func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
+// withCachedReplies replaces the refusals among the replies to calls by cached replies, and returns the replies.
+func (r *Replica) withCachedReplies(ctx context.Context, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
 	var open []int // the calls whose replies the state may still lack
 	for i := range replies {
 		call, reply := &calls[i], &replies[i]
@@ -44,7 +44,7 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 		}
 		failure := reply.Err
 		// An error shows again in the second lookup.
-		if found, _ := r.data.Machine.Recall(call, reply); !found && needsProof(call, reply.Err) {
+		if found, _ := r.data.Machine.Recall(call, reply); !found && needsNewestState(call, reply.Err) {
 			open = append(open, i)
 		} else if found && leaderMayRestore(call, failure, reply.Err) {
 			*reply = quorate.Reply{Err: errReplyOnLeader}
@@ -67,8 +67,8 @@ func (r *Replica) recall(ctx context.Context, calls []quorate.Call, replies []qu
 	return replies
 }
 
-// needsProof reports whether an error may be returned only if the newest state has no reply to the call.
-func needsProof(call *quorate.Call, err error) bool {
+// needsNewestState reports whether an error may be returned only if the newest state has no reply to the call.
+func needsNewestState(call *quorate.Call, err error) bool {
 	switch quorate.CodeOf(err) {
 	case quorate.CodeUnavailable:
 		return false // the newest state is out of reach, and the error speaks only of this attempt
@@ -86,7 +86,7 @@ func needsProof(call *quorate.Call, err error) bool {
 // earlier attempt whose caller has given up may be among them.
 func (r *Replica) awaitSettled(ctx context.Context) error {
 	for attempts := 1; ; attempts++ {
-		changed := r.changed()
+		changed := r.leaderChanged()
 		run, err := r.running()
 		if err == nil {
 			err = run.settle(ctx, changed)
@@ -103,8 +103,8 @@ func (r *Replica) awaitSharedRound(ctx context.Context) error {
 	l := &r.lookups
 	before := l.begun.Load()
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.roundLock <- struct{}{}:
+		defer func() { <-l.roundLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

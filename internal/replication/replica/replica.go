@@ -105,7 +105,7 @@ func New(ctx context.Context, config Config) *Replica {
 	}
 	r.sessions.Prefix = session.NodePrefix
 	r.waitSessions.Prefix = session.NodePrefix
-	r.lookups.turn = make(chan struct{}, 1)
+	r.lookups.roundLock = make(chan struct{}, 1)
 	r.policy.Writes = func(call *quorate.Call) bool { return writes(service, call) }
 	r.retries, r.stopRetries = context.WithCancel(r.calls.Forced)
 	config.Data.Integrity = r.integrity
@@ -144,7 +144,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 	})
 	s := &server{
 		service: r.service, machine: r.data.Machine, counters: r.counters, shapes: r.shapes,
-		calls: r.calls, closing: r.closing, retries: r.retries, running: r.running, recall: r.recall,
+		calls: r.calls, closing: r.closing, retries: r.retries, running: r.running, withCachedReplies: r.withCachedReplies,
 	}
 	s.register(port)
 }

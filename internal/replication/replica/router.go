@@ -115,9 +115,9 @@ func needsOlderRelease(reply quorate.Reply) bool {
 	return reply.Err != nil && schema.NotBegun(reply.Err)
 }
 
-// executeHere executes a single command that is to take effect once without giving it an id, if this node leads: it
+// executeWithoutID executes a single command that is to take effect once without giving it an id, if this node leads: it
 // learns the outcome from its own state. If the reply is not final, the command was surely not applied.
-func (r *router) executeHere(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply, final bool) {
+func (r *router) executeWithoutID(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply, final bool) {
 	if len(calls) != 1 || !bridge.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
 		!r.group.IsLeader() || r.group.Stall.Err() != nil {
 		return nil, false
@@ -143,11 +143,11 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 	return r.reader.readOnLeader(ctx, calls)
 }
 
-// supported returns how many of the first calls that another node forwarded this release of the
+// countSupported returns how many of the first calls that another node forwarded this release of the
 // service supports, and the error of the call after them. The other node has checked the calls:
 // what this node does not know is newer, and not wrong. So they are to be retried, and soon on the
 // node that supports them: it gets the leadership, unless it never votes.
-func (r *router) supported(from transport.NodeID, calls []quorate.Call) (int, error) {
+func (r *router) countSupported(from transport.NodeID, calls []quorate.Call) (int, error) {
 	for i := range calls {
 		if bridge.Raw(&calls[i]).Refusal != nil || knowsCall(r.service, &calls[i]) {
 			continue

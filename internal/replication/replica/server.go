@@ -19,10 +19,10 @@ type server struct {
 	counters counters
 	shapes   *forwardedShapes
 	// These are the fields and methods of the Replica with the same names.
-	calls            *inflight.Calls
-	closing, retries context.Context
-	running          func() (*running, error)
-	recall           func(context.Context, []quorate.Call, []quorate.Reply) []quorate.Reply
+	calls             *inflight.Calls
+	closing, retries  context.Context
+	running           func() (*running, error)
+	withCachedReplies func(context.Context, []quorate.Call, []quorate.Reply) []quorate.Reply
 
 	// forwardedWaits has a context.CancelFunc for each forwardedWait on this node.
 	forwardedWaits sync.Map

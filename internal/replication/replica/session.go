@@ -10,11 +10,11 @@ import (
 	"github.com/quorate/quorate/internal/calls/callargs"
 )
 
-// identify gives an id to each command without one that is to take effect once, so that it can be
+// assignIDs gives an id to each command without one that is to take effect once, so that it can be
 // retried when its reply is lost. The queries before it get an id too: a query that is retried must
 // not see what comes after it in the slice. The caller passes the range to endCalls when the calls
 // have their replies.
-func (r *Replica) identify(sessions *session.Tracker, calls []quorate.Call) (identified []quorate.Call, numbers session.Range) {
+func (r *Replica) assignIDs(sessions *session.Tracker, calls []quorate.Call) (identified []quorate.Call, numbers session.Range) {
 	service := r.service
 	retried := func(c *quorate.Call) bool { return (c.ID != "" || bridge.Raw(c).Once) && writes(service, c) }
 	anonymous := func(c *quorate.Call) bool { return c.ID == "" && (bridge.Raw(c).Once || !writes(service, c)) }

@@ -49,13 +49,13 @@ func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated 
 		return nil, errBehind
 	}
 	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
-	complete := r.completeAt()
-	replies := r.answer(ctx, calls, began)
+	complete := r.completeAsOf()
+	replies := r.executeQueries(ctx, calls, began)
 	if err := r.group.CheckState(); err != nil {
 		return nil, err
 	}
 	// After the read: this node may have been paused meanwhile.
-	age := since(complete)
+	age := elapsed(complete)
 	if complete.IsZero() || age > tolerated {
 		return nil, tooStale(age, !complete.IsZero(), tolerated, nil)
 	}
@@ -75,8 +75,8 @@ func (r *reader) checkAge(tolerated time.Duration, failure error) error {
 	if r.group.CheckState() != nil {
 		return failure
 	}
-	if complete := r.completeAt(); complete.IsZero() || since(complete) > tolerated {
-		return tooStale(since(complete), !complete.IsZero(), tolerated, failure)
+	if complete := r.completeAsOf(); complete.IsZero() || elapsed(complete) > tolerated {
+		return tooStale(elapsed(complete), !complete.IsZero(), tolerated, failure)
 	}
 	return nil
 }
@@ -94,10 +94,10 @@ func (r *reader) awaitAcknowledged(ctx context.Context) bool {
 	return err == nil || r.group.Health() != nil
 }
 
-// completeAt returns a time before which nothing was acknowledged that the state lacks; zero if none is known.
+// completeAsOf returns a time before which nothing was acknowledged that the state lacks; zero if none is known.
 // As long as no leader has answered since the start, it is when the newest entry in the state was written, by
 // the wall clocks.
-func (r *reader) completeAt() time.Time {
+func (r *reader) completeAsOf() time.Time {
 	if asked := r.age.confirmedAt(); !asked.IsZero() {
 		return asked
 	}
@@ -169,9 +169,9 @@ func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error 
 	return nil
 }
 
-// since returns how long a moment has passed. On most systems time.Since does not count the time that
+// elapsed returns how long a moment has passed. On most systems time.Since does not count the time that
 // a machine slept, and the wall clock does; but that may have been set. The larger is the safe one.
-func since(moment time.Time) time.Duration {
+func elapsed(moment time.Time) time.Duration {
 	now := time.Now()
 	return max(now.Sub(moment), now.Round(0).Sub(moment.Round(0)))
 }
@@ -209,7 +209,7 @@ func (a *stateAge) confirm(round readindex.Confirmed) {
 // isAtMost reports whether the state is known to be no older than an age.
 func (a *stateAge) isAtMost(age time.Duration) bool {
 	asked := a.confirmedAt()
-	return !asked.IsZero() && since(asked) <= age
+	return !asked.IsZero() && elapsed(asked) <= age
 }
 
 // confirmedAt returns when the newest of those rounds began; zero if there was none.

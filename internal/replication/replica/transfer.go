@@ -12,9 +12,9 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
-// stuckMax is the number of abandoned calls still running with which a node should not lead: each of them uses up a
+// abandonedMax is the number of abandoned calls still running with which a node should not lead: each of them uses up a
 // processor.
-const stuckMax = 2
+const abandonedMax = 2
 
 // olderLeaderText begins the error of a leader that does not know an operation, in every release since v0.2.0.
 const olderLeaderText = "the leader runs an older release of the service"
@@ -24,22 +24,22 @@ type transferReasons struct {
 	group   *raftgroup.Group
 	machine *statemachine.Machine
 
-	// stuck is the number of abandoned calls at the last suggestion, which was made in stuckTerm. Only the goroutine that
+	// suggestedCount is the number of abandoned calls at the last suggestion, which was made in suggestedTerm. Only the goroutine that
 	// awaits entries uses them.
-	stuck     int
-	stuckTerm uint64
+	suggestedCount int
+	suggestedTerm  uint64
 
-	// newer has the names of the operations of this release that a leader did not know. anyNewer is true if there is one.
-	newer    sync.Map
-	anyNewer atomic.Bool
+	// newerOperations has the names of the operations of this release that a leader did not know. anyNewer is true if there is one.
+	newerOperations sync.Map
+	anyNewer        atomic.Bool
 }
 
 // checkAbandoned suggests another leader if abandoned calls are still running here. Those with which this node was
 // elected again are no reason: every node may have some.
 func (t *transferReasons) checkAbandoned() {
-	stuck, term := t.machine.Abandoned(), t.group.DurableTerm()
-	if stuck >= stuckMax && (stuck > t.stuck || term == t.stuckTerm) {
-		t.stuck, t.stuckTerm = stuck, term
+	abandoned, term := t.machine.Abandoned(), t.group.DurableTerm()
+	if abandoned >= abandonedMax && (abandoned > t.suggestedCount || term == t.suggestedTerm) {
+		t.suggestedCount, t.suggestedTerm = abandoned, term
 		t.group.Suggest(leaderpolicy.ReasonAbandonedCalls, "")
 	}
 }
@@ -57,7 +57,7 @@ func (t *transferReasons) noteForwarded(calls []quorate.Call, replies []quorate.
 
 // noteNewer records that a leader does not know the operation of a call.
 func (t *transferReasons) noteNewer(call *quorate.Call) {
-	t.newer.Store(bridge.QualifiedName(call), true)
+	t.newerOperations.Store(bridge.QualifiedName(call), true)
 	t.anyNewer.Store(true)
 	t.group.NoteNewerOperation()
 }
@@ -68,7 +68,7 @@ func (t *transferReasons) noteExecuted(calls []quorate.Call, replies []quorate.R
 		return
 	}
 	for i, reply := range replies {
-		if _, newer := t.newer.Load(bridge.QualifiedName(&calls[i])); newer && !needsOlderRelease(reply) {
+		if _, newer := t.newerOperations.Load(bridge.QualifiedName(&calls[i])); newer && !needsOlderRelease(reply) {
 			t.group.NoteNewerOperation()
 			return
 		}

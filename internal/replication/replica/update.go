@@ -43,7 +43,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for attempts := 1; ; attempts++ {
-		changed := r.changed()
+		changed := r.leaderChanged()
 		wait := retryPauses.After(attempts)
 		u := update{replica: r, fn: fn, actor: actor, fence: fence}
 		u.run(ctx)
@@ -59,8 +59,8 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 			// Also where fn failed: what it saw may never have been the state.
 		case retry.IsThrottled(u.reply):
 			// The leader has refused the run before it began, and the caller's pause ends soon.
-		case u.failed != nil && !retry.Lost(u.reply):
-			return u.failed
+		case u.fnErr != nil && !retry.Lost(u.reply):
+			return u.fnErr
 		default:
 			return withLegacyOutcome(retry.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
 		}
@@ -83,9 +83,9 @@ type update struct {
 	id      quorate.CallID
 	// ackedBelow is the number below which all calls of the session have their replies.
 	ackedBelow uint64
-	// failed is the error of fn.
-	failed error
-	reply  quorate.Reply
+	// fnErr is the error of fn.
+	fnErr error
+	reply quorate.Reply
 
 	// once is true if the caller has chosen the id; see update_once.go. Only then began and result are set: when fn is
 	// called, and to its result.
@@ -106,11 +106,11 @@ func (u *update) run(ctx context.Context) {
 	defer r.endCalls(&r.sessions, numbers)
 	u.id = quorate.CallID(numbers.ID(0))
 	u.ackedBelow = numbers.AckedBelow
-	u.runHere(ctx)
+	u.runByRole(ctx)
 	// If the reply was lost, the log decides: it has the reply under the id of this run if the run was
 	// committed, and otherwise refuses that id from now on.
 	for attempts := 1; retry.Lost(u.reply); attempts++ {
-		if !r.pause(ctx, r.changed(), retryPauses.After(attempts)) {
+		if !r.pause(ctx, r.leaderChanged(), retryPauses.After(attempts)) {
 			return
 		}
 		// The question itself is never too large.
@@ -120,8 +120,8 @@ func (u *update) run(ctx context.Context) {
 	}
 }
 
-// runHere runs the function in the way that the role of this node requires.
-func (u *update) runHere(ctx context.Context) {
+// runByRole runs the function in the way that the role of this node requires.
+func (u *update) runByRole(ctx context.Context) {
 	switch {
 	case u.router.group.IsLeader():
 		u.runOnLeader(ctx)
@@ -162,7 +162,7 @@ func (u *update) runOnLeader(ctx context.Context) {
 		select {
 		case tx := <-turn:
 			ran = true
-			statemachine.JoinCommand(ctx, tx, writer, func() { u.failed = runInTurn(tx, u.fn, ended) })
+			statemachine.JoinCommand(ctx, tx, writer, func() { u.fnErr = runInTurn(tx, u.fn, ended) })
 		case u.reply = <-answered:
 			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
 			if !ran && retry.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
@@ -201,7 +201,7 @@ func (u *update) runOnFollower(ctx context.Context) {
 		u.reply.Err = asUnavailable(err)
 		return
 	}
-	if u.once && u.recall() {
+	if u.once && u.findCachedReply() {
 		return
 	}
 	machine := u.replica.data.Machine
@@ -225,7 +225,7 @@ func (u *update) runOnFollower(ctx context.Context) {
 		view.Release()
 		u.reply = u.commitAnswer(ctx, transaction, err)
 	case err != nil:
-		u.failed, u.reply = err, quorate.Reply{Revision: view.Meta().Revision, Err: err}
+		u.fnErr, u.reply = err, quorate.Reply{Revision: view.Meta().Revision, Err: err}
 	case transaction == nil:
 		u.reply = quorate.Reply{Revision: view.Meta().Revision}
 	case len(transaction) > transactionBytesMax+statemachine.InputCheckBytesMax:

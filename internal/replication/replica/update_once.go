@@ -37,7 +37,7 @@ func (r *Replica) updateOnce(ctx context.Context, once *core.Once, fn func(tx *q
 		var policy retry.Policy
 		attempts := policy.Start(calls)
 		for len(attempts.Pending()) > 0 {
-			changed := r.changed()
+			changed := r.leaderChanged()
 			u := first
 			u.runOnce(ctx, once, fn)
 			// The pause is random, because two that take turns at the same rows should not stay in step.
@@ -47,7 +47,7 @@ func (r *Replica) updateOnce(ctx context.Context, once *core.Once, fn func(tx *q
 		}
 		replies = attempts.Replies()
 	}
-	reply := retry.Interrupted(ctx, r.recall(ctx, calls, replies))[0]
+	reply := retry.Interrupted(ctx, r.withCachedReplies(ctx, calls, replies))[0]
 	if reply.Err != nil {
 		return withLegacyOutcome(reply.Err)
 	}
@@ -76,11 +76,11 @@ func (u *update) runOnce(ctx context.Context, once *core.Once, fn func(tx *quora
 		return
 	}
 	u.router = run.router
-	u.runHere(ctx)
+	u.runByRole(ctx)
 }
 
-// recall sets the reply if the state of this node has one under the id, and reports whether it has.
-func (u *update) recall() bool {
+// findCachedReply sets the reply if the state of this node has one under the id, and reports whether it has.
+func (u *update) findCachedReply() bool {
 	call := u.lookupCall()
 	found, _ := u.replica.data.Machine.Recall(&call, &u.reply) // a closed state also fails the run
 	return found

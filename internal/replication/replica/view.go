@@ -52,7 +52,7 @@ func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
 	for attempts := 1; ; attempts++ {
-		changed := r.changed()
+		changed := r.leaderChanged()
 		run, err := r.running()
 		if err == nil {
 			err = run.reader.refreshFor(ctx, age)

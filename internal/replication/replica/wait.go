@@ -46,7 +46,7 @@ func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (rep
 	}
 	recalling, cancel := r.withDeadline(ctx)
 	defer cancel()
-	return retry.Interrupted(ctx, r.recall(recalling, calls, invalid.Merge(replies)))
+	return retry.Interrupted(ctx, r.withCachedReplies(recalling, calls, invalid.Merge(replies)))
 }
 
 // waitWithRetry lets a valid call wait on one leader after the other.
@@ -63,7 +63,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 	calls := []quorate.Call{call}
 	if writes(r.service, &call) {
 		bridge.Raw(&calls[0]).Once = true
-		identified, numbers := r.identify(&r.waitSessions, calls)
+		identified, numbers := r.assignIDs(&r.waitSessions, calls)
 		defer r.endCalls(&r.waitSessions, numbers)
 		calls = identified
 	} else if replies := r.readBeforeWaiting(ctx, calls); replies[0].Err == nil || isMistake(replies[0].Err) {
@@ -76,7 +76,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 	var failingSince time.Time
 	attempts := r.policy.Start(calls)
 	for {
-		changed, tried := r.changed(), time.Now()
+		changed, tried := r.leaderChanged(), time.Now()
 		run, err := r.running()
 		replies := refuse(1, err)
 		if err == nil {
@@ -107,7 +107,7 @@ func isMistake(err error) bool {
 func (r *Replica) readBeforeWaiting(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	ctx, cancel := context.WithTimeout(ctx, r.config.ElectionTimeout)
 	defer cancel()
-	return r.attempt(ctx, calls, r.changed())
+	return r.attempt(ctx, calls, r.leaderChanged())
 }
 
 // attemptWaiting lets a call wait on the current leader, until there may be another one.
