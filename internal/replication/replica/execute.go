@@ -18,29 +18,56 @@ import (
 	"github.com/quorate/quorate/internal/stats"
 )
 
+// This file is where the calls of this node's own clients enter the replica, and where they are retried. A call
+// invokes an operation of the user's service: a command, which may write, or a query, which only reads.
+//
+// An attempt at a call can fail because there is no leader, or because the leader changes. The caller should notice
+// neither, and a retry must not apply a command twice. So each call takes these steps:
+//
+//  1. admit validates the call, and checks the rate limit of its user.
+//  2. A command that must take effect exactly once gets an id, if it has none. The leader stores the first reply to
+//     an id in the replicated state, and answers each retry with that cached reply.
+//  3. executeWithRetry makes attempts until the reply is final or the deadline passes. The router makes each attempt,
+//     on this node or through the leader.
+//  4. withCachedReplies looks up the ids of refused calls, because a refused call may be the retry of an applied call.
+//
+// Invariants:
+//
+//   - Each call gets one reply, and the calls of one slice take effect in their order.
+//   - An error says "not applied" only if no attempt has taken effect or still can. Otherwise it says that the outcome
+//     is unknown. retry.Attempts keeps that record.
+//   - A call is attempted again only if it was surely not applied, or has an id, or only reads.
+//   - No call is attempted after its cached reply may have expired: see callTimeMax.
+//
+// All functions run on the goroutine of the caller, and any number of callers may run them concurrently. The state of
+// the retries is local to each caller.
+
 const (
 	// defaultTimeout bounds a request to other members whose context has no deadline.
 	defaultTimeout = core.ReplyWaitMin
-	// callTimeMax bounds how long a call is retried. Replies are cached for an hour, and nothing
-	// may be sent again after that.
+	// callTimeMax bounds how long a call is retried. A reply is cached for an hour, and a retry that arrived later
+	// would be applied again.
 	callTimeMax = 30 * time.Minute
-	// chunkBytesMax bounds the calls of one attempt. It fits a frame between nodes.
+	// chunkBytesMax bounds the calls of one attempt, so that they fit one message between nodes.
 	chunkBytesMax = 4 << 20
-	// leadersLostMax is how many leaders may be lost while they have a call without an id. The call
-	// may be the reason, and must not end one leader after the other.
+	// leadersLostMax is how many leaders may be lost while they have a forwarded call without an id. The call itself
+	// may be what crashes them, and further retries would crash one leader after the other.
 	leadersLostMax = 2
 )
 
 // retryPauses separates the attempts at a call. A change of leader ends a pause early.
 var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.Millisecond}
 
-// Execute is node.Node.Execute without the conversions for older programs.
+// Execute executes calls in their order, and returns one reply for each call. It is node.Node.Execute without the
+// conversions for older programs.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	calls = bridge.RefuseWaitsAmong(calls)
 	return callreply.WithTypes(r.service, calls, r.execute(ctx, calls))
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {
+	// tx is not nil if the caller is user code inside a transaction. Its queries then read that transaction, and its
+	// commands are refused.
 	tx, err := r.data.Machine.EnclosingTx(calls)
 	if err != nil {
 		return refuse(len(calls), err)
@@ -51,31 +78,43 @@ func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []
 	if bridge.Waits(calls) && tx == nil {
 		return r.executeWaiting(ctx, calls)
 	}
-	began, api, first := time.Now(), stats.SourceOf(ctx).API, r.counters.tallyOf(calls)
-	defer func() { r.counters.calls(api, first, calls, replies, began) }()
+
+	began := time.Now()
+	api := stats.SourceOf(ctx).API
+	firstTally := r.counters.tallyOf(calls)
+	defer func() { r.counters.calls(api, firstTally, calls, replies, began) }()
 	if !r.calls.Add() {
 		return refuse(len(calls), inflight.Closing())
 	}
 	defer r.calls.Done()
-	calls, valid, invalid := r.admit(ctx, calls) // first: a context with a shared deadline may have another origin
+
+	// admit reads the user from the values of ctx, so it must precede withDeadline, which may return a context with
+	// the values of another caller.
+	calls, valid, invalid := r.admit(ctx, calls)
 	if tx != nil {
 		return invalid.Merge(r.data.Machine.ReadIn(tx, valid))
 	}
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
+
+	// A leader first tries a single command without an id, which saves the cost of a cached reply. If that reply is
+	// not final, the command was surely not applied, so it is safe to start over with an id.
 	final := false
 	if run, err := r.running(); err == nil {
 		replies, final = run.executeWithoutID(ctx, valid)
 	}
 	if !final {
-		valid, numbers := r.assignIDs(&r.sessions, valid)
+		identified, numbers := r.assignIDs(&r.sessions, valid)
 		defer r.endCalls(&r.sessions, numbers)
-		replies = r.executeWithRetry(ctx, valid)
+		replies = r.executeWithRetry(ctx, identified)
 	}
-	return retry.Interrupted(ctx, r.withCachedReplies(ctx, calls, invalid.Merge(replies)))
+	replies = r.withCachedReplies(ctx, calls, invalid.Merge(replies))
+	return retry.Interrupted(ctx, replies)
 }
 
-// admit returns calls with what their context says about them, and separates the valid ones as check does.
+// admit attaches the user and the fence (see leadership.go) in ctx to calls, and checks the calls. It returns all
+// calls, the valid calls, and the errors of the invalid calls. invalid.Merge puts those errors back among the replies
+// to the valid calls.
 func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid []quorate.Call, invalid retry.Refused) {
 	calls = withOrigin(ctx, calls)
 	calls = r.withShapeRefusals(calls)
@@ -91,7 +130,10 @@ func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid [
 	return calls, valid, invalid
 }
 
-// withDeadline gives a context without a deadline one, and limits all others to callTimeMax.
+// withDeadline adds the default deadline to a context that has none, and limits any other deadline to callTimeMax.
+//
+// To save a timer for each call, callers without a deadline share contexts. The result may therefore have the values
+// of another caller's context: read the values of ctx before calling withDeadline.
 func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -103,34 +145,52 @@ func (r *Replica) withDeadline(ctx context.Context) (context.Context, func()) {
 	return ctx, func() {}
 }
 
-// executeWithRetry executes calls in their order, with as many attempts as it takes until each call has
-// a final reply or ctx ends.
+// executeWithRetry executes calls in their order. It makes attempts until each call has a final reply, ctx ends, or
+// another attempt would be useless or harmful.
 func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	attempts, leadersLost := r.policy.Start(calls), 0
+	attempts := r.policy.Start(calls)
+	leadersLost := 0
 	var crashes retry.Crashes
 	for len(attempts.Pending()) > 0 {
-		changed, pending := r.leaderChanged(), attempts.Pending()
+		// Take the channel before the attempt chooses a leader, so that no change of leader is missed.
+		changed := r.leaderChanged()
+		pending := attempts.Pending()
 		replies := r.attempt(ctx, pending[:chunkLen(pending)], changed)
+
+		// Note makes the errors final if these calls seem to crash the nodes that receive them.
 		crashes.Note(r.service, pending, replies)
 		if slices.ContainsFunc(replies, isLeaderLost) {
 			leadersLost++
 		}
-		if attempts.Record(replies) && (leadersLost == leadersLostMax || leftToClient(&pending[len(replies)-1], replies[len(replies)-1]) ||
-			r.isFencedOff(bridge.Raw(&pending[0]).Fence) || !r.pause(ctx, changed, retryPauses.After(attempts.Count()))) {
+		again := attempts.Record(replies)
+		if !again {
+			continue // with the next chunk, if there is one
+		}
+
+		last := len(replies) - 1
+		switch {
+		case leadersLost == leadersLostMax, leftToClient(&pending[last], replies[last]):
+			attempts.GiveUp()
+		case r.isFencedOff(bridge.Raw(&pending[0]).Fence):
+			// The calls may be executed only in one term of this node, and that term is over.
+			attempts.GiveUp()
+		case !r.pause(ctx, changed, retryPauses.After(attempts.Count())):
 			attempts.GiveUp()
 		}
 	}
 	return attempts.Replies()
 }
 
-// leftToClient reports whether the Go client, and not this node, must retry a refused call. To reclaim space may take
-// minutes, and a pause for slow calls takes seconds. Meanwhile the call would block its connection, which also carries upkeep.
-// Only the frames of that client have a budget.
+// leftToClient reports whether the Go client, and not this node, must retry a refused call.
+//
+// Two refusals last long: the leader may need minutes to reclaim disk space, and it throttles a caller of slow commands
+// for seconds. If this node retried for so long, the call would block the client's connection, which also carries the
+// renewals of the client's sessions and locks. Among the callers of this node, only the Go client sets Budget.
 func leftToClient(call *quorate.Call, reply quorate.Reply) bool {
 	return bridge.Raw(call).Budget != nil && (admission.IsReclaiming(reply.Err) || retry.IsThrottled(reply))
 }
 
-// attempt makes one attempt at calls.
+// attempt makes one attempt at calls. It may answer only the first calls, but answers at least one.
 func (r *Replica) attempt(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
 	run, err := r.running()
 	if err != nil {
@@ -139,21 +199,22 @@ func (r *Replica) attempt(ctx context.Context, calls []quorate.Call, changed <-c
 	return run.route(ctx, calls, changed)
 }
 
-// chunkLen returns how many of the first calls fit one attempt.
+// chunkLen returns how many of the first calls fit one attempt. The first call always fits.
 func chunkLen(calls []quorate.Call) int {
 	size := 0
 	for i := range calls {
-		if size += entry.CallSize(&calls[i]); i > 0 && size > chunkBytesMax || i == entry.CallsMax {
+		size += entry.CallSize(&calls[i])
+		if (i > 0 && size > chunkBytesMax) || i == entry.CallsMax {
 			return i
 		}
 	}
 	return len(calls)
 }
 
-// The calls of one chunk must fit one batch.
+// This fails to compile if a chunk is too small for the calls of one batch.
 const _ = uint(chunkBytesMax - batch.BytesMax)
 
-// pause waits before calls are retried. It returns false if there is no time left, or no node.
+// pause waits before a retry, for the time wait or until changed is closed. It reports whether the caller may retry.
 func (r *Replica) pause(ctx context.Context, changed <-chan struct{}, wait time.Duration) bool {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -163,12 +224,17 @@ func (r *Replica) pause(ctx context.Context, changed <-chan struct{}, wait time.
 	case <-changed:
 	case <-timer.C:
 	}
-	_, forming := r.running()
-	// While this node closes, the next leader answers the calls in flight.
-	return ctx.Err() == nil && r.retries.Err() == nil && (r.closing.Err() == nil || forming == nil)
+	if ctx.Err() != nil || r.retries.Err() != nil {
+		return false
+	}
+	// A node that closes keeps retrying until r.retries ends, so that the next leader answers its calls in flight.
+	// But a node that closes before it has joined a cluster will never have a leader.
+	_, notStarted := r.running()
+	return r.closing.Err() == nil || notStarted == nil
 }
 
-// leaderChanged is closed when there may be another leader. It is nil until Start.
+// leaderChanged returns a channel that is closed at the next change of this node's role, term or leader. It returns nil
+// until Start.
 func (r *Replica) leaderChanged() <-chan struct{} {
 	if run, err := r.running(); err == nil {
 		return run.group.Changed()

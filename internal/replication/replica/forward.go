@@ -22,27 +22,54 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// Forwarded calls are a uvarint of the milliseconds until their deadline, their term (uvarint) and
-// the tag of the first (u64), both 0 if any leader may execute them, then entry.AppendCalls, and the
-// trace id for a leader that accepts no traces. The reply is entry.AppendReplies. That is MethodExecute, and forward_shapes.go has
-// the form that names their shapes.
+// This file forwards calls from a follower to the leader. The methods of router are the follower's side, and the
+// methods of server are the leader's side.
+//
+// The hard case is a request that gets no reply, because the leader may have committed its commands or not. A query
+// can simply be sent again. So can a command with an id, because the replicated state caches the first reply to each
+// id. Other commands are bound to the leader's term and get a tag: a number under which the leader records the reply in
+// the log entry. The follower then finds the outcome in its own log (lost.go).
+//
+// Invariants:
+//
+//   - Without an answer from the leader, a command is reported as "not applied" only if its request surely never left
+//     this node, or if the log proves it. Otherwise its outcome is unknown.
+//   - This file sends a request again only if the leader has answered that it executed nothing.
+//   - A node never forwards the calls that it has received from another node.
+//   - The replies to one request fit one message. The leader rolls back a command whose result would not fit.
+//
+// Goroutines: the follower's side runs on the goroutine of the caller. On the leader, serveCalls runs on the goroutine
+// that reads the connection, so it starts a goroutine for each request. Requests share no state in this file.
+//
+// A request of MethodExecute is:
+//
+//	┌───────────────────┬─────────┬───────────────────────┬───────────────────┬────────────────────┐
+//	│ milliseconds left │ term    │ tag of the first call │ calls             │ trace id, optional │
+//	│ uvarint           │ uvarint │ u64, little-endian    │ entry.AppendCalls │                    │
+//	└───────────────────┴─────────┴───────────────────────┴───────────────────┴────────────────────┘
+//
+// The term and the tag are 0 if any leader may execute the calls. The reply is entry.AppendReplies. MethodExecuteShaped
+// and MethodExecuteTraced put a header before this request (forward_shapes.go). The header names the shapes of the
+// calls: a description of the Go types with which the arguments were encoded, which can differ between releases.
 
 const (
-	// forwardedBytesMax bounds the replies to forwarded calls, below what a frame carries.
+	// forwardedBytesMax bounds the replies to the calls of one request. It is less than a message between nodes holds.
 	forwardedBytesMax = 24 << 20
-	// droppedBytesMax is more than the error takes that replaces a reply which does not fit: a
-	// code, a sentence and an index.
+	// droppedBytesMax bounds the error that replaces a reply which does not fit: a code, a sentence and a revision.
 	droppedBytesMax = 128
 )
 
-// Even if no reply fits, their errors do.
+// This fails to compile unless the errors fit even if they replace all replies.
 const _ = uint(forwardedBytesMax - entry.CallsMax*droppedBytesMax)
 
-// forward sends calls to the leader, or the first of them. They are not waited for once there may be another
-// leader: this one may be paused. If they may not be repeated, the log then has their replies.
+// forward sends calls to the leader and returns their replies. It may send and answer only the first calls.
+//
+// It stops waiting once there may be another leader, because a leader that is paused or cut off would keep the calls
+// until their deadline. changed is closed at the next change of leader.
 func (r *router) forward(ctx context.Context, leader transport.Member, calls []quorate.Call, changed <-chan struct{}) (replies []quorate.Reply) {
 	for i := range calls {
-		// The leader may return this much, and the message to the client must then hold it.
+		// The budget is the space that is left in the message to the client. The leader does not know it, and may
+		// return up to forwardedBytesMax. With less space, a committed command could lose its reply.
 		if budget := bridge.Raw(&calls[i]).Budget; budget != nil && budget.Left() < forwardedBytesMax {
 			return refuse(len(calls), budget.Full)
 		}
@@ -55,6 +82,7 @@ func (r *router) forward(ctx context.Context, leader transport.Member, calls []q
 	if r.repeatable(calls) {
 		return r.send(ctx, leader, calls, sentCalls{stopWaiting: changed})
 	}
+	// A second attempt could apply a command twice, so a lost reply must be found in the log.
 	sent := r.tagCalls(calls)
 	replies = r.send(ctx, leader, calls, sent)
 	if slices.ContainsFunc(replies, retry.Lost) {
@@ -63,7 +91,7 @@ func (r *router) forward(ctx context.Context, leader transport.Member, calls []q
 	return replies
 }
 
-// repeatable reports whether all calls may be sent again after their replies were lost.
+// repeatable reports whether all calls may be sent again after their replies were lost: each is a query or has an id.
 func (r *router) repeatable(calls []quorate.Call) bool {
 	for i := range calls {
 		if !r.policy.Repeatable(&calls[i]) {
@@ -73,55 +101,68 @@ func (r *router) repeatable(calls []quorate.Call) bool {
 	return true
 }
 
-// requestBytesUsual holds a request with a small call.
+// requestBytesUsual is the initial capacity of a request. It is enough for one small call.
 const requestBytesUsual = 192
 
-// send sends the first calls that have the same shapes to the leader, and returns its replies.
+// send sends one request to the leader, and returns the replies. A request names one set of shapes, so it takes only
+// the first calls that have the same shapes.
 func (r *router) send(ctx context.Context, leader transport.Member, calls []quorate.Call, sent sentCalls) []quorate.Reply {
 	calls, shapes := r.shapes.leading(calls)
 	current := leaderTerm{leader.ID, r.group.Term.Index()}
+	// Legacy(v0.2.0): such a leader serves only MethodExecute.
 	if r.shapes.legacy.is(current) {
 		return r.sendLegacy(ctx, leader, calls, shapes, sent)
 	}
-	left, err := appendTimeLeft(ctx)
+	timeLeft, err := appendTimeLeft(ctx)
 	if err != nil {
 		return refuse(len(calls), err)
 	}
-	method, older := transport.MethodExecuteShaped, &r.shapes.legacy
+	method := transport.MethodExecuteShaped
+	lacksMethod := &r.shapes.legacy
 	traced := entry.HasTrace(calls) && !r.untraced.is(current)
 	if traced {
-		method, older = transport.MethodExecuteTraced, &r.untraced
+		method = transport.MethodExecuteTraced
+		lacksMethod = &r.untraced
 	}
 	body := appendShapesHeader(make([]byte, 0, requestBytesUsual), shapes)
-	body = sent.appendCalls(append(body, left...), calls, traced)
+	body = append(body, timeLeft...)
+	body = sent.appendCalls(body, calls, traced)
+
 	began := time.Now()
 	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.stopWaiting)
 	if err == nil && len(answer) == 0 {
+		// The header had only a digest of the shapes. An empty answer means that the leader does not know the digest
+		// and has executed nothing, so it is safe to send the calls again, with the shapes in full.
 		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.stopWaiting)
 	}
 	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
-		older.Store(new(current))
+		// Legacy(v0.3.0): the leader has no handler for the method, so it has executed nothing. Remember that for the
+		// rest of its term, which makes send choose the next older method.
+		lacksMethod.Store(new(current))
 		return r.send(ctx, leader, calls, sent)
 	}
 	return r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, began, err))
 }
 
-// appendCalls appends the part of a request that follows the time until the deadline.
+// appendCalls appends the part of a request that follows the milliseconds left.
 func (s sentCalls) appendCalls(dst []byte, calls []quorate.Call, traced bool) []byte {
-	dst = binary.LittleEndian.AppendUint64(binary.AppendUvarint(dst, s.term), s.tag)
+	dst = binary.AppendUvarint(dst, s.term)
+	dst = binary.LittleEndian.AppendUint64(dst, s.tag)
 	dst = entry.AppendTraced(dst, calls, traced)
 	if !traced {
+		// Legacy(v0.3.0): such a leader accepts no traces in the calls, but one trace id after them.
 		dst = append(dst, core.TraceID(calls[0].TraceParent)...)
 	}
 	return dst
 }
 
-// readReplies returns the replies to forwarded calls from the results of callLeader.
+// readReplies turns the results of callLeader into one reply for each forwarded call.
 func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []quorate.Reply {
 	if err != nil {
-		failure := r.unansweredError(calls, !errors.Is(err, transport.ErrUnsent), err)
+		mayHaveArrived := !errors.Is(err, transport.ErrUnsent)
+		failure := r.unansweredError(calls, mayHaveArrived, err)
 		if lost, ok := err.(lostRequest); ok {
-			failure = core.WithCause(failure, lost.leader)
+			failure = core.WithCause(failure, lost.leader) // lets the retry loop notice a call that crashes leaders
 		}
 		return refuse(len(calls), failure)
 	}
@@ -133,32 +174,41 @@ func (r *router) readReplies(calls []quorate.Call, answer []byte, err error) []q
 		return refuse(len(calls), r.unansweredError(calls, true, err))
 	}
 	for i := range replies {
-		if writes(r.service, &calls[i]) {
+		call := &calls[i]
+		isCommand := writes(r.service, call)
+		if isCommand {
+			// The state of this node may not have the write yet. A stale read on this node waits for this revision,
+			// so that the caller sees its own write.
 			r.reader.acknowledged.Advance(replies[i].Revision)
 		}
 		if budget := bridge.Raw(&calls[i]).Budget; budget != nil {
 			budget.Take(packed.Memory(replies[i].Value))
 		}
-		if call := &calls[i]; callreply.Hold(call, &replies[i]) {
+		if callreply.Hold(call, &replies[i]) {
 			continue
-		} else if replies[i].Err = callreply.ErrNoMemory; writes(r.service, call) {
-			replies[i].Err = callreply.ErrReplyLost
 		}
-		replies[i] = quorate.Reply{Err: replies[i].Err}
+		// The reply exceeds the memory that its client may hold. A command has already run on the leader, so its error
+		// must not say "not applied".
+		if isCommand {
+			replies[i] = quorate.Reply{Err: callreply.ErrReplyLost}
+		} else {
+			replies[i] = quorate.Reply{Err: callreply.ErrNoMemory}
+		}
 	}
 	return replies
 }
 
-// unansweredError returns the error of calls that were forwarded and not answered.
-func (r *router) unansweredError(calls []quorate.Call, sent bool, err error) error {
-	if sent && anyWrites(r.service, calls) {
+// unansweredError returns the error of forwarded calls that got no usable answer. If the request has a command and may
+// have arrived, the leader may have committed it or may still do so, and the outcome is unknown.
+func (r *router) unansweredError(calls []quorate.Call, mayHaveArrived bool, err error) error {
+	if mayHaveArrived && anyWrites(r.service, calls) {
 		return retry.Unknown(err.Error())
 	}
 	return quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)
 }
 
-// appendTimeLeft returns the beginning of a request to the leader: the milliseconds until the
-// deadline of ctx, which has one.
+// appendTimeLeft returns the beginning of a request to the leader: the milliseconds until the deadline of ctx, which
+// must have one. It is a duration, because the clocks of the two nodes may differ.
 func appendTimeLeft(ctx context.Context) ([]byte, error) {
 	deadline, _ := ctx.Deadline()
 	left := time.Until(deadline)
@@ -168,19 +218,20 @@ func appendTimeLeft(ctx context.Context) ([]byte, error) {
 	return binary.AppendUvarint(nil, uint64(max(left.Milliseconds(), 1))), nil
 }
 
-// readTimeLeft reads what appendTimeLeft wrote.
+// readTimeLeft reads what appendTimeLeft wrote, and limits it to callTimeMax.
 func readTimeLeft(body []byte) (left time.Duration, rest []byte, err error) {
 	ms, size := binary.Uvarint(body)
 	if size <= 0 {
 		return 0, nil, errors.New("truncated request")
 	}
-	return time.Duration(min(ms, uint64(callTimeMax.Milliseconds()))) * time.Millisecond, body[size:], nil
+	ms = min(ms, uint64(callTimeMax.Milliseconds()))
+	return time.Duration(ms) * time.Millisecond, body[size:], nil
 }
 
 var errLeaderChanged = errors.New("the leader changed during the request")
 
-// callLeader calls a method of the leader and waits for the reply, until ctx ends or changed is
-// closed.
+// callLeader calls a method of the leader, and waits for the reply until ctx ends or changed is closed. The error wraps
+// transport.ErrUnsent if the request surely never left this node.
 func callLeader(ctx context.Context, port *transport.Transport, leader transport.Member, class transport.Class,
 	method transport.Method, body []byte, changed <-chan struct{}) ([]byte, error) {
 	answer, err := port.CallUntil(ctx, changed, leader, class, method, body)
@@ -190,15 +241,21 @@ func callLeader(ctx context.Context, port *transport.Transport, leader transport
 	return answer, err
 }
 
-// serveCalls executes calls that another node forwarded, if this node leads. It does not forward
-// them again.
+// serveCalls answers a request of another node from a new goroutine. If the replica is closing, it refuses each call.
 func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
-	if !s.calls.Run(func(ctx context.Context) { reply(s.executeForwarded(ctx, from, shapes, body), nil) }) {
+	accepted := s.calls.Run(func(ctx context.Context) {
+		reply(s.executeForwarded(ctx, from, shapes, body), nil)
+	})
+	if !accepted {
+		// The sender needs a reply for each call. From an error of the whole request it could not tell that nothing
+		// was applied.
 		calls, _, _ := readForwarded(body)
 		reply(entry.AppendReplies(nil, refuse(max(len(calls), 1), inflight.Closing())), nil)
 	}
 }
 
+// readForwarded decodes a request of MethodExecute. Each call gets the term and its own tag: the state machine refuses
+// the call in any other term, and records the reply in the log entry under the tag.
 func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, err error) {
 	left, body, err = readTimeLeft(body)
 	if err != nil {
@@ -208,21 +265,23 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, err e
 	if size <= 0 || len(body) < size+8 {
 		return nil, 0, errors.New("truncated request")
 	}
-	tag := binary.LittleEndian.Uint64(body[size:])
-	calls, rest, err := entry.ReadCalls(body[size+8:])
-	if err == nil && len(rest) > 0 && len(rest) != core.TraceIDBytes {
-		err = fmt.Errorf("%d trailing bytes after the last call", len(rest))
+	firstTag := binary.LittleEndian.Uint64(body[size:])
+	// Legacy(v0.3.0): such a follower sends one trace id after the calls.
+	calls, traceID, err := entry.ReadCalls(body[size+8:])
+	if err == nil && len(traceID) > 0 && len(traceID) != core.TraceIDBytes {
+		err = fmt.Errorf("%d trailing bytes after the last call", len(traceID))
 	}
 	for i := range calls {
 		raw := bridge.Raw(&calls[i])
-		raw.Term, raw.Tag = term, tag+uint64(i)
-		calls[i].TraceParent = cmp.Or(calls[i].TraceParent, string(rest))
+		raw.Term = term
+		raw.Tag = firstTag + uint64(i)
+		calls[i].TraceParent = cmp.Or(calls[i].TraceParent, string(traceID))
 	}
 	return calls, left, err
 }
 
-// executeForwarded executes calls as the leader and returns the encoded replies. The caller may
-// give up meanwhile, but its calls are in the log.
+// executeForwarded executes the calls of a request, and returns the encoded replies. It continues if the sender stops
+// waiting, so the calls may still be committed then.
 func (s *server) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, body []byte) []byte {
 	began := time.Now()
 	calls, left, err := readForwarded(body)
@@ -236,16 +295,19 @@ func (s *server) executeForwarded(ctx context.Context, from transport.Member, sh
 	return appendForwarded(replies, anyWrites(s.service, calls))
 }
 
-// errMessageFull makes a node of any release forward the remaining calls again.
+// errMessageFull refuses the calls whose replies no longer fit the message. Its code makes a follower of any release
+// forward them again.
 var errMessageFull = quorate.Errorf(quorate.CodeUnavailable, "earlier replies have filled the message from the leader; try again")
 
-// answerForwarded checks the calls of another node, and passes the valid ones to route.
+// answerForwarded checks the calls of another node, passes the valid calls to route, and returns one reply for each
+// call. The sender has checked the calls too, but perhaps with another release of the service.
 func (s *server) answerForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, calls []quorate.Call,
 	route func(*router, context.Context, []quorate.Call) []quorate.Reply) []quorate.Reply {
 	run, err := s.running()
 	if err != nil {
 		return refuse(len(calls), notLeader())
 	}
+	// The state machine counts each result against the budget before it accepts the writes of the command.
 	budget := new(core.ReplyBudget)
 	budget.Init(forwardedBytesMax, len(calls), errMessageFull)
 	for i := range calls {
@@ -257,29 +319,35 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 		}
 		raw.Refusal = s.machine.CheckCall(&calls[i])
 	}
-	// The other node checked them, perhaps with another release of the service.
-	supported, older := run.countSupported(from.ID, calls)
-	if older != nil {
-		// Last, so that the handover does not interrupt the calls before it.
+	// The first call that this release does not know is refused with all calls after it, which must not overtake it.
+	supported, errUnsupported := run.countSupported(from.ID, calls)
+	if errUnsupported != nil {
+		// This is deferred so that the leadership transfer does not interrupt the supported calls.
 		defer run.suggestSuccessor(from.ID, calls[supported])
 	}
 	valid, invalid := check(s.service, s.machine.Guard().Validate(s.service, calls[:supported]), nil)
 	replies := invalid.Merge(route(run.router, ctx, valid))
-	return s.withCachedReplies(ctx, calls, append(replies, refuse(len(calls)-supported, older)...))
+	replies = append(replies, refuse(len(calls)-supported, errUnsupported)...)
+	// A call that is refused now may be the retry of a call that an earlier leader applied.
+	return s.withCachedReplies(ctx, calls, replies)
 }
 
-// appendForwarded encodes replies. From the first reply on that does not fit, they are replaced by
-// an error. That happens to queries: the results of commands have a budget.
-func appendForwarded(replies []quorate.Reply, writes bool) []byte {
+// appendForwarded encodes replies in at most forwardedBytesMax. The first reply that does not fit, and all replies
+// after it, are replaced by an error. That happens to the results of queries; the budget limits those of commands.
+func appendForwarded(replies []quorate.Reply, hasCommands bool) []byte {
 	if size := entry.RepliesSize(replies); size <= forwardedBytesMax {
 		return entry.AppendReplies(make([]byte, 0, size), replies)
 	}
-	size, fit := 0, 0
-	for size += entry.ReplySize(replies[0]); size+droppedBytesMax*(len(replies)-fit) <= forwardedBytesMax; fit++ {
-		size += entry.ReplySize(replies[fit+1])
+	fit := 0
+	for size := 0; fit < len(replies); fit++ {
+		size += entry.ReplySize(replies[fit])
+		roomForErrors := droppedBytesMax * (len(replies) - fit)
+		if size+roomForErrors > forwardedBytesMax {
+			break
+		}
 	}
 	dropped := quorate.Errorf(quorate.CodeTooLarge, "the reply is too large to be sent through another node")
-	dropped.OutcomeUnknown = writes
+	dropped.OutcomeUnknown = hasCommands // a dropped reply may belong to a command that was applied
 	for i := fit; i < len(replies); i++ {
 		replies[i] = quorate.Reply{Revision: replies[i].Revision, Err: dropped}
 	}

@@ -13,7 +13,16 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// A request of MethodExecuteShaped names the shapes by which its calls were encoded, here or by a client:
+// This file tells the leader how the arguments of forwarded calls were encoded.
+//
+// Arguments are encoded by position, without names or types. During a rolling upgrade, the sender's release of the
+// service may have other types than the leader's, and the leader could misread them. So each request names the shapes
+// of its calls: a description of the types of the program that encoded them, which is the follower or its client. The
+// leader refuses a call that it would misread. Shapes are large, so a request usually has only their digest.
+//
+// Callers and handlers use forwardedShapes concurrently. Its mutex guards the leader's cache of the shapes of others.
+//
+// A request of MethodExecuteShaped is:
 //
 //	┌──────────┬──────────────────┬──────────────────────────┐
 //	│ digest   │ shapes           │ request of MethodExecute │
@@ -37,6 +46,8 @@ type forwardedShapes struct {
 	// callers get the result as the leader has named it.
 	typed, byName *shape.Calls
 	// legacy is the last leader that did not serve MethodExecuteShaped.
+	//
+	// Legacy(v0.2.0): later releases serve it.
 	legacy legacyLeader
 
 	// mu guards the fields below.
@@ -57,9 +68,10 @@ func newForwardedShapes(service *quorate.Service) *forwardedShapes {
 	return &forwardedShapes{typed: typed, byName: typed.WithoutResults(decoded...), others: make(map[string]*shape.Calls)}
 }
 
-// leading returns the first calls that have the same shapes, and these.
+// leading returns the first calls that have the same shapes, and those shapes.
 func (f *forwardedShapes) leading(calls []quorate.Call) ([]quorate.Call, *shape.Calls) {
-	sent, own := bridge.Raw(&calls[0]).Shapes, f.byName
+	sent := bridge.Raw(&calls[0]).Shapes // nil unless a client has encoded the call
+	own := f.byName
 	for i := range calls {
 		raw := bridge.Raw(&calls[i])
 		if raw.Shapes != sent {
@@ -98,22 +110,25 @@ func (f *forwardedShapes) read(request []byte) (sent *shape.Calls, rest []byte, 
 	if size <= 0 || length > uint64(len(rest)-size) {
 		return nil, nil, errors.New("the shapes of the calls are truncated")
 	}
-	encoded, rest := rest[size:][:length], rest[size:][length:]
+	encoded := rest[size:][:length]
+	rest = rest[size:][length:]
 	if string(digest) == f.typed.Digest() || string(digest) == f.byName.Digest() {
 		return f.typed, rest, nil
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if sent = f.others[string(digest)]; sent != nil {
-		return sent, rest, nil
+	if known := f.others[string(digest)]; known != nil {
+		return known, rest, nil
 	}
 	if length == 0 {
 		return nil, nil, errShapesMissing
 	}
-	if sent, err = shape.DecodeCalls(string(digest), encoded); err != nil {
+	sent, err = shape.DecodeCalls(string(digest), encoded)
+	if err != nil {
 		return nil, nil, err
 	}
 	if f.bytes+len(encoded) > knownShapesBytesMax {
+		// It is safe to forget any shapes: the leader asks for them again.
 		clear(f.others)
 		f.bytes = 0
 	}

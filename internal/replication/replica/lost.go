@@ -13,53 +13,90 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// The leader may die, be paused or be cut off before a follower has the replies to the calls that
-// it has forwarded. Those with an id are sent again. For the others, the log has the replies
-// (entry/forwarded.go).
+// This file finds the outcome of forwarded commands whose replies were lost.
 //
-// Only the leader of one term may execute these calls. So once an entry of a later term is
-// committed, a call without a reply in the log never takes effect, and is retried.
+// The leader may die, be paused or be cut off after a follower has forwarded calls to it. A command with an id is then
+// simply sent again, because the replicated state caches the first reply to each id. But the commands of most HTTP and
+// Redis clients have no id, and a second attempt could apply them twice. For them, the log decides:
+//
+//  1. Before it sends the calls, the follower notes the position of its own state. It binds the calls to the current
+//     term, and gives each call a number, its tag (tagCalls).
+//  2. The leader refuses the calls in any other term. If it executes a call, it records the reply under the tag, in the
+//     same log entry as the writes (entry/forwarded.go).
+//  3. If the request gets no answer, the follower reads the committed entries after the noted position (findLost).
+//
+// The search has three possible results for a call:
+//
+//   - An entry that took effect has the tag. That is the call's reply.
+//   - An entry of a later term comes first. Terms never decrease along the log, so no entry of the call's term can
+//     follow. The call was not applied and never will be, and may be retried.
+//   - The deadline passes, or the log cannot be read. The outcome stays unknown; it is never guessed.
+//
+// The end of the file collects evidence of whether the leader has crashed, so that a call which crashes its leader is
+// not retried on every member.
+//
+// All functions run on the goroutine of the caller. Callers share only the atomic counter router.tags.
 
-// sentCalls says which forwarded calls these are, and where the log can have their replies.
+// sentCalls describes the forwarded calls of one request, and where the log can have their replies. For calls that may
+// be repeated, only stopWaiting is set.
 type sentCalls struct {
-	// term is that of the leader that may execute them. stopWaiting is closed when this node hears of a
-	// later one.
-	term        uint64
+	// term is the only term in which the calls may be executed; 0 for any term.
+	term uint64
+	// stopWaiting is closed when the sender should stop waiting for the leader's answer.
 	stopWaiting <-chan struct{}
-	// tag is the tag of the first call; those of the others follow.
+	// tag is the tag of the first call. The other calls have the following numbers.
 	tag uint64
-	// stateBefore is the position of the state before the calls were sent: their replies come later in
-	// the log.
+	// stateBefore is the position of this node's state before the calls were sent. An entry with their replies has a
+	// higher index.
 	stateBefore storage.Meta
 }
 
-// tagCalls prepares to find the replies to calls that are about to be forwarded.
+// tagCalls prepares to find the replies to calls in the log. It must be called before they are sent.
 func (r *router) tagCalls(calls []quorate.Call) sentCalls {
-	term := max(1, r.group.Term.Index()) // any leader may execute calls of term 0
+	term := max(1, r.group.Term.Index()) // term 0 would let any leader execute the calls
 	n := uint64(len(calls))
-	return sentCalls{term: term, stopWaiting: r.group.Term.Reached(term + 1), tag: r.tags.Add(n) - n, stateBefore: r.proposer.machine.Meta()}
+	return sentCalls{
+		term: term,
+		// Only a later term can prove that the calls were not applied, so until then the answer is worth waiting for.
+		stopWaiting: r.group.Term.Reached(term + 1),
+		tag:         r.tags.Add(n) - n,
+		stateBefore: r.proposer.machine.Meta(),
+	}
 }
 
-// findLost replaces lost replies by those in the log. If ctx ends before the outcome is known, they
-// stay.
+// findLost replaces each lost reply by the reply in the log, or by errNotExecuted if the log proves that the call was
+// not applied. It leaves all replies as they are if ctx ends, the node closes or the log cannot be read before that.
 func (r *router) findLost(ctx context.Context, sent sentCalls, calls []quorate.Call, replies []quorate.Reply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(r.proposer.retries, cancel)()
+	stop := context.AfterFunc(r.proposer.retries, cancel)
+	defer stop()
+
+	// logged has errNotExecuted for each call whose reply has not been found so far.
 	logged := refuse(len(replies), errNotExecuted)
-	for index, revision := sent.stateBefore.Index+1, sent.stateBefore.Revision; anyMissing(replies, logged); index++ {
-		e, err := r.group.CommittedEntry(ctx, index)
-		if err == nil && e.Term > sent.term {
+	revision := sent.stateBefore.Revision
+	for index := sent.stateBefore.Index + 1; anyMissing(replies, logged); index++ {
+		e, err := r.group.CommittedEntry(ctx, index) // waits for the commit
+		if err != nil {
+			// The entry that cannot be read may have a reply, so errNotExecuted would be a guess.
+			return
+		}
+		if e.Term > sent.term {
+			// All committed entries of the calls' term have been read, so the missing calls can never take effect.
 			break
 		}
+		if e.Data == nil {
+			continue // one of raft's own entries
+		}
+		// A committed entry takes effect only if the state is at the revision on which the leader executed it;
+		// otherwise every node skips it. Forwarded follows the revision from entry to entry, and returns no replies
+		// for a skipped entry.
 		var forwarded []byte
-		if err == nil && e.Data != nil {
-			forwarded, revision, err = statemachine.Forwarded(e, revision)
-		}
-		if err == nil {
-			err = entry.ReadForwarded(forwarded, sent.tag, calls, logged)
-		}
+		forwarded, revision, err = statemachine.Forwarded(e, revision)
 		if err != nil {
+			return
+		}
+		if err := entry.ReadForwarded(forwarded, sent.tag, calls, logged); err != nil {
 			return
 		}
 	}
@@ -70,12 +107,13 @@ func (r *router) findLost(ctx context.Context, sent sentCalls, calls []quorate.C
 	}
 }
 
+// errNotExecuted says that a forwarded call was surely not applied, so that it may be retried.
 var errNotExecuted = quorate.Errorf(quorate.CodeUnavailable, "the leader was lost before the call was committed")
 
 // isLeaderLost reports whether a call was not applied because its leader was lost.
 func isLeaderLost(reply quorate.Reply) bool { return reply.Err == errNotExecuted }
 
-// anyMissing reports whether a reply was lost that was not found in the log either.
+// anyMissing reports whether any lost reply has not been found in the log yet.
 func anyMissing(replies, logged []quorate.Reply) bool {
 	for i := range replies {
 		if retry.Lost(replies[i]) && isLeaderLost(logged[i]) {
@@ -85,13 +123,15 @@ func anyMissing(replies, logged []quorate.Reply) bool {
 	return false
 }
 
-// lostRequest is the error of a request that its leader may have received.
+// lostRequest is the error of a request that the leader may have received.
 type lostRequest struct {
 	error
+	// leader lets retry.Crashes find out whether that leader's process is gone.
 	leader *retry.Unanswered
 }
 
-// withLeaderProbe returns an error of callLeader, which may be nil, as a lostRequest if it is one.
+// withLeaderProbe takes the error of a request to the leader, which may be nil. If the leader may have received the
+// request, it returns the error as a lostRequest. It sends no probe itself.
 func (r *router) withLeaderProbe(ctx context.Context, leader transport.Member, sent time.Time, err error) error {
 	if err == nil || errors.Is(err, transport.ErrUnsent) {
 		return err
@@ -100,15 +140,19 @@ func (r *router) withLeaderProbe(ctx context.Context, leader transport.Member, s
 		ctx, cancel := context.WithTimeout(ctx, retry.ProbeTimeout)
 		defer cancel()
 		_, err := r.port.Call(ctx, leader, transport.Control, transport.MethodPing, nil)
-		if isBroken(err) { // the ping may have used an old connection
+		if isBroken(err) {
+			// The ping may have used a connection that broke earlier. Knock dials a new connection.
 			err = r.port.Knock(ctx, leader)
 		}
-		return ctx.Err() == nil && isBroken(err), err == nil
+		// A probe that times out shows neither: the node may be slow or cut off.
+		down = ctx.Err() == nil && isBroken(err)
+		return down, err == nil
 	}
 	return lostRequest{err, &retry.Unanswered{Node: leader.Addr, Sent: sent, Broken: isBroken(err), Probe: probe}}
 }
 
-// isBroken reports whether an error means that another node has closed or refused a connection.
+// isBroken reports whether an error means that the other node has closed or refused a connection, as happens when its
+// process exits. Silence, an unreachable network and this node's own shutdown say nothing about that process.
 func isBroken(err error) bool {
 	if err == nil || err == errLeaderChanged || transport.IsSilence(err) {
 		return false

@@ -19,8 +19,29 @@ import (
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// router makes one attempt at calls: from the state of this node, in the log if it leads, or by
-// forwarding them to the leader. It exists once the node is in a cluster.
+// This file decides where one attempt at a slice of calls runs. A call is a command, which may write, or a query,
+// which only reads. Only the leader executes commands, but every node can answer queries from its own state:
+//
+//	calls            on the leader          on a follower
+//	any command      proposer (propose.go)  forwarded to the leader (forward.go)
+//	only queries     reader (read.go)       reader; forwarded if this node cannot answer
+//
+// Queries that tolerate an old state first try stale.go. A slice that mixes queries and commands goes to the leader as
+// a whole, which preserves its order.
+//
+// Invariants:
+//
+//   - The router never retries; execute.go does. It reports whether a failed call was surely not applied or has an
+//     unknown outcome. The errors that this file creates all mean "not applied".
+//   - An attempt makes at most one hop. A node that receives a forwarded call and does not lead refuses the call, so
+//     calls cannot circle between nodes that disagree about the leader.
+//   - IsLeader only chooses the path, and may be out of date. Safety comes from the paths: a command is answered after
+//     its log entry has committed, and a linearizable query after a majority has confirmed the leader.
+//
+// The methods run concurrently, on the goroutines of this node's callers and on those that serve forwarded calls. Only
+// the last three fields of router change after it was built, and they are safe for concurrent use.
+
+// router makes one attempt at calls. It exists once the node is in a cluster.
 type router struct {
 	service         *quorate.Service
 	policy          *retry.Policy
@@ -34,38 +55,26 @@ type router struct {
 	shapes          *forwardedShapes
 	hold            *waiterHold
 	electionTimeout time.Duration
-	// calls and closing are as in Replica.
+	// calls counts the calls in flight, and closing is done when the replica begins to close.
 	calls   *inflight.Calls
 	closing context.Context
-	// tags numbers forwarded calls. It begins anywhere, so that calls of other nodes have other
-	// numbers.
+
+	// tags is the next tag: the number by which this node recognizes a call that it has forwarded (see lost.go). It
+	// starts at a random value, so that other nodes use other tags.
 	tags atomic.Uint64
-	// untraced is the last leader that did not accept traces.
+	// untraced is the last leader that did not accept calls with traces.
+	//
+	// Legacy(v0.3.0): later releases accept traces.
 	untraced legacyLeader
 	// askedVoters has the id of each voter that suggestSuccessor is asking, or has asked within askAgainAfter.
 	askedVoters sync.Map
 }
 
-// route executes queries on the state of this node, and all other calls on the leader.
-// Changed is closed when there may be another leader.
+// route makes one attempt at calls of this node. It may answer only the first calls. changed is closed when there may
+// be another leader.
 func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
 	if anyWrites(r.service, calls) {
-		if err := r.group.Stall.Err(); err != nil {
-			return refuse(len(calls), err)
-		}
-		if r.group.IsLeader() {
-			return r.proposer.execute(ctx, calls)
-		}
-		if bridge.Raw(&calls[0]).Fence != 0 {
-			return refuse(len(calls), statemachine.ErrDeposed)
-		}
-		leader := r.group.Leader()
-		if leader.ID == "" {
-			return refuse(len(calls), r.peers.noLeader())
-		}
-		replies := r.forward(ctx, leader, calls, changed)
-		r.transfers.noteForwarded(calls, replies)
-		return replies
+		return r.routeCommands(ctx, calls, changed)
 	}
 	if tolerated := bridge.StaleMax(calls); tolerated > 0 {
 		return r.routeStale(ctx, calls, tolerated, changed)
@@ -73,18 +82,44 @@ func (r *router) route(ctx context.Context, calls []quorate.Call, changed <-chan
 	return r.routeLinearizable(ctx, calls, changed)
 }
 
-// routeLinearizable executes queries on a state that has everything that was acknowledged before.
+// routeCommands executes calls on the leader. At least one of them is a command.
+func (r *router) routeCommands(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
+	if err := r.group.Stall.Err(); err != nil { // the disk of this node hangs
+		return refuse(len(calls), err)
+	}
+	if r.group.IsLeader() {
+		return r.proposer.execute(ctx, calls)
+	}
+	if bridge.Raw(&calls[0]).Fence != 0 {
+		// A fence is the only term in which the calls may commit: they come from a function that runs while this node
+		// leads (leadership.go). A forwarded call does not carry its fence, so the next leader would execute it.
+		return refuse(len(calls), statemachine.ErrDeposed)
+	}
+	leader := r.group.Leader()
+	if leader.ID == "" {
+		return refuse(len(calls), r.peers.noLeader())
+	}
+	replies := r.forward(ctx, leader, calls, changed)
+	r.transfers.noteForwarded(calls, replies)
+	return replies
+}
+
+// routeLinearizable executes queries on a state that has every write that was acknowledged before the call.
 func (r *router) routeLinearizable(ctx context.Context, calls []quorate.Call, changed <-chan struct{}) []quorate.Reply {
 	replies, err := r.reader.read(ctx, calls)
 	return r.forwardIfNeeded(ctx, calls, changed, replies, err)
 }
 
-// forwardIfNeeded takes the results of a read on this node, and returns the leader's replies instead if those are better.
+// forwardIfNeeded takes the replies and the error of a read on this node. It forwards the queries if the leader may
+// succeed where this node has failed: if the state of this node is behind or damaged, or if its release of the service
+// cannot answer yet. Queries change nothing, so it is safe to run them again.
 func (r *router) forwardIfNeeded(ctx context.Context, calls []quorate.Call, changed <-chan struct{}, replies []quorate.Reply, err error) []quorate.Reply {
-	// A server that follows the state of this node must not get a revision that the state has not reached.
+	// AsIs marks the queries of an API server that follows the state of this node. The leader's reply could have a
+	// revision that this state has not reached, so they are not forwarded for being behind.
 	behind := errors.Is(err, errBehind) && !bridge.Raw(&calls[0]).AsIs
 	if behind || err == raftgroup.ErrDamaged || slices.ContainsFunc(replies, needsOtherRelease) {
-		if leader := r.group.Leader(); leader.ID != "" && !r.group.IsLeader() {
+		leader := r.group.Leader()
+		if leader.ID != "" && !r.group.IsLeader() {
 			return blockFailedPolls(calls, r.forward(ctx, leader, calls, changed))
 		}
 	}
@@ -94,7 +129,9 @@ func (r *router) forwardIfNeeded(ctx context.Context, calls []quorate.Call, chan
 	return replies
 }
 
-// blockFailedPolls treats each forwarded poll that has failed as blocked, because the leader's reply does not tell.
+// blockFailedPolls marks the errors of forwarded polls as blocked. A poll is a query that its client repeats for as
+// long as the query reports that it is blocked. The leader's reply does not carry that mark, and without it the client
+// would stop waiting early.
 func blockFailedPolls(calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
 	for i, reply := range replies {
 		if bridge.Raw(&calls[i]).Polls && reply.Err != nil && retry.Decided(reply) {
@@ -104,35 +141,39 @@ func blockFailedPolls(calls []quorate.Call, replies []quorate.Reply) []quorate.R
 	return replies
 }
 
-// needsOtherRelease reports whether the leader's release may answer a query that this release cannot.
+// needsOtherRelease reports whether a query has failed only because a rolling upgrade of the service is under way, so
+// that the leader's release may answer it.
 func needsOtherRelease(reply quorate.Reply) bool {
 	return needsOlderRelease(reply) || index.UnknownToLeader(reply.Err)
 }
 
-// needsOlderRelease reports whether a query waits for a migration that has not begun. The leader either runs the
-// older release, or transfers its leadership to that.
+// needsOlderRelease reports whether a query needs a migration of a table that has not begun. The leader either runs the
+// older release, which reads the table as it is, or transfers its leadership to a node that does.
 func needsOlderRelease(reply quorate.Reply) bool {
 	return reply.Err != nil && schema.NotBegun(reply.Err)
 }
 
-// executeWithoutID executes a single command that is to take effect once without giving it an id, if this node leads: it
-// learns the outcome from its own state. If the reply is not final, the command was surely not applied.
+// executeWithoutID is the fast path for a single command that must take effect exactly once, if this node leads.
+//
+// Such a command usually gets an id, under which the state caches its reply for retries. That costs more than a small
+// command. The leader needs no id: it has the reply in memory, and even if it is deposed, its own state shows whether
+// the entry took effect (see proposer.awaitOutcomes).
+//
+// If final is false, the command was surely not applied, and the caller retries it with an id.
 func (r *router) executeWithoutID(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply, final bool) {
-	if len(calls) != 1 || !bridge.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) ||
-		!r.group.IsLeader() || r.group.Stall.Err() != nil {
+	if len(calls) != 1 || !bridge.Raw(&calls[0]).Once || calls[0].ID != "" || !writes(r.service, &calls[0]) {
+		return nil, false
+	}
+	if !r.group.IsLeader() || r.group.Stall.Err() != nil {
 		return nil, false
 	}
 	replies = r.proposer.execute(ctx, calls)
-	reply := replies[0]
-	if retry.IsThrottled(reply) {
-		return replies, false
-	}
-	return replies, quorate.CodeOf(reply.Err) != quorate.CodeUnavailable || reply.Revision != 0 || retry.OutcomeUnknown(reply.Err)
+	// An unknown outcome must be final. This attempt had no id, so no leader could recognize a retry as a duplicate.
+	mayRetry := retry.Unserved(replies[0]) || retry.IsThrottled(replies[0])
+	return replies, !mayRetry
 }
 
-// routeForwarded executes calls that another node forwarded, if this node leads. Queries without a
-// command among them are executed on the state once this node is confirmed as the leader; with one,
-// all of them are executed in their order.
+// routeForwarded executes calls that another node has forwarded, if this node leads. It never forwards them again.
 func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	switch {
 	case !r.group.IsLeader():
@@ -143,20 +184,22 @@ func (r *router) routeForwarded(ctx context.Context, calls []quorate.Call) []quo
 	return r.reader.readOnLeader(ctx, calls)
 }
 
-// countSupported returns how many of the first calls that another node forwarded this release of the
-// service supports, and the error of the call after them. The other node has checked the calls:
-// what this node does not know is newer, and not wrong. So they are to be retried, and soon on the
-// node that supports them: it gets the leadership, unless it never votes.
+// countSupported returns how many of the first forwarded calls this node's release of the service knows. If that is
+// not all of them, it also returns the error for the remaining calls.
+//
+// The sender has validated the calls. So an unknown operation or argument is not the caller's mistake, but belongs to a
+// newer release. The error has CodeUnavailable, so that the sender retries while suggestSuccessor moves the leadership
+// to a voter that knows the call.
 func (r *router) countSupported(from transport.NodeID, calls []quorate.Call) (int, error) {
 	for i := range calls {
 		if bridge.Raw(&calls[i]).Refusal != nil || knowsCall(r.service, &calls[i]) {
 			continue
 		}
-		next := ""
+		advice := ""
 		if r.peers.NeverVotes(from) {
-			next = "; an observer cannot lead, so upgrade the voters"
+			advice = "; an observer cannot lead, so upgrade the voters"
 		}
-		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet%s", bridge.QualifiedName(&calls[i]), next)
+		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet%s", bridge.QualifiedName(&calls[i]), advice)
 	}
 	return len(calls), nil
 }
@@ -170,14 +213,13 @@ func anyWrites(service *quorate.Service, calls []quorate.Call) bool {
 	return false
 }
 
-// writes returns true for a command. It takes a pointer, because a copy of a call would be
-// allocated.
+// writes reports whether a call is a command. It takes a pointer, because a copy of the call would escape to the heap.
 func writes(service *quorate.Service, call *quorate.Call) bool {
 	op, ok := bridge.Lookup(service, call)
 	return ok && op.Writes()
 }
 
-// refuse returns n replies with one error.
+// refuse returns n replies that all have the same error.
 func refuse(n int, err error) []quorate.Reply {
 	replies := make([]quorate.Reply, n)
 	for i := range replies {

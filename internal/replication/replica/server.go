@@ -13,6 +13,9 @@ import (
 
 // server answers the calls, transactions and reads that other nodes send to their leader. It forwards and retries nothing.
 // The handlers are in the files of their features.
+//
+// A handler runs on the goroutine that reads its connection, and must not block. For anything that waits, it starts a
+// goroutine with calls.Run, so that a closing replica waits for the answer.
 type server struct {
 	service  *quorate.Service
 	machine  *statemachine.Machine
@@ -41,6 +44,7 @@ func (s *server) register(port *transport.Transport) {
 	port.Handle(transport.Calls, transport.MethodSettle, s.serveSettle)
 	port.Handle(transport.Calls, transport.MethodKnowsCall, s.serveKnowsCall)
 	port.Handle(transport.Control, transport.MethodReadIndexInTerm, s.serveReadIndexInTerm)
+	// Legacy(v0.2.0): such a follower sends these two methods instead of their successors.
 	port.Handle(transport.Calls, transport.MethodExecute, s.serveExecute)
 	port.Handle(transport.Control, transport.MethodReadIndex, s.serveReadIndex)
 }
