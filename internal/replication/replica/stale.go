@@ -14,47 +14,75 @@ import (
 	"github.com/quorate/quorate/internal/replication/readindex"
 )
 
-// routeStale executes queries that tolerate an age. If the state of this node may be older, they are linearizable reads.
-// So they fail only if such a read fails too.
+// This file serves stale reads: queries whose caller tolerates a state of some age, and in return needs no leader.
+//
+// The state has the age d if it has every write that was acknowledged more than d ago. The problem is to bound that age
+// on a node that may be cut off or paused. The time of the last entry or heartbeat from a leader does not bound it,
+// because a deposed leader sends them too. The bound comes from the rounds of linearizable reads (read.go). In a round,
+// a majority confirms the leader, which names an index. Once the state has reached that index, it has every write that
+// was acknowledged before the round began. So the age is the time since then, measured on this node alone.
+//
+// Only a node that has completed no round since it started compares clocks: it takes the age from the timestamp of the
+// newest entry in its state. That lets a node serve stale reads after a restart without a majority.
+//
+// Invariants:
+//
+//   - No reply comes from a state that may be older than its caller tolerates, and each reply reports its age.
+//   - A stale read falls back to a linearizable read, so it fails only if that read fails too.
+//   - A stale read waits for the writes that were acknowledged through this node, so that a caller sees its own writes.
+//     awaitAcknowledged and readStale describe the two exceptions.
+//
+// Goroutines: reads run concurrently on the goroutines of their callers. One background goroutine runs keepConfirmed.
+// They share reader.age, which has its own mutex.
+
+// routeStale executes queries that tolerate a state of some age.
 func (r *router) routeStale(ctx context.Context, calls []quorate.Call, tolerated time.Duration, changed <-chan struct{}) []quorate.Reply {
+	// The usual case: a recent round shows that the state is young enough.
 	if r.reader.age.isAtMost(tolerated) {
-		if replies, err := r.reader.readStale(ctx, calls, tolerated); quorate.CodeOf(err) != quorate.CodeTooStale {
+		replies, err := r.reader.readStale(ctx, calls, tolerated)
+		if quorate.CodeOf(err) != quorate.CodeTooStale {
 			return r.forwardIfNeeded(ctx, calls, changed, replies, err)
 		}
 	}
+
 	began := time.Now()
 	replies := r.routeLinearizable(ctx, calls, changed)
 	if !retry.Unserved(replies[0]) {
-		// The state has everything that was acknowledged before the call, which satisfies any age however long the read took.
+		// The read has seen every write that was acknowledged before the call. That satisfies any tolerated age,
+		// however long the read took.
 		return withAge(replies, min(time.Since(began), tolerated))
 	}
+
+	// No leader has served the read. The state may still be young enough by the wall clocks, as after a restart
+	// without a majority. That is the last resort, because it trusts that the clocks agree.
 	if err := r.reader.checkAge(tolerated, replies[0].Err); err != nil {
 		return refuse(len(calls), err)
 	}
-	// The state is young enough by the wall clocks, as after a restart without a majority.
-	if own, err := r.reader.readStale(ctx, calls, tolerated); err == nil {
-		return own
+	if local, err := r.reader.readStale(ctx, calls, tolerated); err == nil {
+		return local
 	}
 	return replies
 }
 
-// readStale executes queries on the state as it is, if it is not older than they tolerate. It returns errBehind if the state
-// lacks a write that this node has acknowledged.
+// readStale executes queries on the state as it is. It fails with CodeTooStale if the state may be older than they
+// tolerate, and with errBehind if the state lacks a write that this node has acknowledged.
 func (r *reader) readStale(ctx context.Context, calls []quorate.Call, tolerated time.Duration) ([]quorate.Reply, error) {
-	if err := r.group.CheckState(); err != nil {
+	if err := r.group.CheckState(); err != nil { // the state is damaged
 		return nil, err
 	}
 	began := time.Now()
+	// AsIs marks the queries with which an API server follows the state of this node. They wait for nothing.
 	if !bridge.Raw(&calls[0]).AsIs && !r.awaitAcknowledged(ctx) {
 		return nil, errBehind
 	}
-	// Before the read: while it runs, a newer state may be confirmed, which the read has not seen.
+	// Take this time before the queries run. While they run, a round may confirm a newer state that they have not
+	// seen, and its time would make their replies seem younger than they are.
 	complete := r.completeAsOf()
 	replies := r.executeQueries(ctx, calls, began)
 	if err := r.group.CheckState(); err != nil {
 		return nil, err
 	}
-	// After the read: this node may have been paused meanwhile.
+	// Compute the age after the queries have run, because this process may have been paused meanwhile.
 	age := elapsed(complete)
 	if complete.IsZero() || age > tolerated {
 		return nil, tooStale(age, !complete.IsZero(), tolerated, nil)
@@ -69,20 +97,25 @@ func withAge(replies []quorate.Reply, age time.Duration) []quorate.Reply {
 	return replies
 }
 
-// checkAge returns nil if the state is sound and young enough to answer instead of a linearizable read, which has failed with
-// an error. Otherwise it returns the error of the stale read.
+// checkAge decides whether the state may answer a stale read after a linearizable read has failed with failure. It
+// returns failure if the state is damaged, an error with CodeTooStale if the state may be too old, and otherwise nil.
 func (r *reader) checkAge(tolerated time.Duration, failure error) error {
 	if r.group.CheckState() != nil {
 		return failure
 	}
-	if complete := r.completeAsOf(); complete.IsZero() || elapsed(complete) > tolerated {
-		return tooStale(elapsed(complete), !complete.IsZero(), tolerated, failure)
+	complete := r.completeAsOf()
+	age := elapsed(complete)
+	if complete.IsZero() || age > tolerated {
+		return tooStale(age, !complete.IsZero(), tolerated, failure)
 	}
 	return nil
 }
 
-// awaitAcknowledged waits briefly for the writes that this node has acknowledged, and reports whether a stale read may
-// begin. A node that cannot serve may never get them, and answers by the age of its state alone.
+// awaitAcknowledged waits briefly until the state has the writes that the leader has acknowledged through this node. It
+// reports whether a stale read may begin.
+//
+// A node that knows that it cannot serve, for example because it is cut off, may never get those writes. Stale reads
+// exist for such times, so that node does not wait, and answers by the age of its state alone.
 func (r *reader) awaitAcknowledged(ctx context.Context) bool {
 	revision := r.acknowledged.Index()
 	if r.machine.Meta().Revision >= revision || r.group.Health() != nil {
@@ -94,32 +127,38 @@ func (r *reader) awaitAcknowledged(ctx context.Context) bool {
 	return err == nil || r.group.Health() != nil
 }
 
-// completeAsOf returns a time before which nothing was acknowledged that the state lacks; zero if none is known.
-// As long as no leader has answered since the start, it is when the newest entry in the state was written, by
-// the wall clocks.
+// completeAsOf returns a time such that the state has every write that was acknowledged before it. It returns the zero
+// time if no such time is known.
 func (r *reader) completeAsOf() time.Time {
 	if asked := r.age.confirmedAt(); !asked.IsZero() {
 		return asked
 	}
+	// No round has succeeded since this node started. The writes that the state lacks are later in the log than its
+	// newest entry, so they were acknowledged after that entry was written.
 	state := r.machine.Meta()
 	if state.Index == snapshots.ProvisionalIndex {
-		return time.Time{} // it may have writes that were never committed
+		// Legacy(v0.1.0): a state that was converted from that release may have writes that were never committed.
+		return time.Time{}
 	}
 	written := state.Clock.Time.Date(state.Clock.Offset)
 	if state.Clock.Time == 0 {
-		written = r.formedAt() // the state has no write, as after a crash before its first flush
+		written = r.formedAt() // the state is empty, as after a crash before its first flush
 	}
 	if written.After(time.Now()) {
-		return time.Time{}
+		return time.Time{} // the clocks disagree, so they bound nothing
 	}
 	return written
 }
 
-// firstTermIndex is the index of the entry with which the first leader opens its term. The entry before has the first members.
+// firstTermIndex is the index of the entry with which the first leader of a cluster opens its term. The entry before it
+// has the initial members.
 const firstTermIndex = 2
 
-// formedAt returns a time before which the cluster has acknowledged nothing; zero if the log does not tell. The entry need not
-// be committed: its leader could not have been elected with so short a log if another entry at that index had been.
+// formedAt returns a time before which the cluster has acknowledged no write: the time of the entry at firstTermIndex.
+// It returns the zero time if the log does not have that time.
+//
+// The entry need not be committed. Its leader was elected with a log that ended before that index, which Raft allows
+// only if no entry at that index was committed in an earlier term.
 func (r *reader) formedAt() time.Time {
 	first, err := r.wal.Entry(firstTermIndex)
 	if err != nil || first.Time == 0 {
@@ -129,29 +168,36 @@ func (r *reader) formedAt() time.Time {
 }
 
 const (
-	// confirmAge is how old the state may become until the leader is asked although nobody reads.
+	// confirmAge is the age of the state at which keepConfirmed runs a round.
 	confirmAge = 5 * time.Second
-	// confirmInterval is how often the age is looked at.
+	// confirmInterval is how often keepConfirmed checks the age.
 	confirmInterval = time.Second
 )
 
-// keepConfirmed keeps the age of the state known until ctx ends, so that stale reads go on, also on a node
-// that has served none, when the majority is lost. Its results are part of a leader's health.
+// keepConfirmed runs a round whenever no read has done so for confirmAge, until ctx ends. When the majority is lost, no
+// round can succeed any more. Without a recent round, a node that had served no reads could then serve no stale reads.
+//
+// It also tells the group whether reads succeed, which is part of a leader's health.
 func (r *reader) keepConfirmed(ctx context.Context) {
 	for {
 		select {
 		case <-cadence.After(confirmInterval):
-			r.group.NoteRead(r.age.isAtMost(confirmAge) || r.refresh(ctx) == nil)
+			canRead := r.age.isAtMost(confirmAge)
+			if !canRead {
+				canRead = r.refresh(ctx) == nil
+			}
+			r.group.NoteRead(canRead)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// refreshFor is refresh for a read that tolerates an age; 0 for none.
+// refreshFor returns nil once the state is no older than tolerated. It takes the steps of routeStale for a function
+// that reads the state directly, and so cannot be forwarded. If tolerated is 0, the read is linearizable.
 func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error {
 	if tolerated <= 0 || r.group.CheckState() != nil {
-		return r.refresh(ctx)
+		return r.refresh(ctx) // which refuses a damaged state
 	}
 	if !r.awaitAcknowledged(ctx) {
 		return errBehind
@@ -161,7 +207,8 @@ func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error 
 	}
 	catchUp := r.catchUp
 	if r.checkAge(tolerated, nil) == nil {
-		catchUp = r.catchUpBriefly // the state is young enough by the wall clocks
+		// The state is young enough by the wall clocks, so a round is not worth a long wait.
+		catchUp = r.catchUpBriefly
 	}
 	if err := r.refreshWith(ctx, catchUp); err != nil {
 		return r.checkAge(tolerated, err)
@@ -169,13 +216,17 @@ func (r *reader) refreshFor(ctx context.Context, tolerated time.Duration) error 
 	return nil
 }
 
-// elapsed returns how long a moment has passed. On most systems time.Since does not count the time that
-// a machine slept, and the wall clock does; but that may have been set. The larger is the safe one.
+// elapsed returns the time since a moment, by the monotonic clock or the wall clock, whichever gives more. On most
+// systems the monotonic clock stops while the machine sleeps, and the wall clock may be set back. An age that is too
+// high is safe, and an age that is too low is not.
 func elapsed(moment time.Time) time.Duration {
 	now := time.Now()
-	return max(now.Sub(moment), now.Round(0).Sub(moment.Round(0)))
+	monotonic := now.Sub(moment)
+	wall := now.Round(0).Sub(moment.Round(0)) // Round(0) strips the monotonic reading
+	return max(monotonic, wall)
 }
 
+// tooStale returns the error of a stale read. why is the error of the linearizable read, or nil.
 func tooStale(age time.Duration, known bool, tolerated time.Duration, why error) error {
 	text := "the staleness of this replica is unknown"
 	if known {
@@ -187,32 +238,31 @@ func tooStale(age time.Duration, known bool, tolerated time.Duration, why error)
 	return quorate.Errorf(quorate.CodeTooStale, "%s", text)
 }
 
-// stateAge bounds the age of the state. It uses the clock of this node alone, and of that only the
-// time that passes.
+// stateAge bounds the age of the state by the rounds that have succeeded. It compares no clocks of different nodes.
 type stateAge struct {
 	// mu guards asked.
 	mu sync.Mutex
-	// asked is when the newest round began whose index the state reflects. The state
-	// reflects everything that was acknowledged before.
+	// asked is when the newest round began whose index the state has reached; zero if there was none. The state has
+	// every write that was acknowledged before that time.
 	asked time.Time
 }
 
-// confirm notes a round whose index the state reflects.
+// confirm records a round. The state must have reached the index of the round.
 func (a *stateAge) confirm(round readindex.Confirmed) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if round.Asked.After(a.asked) {
+	if round.Asked.After(a.asked) { // rounds overlap, and may end in any order
 		a.asked = round.Asked
 	}
 }
 
-// isAtMost reports whether the state is known to be no older than an age.
+// isAtMost reports whether a round shows that the state is no older than age.
 func (a *stateAge) isAtMost(age time.Duration) bool {
 	asked := a.confirmedAt()
 	return !asked.IsZero() && elapsed(asked) <= age
 }
 
-// confirmedAt returns when the newest of those rounds began; zero if there was none.
+// confirmedAt returns when the newest recorded round began; zero if there was none.
 func (a *stateAge) confirmedAt() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
