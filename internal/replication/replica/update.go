@@ -21,21 +21,49 @@ import (
 	"github.com/quorate/quorate/internal/types/index"
 )
 
+// This file runs a caller's Go function as one transaction, on any node.
+//
+// Only the leader executes writes, but a function cannot be sent to another process. So there are two ways to run it:
+//
+//   - On the leader, the function takes its turn among the commands of a batch. No other write runs meanwhile, so it
+//     cannot conflict.
+//   - On a follower, the function runs optimistically, on a linearizable snapshot of the follower's state. The follower
+//     sends the leader the writes, and the keys and ranges that the function has read. The leader commits the writes
+//     if none of those keys has changed. Otherwise it reports a conflict, and the function runs again.
+//
+// Invariants:
+//
+//   - The function may run many times, but at most one run takes effect. It runs again only when the previous run is
+//     known not to have committed, and never will.
+//   - Each run has its own id, and the replicated state caches the first reply to an id. That decides a run whose reply
+//     was lost: see update.run. If the deadline passes first, the error says that the outcome is unknown.
+//   - A function that fails on a deposed leader runs again, because it may have read an old state.
+//
+// Goroutines: the function always runs on the goroutine of its caller, so that its panic reaches the caller. That
+// goroutine owns the update. On the leader, a second goroutine waits for the commit, and the command that stands for
+// the function in the batch lends its transaction to the caller: see runOnLeader. The leader also starts a goroutine
+// for each transaction of a follower.
+//
+// update_once.go has the variant in which the caller chooses one id for all runs.
+
 // Update executes fn as one atomic transaction; see node.Node.Update.
 func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (err error) {
-	began, api := time.Now(), stats.SourceOf(ctx).API
+	began := time.Now()
+	api := stats.SourceOf(ctx).API
 	defer func() { r.counters.function(api, stats.Update, began, err) }()
 	if !r.calls.Add() {
 		return inflight.Closing()
 	}
 	defer r.calls.Done()
 	if r.data.Machine.Guard().Enclosing() != nil {
+		// The caller is inside another transaction. On the leader, each of the two would wait for the other.
 		return usercode.ErrReentry
 	}
 	if once := core.AcceptOnce(ctx); once != nil {
 		return r.updateOnce(ctx, once, fn)
 	}
-	actor, err := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
+	// Read the values of ctx before withDeadline, which may return a context with the values of another caller.
+	actor, err := r.admitFunction(ctx)
 	if err != nil {
 		return err
 	}
@@ -51,18 +79,23 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 		case u.reply.Err == nil:
 			return nil
 		case quorate.CodeOf(u.reply.Err) == statemachine.CodeConflict:
-			// Two that take turns at the same rows should not stay in step.
+			// Retry after a random pause, which a change of leader does not end. Otherwise two functions that write
+			// the same rows could stay in step, and conflict again.
 			changed = nil
 			wait = retryPauses.Jittered(attempts)
-			u.reply.Err = quorate.Errorf(quorate.CodeConflict, keptChanging)
+			u.reply.Err = quorate.Errorf(quorate.CodeConflict, keptChanging) // returned if there is no time left
 		case retry.Unserved(u.reply):
-			// Also where fn failed: what it saw may never have been the state.
+			// The run was surely not applied. Retry even if fn has failed: on a deposed leader, it may have failed
+			// because of a state that was old or never committed.
 		case retry.IsThrottled(u.reply):
-			// The leader has refused the run before it began, and the caller's pause ends soon.
+			// Retry. The leader has refused the run because earlier calls of this caller were slow, which ends soon.
 		case u.fnErr != nil && !retry.Lost(u.reply):
+			// fn has failed. The caller gets the error value that fn returned, unchanged.
 			return u.fnErr
 		default:
-			return withLegacyOutcome(retry.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err)
+			// The run was refused permanently, or its outcome is unknown and another run could apply fn twice.
+			reply := retry.Interrupted(ctx, []quorate.Reply{u.reply})[0]
+			return withLegacyOutcome(reply.Err) // Legacy(v0.1.0): its programs read the outcome from an older field
 		}
 		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
 			return core.WithCause(u.reply.Err, retry.ContextError(ctx))
@@ -73,27 +106,34 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 // keptChanging is the message of a transaction that had conflicts until its deadline.
 const keptChanging = "other transactions kept changing what this one reads; use a command for rows with many concurrent writers"
 
-// update is one run of a function, under an id of its own unless once is set.
+// update is one run of a function.
 type update struct {
 	replica *Replica
 	router  *router
 	fn      func(*quorate.Tx) error
-	actor   statemachine.Actor
-	fence   uint64 // as in core.Raw
-	id      quorate.CallID
-	// ackedBelow is the number below which all calls of the session have their replies.
+	// actor is the caller and the user for whom fn runs.
+	actor statemachine.Actor
+	// fence is the only term in which the run may commit, with this node as the leader; 0 for any term and leader.
+	fence uint64
+	// id is the id of the run. Unless once is set, it is a new number in a session of this node. ackedBelow then tells
+	// the leader that the cached replies to the lower numbers of that session are no longer needed.
+	id         quorate.CallID
 	ackedBelow uint64
-	// fnErr is the error of fn.
+
+	// fnErr is the error that fn has returned.
 	fnErr error
+	// reply is the outcome of the run.
 	reply quorate.Reply
 
-	// once is true if the caller has chosen the id; see update_once.go. Only then began and result are set: when fn is
-	// called, and to its result.
-	once   bool
+	// once is true if the caller has chosen the id; see update_once.go. The two fields below are set only then.
+	once bool
+	// began is set when fn is called, and result is the result of fn.
 	began  bool
 	result quorate.Value
 }
 
+// run runs the function once under a new id, and sets u.reply. The reply is lost, in the sense of retry.Lost, only if
+// ctx has ended or the node closes before the outcome is known.
 func (u *update) run(ctx context.Context) {
 	r := u.replica
 	run, err := r.running()
@@ -107,15 +147,21 @@ func (u *update) run(ctx context.Context) {
 	u.id = quorate.CallID(numbers.ID(0))
 	u.ackedBelow = numbers.AckedBelow
 	u.runByRole(ctx)
-	// If the reply was lost, the log decides: it has the reply under the id of this run if the run was
-	// committed, and otherwise refuses that id from now on.
+
+	// If the reply was lost, the run may have committed, or may still be on its way to the log. The function must not
+	// run again before that is decided. So send an empty transaction under the same id, which always conflicts. If the
+	// run came first, the leader answers with the run's cached reply. Otherwise it caches the conflict under the id,
+	// and the run can no longer commit.
 	for attempts := 1; retry.Lost(u.reply); attempts++ {
 		if !r.pause(ctx, r.leaderChanged(), retryPauses.After(attempts)) {
 			return
 		}
-		// The question itself is never too large.
-		if decided := u.commit(ctx, nil); retry.Decided(decided) || decided.Revision > 0 && quorate.CodeOf(decided.Err) == quorate.CodeTooLarge {
-			u.reply = decided
+		answer := u.commit(ctx, nil)
+		// A refusal of the empty transaction says nothing about the run. retry.Decided takes CodeTooLarge for such a
+		// refusal, but an empty transaction is never too large: with a revision, that error is the run's reply.
+		runTooLarge := answer.Revision > 0 && quorate.CodeOf(answer.Err) == quorate.CodeTooLarge
+		if retry.Decided(answer) || runTooLarge {
+			u.reply = answer
 		}
 	}
 }
@@ -126,34 +172,45 @@ func (u *update) runByRole(ctx context.Context) {
 	case u.router.group.IsLeader():
 		u.runOnLeader(ctx)
 	case u.fence != 0:
+		// The run may commit only while this node leads, so it must not be sent to another leader.
 		u.reply.Err = statemachine.ErrDeposed
 	default:
 		u.runOnFollower(ctx)
 	}
 }
 
-// errNotRun returns the error of a function whose caller gave up before the function could run.
+// errNotRun returns the error of a function whose caller gave up before the function could run. The state does not
+// cache this error, so an id that the caller has chosen stays free for a retry.
 func errNotRun(ctx context.Context) error {
 	return quorate.Errorf(quorate.CodeUnavailable, "%w", uncached(retry.Ended(ctx)+" before the function could run"))
 }
 
-// runOnLeader runs the function on this node, which leads: on the goroutine of the caller, in its turn
-// among the commands of a batch.
+// runOnLeader runs the function on this node, which leads.
+//
+// It proposes a command that stands for the function. When the batch reaches that command, the command passes its
+// transaction to the goroutine of the caller, and blocks until the function has returned there.
 func (u *update) runOnLeader(ctx context.Context) {
-	turn, ended, gone := make(chan *quorate.Tx), make(chan error, 1), make(chan struct{})
-	defer close(gone)
+	turn := make(chan *quorate.Tx)    // the command lends its transaction
+	ended := make(chan error, 1)      // the function has returned
+	callerGone := make(chan struct{}) // nobody receives from turn any more
+	defer close(callerGone)
 	call := bridge.FunctionWithResult(u.replica.service, func(tx *quorate.Tx) (quorate.Value, error) {
 		select {
 		case turn <- tx:
-			err := <-ended
+			err := <-ended // the caller has set u.result before it sends
 			return u.result, err
-		case <-gone:
+		case <-callerGone:
 			return quorate.Value{}, errNotRun(ctx)
 		}
 	})
-	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = u.id, u.actor.Caller, u.ackedBelow
-	bridge.Raw(&call).Login, bridge.Raw(&call).Fence = u.actor.Login, u.fence
+	call.ID = u.id
+	call.Caller = u.actor.Caller
 	call.TraceParent = u.actor.TraceParent
+	raw := bridge.Raw(&call)
+	raw.AckedBelow = u.ackedBelow
+	raw.Login = u.actor.Login
+	raw.Fence = u.fence
+
 	writer := u.replica.data.Machine.Guard().Writer()
 	answered := make(chan quorate.Reply, 1)
 	u.replica.calls.Goroutines.Go(func() { answered <- u.router.proposer.execute(ctx, []quorate.Call{call})[0] })
@@ -164,8 +221,13 @@ func (u *update) runOnLeader(ctx context.Context) {
 			ran = true
 			statemachine.JoinCommand(ctx, tx, writer, func() { u.fnErr = runInTurn(tx, u.fn, ended) })
 		case u.reply = <-answered:
-			// Under the id of a caller, the reply may also say that an earlier one cannot be read.
-			if !ran && retry.OutcomeUnknown(u.reply.Err) && (!u.once || retry.Lost(u.reply)) {
+			// The proposer reports an unknown outcome if ctx ends after the command has entered a batch. But if the
+			// function has not run by now, it never will, so it was surely not applied.
+			//
+			// The exception is an id that the caller has chosen. There, an unknown outcome other than a lost reply is
+			// about an earlier run, whose cached reply cannot be read. That error must stay.
+			aboutEarlierRun := u.once && !retry.Lost(u.reply)
+			if !ran && retry.OutcomeUnknown(u.reply.Err) && !aboutEarlierRun {
 				u.reply.Err = errNotRun(ctx)
 			}
 			return
@@ -173,8 +235,8 @@ func (u *update) runOnLeader(ctx context.Context) {
 	}
 }
 
-// runInTurn runs a function and sends its error to ended. A panic continues in the caller, unless it
-// says that the function took too long.
+// runInTurn runs a function in a borrowed transaction. It sends to ended however the function ends, even by a panic or
+// by runtime.Goexit, because the batch waits for that. A panic then continues in the caller.
 func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (err error) {
 	returned := false
 	defer func() {
@@ -184,7 +246,9 @@ func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (
 		}
 		ended <- err
 		if p == core.ErrAbandoned {
-			err = nil // the reply says it
+			// This panic is how the transaction stops a function that has exceeded its time limit. It is not the
+			// caller's panic, and the reply reports the timeout.
+			err = nil
 		} else if p != nil {
 			panic(p)
 		}
@@ -194,9 +258,10 @@ func runInTurn(tx *quorate.Tx, fn func(*quorate.Tx) error, ended chan<- error) (
 	return err
 }
 
-// runOnFollower runs the function on the state of this node, and lets the leader commit the
-// transaction.
+// runOnFollower runs the function on the state of this node, and asks the leader to commit the transaction.
 func (u *update) runOnFollower(ctx context.Context) {
+	// A run that fails or writes nothing is answered without the leader's check for conflicts. So the snapshot itself
+	// must be linearizable.
 	if err := u.router.reader.refresh(ctx); err != nil {
 		u.reply.Err = asUnavailable(err)
 		return
@@ -206,7 +271,8 @@ func (u *update) runOnFollower(ctx context.Context) {
 	}
 	machine := u.replica.data.Machine
 	if machine.Meta().Clock.Time == 0 {
-		// The time of day is known from the first time stamp on. The leader stamps this conflict, and the next run has it.
+		// The function may ask for the time of day, which a state knows only once an entry has carried a timestamp.
+		// An empty transaction makes the leader write such an entry, and its conflict causes another run.
 		u.reply = u.commit(ctx, nil)
 		return
 	}
@@ -216,46 +282,58 @@ func (u *update) runOnFollower(ctx context.Context) {
 	transaction, err := machine.RunTransaction(view, u.replica.data.Clock.Reading().Time, u.actor, u.fn)
 	switch {
 	case u.router.group.CheckState() != nil:
+		// The state was found damaged meanwhile. Writes that were computed from it must not reach the other nodes.
 		u.reply.Err = raftgroup.ErrDamaged
 	case err != nil && view.Err() != nil:
+		// A closed state looks empty, so the error is not the function's true answer.
 		u.reply.Err = quorate.Errorf(quorate.CodeUnavailable, "the state was closed while the function ran")
 	case index.Awaited(err):
+		// The function needs an index or a table that is not ready yet. That is not its answer either.
 		u.reply.Err = err
 	case u.once:
 		view.Release()
 		u.reply = u.commitAnswer(ctx, transaction, err)
 	case err != nil:
-		u.fnErr, u.reply = err, quorate.Reply{Revision: view.Meta().Revision, Err: err}
-	case transaction == nil:
+		u.fnErr = err
+		u.reply = quorate.Reply{Revision: view.Meta().Revision, Err: err}
+	case transaction == nil: // the function has only read
 		u.reply = quorate.Reply{Revision: view.Meta().Revision}
 	case len(transaction) > transactionBytesMax+statemachine.InputCheckBytesMax:
 		u.reply.Err = quorate.Errorf(quorate.CodeTooLarge, "a transaction of %d bytes, with the keys that it saw, is over the limit of %d", len(transaction), transactionBytesMax)
 	default:
-		view.Release()
+		view.Release() // it is not needed during the wait for the leader
 		u.reply = u.commit(ctx, transaction)
 	}
 }
 
 const (
-	// transactionBytesMax bounds a transaction on its way to the leader, below what a frame carries.
+	// transactionBytesMax bounds a transaction on its way to the leader. It is less than a message between nodes holds.
 	transactionBytesMax = quorate.TxBytesMax + 4<<20
-	// transactionsBytesMax bounds the transactions of other nodes that wait on a leader. The
-	// batcher does not know their size.
+	// transactionsBytesMax bounds the transactions of other nodes that wait on a leader. The limits of the batcher's
+	// queue do not cover them, because each is hidden in the closure of a command.
 	transactionsBytesMax = 64 << 20
 )
 
-// commit sends a transaction to the leader; if it is nil, it asks for the outcome of the run.
+// commit asks the leader to commit a transaction under the id of the run. A nil transaction writes nothing: its reply
+// is the cached reply of the id if there is one, and otherwise a conflict.
 func (u *update) commit(ctx context.Context, transaction []byte) quorate.Reply {
 	reply := u.send(ctx, transaction)
 	if e, ok := errors.AsType[*quorate.Error](reply.Err); ok && e.Code == statemachine.CodeDiffers {
-		u.replica.integrity.Doubt(append([]byte{byte(storage.Data)}, e.Value.String()...))
+		// The leader has another value for a row that the function has read, although no write has changed the row.
+		// So one of the two states is damaged, and the leader has refused the transaction. Doubt makes the members
+		// compare the row, whose key is the value of the error.
+		key := append([]byte{byte(storage.Data)}, e.Value.String()...)
+		u.replica.integrity.Doubt(key)
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "this node and the leader differ in a row that the function has read: see the status")}
 	}
 	return reply
 }
 
+// send sends a transaction to the leader, which may be this node by now, and returns the reply.
+//
+// A request of MethodUpdate is the result of appendTimeLeft, then entry.AppendCalls of one call that only identifies
+// the run, and then the transaction. The reply is entry.AppendReply.
 func (u *update) send(ctx context.Context, transaction []byte) quorate.Reply {
-	// The id, the caller and the session: everything by which the log knows the run.
 	identity := bridge.Wire{ID: u.id, Caller: u.actor.Caller, Login: u.actor.Login, AckedBelow: u.ackedBelow}.Call()
 	method := transport.MethodUpdate
 	if u.once {
@@ -265,7 +343,8 @@ func (u *update) send(ctx context.Context, transaction []byte) quorate.Reply {
 	if group.IsLeader() {
 		return u.router.commit(ctx, method, identity, transaction)
 	}
-	changed, leader := group.Changed(), group.Leader() // in this order, or a change in between is missed
+	changed := group.Changed() // before Leader, so that no change is missed
+	leader := group.Leader()
 	if leader.ID == "" {
 		return quorate.Reply{Err: u.router.peers.noLeader()}
 	}
@@ -273,26 +352,37 @@ func (u *update) send(ctx context.Context, transaction []byte) quorate.Reply {
 	if err != nil {
 		return quorate.Reply{Err: err}
 	}
-	body = append(entry.AppendCalls(body, []quorate.Call{identity}), transaction...)
+	body = entry.AppendCalls(body, []quorate.Call{identity})
+	body = append(body, transaction...)
 	answer, err := callLeader(ctx, u.router.port, leader, transport.Calls, method, body, changed)
-	if err == nil {
-		var reply quorate.Reply
-		if reply, err = entry.ReadReply(answer); err == nil {
-			u.router.reader.acknowledged.Advance(reply.Revision)
-			return reply
-		}
+	if err != nil {
+		return quorate.Reply{Err: unansweredCommitError(err)}
 	}
-	if transport.IsNotServed(err, transport.Calls, transport.MethodUpdateOnce) {
-		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, which has no UpdateOnce: upgrade it, or transfer leadership")}
+	reply, err := entry.ReadReply(answer)
+	if err != nil {
+		return quorate.Reply{Err: unansweredCommitError(err)}
 	}
-	if errors.Is(err, transport.ErrUnsent) {
-		return quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)}
-	}
-	return quorate.Reply{Err: &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true,
-		Message: "it is not known whether the transaction was committed: " + err.Error()}}
+	// A stale read on this node waits for this revision, so that the caller sees its own write.
+	u.router.reader.acknowledged.Advance(reply.Revision)
+	return reply
 }
 
-// commit commits a transaction in the form of MethodUpdate or MethodUpdateOnce on this node, which must lead.
+// unansweredCommitError returns the error of a transaction whose request has failed with err. The error says "not
+// applied" only if the transaction has surely not reached the leader's handler.
+func unansweredCommitError(err error) error {
+	if transport.IsNotServed(err, transport.Calls, transport.MethodUpdateOnce) {
+		// Legacy(v0.2.0): such a leader has no handler for the method.
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, which has no UpdateOnce: upgrade it, or transfer leadership")
+	}
+	if errors.Is(err, transport.ErrUnsent) {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)
+	}
+	return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: true,
+		Message: "it is not known whether the transaction was committed: " + err.Error()}
+}
+
+// commit commits a transaction in the form of MethodUpdate or MethodUpdateOnce on this node, which must lead. The check
+// for conflicts and the writes are one command, so no other write can come between them.
 func (r *router) commit(ctx context.Context, method transport.Method, identity quorate.Call, transaction []byte) quorate.Reply {
 	call := bridge.FunctionWithResult(r.service, func(tx *quorate.Tx) (quorate.Value, error) {
 		if method == transport.MethodUpdateOnce {
@@ -300,7 +390,9 @@ func (r *router) commit(ctx context.Context, method transport.Method, identity q
 		}
 		return quorate.Value{}, statemachine.CommitTransaction(tx, transaction)
 	})
-	call.ID, call.Caller, bridge.Raw(&call).AckedBelow = identity.ID, identity.Caller, bridge.Raw(&identity).AckedBelow
+	call.ID = identity.ID
+	call.Caller = identity.Caller
+	bridge.Raw(&call).AckedBelow = bridge.Raw(&identity).AckedBelow
 	bridge.Raw(&call).Login = bridge.Raw(&identity).Login
 	return r.proposer.execute(ctx, []quorate.Call{call})[0]
 }
@@ -315,7 +407,7 @@ func (s *server) serveUpdateOnce(_ context.Context, _ transport.Member, body []b
 	s.commitFor(transport.MethodUpdateOnce, body, reply)
 }
 
-// commitFor commits the transaction of another node, if this one leads.
+// commitFor commits the transaction of another node from a new goroutine, if this node leads.
 func (s *server) commitFor(method transport.Method, body []byte, reply func([]byte, error)) {
 	left, body, err := readTimeLeft(body)
 	if err != nil {
@@ -332,13 +424,14 @@ func (s *server) commitFor(method transport.Method, body []byte, reply func([]by
 	}
 	accepted := s.calls.Run(func(ctx context.Context) {
 		size := int64(len(transaction))
-		waiting := s.transactionBytes.Add(size)
+		waitingBytes := s.transactionBytes.Add(size)
 		defer s.transactionBytes.Add(-size)
 		ctx, cancel := context.WithTimeout(ctx, left)
 		defer cancel()
 		answer := quorate.Reply{Err: notLeader()}
-		if size > 0 && waiting > transactionsBytesMax {
-			answer.Err = quorate.Errorf(quorate.CodeOverloaded, "%d bytes of transactions are waiting on the leader already; try later", waiting-size)
+		// An empty transaction is exempt from the limit. It holds no memory, and may decide a run whose reply was lost.
+		if size > 0 && waitingBytes > transactionsBytesMax {
+			answer.Err = quorate.Errorf(quorate.CodeOverloaded, "%d bytes of transactions are waiting on the leader already; try later", waitingBytes-size)
 		} else if run, err := s.running(); err == nil && run.group.IsLeader() {
 			answer = run.commit(ctx, method, identity[0], transaction)
 		}

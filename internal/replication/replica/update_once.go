@@ -14,9 +14,22 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
-// All runs of a function in quorate.UpdateOnce have the id of the caller, and the leader caches the first answer as
-// for a command. So a follower also sends the leader a run that has failed or has written nothing, and a conflict
-// is not cached. The request of MethodUpdateOnce is that of MethodUpdate, with this in place of the transaction:
+// This file runs a function as a transaction under an id that the caller has chosen, for quorate.UpdateOnce.
+//
+// In update.go each run of a function has its own id, so a caller that gets an unknown outcome cannot retry. Here all
+// runs share the caller's id, also across nodes and processes. The leader caches the first answer under that id in the
+// replicated state, as for a command, and every later run gets that answer instead of committing.
+//
+// Invariants:
+//
+//   - The function's first answer is final, whether it is a result or an error. So a follower, which runs the function
+//     on its own state, sends the leader even a run that has failed or has written nothing.
+//   - An error that is not the function's own answer is not cached, so the id stays free. In particular, the function
+//     runs again after a conflict: when something that it has read on a follower has changed before the commit.
+//
+// The function runs on the goroutine of its caller, which owns the update. commitRun runs in a command on the leader.
+//
+// A request of MethodUpdateOnce is a request of MethodUpdate, with this in place of the transaction:
 //
 //	┌─────────────────┬───────────────────┬──────────────────────────┐
 //	│ uvarint: length │ answer of the run │ transaction              │
@@ -27,7 +40,8 @@ import (
 
 // updateOnce is Update under the id of the caller.
 func (r *Replica) updateOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) error {
-	actor, refusal := r.admitFunction(ctx) // first: a context with a shared deadline may name another one
+	// Read the values of ctx before withDeadline, which may return a context with the values of another caller.
+	actor, refusal := r.admitFunction(ctx)
 	first := update{replica: r, actor: actor, fence: r.fenceOf(ctx), id: quorate.CallID(once.ID), once: true}
 	ctx, cancel := r.withDeadline(ctx)
 	defer cancel()
@@ -40,16 +54,22 @@ func (r *Replica) updateOnce(ctx context.Context, once *core.Once, fn func(tx *q
 			changed := r.leaderChanged()
 			u := first
 			u.runOnce(ctx, once, fn)
-			// The pause is random, because two that take turns at the same rows should not stay in step.
-			if attempts.Record([]quorate.Reply{u.reply}) && (r.isFencedOff(u.fence) || !r.pause(ctx, changed, retryPauses.Jittered(attempts.Count()))) {
+			again := attempts.Record([]quorate.Reply{u.reply})
+			if !again {
+				break
+			}
+			// The pause is random, so that two functions that write the same rows do not stay in step.
+			if r.isFencedOff(u.fence) || !r.pause(ctx, changed, retryPauses.Jittered(attempts.Count())) {
 				attempts.GiveUp()
 			}
 		}
 		replies = attempts.Replies()
 	}
-	reply := retry.Interrupted(ctx, r.withCachedReplies(ctx, calls, replies))[0]
+	// Even a function that is refused now, for example by a rate limit, may have committed under this id before.
+	replies = r.withCachedReplies(ctx, calls, replies)
+	reply := retry.Interrupted(ctx, replies)[0]
 	if reply.Err != nil {
-		return withLegacyOutcome(reply.Err)
+		return withLegacyOutcome(reply.Err) // Legacy(v0.1.0): its programs read the outcome from an older field
 	}
 	once.Result = reply.Value
 	return nil
@@ -58,11 +78,14 @@ func (r *Replica) updateOnce(ctx context.Context, once *core.Once, fn func(tx *q
 // lookupCall returns a call with which the cached reply of the function can be found. It cannot be executed.
 func (u *update) lookupCall() quorate.Call {
 	call := bridge.Function(u.replica.service, nil)
-	call.ID, call.Caller, bridge.Raw(&call).Login = u.id, u.actor.Caller, u.actor.Login
+	call.ID = u.id
+	call.Caller = u.actor.Caller
+	bridge.Raw(&call).Login = u.actor.Login
 	return call
 }
 
-// runOnce is run under the id of the caller. A lost reply needs no question: the next run gets the cached one.
+// runOnce runs the function once under the id of the caller. Unlike run, it need not decide a lost reply: if that run has
+// committed, the next run gets its cached reply.
 func (u *update) runOnce(ctx context.Context, once *core.Once, fn func(tx *quorate.Tx) error) {
 	u.fn = func(tx *quorate.Tx) error {
 		u.began = true
@@ -86,14 +109,15 @@ func (u *update) findCachedReply() bool {
 	return found
 }
 
-// commitAnswer sends the leader what a run on a follower has come to: its transaction and result, or its error.
+// commitAnswer sends the leader the outcome of a run on a follower: its transaction and result, or its error.
 func (u *update) commitAnswer(ctx context.Context, transaction []byte, failed error) quorate.Reply {
 	answer := quorate.Reply{Value: u.result}
 	if failed != nil {
 		answer = quorate.Reply{Err: core.ReplicableError(failed)}
 	}
 	if failed != nil && (!u.began || quorate.CodeOf(failed) == quorate.CodeTooSlow) {
-		return answer // this node has refused the function, which may succeed later
+		// This node has refused or abandoned the function. That must not be cached, because a later run may succeed.
+		return answer
 	}
 	if err := entry.Check(answer); err != nil {
 		return quorate.Reply{Err: quorate.Errorf(quorate.CodeFailed, "the result of the function cannot be encoded: %v", err)}
@@ -136,7 +160,7 @@ func readRun(run []byte) (answer quorate.Reply, transaction []byte, err error) {
 	return answer, run[end:], err
 }
 
-// errRunAgain is the reply to a run whose reads are out of date.
+// errRunAgain is the reply to a run whose reads are out of date. It is not cached, and its code causes a retry.
 var errRunAgain = quorate.Errorf(quorate.CodeUnavailable, "%w", uncached(keptChanging))
 
 // uncached is the cause of an error that is not the function's own answer.
