@@ -16,18 +16,42 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
-// fenceKey is the context key of the term in which a function runs on a replica.
+// This file runs a user's function for as long as this node leads, so that one node of the cluster does some work.
+//
+// A node learns late that it was deposed, if it was paused or cut off. So the function can run on two nodes at once, and
+// canceling its context cannot prevent that. Instead the function is fenced: its context carries the term in which it
+// was started, and each command or transaction that is made with the context gets that term as its fence.
+//
+// Invariants:
+//
+//   - A fenced write commits in the term of its fence, or never. The state machine refuses it in any other term, the
+//     router does not forward it to another leader, and its retries end with the term.
+//   - RunOnLeader returns the function's result only if a majority has confirmed the term after the function returned.
+//     Otherwise the function runs again in the next term that this node leads.
+//   - The term that the function receives is higher than the term of every earlier leader, even across a restore from a
+//     backup if the clocks are right. So it can serve as a fencing token outside the cluster.
+//
+// Reads are not fenced. A function that answers requests from its own memory calls ConfirmTerm instead.
+//
+// Goroutines: the function runs on the goroutine that calls RunOnLeader. While it runs, a second goroutine watches the
+// term and cancels the function's context; runInTerm waits for that goroutine. This file keeps no shared state.
+
+// fenceKey is the context key of a fence. It includes the replica, because a process may run several replicas, and a
+// term of one means nothing to the others.
 type fenceKey struct{ replica *Replica }
 
-// RunOnLeader is node.Node.RunOnLeader.
+// RunOnLeader calls run in each term that this node leads, until run returns while the node still leads, ctx ends or the
+// replica closes. See node.Node.RunOnLeader.
 func (r *Replica) RunOnLeader(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
-	for r.awaitTerm(ctx, func(term uint64) bool { return term != 0 }) {
+	leads := func(term uint64) bool { return term != 0 }
+	for r.awaitTerm(ctx, leads) {
 		term := r.leaderTerm()
 		if term == 0 {
-			continue
+			continue // deposed since awaitTerm returned
 		}
 		err := r.runInTerm(ctx, term, run)
-		// A call of run may have failed because another node leads, before this one knows.
+		// run may have returned only because its writes were fenced off, before this node knows that it was deposed.
+		// That is not the end of the work. So the result counts only if a majority confirms the term.
 		if ctx.Err() == nil && r.closing.Err() == nil && r.stillLeads(ctx, term) {
 			return err
 		}
@@ -39,23 +63,28 @@ func (r *Replica) RunOnLeader(ctx context.Context, run func(ctx context.Context,
 	return inflight.Closing()
 }
 
+// runInTerm calls run with a context that has term as its fence, and that ends when this node no longer leads in term.
 func (r *Replica) runInTerm(ctx context.Context, term uint64, run func(ctx context.Context, term uint64) error) error {
-	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, fenceKey{r}, term))
+	ctx = context.WithValue(ctx, fenceKey{r}, term)
+	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	defer cancel(nil)
+	defer cancel(nil) // runs before Wait, and ends the watcher
 	watching.Go(func() {
 		r.awaitTerm(ctx, func(now uint64) bool { return now != term })
 		cancel(statemachine.ErrDeposed)
 	})
-	// A token that is ahead of the clock could come again after a restore.
-	if wait := snapshots.TermWait(term, r.config.Data.Platform.Now()); wait > 0 && !backoff.Sleep(ctx, wait) {
+	// A restored cluster does not know the last term of its predecessor, so its terms continue from Unix time in
+	// seconds. Quick elections can then take the term ahead of the clock, and another restore could repeat that term.
+	// So the term is not handed out as a token before the clock has reached it.
+	wait := snapshots.TermWait(term, r.config.Data.Platform.Now())
+	if wait > 0 && !backoff.Sleep(ctx, wait) {
 		return context.Cause(ctx)
 	}
 	return run(ctx, term)
 }
 
-// leaderTerm returns the term in which the replica serves as the leader; 0 if it does not.
+// leaderTerm returns the term in which this node believes that it leads and is ready to serve; 0 if there is none.
 func (r *Replica) leaderTerm() uint64 {
 	run, err := r.running()
 	if err != nil {
@@ -68,13 +97,13 @@ func (r *Replica) leaderTerm() uint64 {
 // awaitTerm waits until the result of leaderTerm meets a condition. It returns false if ctx ends or the replica closes.
 func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) bool {
 	for ctx.Err() == nil && r.closing.Err() == nil {
-		changed := r.leaderChanged()
+		changed := r.leaderChanged() // before the check, so that no change is missed
 		if met(r.leaderTerm()) {
 			return true
 		}
 		select {
 		case <-changed:
-		case <-time.After(retryPauses.Max): // there is no channel before the replica has started
+		case <-time.After(retryPauses.Max): // changed is nil until the replica has started
 		case <-ctx.Done():
 		case <-r.closing.Done():
 		}
@@ -82,8 +111,8 @@ func (r *Replica) awaitTerm(ctx context.Context, met func(term uint64) bool) boo
 	return false
 }
 
-// ConfirmTerm is node.Node.ConfirmTerm. Terms only rise, so a round between two moments at which the replica leads
-// in a term is a round of that term.
+// ConfirmTerm returns nil if this node leads in term, and no later leader had been elected when ConfirmTerm was called.
+// It retries for as long as the node believes that it leads in term. See node.Node.ConfirmTerm.
 func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 	if !r.calls.Add() {
 		return inflight.Closing()
@@ -94,6 +123,8 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 	for attempts := 1; term != 0 && r.leaderTerm() == term; attempts++ {
 		changed := r.leaderChanged()
 		err := r.confirmLeader(ctx)
+		// The round confirms whichever term this node leads, and the node may have been deposed and elected again.
+		// Terms only rise, so if it leads in term both before and after the round, the round has confirmed term.
 		if err == nil && r.leaderTerm() == term {
 			return nil
 		}
@@ -104,7 +135,7 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 	return quorate.Errorf(quorate.CodeUnavailable, "this node does not lead in term %d", term)
 }
 
-// stillLeads reports whether a majority still follows this replica in a term.
+// stillLeads reports whether a majority confirms this node as the leader of term. It makes only one attempt.
 func (r *Replica) stillLeads(ctx context.Context, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
@@ -112,7 +143,7 @@ func (r *Replica) stillLeads(ctx context.Context, term uint64) bool {
 	return err == nil && r.leaderTerm() == term
 }
 
-// confirmLeader makes one round in which a majority confirms this replica as the leader.
+// confirmLeader waits for one round in which a majority confirms this node as the leader, as for a linearizable read.
 func (r *Replica) confirmLeader(ctx context.Context) error {
 	run, err := r.running()
 	if err == nil {
@@ -121,16 +152,18 @@ func (r *Replica) confirmLeader(ctx context.Context) error {
 	return err
 }
 
-// fenceOf returns the term in which the commands of a context must be executed; 0 for any.
+// fenceOf returns the only term in which the writes of a context may commit; 0 for any term.
 func (r *Replica) fenceOf(ctx context.Context) uint64 {
 	term, _ := ctx.Value(fenceKey{r}).(uint64)
 	return term
 }
 
-// isFencedOff reports whether a fence refuses all commands from now on.
+// isFencedOff reports whether the term of a fence is over. A node never leads the same term twice, so no retry of a
+// write with that fence can succeed.
 func (r *Replica) isFencedOff(fence uint64) bool { return fence != 0 && r.leaderTerm() != fence }
 
-// withFence returns calls that only the leader of a term executes, if any of them writes.
+// withFence returns calls with a fence, if any of them writes. All calls get the fence, including the queries, because
+// the router and the retry loop check only the first call.
 func withFence(service *quorate.Service, calls []quorate.Call, fence uint64) []quorate.Call {
 	if fence == 0 || !anyWrites(service, calls) {
 		return calls

@@ -15,6 +15,16 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// This file finds a new leader for a call that the present leader does not know.
+//
+// During a rolling upgrade of the service, a follower with the newer release may forward an operation or an argument
+// that the leader's release lacks. The leader refuses the call, and the follower retries it. Meanwhile the leader asks
+// the voters whether they know the call, and suggests those that do to the raft group, which decides on a leadership
+// transfer. Nothing here affects safety: at worst the call fails as not applied.
+//
+// Each voter is asked by at most one goroutine at a time, and at most once in askAgainAfter, however many calls are
+// refused. router.askedVoters enforces that.
+//
 // The request of MethodKnowsCall is entry.AppendCalls of one call, which is not executed. The reply is empty if the member's
 // release of the service knows the operation and all its arguments, and otherwise an error. The request also tells the member that
 // the leader does not know the call.
@@ -37,7 +47,8 @@ func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
 		if senderVotes && voter.ID != sender {
 			continue
 		}
-		if _, asked := r.askedVoters.LoadOrStore(voter.ID, true); asked {
+		_, asked := r.askedVoters.LoadOrStore(voter.ID, true)
+		if asked {
 			continue
 		}
 		request := encode()
@@ -51,8 +62,9 @@ func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
 	}
 }
 
-// mayKnowCall reports whether a voter knows a call, or cannot tell because it runs Quorate v0.3.0 or older. The transport ends
-// the request if the voter is silent.
+// mayKnowCall reports whether a voter knows a call. The transport ends the request if the voter is silent.
+//
+// Legacy(v0.3.0): such a voter does not serve the method, and is assumed to know the call.
 func mayKnowCall(ctx context.Context, port *transport.Transport, voter transport.Member, request []byte) bool {
 	_, err := port.Call(ctx, voter, transport.Calls, transport.MethodKnowsCall, request)
 	return err == nil || transport.IsNotServed(err, transport.Calls, transport.MethodKnowsCall)

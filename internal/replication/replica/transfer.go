@@ -12,43 +12,71 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
-// abandonedMax is the number of abandoned calls still running with which a node should not lead: each of them uses up a
-// processor.
+// This file reports what the calls of the user's service reveal about which node should lead. It only collects reasons.
+// The raft group ranks them with its own reasons, and decides whether to transfer leadership (package leaderpolicy).
+// So a wrong or missing report can cost an election or delay a transfer, but cannot lose or repeat a write.
+//
+// There are two reports:
+//
+//   - Abandoned commands. A command that exceeds its time limit is rolled back and abandoned, but Go cannot stop its
+//     goroutine, which may occupy a processor until the process exits. A leader with several such commands should hand
+//     over.
+//   - Newer operations. During a rolling upgrade of the service, a leader that runs the older release refuses a new
+//     operation, and hands over to a node that knows it (successor.go). That node may have the opposite reason: while
+//     a migration of a table has not begun, it hands back to the older release, which can still use the table. To keep
+//     leadership from moving back and forth, a node tells its group whenever a newer operation is used. That outranks
+//     the migration.
+//
+// Goroutines: only proposer.Await calls checkAbandoned, and calls of Await never overlap. The other methods run
+// concurrently, on the goroutines of callers and of requests from other nodes.
+
+// abandonedMax is the number of abandoned commands, still running, at which a leader suggests another leader.
 const abandonedMax = 2
 
-// olderLeaderText begins the error of a leader that does not know an operation, in every release since v0.2.0.
+// olderLeaderText begins the error of a leader that does not know an operation. Followers recognize the error by this
+// text, so it is part of the protocol, and is the same in every release since v0.2.0.
 const olderLeaderText = "the leader runs an older release of the service"
 
-// transferReasons tells the group what the calls of the service say about who should lead. The group decides.
+// transferReasons tells the group the reasons for and against a leadership transfer that arise from calls.
 type transferReasons struct {
 	group   *raftgroup.Group
 	machine *statemachine.Machine
 
-	// suggestedCount is the number of abandoned calls at the last suggestion, which was made in suggestedTerm. Only the goroutine that
-	// awaits entries uses them.
+	// suggestedCount is the number of abandoned commands at the last suggestion, and suggestedTerm is the term of that
+	// suggestion. Only checkAbandoned uses them.
 	suggestedCount int
 	suggestedTerm  uint64
 
-	// newerOperations has the names of the operations of this release that a leader did not know. anyNewer is true if there is one.
+	// newerOperations is the set of the names of this release's operations that some leader did not know. It only
+	// grows. anyNewer is true once the set is not empty, and until then saves a lookup for each call.
 	newerOperations sync.Map
 	anyNewer        atomic.Bool
 }
 
-// checkAbandoned suggests another leader if abandoned calls are still running here. Those with which this node was
-// elected again are no reason: every node may have some.
+// checkAbandoned suggests another leader if too many abandoned commands are still running on this node. It is called
+// after each log entry that this node has proposed.
 func (t *transferReasons) checkAbandoned() {
-	abandoned, term := t.machine.Abandoned(), t.group.DurableTerm()
-	if abandoned >= abandonedMax && (abandoned > t.suggestedCount || term == t.suggestedTerm) {
-		t.suggestedCount, t.suggestedTerm = abandoned, term
-		t.group.Suggest(leaderpolicy.ReasonAbandonedCalls, "")
+	abandoned := t.machine.Abandoned()
+	term := t.group.DurableTerm()
+	if abandoned < abandonedMax {
+		return
 	}
+	// This node has made the suggestion in an earlier term, and was elected again with those commands. They are no
+	// reason a second time: every node may have some, and leadership would circle forever. Within one term the
+	// suggestion is repeated, because the group forgets a suggestion that is not.
+	if term != t.suggestedTerm && abandoned <= t.suggestedCount {
+		return
+	}
+	t.suggestedCount = abandoned
+	t.suggestedTerm = term
+	t.group.Suggest(leaderpolicy.ReasonAbandonedCalls, "") // "" means any voter
 }
 
-// noteForwarded learns from the replies of a leader which operations it does not know. It refuses all calls from the
-// first such call on.
+// noteForwarded learns from the leader's replies to forwarded calls which operation the leader does not know.
 func (t *transferReasons) noteForwarded(calls []quorate.Call, replies []quorate.Reply) {
 	for i, reply := range replies {
 		if reply.Err != nil && quorate.CodeOf(reply.Err) == quorate.CodeUnavailable && strings.Contains(reply.Err.Error(), olderLeaderText) {
+			// The leader gives the same error to all later calls, to keep their order, although it may know them.
 			t.noteNewer(&calls[i])
 			return
 		}
@@ -62,13 +90,15 @@ func (t *transferReasons) noteNewer(call *quorate.Call) {
 	t.group.NoteNewerOperation()
 }
 
-// noteExecuted tells the group if this leader has served an operation that an earlier leader did not know.
+// noteExecuted tells the group if this node, as the leader, has served an operation that an earlier leader did not
+// know. A call that has failed because it waits for a migration does not count: this leader cannot serve it either.
 func (t *transferReasons) noteExecuted(calls []quorate.Call, replies []quorate.Reply) {
 	if !t.anyNewer.Load() {
 		return
 	}
 	for i, reply := range replies {
-		if _, newer := t.newerOperations.Load(bridge.QualifiedName(&calls[i])); newer && !needsOlderRelease(reply) {
+		_, isNewer := t.newerOperations.Load(bridge.QualifiedName(&calls[i]))
+		if isNewer && !needsOlderRelease(reply) {
 			t.group.NoteNewerOperation()
 			return
 		}
