@@ -25,7 +25,8 @@ func check(service *quorate.Service, calls []quorate.Call, admit func(*quorate.C
 			continue
 		}
 		if same {
-			same, valid = false, append(make([]quorate.Call, 0, len(calls)), calls[:i]...)
+			same = false
+			valid = append(make([]quorate.Call, 0, len(calls)), calls[:i]...)
 		}
 		if err != nil {
 			invalid.Add(i, err)
@@ -48,7 +49,8 @@ func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
 			continue
 		}
 		if !cloned {
-			calls, cloned = slices.Clone(calls), true
+			calls = slices.Clone(calls)
+			cloned = true
 		}
 		bridge.Raw(&calls[i]).Refusal = err
 	}
@@ -56,6 +58,8 @@ func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
 }
 
 // checkSizeAtLevel refuses arguments that a member of an older release could not take. While the cluster forms, its level is unknown.
+//
+// Legacy(v0.3.0): later releases support level.LargeRows.
 func (r *Replica) checkSizeAtLevel(call *quorate.Call) error {
 	if r.service.SizeLimit() == quorate.ArgsBytesMax || r.data.Machine.Level() >= level.LargeRows {
 		return nil

@@ -63,7 +63,8 @@ func (s *slowLog) write(calls []quorate.Call, total time.Duration, p phases) {
 		return
 	}
 	more := s.more
-	s.next, s.more = now.Add(slowInterval), 0
+	s.next = now.Add(slowInterval)
+	s.more = 0
 	s.mu.Unlock()
 	ms := func(d time.Duration) int64 { return max(d, 0).Milliseconds() }
 	log := s.log

@@ -27,7 +27,8 @@ type Status struct {
 func (r *Replica) Status() Status {
 	s := Status{State: r.data.Machine.Meta()}
 	if run, err := r.running(); err == nil {
-		s.Started, s.Status = true, run.group.Status()
+		s.Started = true
+		s.Status = run.group.Status()
 	}
 	return s
 }
@@ -139,7 +140,8 @@ func (r *Replica) indexTasks(view *storage.View) (tasks []index.Task) {
 	// A scan sorts all new keys in the memtable, and a status is asked for every second. Only the first entry of a
 	// leader adds tasks that a call can wait for.
 	if term := view.Meta().Clock.Term; r.termWithoutTasks.Load() != term {
-		if tasks = index.Tasks(view); len(tasks) == 0 && view.Err() == nil {
+		tasks = index.Tasks(view)
+		if len(tasks) == 0 && view.Err() == nil {
 			r.termWithoutTasks.Store(term)
 		}
 	}

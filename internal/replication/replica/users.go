@@ -17,13 +17,15 @@ func (r *Replica) Users() *acl.List { return r.data.Machine.Users() }
 
 // withOrigin gives the origin in ctx to the calls that have none.
 func withOrigin(ctx context.Context, calls []quorate.Call) []quorate.Call {
-	origin, cloned := acl.OriginOf(ctx), false
+	origin := acl.OriginOf(ctx)
+	cloned := false
 	for i := 0; i < len(calls) && origin.Login != ""; i++ {
 		if bridge.Raw(&calls[i]).Login != "" {
 			continue
 		}
 		if !cloned {
-			calls, cloned = slices.Clone(calls), true // the caller may use its slice for other users
+			calls = slices.Clone(calls) // the caller may use its slice for other users
+			cloned = true
 		}
 		bridge.SetOrigin(&calls[i], origin)
 	}

@@ -19,7 +19,8 @@ const viewMax = 10 * time.Minute
 
 // View runs fn on a snapshot of the state; see node.Node.View.
 func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, options ...quorate.Option) (err error) {
-	began, api := time.Now(), stats.SourceOf(ctx).API
+	began := time.Now()
+	api := stats.SourceOf(ctx).API
 	defer func() { r.counters.function(api, stats.View, began, err) }()
 	actor, err := r.admitFunction(ctx)
 	if err != nil {
@@ -33,7 +34,8 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 		return inflight.Closing()
 	}
 	defer r.calls.Done()
-	actor.Caller, actor.Revision = call.Caller, bridge.Raw(&call).Revision
+	actor.Caller = call.Caller
+	actor.Revision = bridge.Raw(&call).Revision
 	if tx := r.data.Machine.EnclosingTxOfView(call.StaleMax); tx != nil {
 		return r.data.Machine.RunViewIn(ctx, tx, actor, fn)
 	}

@@ -51,7 +51,8 @@ func (r *Replica) executeWaiting(ctx context.Context, calls []quorate.Call) (rep
 
 // waitWithRetry lets a valid call wait on one leader after the other.
 func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorate.Reply {
-	began, wait := time.Now(), *bridge.Raw(&call).Wait
+	began := time.Now()
+	wait := *bridge.Raw(&call).Wait
 	timeout := callTimeMax
 	if _, ok := ctx.Deadline(); !ok {
 		timeout = wait.Max + core.ReplyWait(r.config.Data.CallTimeout)
@@ -66,24 +67,30 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 		identified, numbers := r.assignIDs(&r.waitSessions, calls)
 		defer r.endCalls(&r.waitSessions, numbers)
 		calls = identified
-	} else if replies := r.readBeforeWaiting(ctx, calls); replies[0].Err == nil || isMistake(replies[0].Err) {
-		return replies
 	} else {
-		calls[0].ID, bridge.Raw(&calls[0]).AckedBelow = "", 0 // a query has no answer to remember
+		replies := r.readBeforeWaiting(ctx, calls)
+		if replies[0].Err == nil || isMistake(replies[0].Err) {
+			return replies
+		}
+		// A query has no reply to cache.
+		calls[0].ID = ""
+		bridge.Raw(&calls[0]).AckedBelow = 0
 	}
 
 	var crashes retry.Crashes
 	var failingSince time.Time
 	attempts := r.policy.Start(calls)
 	for {
-		changed, tried := r.leaderChanged(), time.Now()
+		changed := r.leaderChanged()
+		tried := time.Now()
 		run, err := r.running()
 		replies := refuse(1, err)
 		if err == nil {
 			replies[0] = run.attemptWaiting(ctx, calls[0], wait.Since(ctx, began), changed)
 		}
 		crashes.Note(r.service, calls, replies)
-		if !attempts.Record(replies) {
+		again := attempts.Record(replies)
+		if !again {
 			return attempts.Replies()
 		}
 		if failingSince.IsZero() || time.Since(tried) > wait.Patience {

@@ -42,7 +42,8 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 	body := append(appendShapesHeader(nil, shapes), tag...)
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Max))
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Waited))
-	method, current := transport.MethodWait, leaderTerm{leader.ID, r.group.Term.Index()}
+	method := transport.MethodWait
+	current := leaderTerm{leader.ID, r.group.Term.Index()}
 	traced := entry.HasTrace(calls) && !r.untraced.is(current)
 	if traced {
 		method = transport.MethodWaitTraced
@@ -73,9 +74,11 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 	}
 	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
 		if traced {
+			// Legacy(v0.3.0): such a leader accepts no traces.
 			r.untraced.Store(new(current))
 			return r.forwardWaiting(ctx, leader, call, wait, changed)
 		}
+		// Legacy(v0.2.0): calls cannot wait on such a leader.
 		return r.askLegacyToHandOver(ctx, leader, call.Name, changed)
 	}
 	reply := r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, began, err))[0]
