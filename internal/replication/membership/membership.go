@@ -52,20 +52,20 @@ type Manager struct {
 	// because a change takes as long as a majority. It guards the fields below.
 	changing chan struct{}
 	// term is the last one that this node led, since when it began to.
-	term  uint64
-	since time.Time
+	term     uint64
+	ledSince time.Time
 	// goals is what each learner has to store to count as caught up.
 	goals map[transport.NodeID]goal
-	// reported is the silent voters without a standby that were logged.
-	reported map[transport.NodeID]bool
-	// requested is the removal that was asked for last.
-	requested removalRequest
+	// warned is the silent voters without a standby that were logged.
+	warned map[transport.NodeID]bool
+	// lastRemoval is the removal that was asked for last.
+	lastRemoval removalRequest
 }
 
 // New returns the manager of a group.
 func New(group *raftgroup.Group, config Config) *Manager {
 	return &Manager{group: group, config: config, changing: make(chan struct{}, 1),
-		goals: make(map[transport.NodeID]goal), reported: make(map[transport.NodeID]bool)}
+		goals: make(map[transport.NodeID]goal), warned: make(map[transport.NodeID]bool)}
 }
 
 // Run makes the changes that need nobody to ask for them, until ctx ends.
@@ -90,9 +90,9 @@ func (m *Manager) lock() error {
 	m.changing <- struct{}{}
 	term, err := m.group.LeaderTerm()
 	if err == nil && term != m.term {
-		m.term, m.since = term, time.Now()
+		m.term, m.ledSince = term, time.Now()
 		clear(m.goals)
-		clear(m.reported)
+		clear(m.warned)
 	}
 	return err
 }
@@ -102,10 +102,10 @@ func (m *Manager) unlock() { <-m.changing }
 // step makes the next change that is due. It returns false if there is none, or if it failed.
 func (m *Manager) step(ctx context.Context) bool {
 	states := m.observe(nil)
-	next := m.next(states)
+	next := m.nextChange(states)
 	if next != (change{forget: next.forget}) { // only then is it worth asking the members
 		states = m.observe(m.config.NotReady(ctx))
-		next = m.next(states)
+		next = m.nextChange(states)
 	}
 	ctx, cancel := context.WithTimeout(ctx, silentTimeouts*m.config.ElectionTimeout)
 	defer cancel()
@@ -156,12 +156,12 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 	maps.DeleteFunc(m.goals, func(id transport.NodeID, _ goal) bool { return !committed.Has(id) })
 	for i, member := range members {
 		s := memberState{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
-		s.neverVotes, s.older = m.config.NeverVotes(s.id), !m.config.KnowsObservers(s.id)
+		s.neverVotes, s.settingUnknown = m.config.NeverVotes(s.id), !m.config.KnowsObservers(s.id)
 		if s.notReady == Damaged {
 			s.notReady, s.damaged = "", true
 		}
 		if s.id != m.config.Self {
-			s.silent = min(now.Sub(m.since), now.Sub(m.group.Configurations.LastContact(s.id)))
+			s.silent = min(now.Sub(m.ledSince), now.Sub(m.group.Configurations.LastContact(s.id)))
 		}
 		// A voter must have stored the configuration with which it joined.
 		if !s.voter && !s.neverVotes && committed.Has(s.id) {
@@ -173,7 +173,7 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 			// An observer takes the place of no possible voter.
 			// raft appends each new member to the configuration (configuration.go: nextConfiguration).
 			if joinedLater := at > i; joinedLater && answers(other) && (s.isObserver() || !members[at].Observer) {
-				s.replaced, s.succeeded = true, s.succeeded || members[at].Voter
+				s.hasSuccessor, s.successorVotes = true, s.successorVotes || members[at].Voter
 			}
 		}
 		states = append(states, s)
@@ -185,14 +185,14 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 func (m *Manager) reportSilent(states []memberState) {
 	for _, s := range states {
 		lost := s.voter && m.isLost(s)
-		if lost && !m.reported[s.id] {
+		if lost && !m.warned[s.id] {
 			m.config.Log.Warn("a member does not answer, and there is no standby to replace it: start a new node with --join, or remove the member",
 				"member", s.id, "name", m.config.Name(s.id), "silent", s.silent.Round(time.Second).String())
 		}
 		if lost {
-			m.reported[s.id] = true
+			m.warned[s.id] = true
 		} else {
-			delete(m.reported, s.id)
+			delete(m.warned, s.id)
 		}
 	}
 }

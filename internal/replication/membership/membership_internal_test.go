@@ -41,13 +41,13 @@ func seatsOf(line string) (seats []memberState) {
 			case 'n':
 				s.neverVotes = true
 			case 'o':
-				s.older = true
+				s.settingUnknown = true
 			case '!':
 				s.damaged = true
 			case 'r':
-				s.replaced = true
+				s.hasSuccessor = true
 			case 'R':
-				s.replaced, s.succeeded = true, true
+				s.hasSuccessor, s.successorVotes = true, true
 			}
 		}
 		seats = append(seats, s)
@@ -123,7 +123,7 @@ func TestMembership_Next(t *testing.T) {
 		{"or would give the vote back", "av bv cv dvo evn", never, change{}},
 	} {
 		m := &Manager{config: Config{Self: "a", ElectionTimeout: time.Second, ReplaceAfter: tt.replaceAfter}}
-		if got := m.next(seatsOf(tt.members)); got != tt.want {
+		if got := m.nextChange(seatsOf(tt.members)); got != tt.want {
 			t.Errorf("%s: %s: got %+v, want %+v", tt.name, tt.members, got, tt.want)
 		}
 	}

@@ -58,11 +58,11 @@ type memberState struct {
 	damaged bool
 	// caughtUp is true for a voter, and for a learner that has room and stores the log as fast as it grows.
 	caughtUp bool
-	// replaced is true if another member that answers runs in its place, and succeeded if that one is a
+	// hasSuccessor is true if another member that answers runs in its place, and successorVotes if that one is a
 	// voter.
-	replaced, succeeded bool
-	// neverVotes is true if the member has that setting, and older if its release is not known to have it.
-	neverVotes, older bool
+	hasSuccessor, successorVotes bool
+	// neverVotes is true if the member has that setting, and settingUnknown if its release is not known to have it.
+	neverVotes, settingUnknown bool
 }
 
 func (s memberState) isObserver() bool { return s.neverVotes && !s.voter }
@@ -87,24 +87,24 @@ func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) 
 	return g
 }
 
-// next returns the next change that needs nobody to ask for it.
-func (m *Manager) next(states []memberState) change {
+// nextChange returns the next change that needs nobody to ask for it.
+func (m *Manager) nextChange(states []memberState) change {
 	// A member whose setting is unknown may be an observer, which would otherwise stay forever. Its profile may have been lost
 	// with the previous leader, or stored without the setting by an older release.
-	gone := slices.IndexFunc(states, func(s memberState) bool { return !s.voter && (s.neverVotes || s.older) && m.isLost(s) })
-	next := m.nextOfVoters(states)
+	gone := slices.IndexFunc(states, func(s memberState) bool { return !s.voter && (s.neverVotes || s.settingUnknown) && m.isLost(s) })
+	next := m.nextVoterChange(states)
 	if next == (change{}) && gone >= 0 {
 		next.forget = states[gone].id
 	}
 	return next
 }
 
-// nextOfVoters returns the next change that concerns a voter or a standby.
-func (m *Manager) nextOfVoters(states []memberState) change {
+// nextVoterChange returns the next change that concerns a voter or a standby.
+func (m *Manager) nextVoterChange(states []memberState) change {
 	voters, silent, leaving, standby := 0, 0, false, []memberState(nil)
 	for _, s := range states {
 		switch {
-		case s.voter && s.neverVotes && s.id != m.config.Self && canSpare(states, s.id):
+		case s.voter && s.neverVotes && s.id != m.config.Self && canDemote(states, s.id):
 			return change{demote: s.id}
 		case s.voter:
 			voters++
@@ -125,7 +125,7 @@ func (m *Manager) nextOfVoters(states []memberState) change {
 	for _, s := range states {
 		switch {
 		case !m.isLost(s), s.isObserver():
-		case !s.voter && s.replaced, s.voter && (len(standby) > reservedFrom(s, states) || s.succeeded) && m.majorityWithout(states, s.id):
+		case !s.voter && s.hasSuccessor, s.voter && (len(standby) > reservedStandbys(s, states) || s.successorVotes) && m.hasMajorityWithout(states, s.id):
 			return change{remove: s.id}
 		}
 	}
@@ -138,14 +138,14 @@ func (m *Manager) nextOfVoters(states []memberState) change {
 	return change{}
 }
 
-// canSpare reports whether a voter may give up its vote. node.Status explains the same conditions to operators.
-func canSpare(states []memberState, id transport.NodeID) bool {
+// canDemote reports whether a voter may give up its vote. node.Status explains the same conditions to operators.
+func canDemote(states []memberState, id transport.NodeID) bool {
 	others := 0
 	for _, s := range states {
 		if !s.voter || s.id == id {
 			continue
 		}
-		if !s.answers || s.notReady != "" || s.damaged || s.older {
+		if !s.answers || s.notReady != "" || s.damaged || s.settingUnknown {
 			return false
 		}
 		others++
@@ -166,15 +166,15 @@ func (m *Manager) roomForObserver(states []memberState) (forget transport.NodeID
 	return longest.id, true
 }
 
-// reservedFrom returns how many standbys must not replace a voter, because they succeed other voters. Those are removed
+// reservedStandbys returns how many standbys must not replace a voter, because they succeed other voters. Those are removed
 // once their successors vote, so one standby would replace two voters. A predecessor that still seems to answer counts too: its
 // successor can catch up within one election timeout.
-func reservedFrom(voter memberState, states []memberState) (count int) {
-	if voter.replaced {
+func reservedStandbys(voter memberState, states []memberState) (count int) {
+	if voter.hasSuccessor {
 		return 0
 	}
 	for _, s := range states {
-		if s.voter && s.replaced && !s.succeeded {
+		if s.voter && s.hasSuccessor && !s.successorVotes {
 			count++
 		}
 	}
@@ -183,13 +183,13 @@ func reservedFrom(voter memberState, states []memberState) (count int) {
 
 // isLost reports whether a member may be replaced without being asked to.
 func (m *Manager) isLost(s memberState) bool {
-	return s.replaced && s.silent > silentTimeouts*m.config.ElectionTimeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
+	return s.hasSuccessor && s.silent > silentTimeouts*m.config.ElectionTimeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
 }
 
-// majorityWithout reports whether a majority of the voters can commit without one of them, and one can serve. raft does
+// hasMajorityWithout reports whether a majority of the voters can commit without one of them, and one can serve. raft does
 // not check it, and if it is not so, no later change is possible (raft.go:
 // configurationChangeChIfStable).
-func (m *Manager) majorityWithout(states []memberState, id transport.NodeID) bool {
+func (m *Manager) hasMajorityWithout(states []memberState, id transport.NodeID) bool {
 	voters, answer, serves := 0, 0, false
 	for _, s := range states {
 		if s.voter && s.id != id {

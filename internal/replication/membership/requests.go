@@ -79,15 +79,15 @@ func (m *Manager) Remove(ctx context.Context, id transport.NodeID) error {
 	}
 }
 
-// isEarly notes an attempt to remove a member, and reports whether a new member may still be about to join. The
+// noteRemovalAttempt notes an attempt to remove a member, and reports whether a new member may still be about to join. The
 // caller holds the lock.
-func (m *Manager) isEarly(id transport.NodeID) bool {
+func (m *Manager) noteRemovalAttempt(id transport.NodeID) bool {
 	now := time.Now()
-	if m.requested.id != id || now.Sub(m.requested.last) > silentTimeouts*m.config.ElectionTimeout {
-		m.requested = removalRequest{id: id, first: now}
+	if m.lastRemoval.id != id || now.Sub(m.lastRemoval.last) > silentTimeouts*m.config.ElectionTimeout {
+		m.lastRemoval = removalRequest{id: id, first: now}
 	}
-	m.requested.last = now
-	return now.Sub(m.requested.first) < silentTimeouts*m.config.ElectionTimeout
+	m.lastRemoval.last = now
+	return now.Sub(m.lastRemoval.first) < silentTimeouts*m.config.ElectionTimeout
 }
 
 // tryRemove removes a member, or returns what to wait for.
@@ -104,7 +104,7 @@ func (m *Manager) tryRemove(ctx context.Context, id transport.NodeID) (wait stri
 	if at < 0 {
 		return "", nil // by an attempt whose reply was lost
 	}
-	early := m.isEarly(id)
+	early := m.noteRemovalAttempt(id)
 	leaving, voters, learner := states[at], 0, slices.IndexFunc(states, func(s memberState) bool { return s.id != id && !s.voter && !s.neverVotes && s.answers })
 	for _, s := range states {
 		if s.voter {
@@ -129,7 +129,7 @@ func (m *Manager) tryRemove(ctx context.Context, id transport.NodeID) (wait stri
 		return "", errTransferred
 	case early && learner < 0 && leaving.answers && voters <= votersWanted:
 		return "a new member may be about to join", nil
-	case !m.majorityWithout(states, id):
+	case !m.hasMajorityWithout(states, id):
 		wait = "without this member, the remaining voters would have no reachable majority"
 		for _, s := range states {
 			if s.voter && s.id != id && s.notReady != "" {
