@@ -13,8 +13,9 @@ import (
 // support the level. It returns once a majority has stored the entry.
 func (m *Manager) RaiseLevel(ctx context.Context, level int, supporters []transport.NodeID) error {
 	// No node of an older release may join between the check and the entry.
+	m.lock()
 	defer m.unlock()
-	if err := m.lock(); err != nil {
+	if err := m.checkLeader(); err != nil {
 		return err
 	}
 	if m.config.Machine.Meta().Level() >= level {

@@ -1,5 +1,20 @@
-// Package membership makes the leader's changes to the members and to the cluster level, one at a time. Package peers decides
-// which nodes may join, and carries the requests of operators to the leader.
+// Package membership makes the leader's changes to the raft configuration and to the cluster level, one at a
+// time. It adds a new node as a learner, promotes the learner once it has caught up, replaces lost voters, and
+// removes the members that an operator names.
+//
+// Raft keeps each single change safe, but accepts a change after which no majority is reachable. So this package
+// decides which change to make and when. Package peers decides which nodes may join, and carries the requests of
+// operators to the leader.
+//
+//	membership.go  the leader's loop, and what it observes of the members
+//	plan.go        which change the leader makes by itself; no I/O
+//	requests.go    the changes that a new node or an operator asks for
+//	level.go       raising the cluster level, which selects the formats that the members store and send
+//
+// The tests of this package cover plan.go. The other files are tested in clusters:
+//
+//	go test ./internal/replication/membership
+//	go test ./node -run '^Test(Members|RemoveMember|MakeLeader|Join|Observer|Level)_'
 package membership
 
 import (
@@ -15,14 +30,32 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
+// A cluster must heal without an operator: a new node needs its vote, and a lost voter needs a replacement. This
+// file has the loop that does so. Four times in each election timeout, the leader describes each member (observe),
+// asks plan.go for the next change, and passes that change to raft (step).
+//
+// A learner is a member without a vote. A standby is a learner that has caught up and is kept in reserve. An
+// observer is a learner that is configured never to vote. A successor is a member that has joined with the name or
+// the address of an earlier member, for example after the loss of a disk.
+//
+// Invariants:
+//
+//   - One decision is under way at a time. The lock is held from the observation until raft has answered, so no
+//     other request changes the members in between.
+//   - A learner counts as caught up only by what this node has measured in its current term.
+//   - Silence counts only from the time at which this node began to lead, so an election makes no member look lost.
+//
+// Goroutines: one goroutine on each node calls Run, which does nothing on a follower. The methods in requests.go
+// and level.go run on the goroutines of their requests. Manager.changing serializes the decisions of all of them.
+
 // Config configures a manager. All fields are required.
 type Config struct {
 	Self            transport.NodeID
 	Machine         *statemachine.Machine
 	Log             *slog.Logger
 	ElectionTimeout time.Duration
-	// ReplaceAfter is how long a voter is silent before a standby replaces it, and an observer before it is removed;
-	// negative: never.
+	// ReplaceAfter is how long a voter may be silent before a standby replaces it, and how long an observer may be
+	// silent before it is removed. A negative value means forever.
 	ReplaceAfter time.Duration
 	// StoredIndex returns the last index that a member surely has in its log.
 	StoredIndex func(transport.NodeID) uint64
@@ -30,17 +63,20 @@ type Config struct {
 	Successors func(transport.NodeID) []transport.NodeID
 	// Name returns what people call a member.
 	Name func(transport.NodeID) string
-	// NotReady asks the members, and returns why each cannot serve.
+	// NotReady asks the members over the network, and returns why each cannot serve calls. The reason is empty for
+	// a member that can serve or does not answer.
 	NotReady func(context.Context) map[transport.NodeID]string
-	// NeverVotes reports whether a member has said that it never votes, and KnowsObservers whether its release has that setting.
-	NeverVotes, KnowsObservers func(transport.NodeID) bool
+	// NeverVotes reports whether a member has announced that it is configured never to vote.
+	NeverVotes func(transport.NodeID) bool
+	// KnowsObservers reports whether a member is known to run a release that has that setting.
+	KnowsObservers func(transport.NodeID) bool
 	// HasSpace reports whether the disk of a member can hold the state.
 	HasSpace func(transport.NodeID) bool
 	// ProposeEntry commits an entry, with or without calls.
 	ProposeEntry func(context.Context) error
 }
 
-// Damaged is the reason in Config.NotReady for a member whose state is damaged or suspect.
+// Damaged is the reason in Config.NotReady for a member whose copy of the data is, or may be, corrupt.
 const Damaged = "its state is damaged or suspect"
 
 // Manager changes the members of a group while this node leads.
@@ -48,27 +84,32 @@ type Manager struct {
 	group  *raftgroup.Group
 	config Config
 
-	// changing is held while the leader decides on a change and makes it; see lock. It is a channel,
-	// because a change takes as long as a majority. It guards the fields below.
+	// changing is a lock that the leader holds while it decides on a change and makes it. It is a channel and not
+	// a mutex, because its holder waits for a majority. It guards the fields below.
 	changing chan struct{}
-	// term is the last one that this node led, since when it began to.
+	// term is the newest term that this node is known to have led. ledSince is when checkLeader first saw it.
 	term     uint64
 	ledSince time.Time
-	// goals is what each learner has to store to count as caught up.
+	// goals has, for each learner, the log index that it must store in time to count as caught up.
 	goals map[transport.NodeID]goal
-	// warned is the silent voters without a standby that were logged.
+	// warned has the lost voters that reportSilent has logged.
 	warned map[transport.NodeID]bool
-	// lastRemoval is the removal that was asked for last.
+	// lastRemoval is the removal that an operator has asked for most recently.
 	lastRemoval removalRequest
 }
 
 // New returns the manager of a group.
 func New(group *raftgroup.Group, config Config) *Manager {
-	return &Manager{group: group, config: config, changing: make(chan struct{}, 1),
-		goals: make(map[transport.NodeID]goal), warned: make(map[transport.NodeID]bool)}
+	return &Manager{
+		group:    group,
+		config:   config,
+		changing: make(chan struct{}, 1),
+		goals:    make(map[transport.NodeID]goal),
+		warned:   make(map[transport.NodeID]bool),
+	}
 }
 
-// Run makes the changes that need nobody to ask for them, until ctx ends.
+// Run makes the automatic changes whenever this node leads, until ctx ends.
 func (m *Manager) Run(ctx context.Context) {
 	for {
 		select {
@@ -76,34 +117,51 @@ func (m *Manager) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if m.lock() == nil {
-			for m.step(ctx) { // the second half of a replacement follows immediately
-			}
-		}
-		m.unlock()
+		m.makeDueChanges(ctx)
 	}
 }
 
-// lock begins a decision. It returns an error if this node does not lead; unlock must be called in
-// any case.
-func (m *Manager) lock() error {
-	m.changing <- struct{}{}
+// makeDueChanges makes all automatic changes that are due, if this node leads.
+func (m *Manager) makeDueChanges(ctx context.Context) {
+	m.lock()
+	defer m.unlock()
+	if m.checkLeader() != nil {
+		return
+	}
+	for m.step(ctx) {
+		// A replacement is a removal and a promotion. The cluster lacks a voter in between, so the next step
+		// follows without a pause.
+	}
+}
+
+func (m *Manager) lock()   { m.changing <- struct{}{} }
+func (m *Manager) unlock() { <-m.changing }
+
+// checkLeader returns an error unless this node leads and is ready to serve. Each decision begins with it. The
+// caller holds the lock.
+func (m *Manager) checkLeader() error {
 	term, err := m.group.LeaderTerm()
-	if err == nil && term != m.term {
-		m.term, m.ledSince = term, time.Now()
+	if err != nil {
+		return err
+	}
+	if term != m.term {
+		// This node has not watched the members since it last led, so its measurements begin again.
+		m.term = term
+		m.ledSince = time.Now()
 		clear(m.goals)
 		clear(m.warned)
 	}
-	return err
+	return nil
 }
 
-func (m *Manager) unlock() { <-m.changing }
-
-// step makes the next change that is due. It returns false if there is none, or if it failed.
+// step makes the next change that is due. It returns false if there is none, or if the change failed. The caller
+// holds the lock.
 func (m *Manager) step(ctx context.Context) bool {
+	// Config.NotReady costs a request to each member, and mostly no change is due. So the first plan assumes that
+	// all members can serve. If its change relies on that assumption, the leader asks them and plans again.
 	states := m.observe(nil)
 	next := m.nextChange(states)
-	if next != (change{forget: next.forget}) { // only then is it worth asking the members
+	if next.promote != "" || next.remove != "" || next.demote != "" {
 		states = m.observe(m.config.NotReady(ctx))
 		next = m.nextChange(states)
 	}
@@ -129,7 +187,7 @@ func (m *Manager) step(ctx context.Context) bool {
 	return err == nil
 }
 
-// forget removes an observer that stays away.
+// forget removes a silent observer from the configuration.
 func (m *Manager) forget(ctx context.Context, id transport.NodeID) error {
 	err := m.group.Configurations.Remove(ctx, id)
 	m.logChange("an observer that does not answer was forgotten", id, err)
@@ -144,61 +202,93 @@ func (m *Manager) logChange(text string, id transport.NodeID, err error) {
 	m.config.Log.Info(text, "member", id, "name", m.config.Name(id))
 }
 
-// observe returns the members as this node, the leader, sees them, given the result of Config.NotReady.
+// observe returns the members of the newest configuration as this node, the leader, sees them. It also advances
+// the goals of the learners. notReady is the result of Config.NotReady, or nil. The caller holds the lock.
 func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
-	var states []memberState
 	committed := m.group.Configurations.Committed()
-	commit, now := max(m.group.Committed(), committed.Index), time.Now()
-	answers := func(id transport.NodeID) bool {
-		return id == m.config.Self || now.Sub(m.group.Configurations.LastContact(id)) < m.config.ElectionTimeout
-	}
+	commitIndex := max(m.group.Committed(), committed.Index)
+	now := time.Now()
 	members := m.group.Members()
 	maps.DeleteFunc(m.goals, func(id transport.NodeID, _ goal) bool { return !committed.Has(id) })
+
+	var states []memberState
 	for i, member := range members {
-		s := memberState{id: member.ID, voter: member.Voter, caughtUp: member.Voter, answers: answers(member.ID), notReady: notReady[member.ID]}
-		s.neverVotes, s.settingUnknown = m.config.NeverVotes(s.id), !m.config.KnowsObservers(s.id)
+		s := memberState{
+			id:             member.ID,
+			voter:          member.Voter,
+			caughtUp:       member.Voter,
+			answers:        m.answers(member.ID, now),
+			notReady:       notReady[member.ID],
+			neverVotes:     m.config.NeverVotes(member.ID),
+			settingUnknown: !m.config.KnowsObservers(member.ID),
+		}
 		if s.notReady == Damaged {
-			s.notReady, s.damaged = "", true
+			// A damaged member still votes and stores the log, so it counts towards a majority. Otherwise it
+			// would block the replacement of a lost voter, although its own repair may need that new voter.
+			s.notReady = ""
+			s.damaged = true
 		}
 		if s.id != m.config.Self {
+			// Only a leader sends heartbeats, so a last contact from before this term proves no silence.
 			s.silent = min(now.Sub(m.ledSince), now.Sub(m.group.Configurations.LastContact(s.id)))
 		}
-		// A voter must have stored the configuration with which it joined.
+		// A voter must have stored the configuration with which it joined. So a learner gets its first goal only
+		// once that configuration is committed, and commitIndex covers it.
 		if !s.voter && !s.neverVotes && committed.Has(s.id) {
-			g := m.goals[s.id].next(m.config.StoredIndex(s.id), commit, now, m.config.ElectionTimeout)
-			m.goals[s.id], s.caughtUp = g, g.met && m.config.HasSpace(s.id)
+			g := m.goals[s.id].next(m.config.StoredIndex(s.id), commitIndex, now, m.config.ElectionTimeout)
+			m.goals[s.id] = g
+			s.caughtUp = g.met && m.config.HasSpace(s.id)
 		}
-		for _, other := range m.config.Successors(s.id) {
-			at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == other })
-			// An observer takes the place of no possible voter.
-			// raft appends each new member to the configuration (configuration.go: nextConfiguration).
-			if joinedLater := at > i; joinedLater && answers(other) && (s.isObserver() || !members[at].Observer) {
-				s.hasSuccessor, s.successorVotes = true, s.successorVotes || members[at].Voter
-			}
-		}
+		// Two members with one name are each other's successor in Config.Successors, but only the newer member
+		// may replace the other. raft appends each new member to the configuration (configuration.go:
+		// nextConfiguration), so the newer members are those after i.
+		s.hasSuccessor, s.successorVotes = m.findSuccessor(s, members[i+1:], now)
 		states = append(states, s)
 	}
 	return states
 }
 
-// reportSilent logs each voter once that should be replaced and cannot be.
+// answers reports whether a member has accepted a heartbeat within the last election timeout, or is this node.
+func (m *Manager) answers(id transport.NodeID, now time.Time) bool {
+	return id == m.config.Self || now.Sub(m.group.Configurations.LastContact(id)) < m.config.ElectionTimeout
+}
+
+// findSuccessor reports whether a member has a successor that answers among the newer members, and whether such a
+// successor is a voter.
+func (m *Manager) findSuccessor(s memberState, newer []raftgroup.Member, now time.Time) (found, votes bool) {
+	for _, id := range m.config.Successors(s.id) {
+		at := slices.IndexFunc(newer, func(member raftgroup.Member) bool { return member.ID == id })
+		if at < 0 || !m.answers(id, now) {
+			continue
+		}
+		if newer[at].Observer && !s.isObserver() {
+			// An observer may have got the address of a voter that is only restarting. If it counted as the
+			// successor, a standby would replace that voter within seconds.
+			continue
+		}
+		found = true
+		votes = votes || newer[at].Voter
+	}
+	return found, votes
+}
+
+// reportSilent warns once of each lost voter. It is called when no change is due, so nothing can replace that voter.
 func (m *Manager) reportSilent(states []memberState) {
 	for _, s := range states {
-		lost := s.voter && m.isLost(s)
-		if lost && !m.warned[s.id] {
+		if !s.voter || !m.isLost(s) {
+			delete(m.warned, s.id)
+			continue
+		}
+		if !m.warned[s.id] {
 			m.config.Log.Warn("a member does not answer, and there is no standby to replace it: start a new node with --join, or remove the member",
 				"member", s.id, "name", m.config.Name(s.id), "silent", s.silent.Round(time.Second).String())
-		}
-		if lost {
 			m.warned[s.id] = true
-		} else {
-			delete(m.warned, s.id)
 		}
 	}
 }
 
 // Silent returns how long ago each other member last answered a heartbeat of this node, if this node
-// leads and the member has answered at all.
+// leads and the member has answered at all. It takes no lock.
 func (m *Manager) Silent() map[transport.NodeID]time.Duration {
 	if !m.group.IsLeader() {
 		return nil

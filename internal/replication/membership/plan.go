@@ -8,75 +8,98 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// The leader alone changes the members, one at a time. What it does by itself never takes a voter
-// from the cluster, unless that voter asks for it:
+// This file decides which change of the configuration the leader makes without being asked. A leader that simply
+// removed silent voters would shrink the cluster with each outage, until one more failure stops it. So the leader
+// only adds and replaces voters.
 //
-//   - A member that has caught up gets a vote: each one up to three voters, and from there two at a
-//     time, because an even number survives no more failures than the odd one below. The one that is
-//     left over is a standby.
-//   - A standby replaces a voter that is silent for too long. It does so immediately if another node
-//     runs in the place of that voter: its disk was lost, or its machine was replaced.
-//   - A voter whose successor votes already is removed. That happens in a cluster with an even number
-//     of voters: the successor gets its vote first, because that makes no majority larger.
-//   - A member that never votes is never promoted. If it has a vote from earlier times, it gives that up once
-//     three other voters remain and all of them can serve. A standby is promoted to make that possible.
-//   - Without a vote, such a member is an observer. It is forgotten when it is silent for too long.
+// A learner is a member without a vote. A standby is a learner that has caught up and is kept in reserve. An
+// observer is a learner that is configured never to vote. A successor is a member that has joined with the name or
+// the address of an earlier member, its predecessor: a disk was lost, or a machine was replaced.
+//
+// The rules:
+//
+//   - Standbys are promoted one by one up to three voters, and from there in pairs, because an even number of
+//     voters survives no more failures than the odd number below it.
+//   - A standby replaces a voter that has been silent for Config.ReplaceAfter, or for a few election timeouts if
+//     the voter has a successor.
+//   - A voter that is configured never to vote gives up its vote once three other voters remain and all of them
+//     can serve. A standby is promoted to make that possible.
+//   - An observer is never promoted. It is removed ("forgotten") when it has been silent for too long.
+//
+// Invariants: a voter is removed only if a standby or its successor takes over its vote, and only if a majority of
+// the remaining voters answers. A plan has at most one change, and the caller plans again after each change.
+//
+// Goroutines: the functions here read only their arguments and the manager's Config. They do no I/O and take no lock.
 
 const (
-	// votersWanted is the number of voters up to which each member gets a vote.
+	// votersWanted is the number of voters up to which each standby gets a vote.
 	votersWanted = 3
-	// votersMax bounds the voters: nine survive the loss of four, and each more makes every write
-	// slower.
+	// votersMax is the number of voters from which no further pair is promoted. Nine voters survive the loss of
+	// four, and each additional voter makes every write slower.
 	votersMax = 9
-	// ObserversMax bounds the observers. The leader sends each entry to each of them, and all profiles must fit one message.
+	// ObserversMax bounds the observers. The leader sends each entry to each observer, and the names and addresses
+	// of all members must fit one message.
 	ObserversMax = 32
-	// silentTimeouts is after how many election timeouts without an answer a member counts as
-	// unreachable. One that restarts takes less.
+	// silentTimeouts is the number of election timeouts without an answer after which a member counts as
+	// unreachable. A restart takes less time.
 	silentTimeouts = 3
 )
-
-// goal is a commit index that a learner has to store in time.
-type goal struct {
-	index uint64
-	set   time.Time
-	// met is true if the learner was in time for the previous goal.
-	met bool
-}
 
 // memberState is a member as the leader sees it.
 type memberState struct {
 	id    transport.NodeID
 	voter bool
-	// silent is how long the member has not answered since this node leads, and answers is true if it
-	// can take part in a majority now. A new leader has heard from no member yet: then silent is short
-	// and answers is false.
-	silent  time.Duration
+	// answers is true if the member has accepted a heartbeat within the last election timeout, so that it can take
+	// part in a majority now.
 	answers bool
-	// notReady says why the member cannot serve, although it may answer. A change does not rely on such a member.
+	// silent is how long the member has not answered, counted from the start of this node's leadership at the
+	// earliest. A new leader has heard from no member yet: then answers is false although silent is short.
+	silent time.Duration
+	// notReady says why the member cannot serve calls, although it may answer. No change relies on such a member.
 	notReady string
-	// damaged is true, and notReady empty, for a member whose state is damaged or suspect. It votes and stores the log.
+	// damaged is true if the member's copy of the data is, or may be, corrupt. The member cannot serve, but it
+	// votes and stores the log, so notReady is empty.
 	damaged bool
-	// caughtUp is true for a voter, and for a learner that has room and stores the log as fast as it grows.
+	// caughtUp is true for a voter, and for a learner that has met its goal and has enough disk space.
 	caughtUp bool
-	// hasSuccessor is true if another member that answers runs in its place, and successorVotes if that one is a
-	// voter.
+	// hasSuccessor is true if a successor of the member answers, and successorVotes if that successor is a voter.
 	hasSuccessor, successorVotes bool
-	// neverVotes is true if the member has that setting, and settingUnknown if its release is not known to have it.
-	neverVotes, settingUnknown bool
+	// neverVotes is true if the member is configured never to vote. It may still have a vote from before.
+	neverVotes bool
+	// settingUnknown is true if the member is not known to run a release that has the setting neverVotes.
+	settingUnknown bool
 }
 
 func (s memberState) isObserver() bool { return s.neverVotes && !s.voter }
 
-// change is a change of the members; the zero value is none.
-type change struct {
-	promote, remove, demote, forget transport.NodeID
+// isStandby reports whether the member could be promoted now.
+func (s memberState) isStandby() bool {
+	return !s.voter && !s.neverVotes && s.caughtUp && s.answers && s.notReady == ""
 }
 
-// next returns the goal after a learner is known to have stored the log up to an index. A learner
-// has caught up if it stores in one election timeout what was committed at its beginning: that is
-// how long writes may wait for it once it votes.
+// change is one change of the configuration. At most one field is set, and the zero value is no change.
+type change struct {
+	promote transport.NodeID // a standby gets a vote
+	remove  transport.NodeID // a lost member leaves, and another member takes its place
+	demote  transport.NodeID // a voter becomes an observer
+	forget  transport.NodeID // a lost observer leaves
+}
+
+// goal measures whether a learner keeps up with the log. A learner has caught up if it stores, within one election
+// timeout, all entries that were committed when that timeout began. That is then about how long a commit may have
+// to wait for it once it votes. See section 4.2.1 of Ongaro's dissertation.
+type goal struct {
+	// index was the commit index at the time set. It is 0 until the learner has a goal.
+	index uint64
+	set   time.Time
+	// met is true if the learner has reached the previous goal in time, and is not yet late for this goal.
+	met bool
+}
+
+// next returns the goal of a learner that is known to have stored the log up to the index stored.
 func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) goal {
-	switch late := now.Sub(g.set) > timeout; {
+	late := now.Sub(g.set) > timeout
+	switch {
 	case g.index == 0:
 		return goal{index: commit, set: now}
 	case stored >= g.index:
@@ -87,55 +110,148 @@ func (g goal) next(stored, commit uint64, now time.Time, timeout time.Duration) 
 	return g
 }
 
-// nextChange returns the next change that needs nobody to ask for it.
+// nextChange returns the next automatic change. The voters come before the observers.
 func (m *Manager) nextChange(states []memberState) change {
-	// A member whose setting is unknown may be an observer, which would otherwise stay forever. Its profile may have been lost
-	// with the previous leader, or stored without the setting by an older release.
-	gone := slices.IndexFunc(states, func(s memberState) bool { return !s.voter && (s.neverVotes || s.settingUnknown) && m.isLost(s) })
-	next := m.nextVoterChange(states)
-	if next == (change{}) && gone >= 0 {
-		next.forget = states[gone].id
+	if next := m.nextVoterChange(states); next != (change{}) {
+		return next
 	}
-	return next
-}
-
-// nextVoterChange returns the next change that concerns a voter or a standby.
-func (m *Manager) nextVoterChange(states []memberState) change {
-	voters, silent, leaving, standby := 0, 0, false, []memberState(nil)
 	for _, s := range states {
-		switch {
-		case s.voter && s.neverVotes && s.id != m.config.Self && canDemote(states, s.id):
-			return change{demote: s.id}
-		case s.voter:
-			voters++
-			leaving = leaving || s.neverVotes
-			if !s.answers {
-				silent++ // it may need a standby soon
-			}
-		case s.caughtUp && s.answers && s.notReady == "" && !s.neverVotes:
-			standby = append(standby, s)
+		// A learner whose setting is unknown may be an observer, which would otherwise stay forever. Its setting
+		// may have been lost with the previous leader, or dropped by an older release that stored it.
+		mayBeObserver := !s.voter && (s.neverVotes || s.settingUnknown)
+		if mayBeObserver && m.isLost(s) {
+			return change{forget: s.id}
 		}
 	}
-	if sound := slices.IndexFunc(standby, func(s memberState) bool { return !s.damaged }); sound > 0 {
-		standby[0], standby[sound] = standby[sound], standby[0]
-	}
-	if voters%2 == 0 && len(standby) > 0 {
-		return change{promote: standby[0].id} // also the second half of a replacement
-	}
+	return change{}
+}
+
+// nextVoterChange returns the next change that concerns a voter, or a learner that may become a voter.
+func (m *Manager) nextVoterChange(states []memberState) change {
+	voters := 0
+	allVotersAnswer := true
+	demotionWaits := false
 	for _, s := range states {
-		switch {
-		case !m.isLost(s), s.isObserver():
-		case !s.voter && s.hasSuccessor, s.voter && (len(standby) > reservedStandbys(s, states) || s.successorVotes) && m.hasMajorityWithout(states, s.id):
+		if !s.voter {
+			continue
+		}
+		// The leader does not demote itself. It hands over first, and the next leader demotes it.
+		if s.neverVotes && s.id != m.config.Self && canDemote(states, s.id) {
+			return change{demote: s.id}
+		}
+		voters++
+		allVotersAnswer = allVotersAnswer && s.answers
+		demotionWaits = demotionWaits || s.neverVotes
+	}
+	best, standbys := chooseStandby(states)
+
+	// One more voter makes the majority of an even number no larger, so this promotion can only help. It completes
+	// a pair, and it is the second half of a replacement.
+	if standbys > 0 && voters%2 == 0 {
+		return change{promote: best}
+	}
+	// A replacement begins with the removal. A promotion would enlarge the majority of an odd number of voters
+	// while one of them is missing.
+	for _, s := range states {
+		if m.isLost(s) && m.canReplace(s, states, standbys) {
 			return change{remove: s.id}
 		}
 	}
-	if len(standby) > 0 && voters < votersWanted || len(standby) > 1 && voters < votersMax && silent == 0 {
-		return change{promote: standby[0].id}
-	}
-	if len(standby) > 0 && leaving && voters == votersWanted && silent == 0 {
-		return change{promote: standby[0].id}
+	switch {
+	case standbys > 0 && voters < votersWanted:
+		return change{promote: best}
+	case !allVotersAnswer:
+		// The standbys stay in reserve, because the silent voter may need a replacement soon.
+		return change{}
+	case standbys > 1 && voters < votersMax:
+		// This is the first promotion of a pair.
+		return change{promote: best}
+	case standbys > 0 && demotionWaits && voters == votersWanted:
+		// With a fourth voter, three voters remain after the demotion.
+		return change{promote: best}
 	}
 	return change{}
+}
+
+// chooseStandby returns the standby to promote next, and the number of standbys. It chooses a damaged standby only
+// if all standbys are damaged.
+func chooseStandby(states []memberState) (id transport.NodeID, standbys int) {
+	var best memberState
+	for _, s := range states {
+		if !s.isStandby() {
+			continue
+		}
+		if standbys == 0 || (best.damaged && !s.damaged) {
+			best = s
+		}
+		standbys++
+	}
+	return best.id, standbys
+}
+
+// isLost reports whether a member has been silent for so long that the leader may remove it without being asked.
+func (m *Manager) isLost(s memberState) bool {
+	// A successor shows that the member will not return, so there is no need to wait for ReplaceAfter.
+	if s.hasSuccessor && s.silent > silentTimeouts*m.config.ElectionTimeout {
+		return true
+	}
+	return m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
+}
+
+// canReplace reports whether a lost member can be removed because another member takes its place.
+func (m *Manager) canReplace(lost memberState, states []memberState, standbys int) bool {
+	if lost.isObserver() {
+		return false // nextChange forgets it
+	}
+	if !lost.voter {
+		return lost.hasSuccessor // a learner counts in no majority
+	}
+	// A successor votes already if the number of voters was even, because then its promotion came first.
+	hasReplacement := lost.successorVotes || standbys > reservedStandbys(lost, states)
+	return hasReplacement && m.hasMajorityWithout(states, lost.id)
+}
+
+// reservedStandbys returns how many standbys must not replace a lost voter, because they are the successors of
+// other voters. A predecessor is removed once its successor votes. If that successor had replaced the lost voter,
+// the cluster would lose two voters and gain one.
+//
+// A predecessor counts even while it still seems to answer, because its successor can catch up within one election
+// timeout.
+func reservedStandbys(lost memberState, states []memberState) (count int) {
+	if lost.hasSuccessor {
+		return 0 // the voter is itself a predecessor, for which the standbys are reserved
+	}
+	for _, s := range states {
+		if s.voter && s.hasSuccessor && !s.successorVotes {
+			count++
+		}
+	}
+	return count
+}
+
+// hasMajorityWithout reports whether the cluster could commit and serve without one of its voters.
+//
+// raft does not check that. It uses a configuration as soon as it is in the log, and accepts no other change until
+// the configuration is committed (raft.go: configurationChangeChIfStable). So a removal that leaves no majority
+// cannot be undone.
+func (m *Manager) hasMajorityWithout(states []memberState, id transport.NodeID) bool {
+	voters := 0
+	available := 0
+	oneCanServe := false
+	for _, s := range states {
+		if !s.voter || s.id == id {
+			continue
+		}
+		voters++
+		if s.answers && s.notReady == "" {
+			available++
+			oneCanServe = oneCanServe || !s.damaged
+		}
+	}
+	if !oneCanServe {
+		return false // damaged voters make a majority, but none of them can execute calls
+	}
+	return available > voters/2
 }
 
 // canDemote reports whether a voter may give up its vote. node.Status explains the same conditions to operators.
@@ -145,15 +261,21 @@ func canDemote(states []memberState, id transport.NodeID) bool {
 		if !s.voter || s.id == id {
 			continue
 		}
-		if !s.answers || s.notReady != "" || s.damaged || s.settingUnknown {
+		if !s.answers || s.notReady != "" || s.damaged {
+			// A demotion is never urgent, and must not use up the failure that the cluster still tolerates.
+			return false
+		}
+		if s.settingUnknown {
+			// Legacy(v0.4.0): that release has no observers. As the leader, it would give the vote back.
 			return false
 		}
 		others++
 	}
-	return others >= votersWanted
+	return others >= votersWanted // fewer voters survive no failure
 }
 
-// roomForObserver returns whether one more observer fits, and the one that has to be forgotten for that, if any.
+// roomForObserver reports whether one more observer fits. At the limit it fits only in place of an unreachable
+// observer, and forget is the observer that has been silent longest.
 func (m *Manager) roomForObserver(states []memberState) (forget transport.NodeID, fits bool) {
 	observers := slices.DeleteFunc(slices.Clone(states), func(s memberState) bool { return !s.isObserver() })
 	if len(observers) < ObserversMax {
@@ -164,44 +286,4 @@ func (m *Manager) roomForObserver(states []memberState) (forget transport.NodeID
 		return "", false
 	}
 	return longest.id, true
-}
-
-// reservedStandbys returns how many standbys must not replace a voter, because they succeed other voters. Those are removed
-// once their successors vote, so one standby would replace two voters. A predecessor that still seems to answer counts too: its
-// successor can catch up within one election timeout.
-func reservedStandbys(voter memberState, states []memberState) (count int) {
-	if voter.hasSuccessor {
-		return 0
-	}
-	for _, s := range states {
-		if s.voter && s.hasSuccessor && !s.successorVotes {
-			count++
-		}
-	}
-	return count
-}
-
-// isLost reports whether a member may be replaced without being asked to.
-func (m *Manager) isLost(s memberState) bool {
-	return s.hasSuccessor && s.silent > silentTimeouts*m.config.ElectionTimeout || m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
-}
-
-// hasMajorityWithout reports whether a majority of the voters can commit without one of them, and one can serve. raft does
-// not check it, and if it is not so, no later change is possible (raft.go:
-// configurationChangeChIfStable).
-func (m *Manager) hasMajorityWithout(states []memberState, id transport.NodeID) bool {
-	voters, answer, serves := 0, 0, false
-	for _, s := range states {
-		if s.voter && s.id != id {
-			voters++
-			if s.answers && s.notReady == "" {
-				answer++
-				serves = serves || !s.damaged
-			}
-		}
-	}
-	if !serves {
-		return false
-	}
-	return answer > voters/2
 }

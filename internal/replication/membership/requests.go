@@ -13,14 +13,36 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// AddLearner adds a member that follows the log without a vote, if this node leads. The others
-// elect nobody with fewer entries than they have, so it may be empty. It returns the index of a
-// configuration that has the member. levelMax is the highest level that the member supports.
+// This file has the changes that somebody asks the leader for: a new node wants to join, or an operator removes a
+// member or chooses the leader. Raft would carry out any removal, even one that stops the cluster permanently. So a
+// removal waits until it is harmless, and tells the operator what it has waited for if time runs out.
+//
+// A learner is a member without a vote, and an observer is a learner that is configured never to vote. A member
+// "answers" if it has accepted a recent heartbeat, and "can serve" if a call through it would succeed.
+//
+// Invariants:
+//
+//   - A node joins as a learner, so joining never changes the majority.
+//   - A voter is removed only if a majority of the remaining voters answers. The leader never removes itself.
+//   - Remove succeeds only once the removal is committed. A caller may repeat each request after a lost reply.
+//
+// Goroutines: each method runs on the goroutine of its request. AddLearner and each attempt of Remove hold the
+// manager's lock, which excludes each other and the automatic changes of Manager.Run. Remove releases the lock
+// while it waits, so that a new member can join meanwhile. MakeLeader changes no configuration and takes no lock.
+
+// AddLearner adds a member that follows the log without a vote, if this node leads. The learner may start with an
+// empty log, because it counts in no majority. AddLearner returns the index of a configuration that has the member.
+//
+// levelMax is the highest cluster level that the member supports. The level selects the formats that the members
+// store and send.
 func (m *Manager) AddLearner(ctx context.Context, id transport.NodeID, levelMax int) (index uint64, err error) {
+	m.lock()
 	defer m.unlock()
-	if err := m.lock(); err != nil {
+	if err := m.checkLeader(); err != nil {
 		return 0, err
 	}
+	// The member could not read the log of a higher level. RaiseLevel holds the same lock, so it cannot begin
+	// between this check and the change.
 	if reached := m.config.Machine.Meta().Level(); reached > levelMax {
 		return 0, fmt.Errorf("the cluster is at level %d: run %s", reached, level.Needs(reached, ""))
 	}
@@ -32,7 +54,7 @@ func (m *Manager) AddLearner(ctx context.Context, id transport.NodeID, levelMax 
 	return m.group.Configurations.AddLearner(ctx, id)
 }
 
-// makeRoomForObserver returns nil once one more observer fits. The caller holds the lock.
+// makeRoomForObserver removes silent observers until one more observer fits. The caller holds the lock.
 func (m *Manager) makeRoomForObserver(ctx context.Context) error {
 	for {
 		forget, fits := m.roomForObserver(m.observe(nil))
@@ -48,23 +70,20 @@ func (m *Manager) makeRoomForObserver(ctx context.Context) error {
 	}
 }
 
-// removalRequest is a series of attempts to remove a member. A caller may divide its time among several nodes.
+// removalRequest is a series of attempts to remove one member. The series spans calls of Remove, because a caller
+// may divide its time among several nodes, and each call may then be shorter than the wait for a new member.
 type removalRequest struct {
-	id          transport.NodeID
+	id transport.NodeID
+	// first and last are the times of the first and of the newest attempt.
 	first, last time.Time
 }
 
-// errTransferred is the error of a leader that has transferred leadership, so that the next one can
-// do what was asked for.
+// errTransferred tells the caller to repeat its request on the next leader.
 var errTransferred = quorate.Errorf(quorate.CodeUnavailable, "the leader transferred leadership first; retry with the new leader")
 
-// Remove removes a member, if this node leads. If the member is this node, it transfers leadership, and the error says that the
-// next leader has to remove it. If a learner is catching up, or stands by, it gets its vote first, so
-// that as many members as before may fail. A voter that does not answer is removed before that: a
-// majority with both of them would be larger.
-//
-// The new machine may have been started just before the old one is removed, and may know no other
-// address. So one of the last three voters stays for a moment.
+// Remove removes a member, if this node leads. It waits until the removal is harmless, or until ctx ends; tryRemove
+// has the conditions. If the member is this node, Remove transfers leadership instead, and the error says that the
+// next leader has to remove the member.
 func (m *Manager) Remove(ctx context.Context, id transport.NodeID) error {
 	for {
 		wait, err := m.tryRemove(ctx, id)
@@ -79,73 +98,124 @@ func (m *Manager) Remove(ctx context.Context, id transport.NodeID) error {
 	}
 }
 
-// noteRemovalAttempt notes an attempt to remove a member, and reports whether a new member may still be about to join. The
-// caller holds the lock.
-func (m *Manager) noteRemovalAttempt(id transport.NodeID) bool {
+// noteRemovalAttempt records an attempt to remove a member. It reports whether the series of attempts began only a
+// few election timeouts ago. A pause of that length begins a new series. The caller holds the lock.
+func (m *Manager) noteRemovalAttempt(id transport.NodeID) (justRequested bool) {
 	now := time.Now()
-	if m.lastRemoval.id != id || now.Sub(m.lastRemoval.last) > silentTimeouts*m.config.ElectionTimeout {
+	grace := silentTimeouts * m.config.ElectionTimeout
+	if m.lastRemoval.id != id || now.Sub(m.lastRemoval.last) > grace {
 		m.lastRemoval = removalRequest{id: id, first: now}
 	}
 	m.lastRemoval.last = now
-	return now.Sub(m.lastRemoval.first) < silentTimeouts*m.config.ElectionTimeout
+	return now.Sub(m.lastRemoval.first) < grace
 }
 
-// tryRemove removes a member, or returns what to wait for.
+// tryRemove makes one attempt to remove a member. If wait is not empty, the member was not removed, and wait says
+// what the next attempt depends on.
 func (m *Manager) tryRemove(ctx context.Context, id transport.NodeID) (wait string, err error) {
+	m.lock()
 	defer m.unlock()
-	if err := m.lock(); err != nil {
+	if err := m.checkLeader(); err != nil {
 		return "", err
 	}
 	states := m.observe(m.config.NotReady(ctx))
 	at := slices.IndexFunc(states, func(s memberState) bool { return s.id == id })
-	if at < 0 && m.group.Configurations.Committed().Has(id) {
-		return "", retry.Unknown("no majority has confirmed the removal yet")
-	}
 	if at < 0 {
-		return "", nil // by an attempt whose reply was lost
+		// An earlier attempt has removed the member from the newest configuration, and its reply was lost. That
+		// is a success only once the configuration is committed: until then, a new leader may discard it.
+		if m.group.Configurations.Committed().Has(id) {
+			return "", retry.Unknown("no majority has confirmed the removal yet")
+		}
+		return "", nil
 	}
-	early := m.noteRemovalAttempt(id)
-	leaving, voters, learner := states[at], 0, slices.IndexFunc(states, func(s memberState) bool { return s.id != id && !s.voter && !s.neverVotes && s.answers })
+	justRequested := m.noteRemovalAttempt(id)
+	leaving := states[at]
+	voters := countVoters(states)
+	learner, hasLearner := findReplacement(states, id)
+
+	switch {
+	case !leaving.voter:
+		// The member counts in no majority, so it can leave immediately.
+
+	case hasLearner && !learner.caughtUp:
+		// The learner is to take over the vote, so that as many members as before may fail. If it voted while it
+		// lags, commits could have to wait for it.
+		return fmt.Sprintf("member %s has not caught up yet", m.config.Name(learner.id)), nil
+
+	case hasLearner && learner.notReady != "":
+		// A member that cannot serve is no replacement, even if it has the whole log.
+		return m.cannotServe(learner.id, learner.notReady), nil
+
+	case hasLearner && leaving.answers:
+		// The promotion comes first, so the cluster never has fewer voters than before. The next attempt looks at
+		// the new configuration.
+		//
+		// A silent voter skips this case and is removed first, and Manager.Run promotes the learner afterwards.
+		// With both of them as voters, the majority could grow while one voter is already missing.
+		if err := m.group.Configurations.Promote(ctx, learner.id); err != nil {
+			return "", quorate.Errorf(quorate.CodeUnavailable, "the new member has no vote yet (%s); nothing was removed", retry.Reason(err))
+		}
+		return "the new voter is not confirmed yet", nil
+
+	case voters == 1:
+		// No learner can take over the vote, and a cluster without a voter could never commit again.
+		return "", quorate.Errorf(quorate.CodeInvalid, "member %s is the only voter, so it cannot be removed", m.config.Name(id))
+
+	case id == m.config.Self:
+		// A leader that removed itself would step down at the commit, and leave the others without a leader
+		// until an election. Package readindex also relies on the leader being a voter.
+		m.group.TransferLeadership(ctx, "")
+		return "", errTransferred
+
+	case justRequested && !hasLearner && leaving.answers && voters <= votersWanted:
+		// An operator often starts a new machine and removes the old one in the same second. The new machine may
+		// know only the old machine's address, and could never join if that member were gone. So a small cluster
+		// keeps the member for a few election timeouts.
+		return "a new member may be about to join", nil
+
+	case !m.hasMajorityWithout(states, id):
+		// Raft uses a configuration as soon as it is in the log, and accepts no other change until it is
+		// committed. Without a majority of the remaining voters, the cluster could neither commit nor undo it.
+		return m.describeMissingMajority(states, id), nil
+	}
+	return "", m.group.Configurations.Remove(ctx, id)
+}
+
+// findReplacement returns the first learner that answers and may get the vote of a leaving member.
+func findReplacement(states []memberState, leaving transport.NodeID) (learner memberState, found bool) {
+	for _, s := range states {
+		if s.id != leaving && !s.voter && !s.neverVotes && s.answers {
+			return s, true
+		}
+	}
+	return memberState{}, false
+}
+
+func countVoters(states []memberState) (voters int) {
 	for _, s := range states {
 		if s.voter {
 			voters++
 		}
 	}
-	switch {
-	case !leaving.voter:
-	case learner >= 0 && !states[learner].caughtUp:
-		return fmt.Sprintf("member %s has not caught up yet", m.config.Name(states[learner].id)), nil
-	case learner >= 0 && states[learner].notReady != "":
-		return m.cannotServe(states[learner].id, states[learner].notReady), nil
-	case learner >= 0 && leaving.answers:
-		if err := m.group.Configurations.Promote(ctx, states[learner].id); err != nil {
-			return "", quorate.Errorf(quorate.CodeUnavailable, "the new member has no vote yet (%s); nothing was removed", retry.Reason(err))
+	return voters
+}
+
+// describeMissingMajority tells an operator why a voter cannot leave yet.
+func (m *Manager) describeMissingMajority(states []memberState, leaving transport.NodeID) string {
+	text := "without this member, the remaining voters would have no reachable majority"
+	for _, s := range states {
+		if s.voter && s.id != leaving && s.notReady != "" {
+			text += "; " + m.cannotServe(s.id, s.notReady)
 		}
-		return "the new voter is not confirmed yet", nil
-	case voters == 1:
-		return "", quorate.Errorf(quorate.CodeInvalid, "member %s is the only voter, so it cannot be removed", m.config.Name(id))
-	case id == m.config.Self:
-		m.group.TransferLeadership(ctx, "")
-		return "", errTransferred
-	case early && learner < 0 && leaving.answers && voters <= votersWanted:
-		return "a new member may be about to join", nil
-	case !m.hasMajorityWithout(states, id):
-		wait = "without this member, the remaining voters would have no reachable majority"
-		for _, s := range states {
-			if s.voter && s.id != id && s.notReady != "" {
-				wait += "; " + m.cannotServe(s.id, s.notReady)
-			}
-		}
-		return wait, nil
 	}
-	return "", m.group.Configurations.Remove(ctx, id)
+	return text
 }
 
 func (m *Manager) cannotServe(id transport.NodeID, reason string) string {
 	return fmt.Sprintf("member %s cannot serve: %s", m.config.Name(id), reason)
 }
 
-// MakeLeader transfers leadership to a voter.
+// MakeLeader transfers leadership to a voter that can serve, if this node leads.
 func (m *Manager) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	members := m.group.Members()
 	at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == id })
@@ -166,7 +236,7 @@ func (m *Manager) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	}
 	m.group.TransferLeadership(ctx, id)
 	if m.group.Leader().ID != id {
-		// The member may have been told to campaign, or still may be.
+		// The member may already have been told to campaign, and may still win. So the outcome is unknown.
 		return retry.Unknown(fmt.Sprintf("member %s has not taken over leadership yet", m.config.Name(id)))
 	}
 	return nil
