@@ -64,9 +64,9 @@ type Coalescer struct {
 	next *round
 	// running counts the goroutines that run rounds.
 	running int
-	// began is when the newest round began.
-	began time.Time
-	pacer pacer
+	// lastBegan is when the newest round began.
+	lastBegan time.Time
+	pacer     pacer
 	// timer calls schedule when the next round is due; nil until it is needed.
 	timer  *time.Timer
 	closed bool
@@ -183,14 +183,14 @@ func (c *Coalescer) schedule() {
 		if !overlap || c.running >= roundsMax {
 			return
 		}
-		if wait := pace - time.Since(c.began); wait > 0 {
+		if wait := pace - time.Since(c.lastBegan); wait > 0 {
 			c.scheduleAfter(wait)
 			return
 		}
 	}
 	c.running++
-	c.began = time.Now()
-	c.goroutines.Go(c.run)
+	c.lastBegan = time.Now()
+	c.goroutines.Go(c.runRounds)
 }
 
 // scheduleAfter sets the timer. The caller holds mu.
@@ -206,14 +206,14 @@ func (c *Coalescer) scheduleAfter(wait time.Duration) {
 	})
 }
 
-// run runs the next round. While reads wait and no other round is in flight, it runs further ones.
-func (c *Coalescer) run() {
-	for current := c.take(true); current != nil; current = c.take(false) {
+// runRounds runs the next round. While reads wait and no other round is in flight, it runs further ones.
+func (c *Coalescer) runRounds() {
+	for current := c.beginRound(true); current != nil; current = c.beginRound(false) {
 		ctx, cancel := context.WithTimeout(c.ctx, roundTimeout)
 		current.Answer, current.err = c.ask(ctx, current)
 		cancel()
 		c.Rounds.Since(current.Asked)
-		waiting, alone := c.measure(current)
+		waiting, alone := c.endRound(current)
 		if !alone {
 			close(current.done)
 			continue
@@ -224,9 +224,9 @@ func (c *Coalescer) run() {
 	}
 }
 
-// take begins the next round: no read can join it from now on. If it returns nil, the calling goroutine must end.
+// beginRound begins the next round: no read can join it from now on. If it returns nil, the calling goroutine must end.
 // first is set for the first call of a goroutine.
-func (c *Coalescer) take(first bool) *round {
+func (c *Coalescer) beginRound(first bool) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	current := c.next
@@ -236,14 +236,14 @@ func (c *Coalescer) take(first bool) *round {
 		return nil
 	}
 	c.next = nil
-	c.began = time.Now()
-	current.Asked = c.began
+	c.lastBegan = time.Now()
+	current.Asked = c.lastBegan
 	return current
 }
 
-// measure notes how long a round took. It returns how many reads wait for the next one, and whether no other round
+// endRound notes how long a round took. It returns how many reads wait for the next one, and whether no other round
 // is in flight.
-func (c *Coalescer) measure(ended *round) (waiting int, alone bool) {
+func (c *Coalescer) endRound(ended *round) (waiting int, alone bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ended.err == nil {
