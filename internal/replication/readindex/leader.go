@@ -7,15 +7,33 @@ import (
 	"github.com/quorate/quorate"
 )
 
+// A leader may have been deposed without knowing it, and would then answer reads from an outdated state. This file
+// proves that it still led after a read arrived. The proof is a round: the leader asks the other voters whether they
+// know a later term. All reads that were waiting when the round began share it (readindex.go).
+//
+// Invariants. When a read is confirmed:
+//
+//   - A majority of the voters in the leader's newest configuration, the leader included, knew no later term at
+//     some moment after the read arrived. Each voter counts once, and a learner never counts.
+//   - The leader's state reflects every entry that was committed when the read arrived.
+//   - The node still leads the term that was confirmed.
+//
+// A follower's request for a read index carries the follower's term, so the request can stand in for that
+// follower's answer (Witness). With up to three voters, a read on a follower then needs no round on the leader.
+//
+// Goroutines: ConfirmFor runs on the goroutine of a follower's request, and confirmLeadership on the goroutine of
+// its round. askVoters starts one goroutine for each voter, which may outlast the round; Coalescer.Close waits for
+// them. They share only channels, so this file takes no lock.
+
 // Quorum is the raft group as a leader needs it to confirm its leadership.
 type Quorum interface {
 	// LeaderTerm returns the term that this node leads, once the no-op entry of that term was
-	// applied. Its error is an *quorate.Error.
+	// applied. Its error is a *quorate.Error.
 	LeaderTerm() (term uint64, err error)
 	// Committed returns the commit index that this node knows.
 	Committed() uint64
 	// WaitApplied returns nil once the state of this node reflects the log up to an index that
-	// Committed returned while the node led, or an *quorate.Error.
+	// Committed returned while the node led, or a *quorate.Error.
 	WaitApplied(ctx context.Context, index uint64) error
 	// Voters returns all other voters of the newest configuration.
 	Voters() []string
@@ -24,21 +42,23 @@ type Quorum interface {
 }
 
 // Witness is what the request of a follower proves: after the reads of the request had arrived, the follower had
-// voted in no term later than Term. That is what a voter's answer to a round proves, but only for those reads. So a
-// witness never counts for other reads, such as those of the leader.
+// voted in no term later than Term. A voter's answer to a round proves the same, but for all reads of that round.
+// A witness never counts for other reads, because its request may have been sent before they arrived.
 //
-// A witness counts if it names the term that the leader leads, and is a voter in the newest configuration of the
-// leader, committed or not. docs/internals/decisions/raft.md has the reasons.
+// A witness counts if it names the term that the leader leads, and is a voter in the leader's newest
+// configuration. That configuration need not be committed: the first later leader was elected in it or in an
+// adjacent configuration, and their majorities overlap. docs/internals/decisions/raft.md lists all cases.
 type Witness struct {
 	Member string
 	// Term is the durable term of the member when it sent the request; 0 if the request names none.
 	Term uint64
 }
 
-// witnessedRead is a request of a follower that waits for a round, of which it needs one answer fewer.
+// witnessedRead is the request of a follower that waits for a round. It needs one answer fewer than the other reads
+// of that round.
 type witnessedRead struct {
 	voter string
-	// confirmed is closed once the answers to the round and the voter are a majority with the leader.
+	// confirmed is closed once the leader, this voter and the voters that have answered are a majority.
 	confirmed chan struct{}
 }
 
@@ -49,8 +69,12 @@ func (c *Coalescer) ConfirmFor(ctx context.Context, witness Witness) error {
 	if err != nil {
 		return err
 	}
-	committed, voters := c.quorum.Committed(), c.quorum.Voters()
+	committed := c.quorum.Committed()
+	voters := c.quorum.Voters()
 	if witness.Term != term || !slices.Contains(voters, witness.Member) {
+		// The request does not count, so it needs a whole round. A follower with a later term may have elected
+		// another leader. Elections do not need a learner, so a deposed leader may still reach one that knows no
+		// later term. An earlier term would be safe, but is rare.
 		return c.Confirm(ctx)
 	}
 	if confirmationsNeeded(voters) > 1 {
@@ -63,7 +87,8 @@ func (c *Coalescer) ConfirmFor(ctx context.Context, witness Witness) error {
 	return c.awaitState(ctx, term, committed)
 }
 
-// awaitOthers returns nil once the answers to the next round are a majority together with a voter.
+// awaitOthers joins the next round. It returns nil once the voters that have answered that round are a majority
+// together with the leader and the given voter.
 func (c *Coalescer) awaitOthers(ctx context.Context, voter string) error {
 	read := &witnessedRead{voter: voter, confirmed: make(chan struct{})}
 	joined := c.join(read)
@@ -77,8 +102,10 @@ func (c *Coalescer) awaitOthers(ctx context.Context, voter string) error {
 	case <-ctx.Done():
 		return errNotConfirmed(ctx)
 	}
+	// Both channels may be closed by now. A round that lacked only one answer has failed for its other reads, but
+	// may have confirmed this read.
 	select {
-	case <-read.confirmed: // although the round may have failed for the other reads
+	case <-read.confirmed:
 		return nil
 	default:
 		return joined.err
@@ -86,15 +113,16 @@ func (c *Coalescer) awaitOthers(ctx context.Context, voter string) error {
 }
 
 // confirmationsNeeded returns how many of the other voters are a majority together with the leader. A leader is
-// always a voter: it never removes itself.
+// always a voter, because it never removes or demotes itself.
 func confirmationsNeeded(others []string) int { return (len(others) + 1) / 2 }
 
-// confirmLeadership is the round of a leader.
+// confirmLeadership runs one round of a leader.
 func (c *Coalescer) confirmLeadership(ctx context.Context, r *round) error {
 	term, err := c.quorum.LeaderTerm()
 	if err != nil {
 		return err
 	}
+	// All reads of the round have arrived, so this index covers every entry that they must see.
 	committed := c.quorum.Committed()
 	if !c.askVoters(ctx, term, r.witnessed) {
 		return quorate.Errorf(quorate.CodeUnavailable, "no majority confirmed this node as the leader")
@@ -104,43 +132,50 @@ func (c *Coalescer) confirmLeadership(ctx context.Context, r *round) error {
 
 // awaitState waits until the state of the leader of a confirmed term reflects a commit index.
 func (c *Coalescer) awaitState(ctx context.Context, term, committed uint64) error {
+	// The leader answers a write only after it has applied it, but that is not enough. A follower may apply a
+	// committed entry first and show it to a reader, and every later read must then see that entry too.
 	if err := c.quorum.WaitApplied(ctx, committed); err != nil {
 		return err
 	}
-	// Compare terms again: a leader that was deposed and re-elected meanwhile leads another term,
-	// whose no-op entry may not be applied yet.
-	if now, err := c.quorum.LeaderTerm(); err != nil || now != term {
+	// The node may have been deposed and elected again meanwhile. It then leads another term, for which neither
+	// the confirmation nor the commit index holds.
+	current, err := c.quorum.LeaderTerm()
+	if err != nil || current != term {
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader changed before it was confirmed")
 	}
 	return nil
 }
 
-// askVoters asks all voters at once and reports whether a majority knows no term later than term.
-// It does not wait for the others. When one answer is missing, it confirms the reads whose witness can give it.
+// askVoters asks all other voters concurrently, and reports whether a majority knows no term later than term. It
+// returns as soon as it has that majority. One answer earlier, it confirms the witnessed reads.
 func (c *Coalescer) askVoters(ctx context.Context, term uint64, witnessed []*witnessedRead) bool {
 	type answer struct {
 		voter string
 		err   error
 	}
 	voters := c.quorum.Voters()
-	answers := make(chan answer, len(voters))
+	answers := make(chan answer, len(voters)) // a late answer must not block its goroutine
 	for _, voter := range voters {
 		c.goroutines.Go(func() { answers <- answer{voter, c.quorum.Confirm(ctx, voter, term)} })
 	}
 	missing := confirmationsNeeded(voters)
+	// uncounted has the voters that have not confirmed. Only witnessed reads need it.
 	var uncounted []string
 	if len(witnessed) > 0 {
 		uncounted = slices.Clone(voters)
 	}
 	for outstanding := len(voters); missing > 0; outstanding-- {
 		if missing == 1 {
+			// A witness can supply the last confirmation for its own reads, unless its answer to this round is
+			// counted already: one voter must not count twice. Such a read waits for the whole round.
 			confirmWitnessed(witnessed, uncounted)
-			witnessed = nil
+			witnessed = nil // each channel is closed only once
 		}
 		if outstanding == 0 {
 			return false
 		}
-		if a := <-answers; a.err == nil {
+		a := <-answers
+		if a.err == nil {
 			missing--
 			uncounted = slices.DeleteFunc(uncounted, func(voter string) bool { return voter == a.voter })
 		}
@@ -148,7 +183,7 @@ func (c *Coalescer) askVoters(ctx context.Context, term uint64, witnessed []*wit
 	return true
 }
 
-// confirmWitnessed confirms the reads whose witness is among some voters.
+// confirmWitnessed confirms the reads whose witness is one of the given voters.
 func confirmWitnessed(reads []*witnessedRead, voters []string) {
 	for _, read := range reads {
 		if slices.Contains(voters, read.voter) {

@@ -1,25 +1,28 @@
-// Package readindex confirms that a read is linearizable.
+// Package readindex confirms that a read is linearizable, without a log entry and without a lease.
 //
-// A leader may serve a read once a majority of the voters has confirmed, after the read arrived,
-// that they know no later term. Then no later leader can have acknowledged a write before the read
-// arrived. Writes acknowledged by earlier leaders are in the state, because a leader first applies
-// the no-op entry of its own term. The leader also waits until its state reflects what was
-// committed when the round began: a follower may have applied that earlier and shown it to another
-// reader. No clocks are compared, and a paused leader is safe: only answers to questions asked
-// after the read arrived count.
+// A node that believes that it leads may have been deposed, and its state may then lack acknowledged writes. So a
+// leader serves a read only once all of this holds:
 //
-// A follower may serve a read once its state reflects the log up to the index that the state of the
-// confirmed leader reflected.
+//   - A majority of the voters has confirmed, after the read arrived, that it knows no later term. Then no later
+//     leader can have acknowledged a write before the read arrived.
+//   - The leader has applied the no-op entry of its own term. Then its state has the writes of all earlier leaders.
+//   - Its state reflects all entries that were committed when it began to ask. A follower may have applied those
+//     entries earlier than the leader, and shown them to another reader.
 //
-// The follower's request is itself a confirmation, if the follower is a voter: see Witness.
+// A follower asks the leader for a read index, which is the leader's applied index after such a confirmation. The
+// follower serves the read once its own state reflects the log up to that index. If the follower is a voter, its
+// request is itself one of the confirmations: see [Witness].
 //
-// One round confirms leadership for all reads that wait for it. Reads that arrive during a round
-// share the next one, and never one that has begun. Between distant nodes the next round begins while others are
-// in flight (pace.go). Otherwise it begins after the last one, and on a busy node it also waits a little for the
-// readers of that one (package linger). Time decides when a round begins, but never whether a read is confirmed.
+// No clocks are compared, and a leader that was paused is safe, because only the answers to questions that were
+// asked after the read arrived count.
 //
-// Source: D. Ongaro, "Consensus: Bridging Theory and Practice", section 6.4, with a request of its
-// own in place of the round of heartbeats.
+// The source is section 6.4 of D. Ongaro, "Consensus: Bridging Theory and Practice". This package sends a request
+// of its own in place of the round of heartbeats.
+//
+// To test the package alone, and in clusters:
+//
+//	go test ./internal/replication/readindex
+//	go test ./node -run '^TestRead_'
 package readindex
 
 import (
@@ -33,11 +36,27 @@ import (
 	"github.com/quorate/quorate/internal/stats"
 )
 
-// roundTimeout bounds one round. A voter answers from memory; if a majority takes longer, another
-// leader serves the reads sooner.
+// A confirmation for each read would cost more than the read, so concurrent reads share a round. A round is one
+// exchange over the network: a leader asks the voters (leader.go), or a follower asks the leader. This file decides
+// which round a read belongs to, and when each round begins.
+//
+// Invariant: a read joins only a round that has not begun. The answers to a round in flight may be older than a
+// write that was acknowledged before the read arrived. Reads join Coalescer.next, and beginRound detaches that round
+// under the same mutex before anything is sent.
+//
+// Timers decide when a round begins, but never whether a read is confirmed. Between near nodes one round is in
+// flight, and the next round begins when it ends. Between distant nodes that would cost a read up to two round
+// trips, so several rounds overlap at even intervals (pace.go).
+//
+// Goroutines: each read waits on the goroutine of its caller. Each round in flight has a goroutine in runRounds,
+// which schedule starts and Close waits for. An idle Coalescer has no goroutine.
+
+// roundTimeout bounds one round. A voter answers from memory, so if a majority takes longer, a retry on another
+// leader will serve the reads sooner.
 const roundTimeout = 2 * time.Second
 
-// Ask runs one round. Its error is an *quorate.Error. Up to roundsMax calls overlap.
+// Ask runs one round of a follower: it asks the leader for a read index. Its error is a *quorate.Error. Up to
+// roundsMax calls overlap.
 type Ask func(ctx context.Context) (Answer, error)
 
 // Answer is the result of a successful Ask.
@@ -56,27 +75,30 @@ type Coalescer struct {
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
-	gate       *linger.Gate
+	// gate briefly delays the next round on a busy node, so that more reads share it.
+	gate *linger.Gate
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// next is the round that new reads join; nil if none waits. If it is not nil, running is not 0.
+	// next is the round that new reads join. It has not begun, and is nil if no read waits. If it is not nil,
+	// running is not 0, so some goroutine will begin it or call schedule.
 	next *round
 	// running counts the goroutines that run rounds.
 	running int
 	// lastBegan is when the newest round began.
 	lastBegan time.Time
-	pacer     pacer
+	// pacer measures the round trip, and derives the interval between overlapping rounds from it.
+	pacer pacer
 	// timer calls schedule when the next round is due; nil until it is needed.
 	timer  *time.Timer
 	closed bool
 }
 
-// round is one call of Ask, shared by all reads that joined before it began.
+// round is one call of Coalescer.ask, shared by all reads that joined before it began.
 type round struct {
 	done chan struct{} // closed when Confirmed and err are set
-	// reads counts those that have joined, and witnessed holds those among them that have a witness. Coalescer.mu
-	// guards both until the round begins.
+	// reads counts the reads that have joined. witnessed holds the requests of followers among them, which need
+	// one answer fewer. Coalescer.mu guards both fields until the round begins, and they never change afterwards.
 	reads     int
 	witnessed []*witnessedRead
 	Confirmed
@@ -85,8 +107,8 @@ type round struct {
 
 // Confirmed is the result of a round.
 type Confirmed struct {
-	// Answer has the index: a state that reflects the log up to there reflects all writes
-	// acknowledged before Asked.
+	// Answer has the read index: a state that reflects the log up to that index has all writes that were
+	// acknowledged before Asked. On a leader the index is 0, because the round itself waits for the state.
 	Answer
 	// Asked is when the round began, by the clock of this node.
 	Asked time.Time
@@ -172,8 +194,8 @@ func (c *Coalescer) join(witnessed *witnessedRead) *round {
 	return joined
 }
 
-// schedule starts a goroutine for the next round if that is due, or else sets the timer. If rounds may not overlap,
-// or too many do, the end of a round begins the next one. The caller holds mu.
+// schedule starts a goroutine for the next round if that round is due, and sets the timer if it is due later. The
+// caller holds mu.
 func (c *Coalescer) schedule() {
 	if c.next == nil || c.closed {
 		return
@@ -181,9 +203,10 @@ func (c *Coalescer) schedule() {
 	if c.running > 0 {
 		pace, overlap := c.pacer.pace()
 		if !overlap || c.running >= roundsMax {
-			return
+			return // the next round begins when a round in flight ends
 		}
-		if wait := pace - time.Since(c.lastBegan); wait > 0 {
+		wait := pace - time.Since(c.lastBegan)
+		if wait > 0 {
 			c.scheduleAfter(wait)
 			return
 		}
@@ -206,7 +229,7 @@ func (c *Coalescer) scheduleAfter(wait time.Duration) {
 	})
 }
 
-// runRounds runs the next round. While reads wait and no other round is in flight, it runs further ones.
+// runRounds runs the next round. It continues with further rounds while reads wait and no other round is in flight.
 func (c *Coalescer) runRounds() {
 	for current := c.beginRound(true); current != nil; current = c.beginRound(false) {
 		ctx, cancel := context.WithTimeout(c.ctx, roundTimeout)
@@ -218,19 +241,25 @@ func (c *Coalescer) runRounds() {
 			close(current.done)
 			continue
 		}
+		// The readers of this round often return with their next reads. On a busy node they would just miss the
+		// next round, so it waits briefly for them. The gate must expect them before they are woken.
 		c.gate.Expect(current.reads, waiting)
 		close(current.done)
 		c.gate.Wait(time.Since(current.Asked))
 	}
 }
 
-// beginRound begins the next round: no read can join it from now on. If it returns nil, the calling goroutine must end.
-// first is set for the first call of a goroutine.
-func (c *Coalescer) beginRound(first bool) *round {
+// beginRound begins the next round: no read can join it from now on. If it returns nil, the calling goroutine no
+// longer counts as running, and must end. scheduled is true for the first round of a goroutine, which schedule has
+// found due.
+func (c *Coalescer) beginRound(scheduled bool) *round {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	current := c.next
-	if current == nil || !first && c.running > 1 {
+	// While other rounds are in flight, only schedule may begin a round, because it keeps the interval between
+	// rounds. The last goroutine never leaves a waiting read behind.
+	mustKeepPace := !scheduled && c.running > 1
+	if current == nil || mustKeepPace {
 		c.running--
 		c.schedule()
 		return nil
@@ -241,12 +270,12 @@ func (c *Coalescer) beginRound(first bool) *round {
 	return current
 }
 
-// endRound notes how long a round took. It returns how many reads wait for the next one, and whether no other round
-// is in flight.
+// endRound records how long a round took. It returns how many reads wait for the next round, and whether no other
+// round is in flight.
 func (c *Coalescer) endRound(ended *round) (waiting int, alone bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ended.err == nil {
+	if ended.err == nil { // the duration of a failure says nothing about the round trip
 		c.pacer.add(ended.Asked, time.Since(ended.Asked))
 	}
 	if c.next != nil {
