@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// timeInterval is how often the leader tells the other members the log time, and how often each
+	// syncInterval is how often the leader tells the other members the log time, and how often each
 	// node checks whether its note is still valid.
-	timeInterval = time.Second
-	// timeRetry is how long a new leader waits before it asks a member again.
-	timeRetry = 10 * time.Millisecond
-	// timePatience is how long a new leader waits for more answers after a restart of all nodes, if
+	syncInterval = time.Second
+	// askAgainAfter is how long a new leader waits before it asks a member again.
+	askAgainAfter = 10 * time.Millisecond
+	// moreAnswersWait is how long a new leader waits for more answers after a restart of all nodes, if
 	// the answers so far do not agree on how long that took. Without them keys may live longer by
 	// the time for which the nodes were down.
-	timePatience = 2 * time.Second
+	moreAnswersWait = 2 * time.Second
 )
 
 // Clock is the log time of this node. It keeps a note on disk, and answers the other members.
@@ -87,7 +87,7 @@ func (c *Clock) KeepNote(ctx context.Context) {
 		case <-ctx.Done():
 			running = false
 		case <-c.NoteChanged():
-		case <-cadence.After(timeInterval):
+		case <-cadence.After(syncInterval):
 		}
 	}
 }

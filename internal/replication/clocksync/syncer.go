@@ -63,7 +63,7 @@ func (c Syncer) OpenTerm(ctx context.Context, term uint64, state logtime.State, 
 }
 
 // collect asks the other voters what they know of log time, until a majority has answered and more
-// answers would not help, or timePatience has passed, or ctx ends.
+// answers would not help, or moreAnswersWait has passed, or ctx ends.
 func (c Syncer) collect(ctx context.Context, state logtime.State, others []transport.Member) []logtime.Answer {
 	type heard struct {
 		member int
@@ -76,7 +76,7 @@ func (c Syncer) collect(ctx context.Context, state logtime.State, others []trans
 	arrived := make(chan heard)
 	for i, other := range others {
 		asking.Go(func() {
-			for again := true; again; again = backoff.Sleep(ctx, timeRetry) {
+			for again := true; again; again = backoff.Sleep(ctx, askAgainAfter) {
 				other.Addr = c.Locate(other.ID) // the member may have moved
 				answer, err := c.exchange(ctx, other, logtime.Reading{})
 				if err != nil {
@@ -93,7 +93,7 @@ func (c Syncer) collect(ctx context.Context, state logtime.State, others []trans
 		})
 	}
 	latest := make(map[int]logtime.Answer)
-	patience := time.NewTimer(timePatience)
+	patience := time.NewTimer(moreAnswersWait)
 	defer patience.Stop()
 	for late := false; ; {
 		all, behind := []logtime.Answer{c.Answer()}, false
@@ -123,11 +123,11 @@ func (c Syncer) collect(ctx context.Context, state logtime.State, others []trans
 func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	for ctx.Err() == nil {
 		changed := group.Changed()
-		again := cadence.After(timeInterval)
+		again := cadence.After(syncInterval)
 		if _, err := group.LeaderTerm(); err == nil {
-			c.tellAll(ctx, group.OtherVoters(), group.Members())
+			c.broadcast(ctx, group.OtherVoters(), group.Members())
 		} else if leader := group.Leader(); leader.ID != "" && c.Reading().Term == 0 {
-			asking, cancel := context.WithTimeout(ctx, timeInterval)
+			asking, cancel := context.WithTimeout(ctx, syncInterval)
 			if answer, err := c.exchange(asking, leader, logtime.Reading{}); err == nil {
 				c.Update(answer.Estimate)
 			}
@@ -141,9 +141,9 @@ func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	}
 }
 
-// tellAll is one round of Run on the leader. It waits for replies for timeInterval at most.
-func (c Syncer) tellAll(ctx context.Context, others []transport.Member, members []raftgroup.Member) {
-	ctx, cancel := context.WithTimeout(ctx, timeInterval)
+// broadcast is one round of Run on the leader. It waits for replies for syncInterval at most.
+func (c Syncer) broadcast(ctx context.Context, others []transport.Member, members []raftgroup.Member) {
+	ctx, cancel := context.WithTimeout(ctx, syncInterval)
 	defer cancel()
 	arrived := make(chan logtime.Answer, len(others))
 	var asking sync.WaitGroup
