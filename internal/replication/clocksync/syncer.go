@@ -14,7 +14,26 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// Syncer keeps a clock in agreement with the clocks of the other voters.
+// Log time is the clock that a leader stamps into log entries, and by which keys expire. A new leader cannot take it
+// from its wall clock, which may be ahead and would expire keys early. The newest stamp in its state is safe, but
+// lacks all time since the last write. So the new leader asks the voters (OpenTerm). Afterwards it tells all members
+// the time once a second, so that they can answer the next leader (Run).
+//
+// A member answers with two values. Its estimate is the log time that it learned from a leader, advanced by a
+// monotonic clock; it is precise, but lost in a restart. Its note is a log time that it saved on disk, advanced by
+// its wall clock; it survives a restart, but is wrong if that clock was set. logtime.Choose picks the time from the
+// answers, and prefers estimates.
+//
+// Invariants:
+//
+//   - A leader stamps nothing in its term before a majority of the voters, itself included, has answered.
+//   - Only voters have a say in log time and in the time of day. Learners are told both.
+//
+// Goroutines: the raft group calls OpenTerm after the no-op entry of a term is applied, and serves no call until it
+// returns. One goroutine on each node calls Run. Both start a goroutine for each member that they ask, and wait for
+// those goroutines. A Syncer has no mutable state outside its Clock, which is safe for concurrent use.
+
+// Syncer keeps a clock in agreement with the clocks of the other members.
 type Syncer struct {
 	*Clock
 	Port *transport.Transport
@@ -22,17 +41,19 @@ type Syncer struct {
 	Locate func(transport.NodeID) string
 }
 
-// exchange tells another member what this node knows of log time, and returns what that one knows.
+// exchange tells a member the log time, and returns what the member knows. With a zero reading, it only asks.
 func (c Syncer) exchange(ctx context.Context, member transport.Member, known logtime.Reading) (a logtime.Answer, err error) {
 	request := binary.LittleEndian.AppendUint64(known.Append(nil), uint64(c.Target()))
 	body, err := c.Port.Call(ctx, member, transport.Control, transport.MethodTime, request)
 	if err != nil {
 		return a, err
 	}
-	if a.Estimate, body, err = logtime.ReadReading(body); err != nil {
+	a.Estimate, body, err = logtime.ReadReading(body)
+	if err != nil {
 		return a, err
 	}
-	if a.Note, body, err = logtime.ReadReading(body); err != nil {
+	a.Note, body, err = logtime.ReadReading(body)
+	if err != nil {
 		return a, err
 	}
 	if len(body) != 8 {
@@ -42,96 +63,113 @@ func (c Syncer) exchange(ctx context.Context, member transport.Member, known log
 	return c.Received(a), nil
 }
 
-// OpenTerm finds out the log time in a term that this node has begun to lead. Nothing is stamped until
-// it returns. State is the log time of the state. See logtime.Choose.
-func (c Syncer) OpenTerm(ctx context.Context, term uint64, state logtime.State, others []transport.Member) error {
-	answers := c.collect(ctx, state, others)
+// OpenTerm chooses the log time for a term that this node has begun to lead. stored is the log time of the last
+// merged entry, and others are the other voters. OpenTerm waits for a majority until ctx ends.
+func (c Syncer) OpenTerm(ctx context.Context, term uint64, stored logtime.State, others []transport.Member) error {
+	answers := c.collect(ctx, stored, others)
 	if err := ctx.Err(); err != nil {
-		return err
+		return err // the answers may be fewer than a majority
 	}
-	choice, _ := c.Choose(state, answers, len(others)+1, true)
-	c.StartTerm(term, choice.Anchor, state)
-	c.AdjustOffset(answers, len(others)+1)
+	voters := len(others) + 1
+	const useNotes = true // so there always is a choice
+	choice, _ := c.Choose(stored, answers, voters, useNotes)
+	c.StartTerm(term, choice.Anchor, stored)
+	c.AdjustOffset(answers, voters)
 	if choice.Changed >= logtime.ChangedMin {
 		c.log.Warn("the wall clocks do not agree on how long all nodes were down: some were adjusted in the meantime, and keys with a TTL may expire late or early by the difference",
 			"difference", choice.Changed.Round(time.Millisecond).String())
 	}
-	// Before anything is stamped: if the power fails right after a stamp, this node must not
-	// have forgotten the time.
+	// The note is saved before anything is stamped: if the power fails right after the first stamp, this node must
+	// still know the time of its term.
 	c.saveNote()
 	return nil
 }
 
-// collect asks the other voters what they know of log time, until a majority has answered and more
-// answers would not help, or moreAnswersWait has passed, or ctx ends.
-func (c Syncer) collect(ctx context.Context, state logtime.State, others []transport.Member) []logtime.Answer {
-	type heard struct {
-		member int
-		answer logtime.Answer
-	}
+// voterAnswer is an answer, and the position of its sender in a list of voters.
+type voterAnswer struct {
+	voter  int
+	answer logtime.Answer
+}
+
+// collect asks the other voters what they know of log time, until the answers are enough or ctx ends. The result
+// includes the answer of this node.
+func (c Syncer) collect(ctx context.Context, stored logtime.State, others []transport.Member) []logtime.Answer {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	defer cancel()
-	arrived := make(chan heard)
+	arrived := make(chan voterAnswer)
 	for i, other := range others {
-		asking.Go(func() {
-			for again := true; again; again = backoff.Sleep(ctx, askAgainAfter) {
-				other.Addr = c.Locate(other.ID) // the member may have moved
-				answer, err := c.exchange(ctx, other, logtime.Reading{})
-				if err != nil {
-					continue
-				}
-				select {
-				case arrived <- heard{i, answer}:
-				case <-ctx.Done():
-				}
-				if !answer.Behind(state) {
-					return
-				}
-			}
-		})
+		asking.Go(func() { c.askVoter(ctx, stored, i, other, arrived) })
 	}
-	latest := make(map[int]logtime.Answer)
-	patience := time.NewTimer(moreAnswersWait)
-	defer patience.Stop()
-	for late := false; ; {
-		all, behind := []logtime.Answer{c.Answer()}, false
-		for _, answer := range latest {
-			all, behind = append(all, answer), behind || answer.Behind(state)
+
+	newest := make(map[int]logtime.Answer) // a voter may answer several times, and counts once
+	timer := time.NewTimer(moreAnswersWait)
+	defer timer.Stop()
+	waitIsOver := false
+	for {
+		answers := []logtime.Answer{c.Answer()}
+		someAreBehind := false
+		for _, answer := range newest {
+			answers = append(answers, answer)
+			someAreBehind = someAreBehind || answer.Behind(stored)
 		}
-		if voters := len(others) + 1; len(all) > voters/2 {
-			choice, known := c.Choose(state, all, voters, !behind || late)
-			if known && (choice.Sure || len(all) == voters || late) {
-				return all
+		// The timer never ends the wait for a majority.
+		if voters := len(others) + 1; len(answers) > voters/2 {
+			// A voter that is behind will have a usable estimate once it has merged the newest stamp. That
+			// estimate depends on no wall clock, so it is worth waiting for before the notes decide.
+			useNotes := !someAreBehind || waitIsOver
+			choice, ok := c.Choose(stored, answers, voters, useNotes)
+			// A choice is not sure if it rests on too few notes, or on notes that disagree. The remaining
+			// voters may settle it, but a voter that is down must not keep the cluster from serving.
+			if ok && (choice.Sure || len(answers) == voters || waitIsOver) {
+				return answers
 			}
 		}
 		select {
-		case h := <-arrived:
-			latest[h.member] = h.answer
-		case <-patience.C:
-			late = true
+		case a := <-arrived:
+			newest[a.voter] = a.answer
+		case <-timer.C:
+			waitIsOver = true
 		case <-ctx.Done():
-			return all
+			return answers
 		}
 	}
 }
 
-// Run tells the other members the log time while this node leads, and corrects the time of
-// day by the wall clocks of the voters. A node that has just started and follows asks the leader immediately: it may
-// be the next leader.
+// askVoter sends the answers of one voter to arrived. It asks again after an error, and while the voter is behind:
+// an estimate counts only once the voter has merged the newest stamp.
+func (c Syncer) askVoter(ctx context.Context, stored logtime.State, position int, voter transport.Member, arrived chan<- voterAnswer) {
+	for {
+		// The voter may restart at another address, and the majority may depend on it.
+		voter.Addr = c.Locate(voter.ID)
+		answer, err := c.exchange(ctx, voter, logtime.Reading{})
+		if err == nil {
+			select {
+			case arrived <- voterAnswer{position, answer}:
+			case <-ctx.Done():
+			}
+			if !answer.Behind(stored) {
+				return
+			}
+		}
+		if !backoff.Sleep(ctx, askAgainAfter) {
+			return
+		}
+	}
+}
+
+// Run tells the other members the log time whenever this node leads, until ctx ends.
 func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	for ctx.Err() == nil {
-		changed := group.Changed()
+		changed := group.Changed() // before the role is read, so that no change is missed
 		again := cadence.After(syncInterval)
 		if _, err := group.LeaderTerm(); err == nil {
 			c.broadcast(ctx, group.OtherVoters(), group.Members())
 		} else if leader := group.Leader(); leader.ID != "" && c.Reading().Term == 0 {
-			asking, cancel := context.WithTimeout(ctx, syncInterval)
-			if answer, err := c.exchange(asking, leader, logtime.Reading{}); err == nil {
-				c.Update(answer.Estimate)
-			}
-			cancel()
+			// This follower has just started and has no estimate. It may be the next leader, so it does not
+			// wait for the next broadcast.
+			c.askLeader(ctx, leader)
 		}
 		select {
 		case <-ctx.Done():
@@ -141,21 +179,35 @@ func (c Syncer) Run(ctx context.Context, group *raftgroup.Group) {
 	}
 }
 
-// broadcast is one round of Run on the leader. It waits for replies for syncInterval at most.
-func (c Syncer) broadcast(ctx context.Context, others []transport.Member, members []raftgroup.Member) {
+// askLeader gets an estimate from the leader. After a failure, Run asks again.
+func (c Syncer) askLeader(ctx context.Context, leader transport.Member) {
 	ctx, cancel := context.WithTimeout(ctx, syncInterval)
 	defer cancel()
-	arrived := make(chan logtime.Answer, len(others))
+	answer, err := c.exchange(ctx, leader, logtime.Reading{})
+	if err == nil {
+		c.Update(answer.Estimate)
+	}
+}
+
+// broadcast tells all other members the log time, and waits for their answers for syncInterval at most. It then
+// corrects the time of day, which is log time plus an offset, by the median of the voters' wall clocks. That
+// correction moves no TTL.
+func (c Syncer) broadcast(ctx context.Context, otherVoters []transport.Member, members []raftgroup.Member) {
+	ctx, cancel := context.WithTimeout(ctx, syncInterval)
+	defer cancel()
+	arrived := make(chan logtime.Answer, len(otherVoters))
 	var asking sync.WaitGroup
-	for _, other := range others {
+	for _, voter := range otherVoters {
 		asking.Go(func() {
-			if answer, err := c.exchange(ctx, other, c.Reading()); err == nil {
+			answer, err := c.exchange(ctx, voter, c.Reading())
+			if err == nil {
 				arrived <- answer
 			}
 		})
 	}
 	for _, member := range members {
-		if !member.Voter { // it serves dates too, but its clock has no say
+		if !member.Voter {
+			// A learner reports dates to its clients too, so it needs the offset. Its own clock has no say.
 			asking.Go(func() { _, _ = c.exchange(ctx, member.Member, c.Reading()) })
 		}
 	}
@@ -165,5 +217,5 @@ func (c Syncer) broadcast(ctx context.Context, others []transport.Member, member
 	for answer := range arrived {
 		answers = append(answers, answer)
 	}
-	c.AdjustOffset(answers, len(others)+1)
+	c.AdjustOffset(answers, len(otherVoters)+1)
 }
