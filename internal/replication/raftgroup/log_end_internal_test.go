@@ -31,7 +31,7 @@ func TestNewestProven_NotAnEntryInFlight(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		entries := []wal.Entry{{Index: 1, Term: 2, Data: statemachine.NoOp(2)}}
+		entries := []wal.Entry{{Index: 1, Term: 2, Data: statemachine.NoOpAfterGap(2, 0)}}
 		for i := range c.commands {
 			h := entry.Header{Term: 2, Base: uint64(1 + i), Count: 1, Time: logtime.Time(1).Add(time.Duration(i) * c.apart)}
 			entries = append(entries, wal.Entry{Index: uint64(2 + i), Term: 2, Data: h.Append(nil)})

@@ -70,7 +70,7 @@ func stateWithSnapshot(t *testing.T, fs vfs.FS, state, snapshot, flushed uint64)
 	store.Attach(machine)
 	t.Cleanup(func() { mustSucceed(t, machine.Close()) })
 	for index := uint64(1); index <= state; index++ {
-		_, err := machine.Merge([]statemachine.Entry{{Index: index, Term: 1, Data: statemachine.NoOp(1)}})
+		_, err := machine.Merge([]statemachine.Entry{{Index: index, Term: 1, Data: statemachine.NoOpAfterGap(1, 0)}})
 		mustSucceed(t, err)
 		if index == flushed {
 			sink, err := store.Create(raft.SnapshotVersionMax, snapshot, 1, raft.Configuration{}, 1, nil)

@@ -228,7 +228,7 @@ func TestGroup_Propose_AfterClose(t *testing.T) {
 		group := c.nodes[0].group
 		c.mustAdd(0, 3)
 		c.stop(0)
-		err := group.Propose(statemachine.NoOp(1))
+		err := group.Propose(statemachine.NoOpAfterGap(1, 0))
 		mustBeUnavailable(t, err, false)
 		mustSay(t, err, "not currently participating")
 		c.start(0)

@@ -77,7 +77,7 @@ func (n *node) restart() {
 
 func (n *node) elect() {
 	n.term++
-	n.commit(statemachine.NoOp(n.term))
+	n.commit(statemachine.NoOpAfterGap(n.term, 0))
 }
 
 // execute returns the entry of some transactions.

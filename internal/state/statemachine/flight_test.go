@@ -97,7 +97,7 @@ func TestMachine_ExecuteAfter_MustWait(t *testing.T) {
 		"the first entry of a term records the shapes": func(r *replica) *statemachine.Execution {
 			r.machine.RecordShapes()
 			r.stamp.Term++
-			r.merge(t, statemachine.NoOp(r.stamp.Term))
+			r.merge(t, noOp(r.stamp.Term))
 			return r.execute(t, inc)
 		},
 		"a full window": func(r *replica) *statemachine.Execution {
@@ -120,7 +120,7 @@ func TestMachine_ExecuteAfter_MustWait(t *testing.T) {
 			return r.execute(t, inc)
 		},
 		"another entry on its revision": func(r *replica) *statemachine.Execution {
-			defer r.merge(t, statemachine.NoOp(r.stamp.Term))
+			defer r.merge(t, noOp(r.stamp.Term))
 			return r.execute(t, inc)
 		},
 		"another store": func(r *replica) *statemachine.Execution {
@@ -161,7 +161,7 @@ func TestExecution_Wait_SeveralInFlight(t *testing.T) {
 					next.merge(t, x.Entry)
 				}
 				next.stamp.Term++
-				next.merge(t, statemachine.NoOp(next.stamp.Term))
+				next.merge(t, noOp(next.stamp.Term))
 				if bySnapshot {
 					r.receive(t, next)
 				}

@@ -38,7 +38,7 @@ func TestForwarded_TellsWhatTookEffect(t *testing.T) {
 	second := r.execute(t, forwarded(1, 8, callOf("INC", "n")))
 	r.merge(t, first.Entry)
 	r.merge(t, second.Entry)
-	r.merge(t, statemachine.NoOp(1))
+	r.merge(t, noOp(1))
 	r.apply(t, forwarded(1, 9, callOf("INC", "n")))
 	found := make([]quorate.Reply, 3)
 	for _, e := range r.log[1:] {

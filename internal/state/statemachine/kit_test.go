@@ -231,3 +231,6 @@ func withID(id string, call quorate.Call) quorate.Call {
 
 // pass advances log time.
 func (r *replica) pass(d time.Duration) { r.stamp.Time = r.stamp.Time.Add(d) }
+
+// noOp returns the first entry of a term.
+func noOp(term uint64) []byte { return statemachine.NoOpAfterGap(term, 0) }

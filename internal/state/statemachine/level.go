@@ -44,8 +44,9 @@ func (r *runner) raisedLevel() int {
 	return 0
 }
 
-// NoOp returns the first entry of a term that this node leads. The first such entry of a new cluster
-// brings the state to the level with which the cluster was formed.
+// NoOp returns the first entry of a term that this node leads. Once it is merged, no entry that an earlier leader
+// proposed can take effect. The first such entry of a new cluster brings the state to the level with which
+// the cluster was formed.
 func (m *Machine) NoOp(term uint64) []byte {
 	h := entry.Header{NoOp: true, Term: term}
 	if m.levelRecord != nil && m.levelRecord.Level() > m.Meta().Level() {

@@ -217,7 +217,7 @@ func TestConfig_OnMerge(t *testing.T) {
 	late := r.execute(t, callOf("INC", "a"))
 	for name, merge := range map[string]func() statemachine.Outcome{
 		"an entry":      func() statemachine.Outcome { return r.merge(t, r.execute(t, callOf("INC", "a")).Entry) },
-		"a no-op entry": func() statemachine.Outcome { return r.merge(t, statemachine.NoOp(r.stamp.Term)) },
+		"a no-op entry": func() statemachine.Outcome { return r.merge(t, noOp(r.stamp.Term)) },
 	} {
 		merges = nil
 		if outcome := merge(); outcome != statemachine.Merged || len(merges) != 1 || merges[0] != r.machine.Meta() {

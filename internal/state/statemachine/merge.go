@@ -15,7 +15,7 @@ import (
 // Entry is one committed log entry.
 type Entry struct {
 	Index, Term uint64
-	Data        []byte // from Execution.Entry or NoOp
+	Data        []byte // from Execution.Entry or Machine.NoOp
 }
 
 // Outcome is the effect of a committed entry.
@@ -44,14 +44,8 @@ type Mismatch struct {
 	Index uint64
 }
 
-// NoOp returns the first entry of a leader's term. Once it is merged, no entry that an earlier
-// leader proposed can take effect.
-func NoOp(term uint64) []byte {
-	h := entry.Header{NoOp: true, Term: term}
-	return h.Append(nil)
-}
-
-// NoOpAfterGap is NoOp for a state that skips revisions. Release v0.2.0 begins a recovered cluster with it.
+// NoOpAfterGap returns a no-op entry that raises the revision by gap, or by 1 if gap is 0. It lets a new state begin
+// at a later revision. A leader gets the no-op entry of its term from [Machine.NoOp].
 func NoOpAfterGap(term, gap uint64) []byte {
 	h := entry.Header{NoOp: true, Term: term, Count: gap}
 	return h.Append(nil)

@@ -45,7 +45,7 @@ func TestMachine_Merge_SkipsAnEarlierTerm(t *testing.T) {
 	if outcome := r.merge(t, x.Entry); outcome != statemachine.Skipped || r.data("n") != "" {
 		t.Errorf("the outcome is %d and n is %q", outcome, r.data("n"))
 	}
-	if outcome := r.merge(t, statemachine.NoOp(1)); outcome != statemachine.Skipped {
+	if outcome := r.merge(t, noOp(1)); outcome != statemachine.Skipped {
 		t.Errorf("the outcome of a no-op entry of an earlier term is %d", outcome)
 	}
 	r.mustAgree(t)
@@ -56,7 +56,7 @@ func TestMachine_Merge_NoOpInvalidatesEarlierEntries(t *testing.T) {
 	r.apply(t, callOf("INC", "n"))
 	x := r.execute(t, callOf("INC", "n"))
 	before := r.content(t)
-	if outcome := r.merge(t, statemachine.NoOp(1)); outcome != statemachine.Merged {
+	if outcome := r.merge(t, noOp(1)); outcome != statemachine.Merged {
 		t.Fatalf("the outcome of the no-op entry is %d", outcome)
 	}
 	if outcome := r.merge(t, x.Entry); outcome != statemachine.Skipped {
@@ -106,7 +106,7 @@ func TestExecution_Wait(t *testing.T) {
 		want    statemachine.Outcome
 	}{
 		"it is merged":  {func(r *replica, x *statemachine.Execution) { r.merge(t, bytes.Clone(x.Entry)) }, statemachine.Merged},
-		"a term begins": {func(r *replica, _ *statemachine.Execution) { r.merge(t, statemachine.NoOp(1)) }, statemachine.Skipped},
+		"a term begins": {func(r *replica, _ *statemachine.Execution) { r.merge(t, noOp(1)) }, statemachine.Skipped},
 		"another entry is merged": {func(r *replica, _ *statemachine.Execution) {
 			r.merge(t, r.followers[0].execute(t, callOf("INC", "n", "2")).Entry)
 		}, statemachine.Skipped},

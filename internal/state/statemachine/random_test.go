@@ -81,7 +81,7 @@ func (r *replica) disturb(t *testing.T, rng *rand.Rand) *replica {
 		follower.followers[which] = r
 		follower.index, follower.stamp = r.index, r.stamp
 		follower.stamp.Term++
-		follower.merge(t, statemachine.NoOp(follower.stamp.Term))
+		follower.merge(t, noOp(follower.stamp.Term))
 		if outcome := follower.merge(t, late.Entry); outcome != statemachine.Skipped {
 			t.Errorf("the outcome of an entry of the previous leader is %d", outcome)
 		}

@@ -37,7 +37,7 @@ func TestSnapshotStore_HasBegun(t *testing.T) {
 			fs := vfs.NewMem()
 			s, log := newTestStore(t, fs).apply(1, state).snapshot(since-1), mustWAL(t, fs)
 			for i, letter := range tt.log {
-				e := wal.Entry{Index: uint64(since + i), Term: term, Kind: uint8(kinds[letter]), Data: statemachine.NoOp(term)}
+				e := wal.Entry{Index: uint64(since + i), Term: term, Kind: uint8(kinds[letter]), Data: statemachine.NoOpAfterGap(term, 0)}
 				mustSucceed(t, log.Append([]wal.Entry{e}))
 			}
 			if tt.merged {
