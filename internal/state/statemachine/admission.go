@@ -51,10 +51,10 @@ const measureTimeMax = 10 * time.Minute
 
 // measureRows implements admission.Measure. It includes the entries in flight, which admission has counted.
 func (m *Machine) measureRows(user *acl.User) func() (bytes int64, ok bool) {
-	flying := m.flights.list()
+	inFlight := m.flights.list()
 	state := m.View()
 	var unmerged int64
-	for _, x := range flying {
+	for _, x := range inFlight {
 		if x.base.Revision >= state.Meta().Revision {
 			unmerged += x.growth[user.Name]
 		}

@@ -160,7 +160,7 @@ func (s *readSet) expiresIn(batch *storage.Batch, now logtime.Time) bool {
 func (g *guard) conflicts(read *readSet, now logtime.Time) bool {
 	g.Lock()
 	defer g.Unlock()
-	for _, x := range g.flying {
+	for _, x := range g.inFlight {
 		if x.base.Revision >= read.revision && (anyKey(x.keys, read.has) || anyKey(x.expired, read.sawAlive)) {
 			return true
 		}

@@ -116,7 +116,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 	}
 	inSession := bridge.Raw(call).AckedBelow > 0
 	before := r.batch.Bytes()
-	if reply = r.invoke(call); r.refused {
+	if reply = r.invoke(call); r.transient {
 		return reply, nil
 	}
 	record = r.wholeRecord(fp, reply)
@@ -208,14 +208,14 @@ func (r *runner) unreadable(err error) *quorate.Error {
 // evictReplies deletes replies that are older than the window, but no more than count.
 func (r *runner) evictReplies(count int) {
 	past := r.meta.Clock.Time.Add(-r.machine.limits.Window)
-	if r.meta.CachedReplies+r.meta.Sessions == 0 || past <= 0 || r.oldest != nil && ageTime(r.oldest) >= past {
+	if r.meta.CachedReplies+r.meta.Sessions == 0 || past <= 0 || r.oldestReply != nil && ageTime(r.oldestReply) >= past {
 		return
 	}
 	// Start at the oldest one: deleted keys are before it, and Pebble would have to skip those
 	// until a compaction removes them.
 	most := r.batch.Bytes() + evictBytesMax
-	for age, id := range r.batch.Scan(storage.RepliesByAge, r.oldest, nil).All() {
-		if r.oldest = age; count == 0 || ageTime(age) >= past || r.batch.Bytes() > most {
+	for age, id := range r.batch.Scan(storage.RepliesByAge, r.oldestReply, nil).All() {
+		if r.oldestReply = age; count == 0 || ageTime(age) >= past || r.batch.Bytes() > most {
 			break
 		}
 		if len(age) > ageBytes {
@@ -231,8 +231,8 @@ func (r *runner) evictReplies(count int) {
 		count--
 	}
 	// The age of a session is ahead of log time, so a call that comes now will be before it.
-	if r.oldest != nil && ageTime(r.oldest) > r.meta.Clock.Time {
-		r.oldest = bytes.Clone(r.ageKey())
+	if r.oldestReply != nil && ageTime(r.oldestReply) > r.meta.Clock.Time {
+		r.oldestReply = bytes.Clone(r.ageKey())
 	}
 	r.batch.Accept()
 }

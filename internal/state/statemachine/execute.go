@@ -20,9 +20,9 @@ type Execution struct {
 	// Bytes is about how much the state grows by the entry, at most.
 	Bytes int
 
-	served []servedWaiter
-	batch  *storage.Batch
-	oldest []byte // as in Machine
+	served      []servedWaiter
+	batch       *storage.Batch
+	oldestReply []byte // as in Machine
 	// keys, expired and lastExpiry are the results of batch.AppendKeys and batch.ExpiredKeys, for recentChanges.
 	keys, expired []byte
 	lastExpiry    logtime.Time
@@ -78,14 +78,14 @@ func (m *Machine) Execute(stamp logtime.Stamp, calls []quorate.Call) (*Execution
 	m.flights.forget()
 	view := m.View()
 	defer view.Release()
-	from := start{meta: view.Meta()}
-	if oldest := m.oldest.Load(); oldest != nil {
-		from.oldest = *oldest
+	from := baseState{meta: view.Meta()}
+	if oldest := m.oldestReply.Load(); oldest != nil {
+		from.oldestReply = *oldest
 	}
 	return m.execute(view, from, stamp, calls)
 }
 
-func (m *Machine) execute(view *storage.View, from start, stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
+func (m *Machine) execute(view *storage.View, from baseState, stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
 	if err := m.shapesOf(view).refusal(); err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (r *runner) finish() *Execution {
 	expired, lastExpiry := r.batch.ExpiredKeys()
 	return &Execution{
 		Entry: r.batch.Append(h.Append(data)), Replies: r.replies[:r.taken], served: r.served, Bytes: r.batch.Bytes(),
-		batch: r.batch, keys: r.batch.AppendKeys(nil), expired: expired, lastExpiry: lastExpiry, oldest: r.oldest, growth: r.growth,
+		batch: r.batch, keys: r.batch.AppendKeys(nil), expired: expired, lastExpiry: lastExpiry, oldestReply: r.oldestReply, growth: r.growth,
 		base: r.base, time: h.Time, receipt: r.receipt, done: make(chan struct{}),
 	}
 }

@@ -107,19 +107,19 @@ func (m *Machine) AllowsWindow() bool { return m.Meta().Level() >= windowLevel }
 // in the log, so that only the end of the term can undo it. The error may be ErrMustWait.
 func (m *Machine) ExecuteAfter(previous *Execution, stamp logtime.Stamp, calls []quorate.Call) (*Execution, error) {
 	// In this order: an entry that is merged meanwhile is in both, and never in neither.
-	flying := m.flights.list()
-	for _, x := range flying {
+	inFlight := m.flights.list()
+	for _, x := range inFlight {
 		x.writes = x.batch.Share()
 	}
 	view := m.View()
 	defer view.Release()
 	h, _, err := entry.Read(previous.Entry)
 	invariant.Must(err == nil, "the entry of an execution can be read")
-	from := start{meta: previous.base, oldest: previous.oldest, flying: flying}
+	from := baseState{meta: previous.base, oldestReply: previous.oldestReply, inFlight: inFlight}
 	from.meta.Chain = nextChain(h.Chain, previous.Entry)
 	addEffects(&from.meta, &h)
 	stamp.Time = max(stamp.Time, h.Time.Add(1))
-	unmerged, ok := unmergedIn(view, flying, from.meta)
+	unmerged, ok := unmergedIn(view, inFlight, from.meta)
 	if !ok || h.Term != stamp.Term || h.Users || h.Level > 0 || !m.mayFollow(view, unmerged, stamp) {
 		return nil, ErrMustWait
 	}
@@ -131,11 +131,11 @@ func (m *Machine) ExecuteAfter(previous *Execution, stamp logtime.Stamp, calls [
 
 // unmergedIn returns the executions that lead from a view to a later state. It returns false if none do: the view has
 // an entry of another leader, or is of another store.
-func unmergedIn(view *storage.View, flying []*Execution, end storage.Meta) ([]*Execution, bool) {
+func unmergedIn(view *storage.View, inFlight []*Execution, end storage.Meta) ([]*Execution, bool) {
 	now := view.Meta()
-	for i, x := range flying {
+	for i, x := range inFlight {
 		if x.base.Revision == now.Revision && x.base.Chain == now.Chain {
-			return flying[i:], view.IsOfStoreOf(x.batch)
+			return inFlight[i:], view.IsOfStoreOf(x.batch)
 		}
 	}
 	return nil, end.Revision == now.Revision && end.Chain == now.Chain
@@ -157,12 +157,12 @@ func (m *Machine) mayFollow(view *storage.View, unmerged []*Execution, stamp log
 		m.reconciled == view.ShapesStamp() && !unmerged[len(unmerged)-1].writes.ChangesShapes()
 }
 
-// start is the state on which an entry is executed, as far as a view does not show it.
-type start struct {
-	meta   storage.Meta
-	oldest []byte // as in Machine
+// baseState is the state on which an entry is executed, as far as a view does not show it.
+type baseState struct {
+	meta        storage.Meta
+	oldestReply []byte // as in Machine
 	// unmerged is the writes that the view lacks.
 	unmerged []storage.Unmerged
-	// flying has at least the executions whose keys recentChanges lacks.
-	flying []*Execution
+	// inFlight has at least the executions whose keys recentChanges lacks.
+	inFlight []*Execution
 }

@@ -17,8 +17,8 @@ import (
 // guard is the state that the commands of one entry see. Once the running command is abandoned, its next access
 // panics, and the batch belongs to the supervisor.
 type guard struct {
-	recent *recentChanges // the machine's
-	flying []*Execution   // as in start
+	recent   *recentChanges // the machine's
+	inFlight []*Execution   // as in baseState
 
 	// The lock of Run guards the fields below while a call is running.
 	usercode.Run

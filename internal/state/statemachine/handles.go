@@ -11,8 +11,8 @@ const handlesMax = 64
 // handles provides the transactions or views of consecutive calls. A handle that user code has seen is never reused.
 type handles[T any] struct {
 	unused []T
-	// own is for the operations of this module. They take turns, because each handle is opened from the previous one.
-	own [2]*T
+	// builtin is for the operations of this module. They take turns, because each handle is opened from the previous one.
+	builtin [2]*T
 }
 
 // next returns a zero handle for an operation. So many calls are expected, including this one.
@@ -29,12 +29,12 @@ func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
 }
 
 func (h *handles[T]) reuse() *T {
-	h.own[0], h.own[1] = h.own[1], h.own[0]
-	if h.own[0] == nil {
-		h.own[0] = new(T)
+	h.builtin[0], h.builtin[1] = h.builtin[1], h.builtin[0]
+	if h.builtin[0] == nil {
+		h.builtin[0] = new(T)
 	} else {
 		var zero T
-		*h.own[0] = zero
+		*h.builtin[0] = zero
 	}
-	return h.own[0]
+	return h.builtin[0]
 }

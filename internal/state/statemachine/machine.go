@@ -65,10 +65,10 @@ type Machine struct {
 	flights flights
 	// recent holds the keys that this node changed as the leader.
 	recent recentChanges
-	// oldest is a key of the RepliesByAge space. All keys before it are deleted, so most entries
+	// oldestReply is a key of the RepliesByAge space. All keys before it are deleted, so most entries
 	// need not look for replies to evict. It is nil until the first search. Invariant: it changes
 	// what is read, but never the result.
-	oldest atomic.Pointer[[]byte]
+	oldestReply atomic.Pointer[[]byte]
 	// scratch is memory that executions reuse. Only Execute uses it.
 	scratch *scratch
 	guard   *usercode.Guard
@@ -251,7 +251,7 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 	m.store = s
 	m.storeMu.Unlock()
 	m.users.Store(m.Users())
-	m.oldest.Store(nil)
+	m.oldestReply.Store(nil)
 	m.flights.decide(func(x *Execution) (Outcome, bool) { return m.outcomeIn(s, x) })
 	m.recent.reset(s.Meta().Revision)
 	m.expiryChanged.notify()

@@ -110,8 +110,8 @@ func (m *Machine) merge(e *Entry) (Outcome, error) {
 	// were executed.
 	if own != nil && own.batch.BelongsTo(m.store) {
 		err = own.batch.Commit(after)
-		oldest := own.oldest // a copy, so that own can be freed
-		m.oldest.Store(&oldest)
+		oldest := own.oldestReply // a copy, so that own can be freed
+		m.oldestReply.Store(&oldest)
 	} else {
 		err = m.store.MergeTolerating(writes, after, func(key []byte) bool { return m.tolerate(Mismatch{bytes.Clone(key), e.Index}) })
 	}

@@ -56,7 +56,7 @@ func (m *Machine) ApplyAlone(stamp logtime.Stamp, call quorate.Call) error {
 		return err
 	}
 	meta := view.Meta()
-	r := m.newRunner(view, start{meta: meta}, stamp, []quorate.Call{call})
+	r := m.newRunner(view, baseState{meta: meta}, stamp, []quorate.Call{call})
 	r.run(r.executeAll)
 	x := r.finish()
 	r.admission.End(x.Bytes)

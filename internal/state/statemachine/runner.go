@@ -47,13 +47,13 @@ type runner struct {
 	stamp   logtime.Stamp
 	// base is the position of the state, meta the same with the effects so far. Its expiry
 	// statistics are in the batch.
-	base, meta storage.Meta
-	oldest     []byte // as in Machine
-	batch      *storage.Batch
-	guard      *guard
-	guesser    guesser
-	users      *acl.List
-	calls      []quorate.Call
+	base, meta  storage.Meta
+	oldestReply []byte // as in Machine
+	batch       *storage.Batch
+	guard       *guard
+	guesser     guesser
+	users       *acl.List
+	calls       []quorate.Call
 	// replies has one for each revision: those to the first taken calls, and then an empty one for each run of a waiter.
 	replies []quorate.Reply
 	taken   int
@@ -75,9 +75,9 @@ type runner struct {
 	receipt uint64
 	// sessionUnits is the admission.ReplyUnits that the entry has added to sessions, less those that it has deleted.
 	sessionUnits int64
-	// refused is set if the last call was refused for lack of headroom, time, an index, or memory for its
+	// transient is set if the last call was refused for lack of headroom, time, an index, or memory for its
 	// reply, or for its shapes, or is a blocked waiter. It is not remembered, whatever id it has: it may succeed later.
-	refused bool
+	transient bool
 	// stop is set when no further call may start.
 	stop atomic.Bool
 	// slow belongs to the caller of run.
@@ -103,10 +103,10 @@ type scratch struct {
 }
 
 // newRunner begins an entry: it advances log time, deletes expired keys and evicts old replies.
-func (m *Machine) newRunner(view *storage.View, from start, stamp logtime.Stamp, calls []quorate.Call) *runner {
+func (m *Machine) newRunner(view *storage.View, from baseState, stamp logtime.Stamp, calls []quorate.Call) *runner {
 	meta := from.meta
 	r := &runner{
-		scratch: m.scratch, machine: m, stamp: stamp, base: meta, meta: meta, oldest: from.oldest,
+		scratch: m.scratch, machine: m, stamp: stamp, base: meta, meta: meta, oldestReply: from.oldestReply,
 		batch: view.BeginAfter(from.unmerged, meta), users: m.usersOf(view), calls: calls, replies: make([]quorate.Reply, 0, len(calls)),
 	}
 	// The machine gets it back in finish, unless an abandoned call may still use it.
@@ -114,7 +114,7 @@ func (m *Machine) newRunner(view *storage.View, from start, stamp logtime.Stamp,
 	if r.scratch == nil {
 		r.scratch = new(scratch)
 	}
-	r.guard = &guard{recent: &m.recent, flying: from.flying, batch: storage.DataState{Batch: r.batch}}
+	r.guard = &guard{recent: &m.recent, inFlight: from.inFlight, batch: storage.DataState{Batch: r.batch}}
 	r.guard.Runaways = &m.abandoned
 	r.handle = &r.memory
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
@@ -197,21 +197,21 @@ func (r *runner) execute(call *quorate.Call) quorate.Reply {
 
 // invoke runs the operation of a call. If it fails, the batch keeps nothing of it.
 func (r *runner) invoke(call *quorate.Call) quorate.Reply {
-	r.refused = false
+	r.transient = false
 	op, ok := bridge.Lookup(r.machine.service, call)
 	if !ok {
 		return r.refuse(quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no operation %.64q", r.machine.service.Name(), call.Name))
 	}
 	if err := r.machine.CheckCall(call); err != nil {
-		r.refused = true
+		r.transient = true
 		return quorate.Reply{Err: err}
 	}
 	if err := r.machine.guard.Admit(op, call); err != nil {
-		r.refused = true
+		r.transient = true
 		return quorate.Reply{Err: err}
 	}
 	if err := r.admission.Admit(call); err != nil {
-		r.refused = true
+		r.transient = true
 		return quorate.Reply{Err: err}
 	}
 	at := &r.at
@@ -224,7 +224,7 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	user, err := actorOf(call).authorize(at, r.users)
 	// A caller may retry its id with a valid login. A node retries with the same login, until the log has decided.
 	if errors.Is(err, bridge.ErrRevoked) && call.ID != "" && !strings.HasPrefix(string(call.ID), session.NodePrefix) {
-		r.refused = true
+		r.transient = true
 		return quorate.Reply{Err: err}
 	}
 	if err != nil {
@@ -234,32 +234,32 @@ func (r *runner) invoke(call *quorate.Call) quorate.Reply {
 	value, err := r.runOperation(op, call)
 	if err != nil && r.noteBlocked(r.handle, err) {
 		r.batch.Rollback()
-		r.refused = true
+		r.transient = true
 		return quorate.Reply{Err: err}
 	}
 	if err != nil && quorate.CodeOf(err) == quorate.CodeTooSlow {
-		r.refused = errors.Is(err, context.DeadlineExceeded) // as if the guard had been quicker
+		r.transient = errors.Is(err, context.DeadlineExceeded) // as if the guard had been quicker
 	}
 	if wrote := r.batch.Bytes() - before; err == nil && wrote > callBytesMax {
 		err = quorate.Errorf(quorate.CodeTooLarge, "one command writes %d bytes including log and expiry overhead; the limit is %d", wrote, callBytesMax)
 	}
 	if err == nil && op.Writes() && !r.guard.wroteUsers { // the user who fills the disk can be disabled
 		err = r.admission.Charge(call, user, batchWrites{r}, before, r.batch.Bytes())
-		r.refused = err != nil
+		r.transient = err != nil
 		r.noteGrowth(user, err == nil)
 	}
 	reply := r.machine.newReply(call, at.Revision, value, err)
 	if err := reserveReply(call, &reply); err != nil {
-		reply, r.refused = quorate.Reply{Err: err}, true
+		reply, r.transient = quorate.Reply{Err: err}, true
 	}
 	if !callreply.Hold(call, &reply) {
-		reply, r.refused = quorate.Reply{Err: callreply.ErrNoMemory}, true
+		reply, r.transient = quorate.Reply{Err: callreply.ErrNoMemory}, true
 	}
 	if reply.Err != nil {
 		r.batch.Rollback()
-		r.refused = r.refused || index.Awaited(reply.Err)
+		r.transient = r.transient || index.Awaited(reply.Err)
 	}
-	if r.refused {
+	if r.transient {
 		reply.Revision = 0
 	}
 	return reply
