@@ -1,17 +1,30 @@
 // Package statemachine executes calls on the leader and merges their effects on every node.
 //
-// The leader executes the commands of a batch one after the other on its state ([Machine.Execute]).
-// Their writes become one log entry, and once that is committed, every node merges it into its
-// state ([Machine.Merge]). So a command runs on one node only: it need not be deterministic, and
-// the next release may change what it does.
+// The leader executes the commands of a batch one after the other on its state ([Machine.Execute]). Their writes
+// become one log entry, and once that entry is committed, every node merges it into its state ([Machine.Merge]). So
+// a command runs on one node only: it need not be deterministic, and the next release may change what it does.
 //
-// The package keeps one rule: an entry takes effect only on the state on which it was executed,
-// which it names by its revision. Every node skips an entry that meets another state, so nothing
-// that a deposed leader proposed can undo later writes. That may be a state which entries in flight
-// will leave ([Machine.ExecuteAfter]); queries see merged entries only.
+// The package keeps one rule: an entry takes effect only on the state on which it was executed. The entry names that
+// state by its revision, which counts the transactions in the state. Every node skips an entry that meets another
+// state, so nothing that a deposed leader proposed can undo later writes. The named state may be one that earlier
+// entries will leave once they are merged ([Machine.ExecuteAfter]). Queries see merged entries only.
 //
-// It also keeps the replies of calls that carry an id, deletes expired keys, runs waiters, and answers queries.
-// It knows nothing of raft, and leaves the limits on callers to package admission.
+// The package knows nothing of raft, and leaves the limits on callers to package admission. Its main files are:
+//
+//	machine.go                          the Machine, its goroutines and its store
+//	execute.go, runner.go, guard.go     from a batch of calls to a log entry
+//	flight.go                           executing an entry before earlier entries are committed
+//	merge.go                            from a committed entry to the state
+//	read.go                             queries
+//	dedup.go, sessions.go, receipt.go   making a retried call take effect once
+//	transaction.go, conflicts.go        functions that run as transactions on a follower
+//	waiters.go                          calls that sleep until a key changes
+//	shapes.go, rehearsal.go             the recorded types of a service, and trial runs of migrations
+//
+// To test the package alone, and in clusters:
+//
+//	go test ./internal/state/statemachine
+//	go test ./node -run '^Test(Execute|CallID|Update|Expiry|Level)_'
 package statemachine
 
 import (
@@ -39,83 +52,117 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// Machine is a service and its state. One goroutine may execute, one may merge, and any number may
-// read.
+// A Machine is the replicated state of one node, together with the service whose operations read and write it. The
+// leader executes calls on it, which yields log entries, and every node merges the committed entries into it. This
+// file has the fields that those paths share, and manages the store, which a snapshot may replace at any time.
+//
+// Invariants:
+//
+//   - An execution does not change the state. Its writes take effect only when its entry is merged.
+//   - The applied index never decreases, and is announced only after the state reflects it.
+//   - Executions and queries work on immutable views and hold no lock of the Machine meanwhile. So user code that
+//     hangs cannot block a merge, a snapshot or Close.
+//
+// Goroutines. These three roles run concurrently, and the fields of Machine are grouped by them:
+//
+//   - One goroutine at a time executes (Execute, ExecuteAfter).
+//   - One goroutine at a time merges or replaces the store (Merge, ReplaceStore).
+//   - Any number of goroutines read.
+
+// Machine is a service and its state. One goroutine may execute, one may merge, and any number may read.
 type Machine struct {
-	collectors  []extension.Collector
+	// The fields of this group never change after New. Config describes most of them.
 	service     *quorate.Service
 	limits      Limits
-	wallOffset  func() logtime.Offset
 	log         *slog.Logger
 	timeout     time.Duration
+	wallOffset  func() logtime.Offset
 	onMerge     func(before, after storage.Meta)
 	tolerate    func(Mismatch) bool
 	overwritten func(key []byte, index uint64)
-	applied     watermark.Mark
-	recordings  recordings
-	// levelRecord is Config.LevelRecord. proposedLevel is nil except during ProposeLevel.
-	levelRecord   LevelRecord
-	proposedLevel atomic.Pointer[levelProposal]
+	onTrigger   func(TriggerRun) (pauseMin, pauseMax time.Duration)
+	levelRecord LevelRecord
+	// release has the shapes of the service: the properties of its types on which their encoding depends.
+	release *shape.Schema
+	// collectors note the rows that a deleted key leaves behind as garbage (collector.go).
+	collectors []extension.Collector
+	// receiptSession is the name under which this machine writes receipts: numbers in the state from which a deposed
+	// leader can tell whether its entries were merged (receipt.go).
+	receiptSession string
+	// guard runs user code under its time limit.
+	guard *usercode.Guard
+	// gate applies the limits on callers to executions.
+	gate *admission.Gate
+	// room holds the waiters, which are calls that sleep until a key changes.
+	room *waiting.Room
+	// turns shares the processors among long reads.
+	turns share.Turns
+	// scans limits the table scans of calls that need an index which is not ready.
+	scans *scanBudgets
 
-	// storeMu guards which store is the state. It is held to look that up, and never while the
-	// store is read: a reader that hangs must not block anything else.
+	// storeMu guards the pointer store. It is never held while the store is read, because a reader that hangs must
+	// not block anything else. Only ReplaceStore writes the pointer, so the merging goroutine reads it without the lock.
 	storeMu sync.RWMutex
 	store   *storage.Store
 
+	// The fields of this group are safe for concurrent use.
+
+	// applied is the index of the last entry that the state reflects.
+	applied watermark.Mark
+	// flights holds the executions whose entries are neither merged nor skipped yet.
 	flights flights
-	// recent holds the keys that this node changed as the leader.
+	// recent holds the keys that this node has changed as the leader, to find conflicts with the transactions of
+	// followers.
 	recent recentChanges
-	// oldestReply is a key of the RepliesByAge space. All keys before it are deleted, so most entries
-	// need not look for replies to evict. It is nil until the first search. Invariant: it changes
-	// what is read, but never the result.
+	// recordings keeps views of the state at each index, while members compare their states.
+	recordings recordings
+	// users caches the user accounts of the state. It is nil while they change, and readers then load them from
+	// their own view. So a call never runs with rights that are older than its view.
+	users atomic.Pointer[acl.List]
+	// oldestReply is a key of the RepliesByAge space, before which all keys are deleted. So most entries need not
+	// search for cached replies to evict. It is nil until the first search. It only saves reads, and never changes
+	// a result.
 	oldestReply atomic.Pointer[[]byte]
-	// scratch is memory that executions reuse. Only Execute uses it.
-	scratch *scratch
-	guard   *usercode.Guard
-	// receiptSession is the name under which this machine writes receipts, and receipts counts them. Only Execute
-	// uses the count.
-	receiptSession string
-	receipts       uint64
-	// release is the shapes of the service, and shapes a cache for shapesOf.
-	release       *shape.Schema
+	// shapes caches the result of shapesOf, and shapesChanged is notified when the recorded shapes may have changed.
 	shapes        atomic.Pointer[shapes]
 	shapesChanged notifier
+	// recordsShapes is set once executions are to record the shapes of the service in the state.
 	recordsShapes atomic.Bool
 	// olderReleaseWanted is set by each call that waits for the beginning of a migration.
 	olderReleaseWanted atomic.Bool
-	// storedRows is nil unless a rehearsal is open.
+	// storedRows collects the keys of changed rows during the trial run of a migration. Otherwise it is nil.
 	storedRows atomic.Pointer[storedRows]
-	// reconciled is when the state last knew the shapes and the indexes of the service. Only Execute uses it.
-	reconciled storage.ShapesStamp
-	// abandoned counts the abandoned commands that are still running.
-	abandoned atomic.Int64
-	// expired counts the keys that executions have deleted because their time was over.
-	expired atomic.Uint64
-	// gate applies the limits on callers to executions.
-	gate *admission.Gate
-	// users is those of the state. It is nil while they change, so a view is never newer than they are.
-	users atomic.Pointer[acl.List]
-	// turns is for long reads.
-	turns share.Turns
-	// expiryChanged is notified when the next expiry is earlier than was known.
+	// proposedLevel is the cluster level that the next entries raise the cluster to. It is nil except during
+	// ProposeLevel.
+	proposedLevel atomic.Pointer[levelProposal]
+	// expiryChanged is notified when the next key may expire earlier than was known.
 	expiryChanged notifier
-	// scans is for calls that need an index which is not ready.
-	scans *scanBudgets
-	// room holds the waiters.
-	room *waiting.Room
-	// Only Execute uses the fields below. executed is the state that the waiters have seen last, and waitersOffset is at
-	// most the offset of the time of day with which any has gone to sleep.
-	executed      position
+	// abandoned counts the commands that have exceeded their time limit and are still running.
+	abandoned atomic.Int64
+	// expired counts the keys that executions have deleted because they had expired.
+	expired atomic.Uint64
+
+	// Only executions use the fields of this group.
+
+	// scratch is memory that executions reuse. It is nil while an execution has it.
+	scratch *scratch
+	// receipts counts the receipts that this machine has written.
+	receipts uint64
+	// reconciled identifies the newest recorded shapes that were found to cover the types and indexes of the service.
+	reconciled storage.ShapesStamp
+	// executed is the state that the last execution leaves. If the next execution begins on another state, the
+	// waiters may have missed writes.
+	executed position
+	// waitersOffset is a lower bound of the offsets from log time to the time of day with which waiters have gone to
+	// sleep. They sleep by log time, so they must run again if the time of day is set forward.
 	waitersOffset logtime.Offset
 	// waitersPassedOver is set if the calls of the last entry have left no room for the waiters that were ready.
 	waitersPassedOver bool
-	// onTrigger is Config.OnTrigger.
-	onTrigger func(TriggerRun) (pauseMin, pauseMax time.Duration)
 }
 
-// Limits bounds the replies that the state keeps for calls with an id.
+// Limits bounds the replies that the state caches for calls with an id, so that a retry gets the first reply.
 type Limits struct {
-	// Window is how long a reply is kept, in log time.
+	// Window is how long a reply is kept, in log time: by the timestamps of the log entries.
 	Window time.Duration
 	// CachedRepliesMax bounds the replies to calls whose caller chose the id. Sessions may have as
 	// many keys again, each with up to 16 replies, and twice as many for calls of nodes. Beyond that a new id is
@@ -140,18 +187,21 @@ type Config struct {
 	// OnMerge is called for each entry that is about to change the state, and must return at once.
 	// Default: nothing.
 	OnMerge func(before, after storage.Meta)
-	// Tolerate is called before an entry that does not fit the state takes effect. If it returns true, the entry is
-	// merged without the patches that do not fit. Default: Merge fails with ErrDiverged.
+	// Tolerate is called before an entry takes effect that shows a difference between this state and the leader's.
+	// If it returns true, the entry is merged without the patches (edits of stored values) that do not fit.
+	// Default: Merge fails with ErrDiverged.
 	Tolerate func(Mismatch) bool
-	// Overwritten is called for each key, with its space, that an entry has deleted or written whole in a suspect state. It may be nil.
+	// Overwritten is called for each key that an entry has deleted or written whole, while the state is or may be
+	// damaged. The key begins with its key space. Overwritten may be nil.
 	Overwritten func(key []byte, index uint64)
 	// Cluster returns the id of the cluster. It may be nil.
 	Cluster func() string
 	// WallOffset returns the offset of the voters' wall clocks, or 0 if it is unknown. It may be nil.
 	WallOffset func() logtime.Offset
-	// LevelRecord may be nil.
+	// LevelRecord stores the cluster level, which selects the formats in use, outside the state. It may be nil.
 	LevelRecord LevelRecord
-	// Triggers runs the triggers of the service. A machine that only builds a state leaves them out.
+	// Triggers makes executions run the triggers of the service: functions that run when what they have read changes.
+	// A machine that only builds a state leaves them out.
 	Triggers bool
 	// OnTrigger is called after each run of a trigger, and must return at once. After a run with Again, it may return a
 	// pause: the trigger then runs in the first entry after pauseMin, and needs an entry after pauseMax. It may be nil.
@@ -164,9 +214,18 @@ const TimeoutDefault = quorate.TxTimeMax
 // New returns the machine of a service and its state.
 func New(c Config) *Machine {
 	m := &Machine{
-		service: c.Service, limits: c.Limits, store: c.Store, log: c.Log, levelRecord: c.LevelRecord,
-		timeout: cmp.Or(c.Timeout, TimeoutDefault), onMerge: c.OnMerge, tolerate: c.Tolerate, overwritten: c.Overwritten,
-		turns: share.NewTurns(),
+		service:     c.Service,
+		limits:      c.Limits,
+		log:         c.Log,
+		timeout:     cmp.Or(c.Timeout, TimeoutDefault),
+		wallOffset:  c.WallOffset,
+		onMerge:     c.OnMerge,
+		tolerate:    c.Tolerate,
+		overwritten: c.Overwritten,
+		onTrigger:   c.OnTrigger,
+		levelRecord: c.LevelRecord,
+		turns:       share.NewTurns(),
+		store:       c.Store,
 	}
 	m.guard = usercode.New(c.Log, m.timeout, c.Cluster)
 	m.release = bridge.Schema(c.Service)
@@ -176,10 +235,10 @@ func New(c Config) *Machine {
 	})
 	var triggers []quorate.Call
 	if c.Triggers {
-		triggers, m.collectors = bridge.Triggers(c.Service), extension.Collectors(c.Service)
+		triggers = bridge.Triggers(c.Service)
+		m.collectors = extension.Collectors(c.Service)
 	}
 	m.room = waiting.NewRoom(triggers)
-	m.onTrigger, m.wallOffset = c.OnTrigger, c.WallOffset
 	m.scans = newScanBudgets(m.timeout)
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
@@ -187,7 +246,7 @@ func New(c Config) *Machine {
 	if m.tolerate == nil {
 		m.tolerate = func(Mismatch) bool { return false }
 	}
-	m.users.Store(m.Users())
+	m.cacheUsers()
 	m.applied.Advance(m.store.Meta().Index)
 	m.recent.reset(m.store.Meta().Revision)
 	return m
@@ -231,7 +290,7 @@ func (m *Machine) Flush() error { return m.state().Flush() }
 // DiskHeadroom returns how much the state may grow on the disk of this node.
 func (m *Machine) DiskHeadroom() (storage.Headroom, error) { return m.state().Headroom() }
 
-// StateBytes is storage.Store.Bytes.
+// StateBytes returns the result of storage.Store.Bytes for the current state.
 func (m *Machine) StateBytes() int64 { return m.state().Bytes() }
 
 // DiskBytes returns the size of the state on the disk of this node.
@@ -246,23 +305,34 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 	old := m.store // only this method writes it
 	invariant.Must(old.Meta().Index <= s.Meta().Index,
 		"a snapshot at index %d does not replace a state at index %d", s.Meta().Index, old.Meta().Index)
+	// The cache of users is emptied first, or a call could read the new state with the rights of the old state.
 	m.users.Store(nil)
 	m.storeMu.Lock()
 	m.store = s
 	m.storeMu.Unlock()
-	m.users.Store(m.Users())
+	m.cacheUsers()
+
+	// The snapshot covers entries that this node has never merged. It may have been the leader, so the snapshot may
+	// include its entries in flight, and their callers must learn the outcome from the new state. All else that the
+	// machine has derived from merged entries is out of date.
 	m.oldestReply.Store(nil)
 	m.flights.decide(func(x *Execution) (Outcome, bool) { return m.outcomeIn(s, x) })
 	m.recent.reset(s.Meta().Revision)
 	m.expiryChanged.notify()
 	m.shapesChanged.notify()
+
+	// This wakes the reads that wait for an index, so it comes after the new store is in place.
 	m.applied.Advance(s.Meta().Index)
 	return old.Close()
 }
 
+// cacheUsers fills the empty cache of users from the current state.
+func (m *Machine) cacheUsers() { m.users.Store(m.Users()) }
+
 // Close closes the state.
 func (m *Machine) Close() error {
 	m.guard.Close()
-	defer m.gate.Wait() // measurements end when the state is closed
+	// The gate measures quotas in the background. Those measurements end only once the state is closed.
+	defer m.gate.Wait()
 	return m.state().Close()
 }
