@@ -5,17 +5,30 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 )
 
-// handlesMax is how many handles are allocated together: about 20 KiB, which a kept handle keeps in memory.
+// Each call gets a handle to the state: a quorate.Tx for a command, or a quorate.View for a query. To avoid an
+// allocation for each call, this file allocates handles in blocks, and reuses them where that is safe.
+//
+// Invariant: a handle that user code has seen is never reused. User code may keep its handle after the call has
+// ended, and that handle must stay ended instead of becoming the handle of another call. The built-in operations
+// keep no handle, so only their handles are reused.
+//
+// Goroutines: a handles value belongs to the goroutine that runs one sequence of calls, and has no lock.
+
+// handlesMax is how many handles are allocated together. They take about 20 KiB, and user code that keeps one
+// handle keeps its whole block in memory.
 const handlesMax = 64
 
-// handles provides the transactions or views of consecutive calls. A handle that user code has seen is never reused.
+// handles provides the transactions or views of consecutive calls. The zero value is ready to use.
 type handles[T any] struct {
+	// unused is the rest of the newest block. No call has seen these handles.
 	unused []T
-	// builtin is for the operations of this module. They take turns, because each handle is opened from the previous one.
+	// builtin holds two reusable handles for operations without user code, the newer handle first. Opening a handle
+	// reads the previous handle, to take over its buffers, so one is not enough.
 	builtin [2]*T
 }
 
-// next returns a zero handle for an operation. So many calls are expected, including this one.
+// next returns a zero handle for a call of an operation. calls is the number of calls that are still expected,
+// including this call, and only sets the size of a new block.
 func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
 	if bridge.Info(op).UserCode == 0 {
 		return h.reuse()
@@ -28,6 +41,7 @@ func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
 	return handle
 }
 
+// reuse clears and returns the older built-in handle. The newer one may be the previous handle, and stays intact.
 func (h *handles[T]) reuse() *T {
 	h.builtin[0], h.builtin[1] = h.builtin[1], h.builtin[0]
 	if h.builtin[0] == nil {
