@@ -47,28 +47,28 @@ type Log interface {
 
 // Batcher collects calls into batches. It must be closed.
 type Batcher struct {
-	log       Log
-	limits    limits
-	window    window
-	worker    sync.WaitGroup
-	gate      *linger.Gate
-	proposals sync.Pool // of *proposal
+	log        Log
+	limits     limits
+	window     window
+	goroutines sync.WaitGroup
+	gate       *linger.Gate
+	proposals  sync.Pool // of *proposal
 	// finished is the number of the batch up to which all were answered.
 	finished watermark.Mark
 
-	// claims guards executing, and claimed, abandoned and timing of each proposal. It is held for no longer than it takes
+	// claims guards executingSince, and claimed, abandoned and timing of each proposal. It is held for no longer than it takes
 	// to copy the calls of an entry. It may be locked while mu is held, but not the other way
 	// round.
 	claims sync.Mutex
-	// executing is when the execution that is under way began; zero if there is none.
-	executing time.Time
+	// executingSince is when the execution that is under way began; zero if there is none.
+	executingSince time.Time
 
 	// mu guards the fields below.
-	mu    sync.Mutex
-	wake  sync.Cond // queue or closed has changed
-	queue queue
-	// shared is how many more batches leave room for short proposals.
-	shared int
+	mu           sync.Mutex
+	queueChanged sync.Cond // queue or closed has changed
+	queue        queue
+	// roomForShort is how many more batches leave room for short proposals.
+	roomForShort int
 	// begun counts the batches that were taken from the queue, including those that joined another one. Only the
 	// worker changes it.
 	begun  uint64
@@ -80,9 +80,9 @@ func New(log Log) *Batcher {
 	b := &Batcher{log: log, gate: linger.New()}
 	b.window.flights, b.window.answered = make(chan flight, flightsBuffered), make(chan struct{}, 1)
 	b.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
-	b.wake.L = &b.mu
-	b.worker.Go(b.run)
-	b.worker.Go(b.answerFlights)
+	b.queueChanged.L = &b.mu
+	b.goroutines.Go(b.run)
+	b.goroutines.Go(b.answerFlights)
 	return b
 }
 
@@ -91,9 +91,9 @@ func (b *Batcher) Close() {
 	b.mu.Lock()
 	b.closed = true
 	b.refuseQueue()
-	b.wake.Broadcast()
+	b.queueChanged.Broadcast()
 	b.mu.Unlock()
-	b.worker.Wait()
+	b.goroutines.Wait()
 }
 
 // Settle waits until the batches in flight are answered, and then the next ones if calls are queued. It proposes

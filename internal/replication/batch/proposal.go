@@ -149,7 +149,7 @@ func (b *Batcher) withdraw(p *proposal, timing *Timing) bool {
 	b.claims.Lock()
 	defer b.claims.Unlock()
 	if p.claimed {
-		*timing = cmp.Or(p.timing, Timing{Began: b.executing})
+		*timing = cmp.Or(p.timing, Timing{Began: b.executingSince})
 	}
 	p.abandoned = p.claimed
 	return p.claim()
@@ -164,7 +164,7 @@ func (b *Batcher) enqueue(p *proposal) error {
 	if !b.queue.add(admission.QueuedAs(p.calls), p) {
 		return quorate.Errorf(quorate.CodeOverloaded, "too many calls are waiting (%d), and this caller has used up its share; try again later", b.queue.calls)
 	}
-	b.wake.Signal()
+	b.queueChanged.Signal()
 	b.gate.Arrive(len(p.calls))
 	return nil
 }

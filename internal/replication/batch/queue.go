@@ -30,17 +30,17 @@ const (
 // queue holds the proposals that wait. Each caller has a fair share of it, and callers take turns, so one that has
 // thousands waiting delays another one by a batch, and not by all of them. The zero value is empty.
 type queue struct {
-	callers map[string]*line
+	callers map[string]*callerQueue
 	// turns holds for each class the lines that have such proposals, the next one first.
-	turns [classes][]*line
+	turns [classes][]*callerQueue
 	// spare is an empty line for the next caller; may be nil.
-	spare *line
+	spare *callerQueue
 	// calls counts the calls of all proposals, and weight is the sum of theirs.
 	calls, weight int
 }
 
-// line is the proposals of one caller, the oldest first. It exists while there are any.
-type line struct {
+// callerQueue is the proposals of one caller, the oldest first. It exists while there are any.
+type callerQueue struct {
 	caller    string
 	proposals [classes][]*proposal
 	weight    int
@@ -64,7 +64,7 @@ func (q *queue) add(caller string, p *proposal) bool {
 	l, weight := q.callers[caller], p.weight()
 	if l == nil {
 		if l, q.spare = q.spare, nil; l == nil {
-			l = new(line)
+			l = new(callerQueue)
 		}
 		l.caller = caller
 	}
@@ -74,7 +74,7 @@ func (q *queue) add(caller string, p *proposal) bool {
 	c := p.class()
 	if len(l.proposals[c]) == 0 {
 		if q.callers == nil {
-			q.callers = make(map[string]*line)
+			q.callers = make(map[string]*callerQueue)
 		}
 		q.callers[caller], q.turns[c] = l, append(q.turns[c], l)
 	}

@@ -47,10 +47,10 @@ func (w *window) add(f flight) {
 
 func (w *window) empty() bool { return w.count.Load() == 0 }
 
-// share returns the room in the next entry for long proposals, of which so many bytes are queued. The entries of a
+// longBytesMax returns the room in the next entry for long proposals, of which so many bytes are queued. The entries of a
 // window share all unanswered bytes. If one took them all, the processors, links and disks would work on it one after
 // the other, and be idle for the rest of the round trip. A share is twice the mean, so that it limits no rate.
-func (w *window) share(log Log, queued int) int {
+func (w *window) longBytesMax(log Log, queued int) int {
 	if queued <= BytesMax {
 		return BytesMax
 	}

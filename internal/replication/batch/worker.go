@@ -30,7 +30,7 @@ func (b *Batcher) awaitCalls() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for b.queue.empty() && !b.closed {
-		b.wake.Wait()
+		b.queueChanged.Wait()
 	}
 	return !b.closed
 }
@@ -39,13 +39,13 @@ func (b *Batcher) awaitCalls() bool {
 func (b *Batcher) takeBatch() []*proposal {
 	most := b.limits.batch()
 	batch := b.queue.take(make([]*proposal, 0, min(b.queue.calls, bufferCallsMax)), short, most)
-	if b.shared = max(b.shared-1, 0); len(batch) > 0 {
-		b.shared = longBatches
+	if b.roomForShort = max(b.roomForShort-1, 0); len(batch) > 0 {
+		b.roomForShort = longBatches
 	}
-	if b.shared > 0 {
+	if b.roomForShort > 0 {
 		most = b.limits.long()
 	}
-	batch = b.queue.take(batch, long, min(most, b.window.share(b.log, b.queue.weight)))
+	batch = b.queue.take(batch, long, min(most, b.window.longBytesMax(b.log, b.queue.weight)))
 	b.begun++
 	for _, p := range batch {
 		p.batch = b.begun
@@ -94,7 +94,7 @@ func (b *Batcher) submit(proposals []*proposal, calls []quorate.Call) (f flight,
 	for ok := false; !ok; {
 		f.began = time.Now()
 		b.claims.Lock()
-		b.executing = f.began
+		b.executingSince = f.began
 		b.claims.Unlock()
 		if taken, ok = b.log.Submit(calls, !b.window.empty()); !ok {
 			b.window.drain()
@@ -110,7 +110,7 @@ func (b *Batcher) submit(proposals []*proposal, calls []quorate.Call) (f flight,
 func (b *Batcher) noteTiming(f flight, taken int) {
 	b.claims.Lock()
 	defer b.claims.Unlock()
-	b.executing = time.Time{}
+	b.executingSince = time.Time{}
 	for _, p := range f.proposals {
 		if taken <= 0 {
 			return
@@ -171,7 +171,7 @@ func (b *Batcher) deliver(proposals []*proposal, replies []quorate.Reply, err er
 	answered := all[:len(all)-len(proposals)]
 	if len(answered) > wakesMax {
 		rest := answered[wakesMax:]
-		b.worker.Go(func() { wake(rest) })
+		b.goroutines.Go(func() { wake(rest) })
 	}
 	wake(answered[:min(len(answered), wakesMax)])
 	return proposals, skipped
