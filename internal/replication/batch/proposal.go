@@ -13,20 +13,39 @@ import (
 	"github.com/quorate/quorate/internal/state/admission"
 )
 
+// This file is the caller's side of a Batcher. A caller queues its calls as a proposal, and waits until the worker,
+// the goroutine that turns batches of proposals into log entries, has answered them. The hard part is a caller whose
+// context ends meanwhile. It must return promptly, and must report truthfully whether its calls can still take effect.
+//
+// So the worker and the caller race to claim the proposal, under Batcher.claims. If the caller is first, the proposal
+// is withdrawn: its calls will never be executed, and fail as "not applied". If the worker is first, the proposal is
+// abandoned: its calls may take effect, and their outcome is "unknown".
+//
+// Invariants:
+//
+//   - The worker executes only proposals that it has claimed.
+//   - The worker copies the calls and their arguments while it claims them, so a caller may reuse that memory as soon
+//     as Do has returned.
+//   - After an entry has failed, the later calls of the same Do are not executed. They would overtake the failed calls.
+//
+// Goroutines: claimBatch and dropAbandoned run on the worker, refuseQueue on the goroutine that calls Close, and the
+// other methods on the goroutines of the callers. Whoever has claimed a queued proposal owns its replies and err until
+// done is signaled.
+
 // proposal is the calls of one caller, which are executed one after the other.
 type proposal struct {
 	calls []quorate.Call // their arguments are read only by the worker, after it has claimed them
-	bytes int
-	batch uint64 // the number of its batch; only the worker uses it
-	// claimed is set by the first of two: the worker, which then executes the calls, or the caller,
-	// who gives up before that. Guarded by Batcher.claims.
+	bytes int            // the encoded size of the calls
+	batch uint64         // the number of its batch; only the worker uses it
+	// claimed is set by whoever comes first: the worker, which then executes the calls, the caller, who gives up, or
+	// Close, which refuses the calls. Guarded by Batcher.claims.
 	claimed bool
 	// abandoned is set if the caller gives up after the worker has claimed the proposal. Guarded by
 	// Batcher.claims.
 	abandoned bool
 	// timing describes the newest entry that has any of the calls. Guarded by Batcher.claims.
 	timing Timing
-	// replies are the answers so far, err the error of their entry.
+	// replies are the answers so far. err is the failure after which no further call of the caller may be executed.
 	replies []quorate.Reply
 	err     error
 	done    chan struct{} // buffered; receives one value when replies and err are complete
@@ -36,7 +55,7 @@ type proposal struct {
 // that has not happened.
 type Timing struct{ Began, Submitted time.Time }
 
-// claim reports whether the proposal had not been claimed. The caller holds Batcher.claims.
+// claim claims the proposal, and reports whether nobody had done so before. The caller holds Batcher.claims.
 func (p *proposal) claim() bool {
 	first := !p.claimed
 	p.claimed = true
@@ -49,36 +68,40 @@ func (b *Batcher) Do(ctx context.Context, calls []quorate.Call) []quorate.Reply 
 	return b.DoTimed(ctx, calls, new(Timing))
 }
 
-// DoTimed is Do. It also sets timing to that of the last entry with any of the calls, if there is one.
+// DoTimed is Do. It also sets timing to the times of the last entry with any of the calls, if there is one.
 func (b *Batcher) DoTimed(ctx context.Context, calls []quorate.Call, timing *Timing) (replies []quorate.Reply) {
+	// A long slice becomes several proposals. Each is queued only after the previous one has succeeded.
 	for len(calls) > 0 {
 		n, size := fitBatch(calls, b.limits.proposal())
 		answered, err := b.propose(ctx, calls[:n], size, timing)
 		if answered == nil {
 			answered = appendErrors(nil, n, err)
 		}
-		if replies, calls = append(replies, answered...), calls[n:]; err != nil {
+		replies = append(replies, answered...)
+		calls = calls[n:]
+		if err != nil {
 			return appendErrors(replies, len(calls), errNotTried(err))
 		}
 	}
 	return replies
 }
 
-// ProposeTime puts the time into the log: in an entry without calls, or in the next entry with
-// calls.
+// ProposeTime commits an entry, and so puts the leader's current time into the log. That is the next entry with calls
+// if there is one, and otherwise an entry without calls.
 func (b *Batcher) ProposeTime(ctx context.Context) error {
 	_, err := b.propose(ctx, nil, 0, new(Timing))
 	return err
 }
 
-// fitBatch returns how many of the first calls have no more than most bytes, at least one, and their size.
+// fitBatch returns how many of the first calls fit into most bytes, and their size. It takes at least one call.
 func fitBatch(calls []quorate.Call, most int) (n, size int) {
 	for i := range calls {
 		bytes := entry.CallSize(&calls[i])
 		if n > 0 && (size+bytes > most || n == queuedCallsMax) {
 			break
 		}
-		n, size = n+1, size+bytes
+		n++
+		size += bytes
 	}
 	return n, size
 }
@@ -91,11 +114,12 @@ func appendErrors(replies []quorate.Reply, n int, err error) []quorate.Reply {
 	return replies
 }
 
-// errNotTried answers the calls of a caller that follow one whose entry failed: they must not
-// overtake it.
+// errNotTried returns the error for the calls of a caller that follow a failed call, and must not overtake it.
 func errNotTried(err error) error {
 	if retry.IsThrottled(quorate.Reply{Err: err}) {
-		return err // a node tells by the last reply whether it leaves the retry to the client
+		// The caller has used up its share of the leader's time. A node tells from the last reply whether it
+		// leaves the retry to the client, so that reply must say so too.
+		return err
 	}
 	return quorate.Errorf(quorate.CodeUnavailable, "not tried, because an earlier call failed: %s", retry.Reason(err))
 }
@@ -112,7 +136,8 @@ func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int, t
 		return nil, errNotExecuted(ctx)
 	}
 	p := b.proposals.Get().(*proposal)
-	p.calls, p.bytes = calls, size
+	p.calls = calls
+	p.bytes = size
 	if err := b.enqueue(p); err != nil {
 		b.release(p)
 		return nil, err
@@ -131,6 +156,7 @@ func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int, t
 		return b.release(p)
 	default:
 	}
+	// The worker has the calls, and they may yet be committed. It still refers to p, so p is not reused.
 	return nil, retry.Unknown(retry.Ended(ctx) + " while it was being replicated")
 }
 
@@ -143,18 +169,20 @@ func (b *Batcher) release(p *proposal) ([]quorate.Reply, error) {
 	return replies, err
 }
 
-// withdraw gives up a proposal. It reports whether its calls will never be executed; if not, the
-// worker has copied them, and may have executed some. It then sets timing.
+// withdraw gives up a proposal, and reports whether its calls will never be executed. Otherwise the worker has copied
+// them and may have executed some, and withdraw sets timing.
 func (b *Batcher) withdraw(p *proposal, timing *Timing) bool {
 	b.claims.Lock()
 	defer b.claims.Unlock()
-	if p.claimed {
-		*timing = cmp.Or(p.timing, Timing{Began: b.executingSince})
+	if p.claim() {
+		return true
 	}
-	p.abandoned = p.claimed
-	return p.claim()
+	p.abandoned = true
+	*timing = cmp.Or(p.timing, Timing{Began: b.executingSince})
+	return false
 }
 
+// enqueue adds a proposal to the queue and wakes the worker.
 func (b *Batcher) enqueue(p *proposal) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -173,7 +201,9 @@ func (b *Batcher) enqueue(p *proposal) error {
 func (b *Batcher) refuseQueue() {
 	b.claims.Lock()
 	defer b.claims.Unlock()
-	for _, p := range b.queue.take(b.queue.take(nil, short, math.MaxInt), long, math.MaxInt) {
+	queued := b.queue.take(nil, short, math.MaxInt)
+	queued = b.queue.take(queued, long, math.MaxInt)
+	for _, p := range queued {
 		if p.claim() {
 			p.err = errClosed()
 			p.done <- struct{}{}
@@ -181,16 +211,19 @@ func (b *Batcher) refuseQueue() {
 	}
 }
 
-// dropAbandoned removes the proposals whose callers have given up, and their calls. The previous
-// entry may have taken long, and abandoned calls must not delay the others.
+// dropAbandoned removes the proposals whose callers have given up, and their calls. calls are the calls of the
+// proposals that are not executed yet. The previous entry may have taken long, and abandoned calls must not delay the
+// other calls. Their callers were told "unknown", so either outcome is correct.
 func (b *Batcher) dropAbandoned(proposals []*proposal, calls []quorate.Call) ([]*proposal, []quorate.Call) {
 	b.claims.Lock()
 	defer b.claims.Unlock()
-	kept, keptCalls := proposals[:0], calls[:0]
+	kept := proposals[:0]
+	keptCalls := calls[:0]
 	for _, p := range proposals {
 		missing := len(p.calls) - len(p.replies)
 		if !p.abandoned {
-			kept, keptCalls = append(kept, p), append(keptCalls, calls[:missing]...)
+			kept = append(kept, p)
+			keptCalls = append(keptCalls, calls[:missing]...)
 		}
 		calls = calls[missing:]
 	}
@@ -202,21 +235,23 @@ func (b *Batcher) dropAbandoned(proposals []*proposal, calls []quorate.Call) ([]
 func (b *Batcher) claimBatch(batch []*proposal, buffer []quorate.Call) (claimed []*proposal, calls []quorate.Call) {
 	b.claims.Lock()
 	defer b.claims.Unlock()
-	claimed, calls = batch[:0], buffer
+	claimed = batch[:0]
+	calls = buffer
 	for _, p := range batch {
 		if p.claim() {
 			claimed = append(claimed, p)
 			calls = append(calls, p.calls...)
+			// Follows tells the Log that a call must not overtake the call before it.
 			for i := range p.calls {
 				bridge.Raw(&calls[len(calls)-len(p.calls)+i]).Follows = i > 0
 			}
 		}
 	}
-	copyArgs(calls)
+	copyArgs(calls) // under the lock, so that no caller returns while its arguments are read
 	return claimed, calls
 }
 
-// copyArgs replaces the arguments of calls by copies.
+// copyArgs replaces the arguments of calls by copies, in two allocations. An omitted argument stays nil.
 func copyArgs(calls []quorate.Call) {
 	count, size := 0, 0
 	for i := range calls {
@@ -225,7 +260,8 @@ func copyArgs(calls []quorate.Call) {
 			size += len(arg)
 		}
 	}
-	args, data := make([][]byte, count), make([]byte, 0, size)
+	args := make([][]byte, count)
+	data := make([]byte, 0, size)
 	for i := range calls {
 		raw := bridge.Raw(&calls[i])
 		copied := args[:len(raw.Args):len(raw.Args)]

@@ -5,37 +5,54 @@ import (
 	"time"
 )
 
-// flight is an entry that was submitted, and the proposals that wait for it. Without proposals there is no entry,
-// and the flight only finishes its batch in turn.
+// With one log entry in flight, a call waits for the rest of the previous commit and then for its own. Between distant
+// nodes that is one and a half round trips. So the worker, the goroutine that turns batches of calls into entries,
+// does not wait for an entry there. It adds the entry to the window, and continues with the next batch. This file
+// decides when the next entry may begin, and answers the callers of the entries in flight. A proposal is the calls of
+// one caller.
+//
+// Invariants:
+//
+//   - An entry begins only while fewer entries are in flight than Log.Window allows.
+//   - An entry follows another entry only once that entry is in the leader's log (Log.Accepted).
+//   - Entries are answered in the order of their submission. An entry counts as in flight until its replies are
+//     handed out, so an empty window means that no call of Log.Await is under way here.
+//
+// Goroutines: the worker calls the methods of window, and one other goroutine runs answerFlights. Sending a flight on
+// the channel passes its proposals from the first to the second. They share only channels and atomics.
+
+// flight is an entry that was submitted, and the proposals that wait for it. A flight without proposals has no entry,
+// and only marks its batch as finished after the earlier batches.
 type flight struct {
 	proposals []*proposal
-	// batch is the number of the newest batch among them.
+	// batch is the number of the newest batch among the proposals.
 	batch uint64
-	// began is when the execution began, and submitted when it ended.
+	// began is when the execution of the calls began, and submitted when it ended.
 	began, submitted time.Time
-	// weight is that of the proposals in the queue.
+	// weight is the sum of the weights that the proposals had in the queue: about their bytes.
 	weight int64
 }
 
-// window holds the entries in flight that the worker does not wait for. A second goroutine answers their proposals.
-// Only the worker calls the methods.
+// window holds the entries in flight that the worker does not wait for.
 type window struct {
 	flights chan flight
-	// count is the number of flights that are not answered yet. answered gets a value after each decrease.
-	count    atomic.Int64
+	// count is the number of flights that are not answered yet, and weight the sum of their weights.
+	count, weight atomic.Int64
+	// answered gets a value after each decrease of count, unless it has one. The value may be old, so the worker
+	// checks count again after it has received.
 	answered chan struct{}
-	// weight is the sum of theirs.
-	weight atomic.Int64
-	// began and submitted are those of the newest entry.
+	// began and submitted are the times of the newest entry. Only the worker uses them.
 	began, submitted time.Time
 }
 
 // flightsBuffered is more than any window, so that the worker does not block in add.
 const flightsBuffered = 32
 
+// add passes a flight to answerFlights.
 func (w *window) add(f flight) {
 	if len(f.proposals) > 0 {
-		w.began, w.submitted = f.began, f.submitted
+		w.began = f.began
+		w.submitted = f.submitted
 	}
 	for _, p := range f.proposals {
 		f.weight += int64(p.weight())
@@ -47,15 +64,19 @@ func (w *window) add(f flight) {
 
 func (w *window) empty() bool { return w.count.Load() == 0 }
 
-// longBytesMax returns the room in the next entry for long proposals, of which so many bytes are queued. The entries of a
-// window share all unanswered bytes. If one took them all, the processors, links and disks would work on it one after
-// the other, and be idle for the rest of the round trip. A share is twice the mean, so that it limits no rate.
+// longBytesMax returns how many bytes of long proposals, such as pipelines and large values, the next entry may take.
+// queued is the weight of the queue.
+//
+// The entries of a window share all unanswered bytes. If one entry took them all, the processors, the links and the
+// disks would work on it one after the other, and each would be idle for the rest of the round trip. An entry may
+// take twice the mean, so that this limit does not reduce the throughput.
 func (w *window) longBytesMax(log Log, queued int) int {
 	if queued <= BytesMax {
 		return BytesMax
 	}
 	entries, _ := log.Window()
-	return max(2*(queued+int(w.weight.Load()))/entries, BytesMax)
+	unanswered := queued + int(w.weight.Load())
+	return max(2*unanswered/entries, BytesMax)
 }
 
 // drain waits until all flights are answered.
@@ -65,8 +86,7 @@ func (w *window) drain() {
 	}
 }
 
-// awaitRoom waits until the next entry may be executed. Entries keep a distance: after a burst that fills the window,
-// the next call would wait for a whole round trip.
+// awaitRoom waits until the next entry may be executed. With an empty window, it returns immediately.
 func (w *window) awaitRoom(log Log) {
 	for !w.empty() {
 		entries, spacing := log.Window()
@@ -74,12 +94,18 @@ func (w *window) awaitRoom(log Log) {
 			<-w.answered
 			continue
 		}
+		// The entries are spread over the round trip. Otherwise a burst would fill the window, and the next call
+		// would wait for a whole round trip.
 		wait := spacing - time.Since(w.began)
 		if wait <= 0 {
+			// The next entry is executed on the result of the newest entry. If the log refused the newest entry, as
+			// it does during a handover, the next entry would build on a state that never comes about.
 			if log.Accepted() {
 				return
 			}
-			wait = max(time.Since(w.submitted), spacing, time.Microsecond) / 4 // nothing tells of it, and a disk may hang for long
+			// Nothing signals that an entry is accepted, so the worker polls. The interval grows with the wait,
+			// because a disk may hang for a long time.
+			wait = max(time.Since(w.submitted), spacing, time.Microsecond) / 4
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -90,7 +116,7 @@ func (w *window) awaitRoom(log Log) {
 	}
 }
 
-// answerFlights answers the proposals of the window, in the order of their entries.
+// answerFlights answers the proposals of the window, in the order of their entries, until the worker ends.
 func (b *Batcher) answerFlights() {
 	for f := range b.window.flights {
 		if len(f.proposals) > 0 {
