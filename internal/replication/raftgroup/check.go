@@ -2,6 +2,7 @@ package raftgroup
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -91,4 +92,17 @@ func (t *raftTransport) readResult(body []byte) (term uint64, ok bool, err error
 		return 0, false, err
 	}
 	return term, ok, nil
+}
+
+// checkOwnTerm returns an error if this node has no leader, and the last one that was heard does not believe its term.
+func (g *Group) checkOwnTerm() error {
+	t := g.config.RPC.raft.Load()
+	if t == nil {
+		return nil
+	}
+	leader, own := t.leaderTerm.Load(), t.stable.term.Load()
+	if leader == 0 || new(termLimit).admits(leader, own) || g.Leader().ID != "" {
+		return nil
+	}
+	return fmt.Errorf("the term of this node, %d, is implausibly far above the leader's, %d: if this lasts, start it with an empty data directory", own, leader)
 }

@@ -180,14 +180,6 @@ func (r *SpaceGate) demand() (full, snapshot bool) {
 	return r.full(), r.full() && r.left.Shrinks && r.fitsSnapshot()
 }
 
-// handleRoom answers a leader that this node has refused something for lack of room. The call has no body:
-//
-//	answer  u8 1 | flags u8 (1 full, 2 asks for a snapshot)
-func (t *raftTransport) handleRoom(in *incoming) error {
-	in.reply(wire.Encode(1).Flags(t.config.SpaceGate.demand()).Body, nil)
-	return nil
-}
-
 // boundedBody is a snapshot that ends with errNoSpace once less than keep bytes of a disk are free.
 type boundedBody struct {
 	from  io.Reader

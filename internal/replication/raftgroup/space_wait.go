@@ -84,3 +84,11 @@ func (t *spaceTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress
 	}
 	return err
 }
+
+// handleRoom answers a leader that this node has refused something for lack of room. The call has no body:
+//
+//	answer  u8 1 | flags u8 (1 full, 2 asks for a snapshot)
+func (t *raftTransport) handleRoom(in *incoming) error {
+	in.reply(wire.Encode(1).Flags(t.config.SpaceGate.demand()).Body, nil)
+	return nil
+}

@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"fmt"
 	"sync"
 	"time"
 
@@ -48,19 +47,6 @@ func (l *termLimit) admits(own, term uint64) bool {
 		return true
 	}
 	return term-base-termStep <= uint64(l.wait(own)/timePerTerm)
-}
-
-// checkOwnTerm returns an error if this node has no leader, and the last one that was heard does not believe its term.
-func (g *Group) checkOwnTerm() error {
-	t := g.config.RPC.raft.Load()
-	if t == nil {
-		return nil
-	}
-	leader, own := t.leaderTerm.Load(), t.stable.term.Load()
-	if leader == 0 || new(termLimit).admits(leader, own) || g.Leader().ID != "" {
-		return nil
-	}
-	return fmt.Errorf("the term of this node, %d, is implausibly far above the leader's, %d: if this lasts, start it with an empty data directory", own, leader)
 }
 
 // wait notes an implausible term, and returns for how long this node has heard of such terms.
