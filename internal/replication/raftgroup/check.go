@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/termlimit"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 )
 
@@ -30,7 +31,7 @@ func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
 
 // checkTerm checks the term of any RPC or response.
 func (t *raftTransport) checkTerm(term uint64) error {
-	if own := t.stable.term.Load(); !t.terms.admits(own, term) {
+	if own := t.stable.term.Load(); !t.terms.Admits(own, term) {
 		return wire.Impossible("term %d after term %d: too many elections to be plausible; if this lasts, give the member with that term an empty data directory", term, own)
 	}
 	return nil
@@ -101,7 +102,7 @@ func (g *Group) checkOwnTerm() error {
 		return nil
 	}
 	leader, own := t.leaderTerm.Load(), t.stable.term.Load()
-	if leader == 0 || new(termLimit).admits(leader, own) || g.Leader().ID != "" {
+	if leader == 0 || new(termlimit.Limit).Admits(leader, own) || g.Leader().ID != "" {
 		return nil
 	}
 	return fmt.Errorf("the term of this node, %d, is implausibly far above the leader's, %d: if this lasts, start it with an empty data directory", own, leader)

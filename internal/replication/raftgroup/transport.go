@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/termlimit"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage/stall"
@@ -26,7 +27,7 @@ type raftTransport struct {
 	holds     *logHolds
 	snapshots snapshotQueue
 	followers followers
-	terms     termLimit
+	terms     termlimit.Limit
 	election  *election
 	consumer  chan raft.RPC
 	// pipelines is the set of *pipeline that are not closed.

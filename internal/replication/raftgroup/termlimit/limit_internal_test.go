@@ -1,4 +1,4 @@
-package raftgroup
+package termlimit
 
 import (
 	"math"
@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/test/seeds"
 )
 
-func TestTermLimit_FirstMessage(t *testing.T) {
+func TestLimit_FirstMessage(t *testing.T) {
 	lastHistory := uint64(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC).Unix())
 	for _, tt := range []struct {
 		own, term uint64
@@ -27,18 +27,18 @@ func TestTermLimit_FirstMessage(t *testing.T) {
 		{1 << 40, 1<<40 + termStep + 1, false},
 		{math.MaxUint64 - 1, math.MaxUint64, true},
 	} {
-		if got := new(termLimit).admits(tt.own, tt.term); got != tt.want {
+		if got := new(Limit).Admits(tt.own, tt.term); got != tt.want {
 			t.Errorf("a node in term %d admits term %d: %v", tt.own, tt.term, got)
 		}
 	}
 }
 
-func TestTermLimit_RisesOnlyWhileRefusing(t *testing.T) {
+func TestLimit_RisesOnlyWhileRefusing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var l termLimit
+		var l Limit
 		check := func(own, beyondStep uint64, want bool) {
 			t.Helper()
-			if got := l.admits(own, own+termStep+beyondStep); got != want {
+			if got := l.Admits(own, own+termStep+beyondStep); got != want {
 				t.Errorf("%d terms beyond a step are admitted: %v", beyondStep, got)
 			}
 		}
@@ -57,7 +57,7 @@ func TestTermLimit_RisesOnlyWhileRefusing(t *testing.T) {
 }
 
 // Whatever damaged terms a member has adopted, one that was away follows it, and a history can begin after it.
-func TestTermLimit_NoMemberIsLeftBehind(t *testing.T) {
+func TestLimit_NoMemberIsLeftBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := seeds.Random(t)
 		for range 1000 {
@@ -66,15 +66,15 @@ func TestTermLimit_NoMemberIsLeftBehind(t *testing.T) {
 			ahead := away + 1
 			for range messages {
 				near := []uint64{ahead, ahead ^ 1<<r.IntN(64), plausibleTermMax, snapshots.TermMax - termStep}[r.IntN(4)]
-				if term := near + r.Uint64N(2*termStep); new(termLimit).admits(ahead, term) {
+				if term := near + r.Uint64N(2*termStep); new(Limit).Admits(ahead, term) {
 					ahead = max(ahead, term) + 1 // an election follows
 				}
 			}
 			if ahead > snapshots.TermMax-1<<20 {
 				t.Fatalf("no history can begin after the term %#x", ahead)
 			}
-			var l termLimit
-			for seconds := 0; !l.admits(away, ahead); seconds++ {
+			var l Limit
+			for seconds := 0; !l.Admits(away, ahead); seconds++ {
 				if seconds > messages {
 					t.Fatalf("a node in term %d still refuses term %d", away, ahead)
 				}
@@ -84,11 +84,11 @@ func TestTermLimit_NoMemberIsLeftBehind(t *testing.T) {
 	})
 }
 
-func TestTermLimit_NeverAdmitsATermThatPreventsRestores(t *testing.T) {
+func TestLimit_NeverAdmitsATermThatPreventsRestores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var l termLimit
+		var l Limit
 		for minutes := range 7 * 24 * 60 {
-			if l.admits(7, 7+1<<32) || l.admits(7, snapshots.TermMax-1<<20) {
+			if l.Admits(7, 7+1<<32) || l.Admits(7, snapshots.TermMax-1<<20) {
 				t.Fatalf("the term is admitted after %d minutes", minutes)
 			}
 			time.Sleep(time.Minute)

@@ -1,4 +1,7 @@
-package raftgroup
+// Package termlimit decides which raft terms of other members a node believes. It refuses a term that elections cannot
+// have reached, and never separates a member permanently that has adopted a believable term. Package raftgroup checks
+// the term of each message with it.
+package termlimit
 
 import (
 	"sync"
@@ -27,8 +30,8 @@ const (
 	refusalMax = time.Hour
 )
 
-// termLimit decides which terms of other members a node believes. The zero value is ready to use.
-type termLimit struct {
+// Limit decides which terms of other members a node believes. The zero value is ready to use.
+type Limit struct {
 	// mu guards the fields below.
 	mu sync.Mutex
 	// own is the term of this node in which it has been refusing for waited, and last did at refused.
@@ -37,8 +40,8 @@ type termLimit struct {
 	refused time.Time
 }
 
-// admits reports whether a node in the term own believes a term that it hears of now.
-func (l *termLimit) admits(own, term uint64) bool {
+// Admits reports whether a node in the term own believes a term that it hears of now.
+func (l *Limit) Admits(own, term uint64) bool {
 	base := max(own, plausibleTermMax)
 	if own == 0 {
 		base = snapshots.TermMax - termStep // it may join any history
@@ -50,7 +53,7 @@ func (l *termLimit) admits(own, term uint64) bool {
 }
 
 // wait notes an implausible term, and returns for how long this node has heard of such terms.
-func (l *termLimit) wait(own uint64) time.Duration {
+func (l *Limit) wait(own uint64) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
