@@ -88,7 +88,7 @@ type Config struct {
 	LogRetention     time.Duration
 	RetainedBytesMax func() int64
 	// LogBytes is the size of the log at which a snapshot is taken, regardless of the number of
-	// entries, unless members hold the log (logHolds). Default: 128 MiB.
+	// entries, unless members hold the log (package loghold). Default: 128 MiB.
 	LogBytes int64
 	// LogBytesThatFit, if not nil, replaces LogBytes while its result is smaller. It must not block.
 	LogBytesThatFit func() int64

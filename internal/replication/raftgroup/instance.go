@@ -67,7 +67,7 @@ func (g *Group) newRaft(t *spaceTransport) (r *raft.Raft, err error) {
 	}()
 	logs := &logStore{
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.Last,
-		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.limit(g.limitToOld(to), logBytes) },
+		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.Limit(g.limitToOld(to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended, stored: t.wakePipelines,
 		appending: &g.Stall.Appending, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
 	}

@@ -158,7 +158,7 @@ func (m *leaderMonitor) isReplicating(i *instance, from uint64) bool {
 		case f.storedTerm == m.term && f.stored >= last:
 			missing--
 		case f.rejects || f.stored < from:
-		case f.advanced.After(recent) || g.config.lastProgress(id).After(recent) || i.transport.holds.receiving(id):
+		case f.advanced.After(recent) || g.config.lastProgress(id).After(recent) || i.transport.holds.Receiving(id):
 			receiving++
 		}
 	}

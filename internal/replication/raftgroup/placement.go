@@ -192,7 +192,7 @@ func (p *placement) situation(i *instance, claims []leaderpolicy.Claim) leaderpo
 		s.Voters = append(s.Voters, f.state(p.term, &g.config))
 	}
 	s.Snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool {
-		return !g.config.isObserver(m) && i.transport.holds.receiving(m.ID) && i.transport.followers.get(transport.NodeID(m.ID)).snapshotFailedTerm != p.term
+		return !g.config.isObserver(m) && i.transport.holds.Receiving(m.ID) && i.transport.followers.get(transport.NodeID(m.ID)).snapshotFailedTerm != p.term
 	})
 	if d := g.monitor.degradation.Load(); d != nil {
 		s.Claims = append(s.Claims, leaderpolicy.Claim{Reason: d.reason})

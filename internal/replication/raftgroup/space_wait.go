@@ -41,7 +41,7 @@ func isNoRoom(err error) bool {
 // silent, it is one failure for raft (see awaitContact). It returns true if the member asks for a snapshot, and
 // this node has one that ends after an index.
 func (t *spaceTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapshot bool) {
-	t.holds.release(id)
+	t.holds.Release(id)
 	goal := uint64(0)
 	for t.pause(id, term, t.config.ElectionTimeout/roomPollsPerTimeout) {
 		answer, err := t.callControl(id, transport.MethodRoom, nil)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/loghold"
 	"github.com/quorate/quorate/internal/replication/raftgroup/termlimit"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -24,7 +25,7 @@ type raftTransport struct {
 	stall  *stall.Watchdog
 	// members is told when a member has accepted a heartbeat.
 	members   *Configurations
-	holds     *logHolds
+	holds     *loghold.Holds
 	snapshots snapshotQueue
 	followers followers
 	terms     termlimit.Limit
@@ -68,7 +69,7 @@ func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, st
 	return &raftTransport{
 		config: config, stable: stable, guard: guard, stall: stall, members: members,
 		election: &election{config: config, stall: stall},
-		holds:    newLogHolds(config.Log, config.HeldBytesMax, config.lastProgress), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
+		holds:    loghold.New(config.Log, config.HeldBytesMax, config.lastProgress), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
 	}
 }
 
@@ -426,7 +427,7 @@ func (t *raftTransport) learnTerm(from transport.NodeID, term uint64) {
 // accepted is called when a follower has accepted an append. It has the leader's log up to last,
 // and the committed log up to stored on its disk.
 func (t *raftTransport) accepted(id raft.ServerID, term, last, stored uint64) {
-	t.holds.advance(id, last)
+	t.holds.Advance(id, last)
 	t.followers.update(transport.NodeID(id), func(f *follower) { f.noteStored(term, last) })
 	t.config.SetStoredIndex(transport.NodeID(id), stored)
 }
@@ -479,7 +480,7 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	if err := t.takeTurn(id, req.Term, data); err != nil {
 		return err
 	}
-	t.holds.begin(id, req.LastLogIndex)
+	t.holds.Begin(id, req.LastLogIndex)
 	ctx, stop := t.whileReplicating(id, req.Term)
 	defer stop()
 	answer, err := t.config.RPC.transport.Stream(ctx, t.config.member(id), transport.MethodSnapshot, wire.EncodeSnapshot(req), data)
@@ -488,12 +489,12 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 		resp.Term, resp.Success, err = t.readResult(answer)
 	}
 	if err == nil && resp.Success {
-		t.holds.advance(id, req.LastLogIndex)
+		t.holds.Advance(id, req.LastLogIndex)
 		t.followers.update(transport.NodeID(id), func(f *follower) { f.noteStored(req.Term, req.LastLogIndex) })
 		t.config.Counters.Snapshots.Sent.Add(1)
 	} else {
 		t.config.Counters.Snapshots.Failed.Add(1)
-		t.holds.release(id) // the next attempt sends the newest snapshot
+		t.holds.Release(id) // the next attempt sends the newest snapshot
 		t.followers.update(transport.NodeID(id), func(f *follower) {
 			if time.Since(f.heartbeat) < contactTimeouts*t.config.ElectionTimeout {
 				f.snapshotFailedTerm = req.Term

@@ -1,4 +1,7 @@
-package raftgroup
+// Package loghold keeps a leader from truncating the log entries that a member needs after its snapshot. A hold ends
+// when the member stops receiving entries or the log gets too large. Package raftgroup reports the progress of the
+// members, and truncates the log.
+package loghold
 
 import (
 	"log/slog"
@@ -9,13 +12,13 @@ import (
 )
 
 // holdTimeout is how long the log is held for a member that no longer receives entries. It is longer than the attempts
-// at an append (resendTime) and the longest pause before the next one, 10 s (replication.go: replicateTo).
+// at an append (raftgroup.resendTime) and the longest pause before the next one, 10 s (replication.go: replicateTo).
 const holdTimeout = 30 * time.Second
 
 // followTimeout replaces holdTimeout once the member has caught up.
 const followTimeout = time.Second
 
-// logHolds keeps the entries in the log that follow a snapshot which is sent to a member.
+// Holds keeps the entries in the log that follow a snapshot which is sent to a member.
 //
 // The leader goes on to take snapshots meanwhile. If the log were truncated after each of them as
 // usual, the entries after the sent one would be missing when it has arrived, and the member would
@@ -25,9 +28,9 @@ const followTimeout = time.Second
 //
 // Other nodes do not hold their logs for it. After a change of leadership, the member may need one
 // more snapshot.
-type logHolds struct {
+type Holds struct {
 	log      *slog.Logger
-	bytesMax func() int64 // Config.HeldBytesMax
+	bytesMax func() int64 // raftgroup.Config.HeldBytesMax
 	// lastProgress returns when bytes of a slow append last reached a member.
 	lastProgress func(raft.ServerID) time.Time
 
@@ -46,19 +49,20 @@ type logHold struct {
 	caughtUp bool
 }
 
-func newLogHolds(log *slog.Logger, bytesMax func() int64, lastProgress func(raft.ServerID) time.Time) *logHolds {
-	return &logHolds{log: log, bytesMax: bytesMax, lastProgress: lastProgress, members: make(map[raft.ServerID]logHold)}
+// New returns Holds without a member. bytesMax limits the size of a held log, and may be nil.
+func New(log *slog.Logger, bytesMax func() int64, lastProgress func(raft.ServerID) time.Time) *Holds {
+	return &Holds{log: log, bytesMax: bytesMax, lastProgress: lastProgress, members: make(map[raft.ServerID]logHold)}
 }
 
-// begin holds the log for a member to which a snapshot is being sent.
-func (h *logHolds) begin(id raft.ServerID, snapshot uint64) {
+// Begin holds the log for a member to which a snapshot is being sent.
+func (h *Holds) Begin(id raft.ServerID, snapshot uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.members[id] = logHold{last: snapshot}
 }
 
-// advance is called when a member has the log up to an index.
-func (h *logHolds) advance(id raft.ServerID, last uint64) {
+// Advance is called when a member has the log up to an index.
+func (h *Holds) Advance(id raft.ServerID, last uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if hold, ok := h.members[id]; ok && last >= hold.last { // otherwise a late answer from before the snapshot
@@ -66,24 +70,24 @@ func (h *logHolds) advance(id raft.ServerID, last uint64) {
 	}
 }
 
-// receiving reports whether a snapshot is being sent to a member.
-func (h *logHolds) receiving(id raft.ServerID) bool {
+// Receiving reports whether a snapshot is being sent to a member.
+func (h *Holds) Receiving(id raft.ServerID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	hold, ok := h.members[id]
 	return ok && hold.answered.IsZero()
 }
 
-// release ends the hold of a member.
-func (h *logHolds) release(id raft.ServerID) {
+// Release ends the hold of a member.
+func (h *Holds) Release(id raft.ServerID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.members, id)
 }
 
-// limit returns up to which entry the log may be truncated, at most to. It releases the members
+// Limit returns up to which entry the log may be truncated, at most to. It releases the members
 // that have stopped, and if the log is too large, all that need those entries.
-func (h *logHolds) limit(to uint64, logBytes int64) uint64 {
+func (h *Holds) Limit(to uint64, logBytes int64) uint64 {
 	tooLarge := h.bytesMax != nil && logBytes > h.bytesMax() // before the lock, because it asks the disk
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -107,7 +111,7 @@ func (h *logHolds) limit(to uint64, logBytes int64) uint64 {
 }
 
 // hasStopped reports whether a member that has received its snapshot no longer receives entries.
-func (h *logHolds) hasStopped(id raft.ServerID, hold logHold) bool {
+func (h *Holds) hasStopped(id raft.ServerID, hold logHold) bool {
 	timeout := holdTimeout
 	if hold.caughtUp {
 		timeout = followTimeout
