@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
+	"github.com/quorate/quorate/internal/replication/raftgroup/spacegate"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -78,7 +79,7 @@ type Config struct {
 type Monitor struct {
 	config Config
 	// Gate limits what this node stores as a follower. The group needs it to start, so Attach sets group afterwards.
-	Gate  raftgroup.SpaceGate
+	Gate  spacegate.Gate
 	group *raftgroup.Group
 
 	// survey belongs to Run, except for its field patient.
@@ -315,9 +316,9 @@ func (s *Monitor) report(own storage.Headroom) spaceReport {
 }
 
 // allowance returns what this node can store under its terms.
-func (s *Monitor) allowance(own storage.Headroom) raftgroup.Allowance {
+func (s *Monitor) allowance(own storage.Headroom) spacegate.Allowance {
 	terms := s.terms.Load()
-	a := raftgroup.Allowance{
+	a := spacegate.Allowance{
 		Aside: terms.Aside, Share: own.Total - terms.Floor, Step: resumeStep(own.Reserve),
 		Disk:    (own.Free - s.config.Platform.SegmentBytes) / 2, // an entry is written to the log and to the state
 		Keep:    min(own.Reserve/2, snapshotKeepMax),

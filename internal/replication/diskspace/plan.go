@@ -15,7 +15,7 @@ import (
 //   - Disks of equal size never have quite the same headroom. A voter that is within half of its reserve of the
 //     majority limits the growth, and does not stand aside.
 //   - A voter without which no majority stores entries is needed. It does not stand aside either, so that
-//     deletions are committed. It refuses only committed entries that its disk cannot hold (raftgroup.SpaceGate).
+//     deletions are committed. It refuses only committed entries that its disk cannot hold (spacegate.Gate).
 //   - A voter of release v0.2.0 cannot stand aside, so it limits the growth.
 //   - A stalled voter (raftgroup.StalledMembers) is part of no majority, like one that does not answer. It limits the
 //     growth only while nothing can be committed without it, because it will have to store what is proposed meanwhile.

@@ -36,6 +36,7 @@ import (
 	"github.com/quorate/quorate/internal/base/watermark"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
+	"github.com/quorate/quorate/internal/replication/raftgroup/spacegate"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/stats"
@@ -79,7 +80,7 @@ type Config struct {
 	// Stall watches the file system of WAL and Snapshots. May be nil: then a read that hangs is not noticed.
 	Stall *stall.Watchdog
 	// SpaceGate limits what this node stores as a follower. May be nil.
-	SpaceGate *SpaceGate
+	SpaceGate *spacegate.Gate
 	// SnapshotEntries is the number of entries after which a snapshot is taken, TrailingEntries how
 	// many of them stay in the log.
 	SnapshotEntries, TrailingEntries uint64

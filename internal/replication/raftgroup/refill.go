@@ -61,7 +61,7 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 		}
 	})
 	sink := g.config.Snapshots.NewRefill()
-	_, err := sink.ReadFrom(&boundedBody{from: body, store: g.config.Snapshots, keep: g.config.SpaceGate.kept()})
+	_, err := sink.ReadFrom(g.config.SpaceGate.Bound(g.config.Snapshots, body))
 	body.CloseWithError(err)
 	if err == nil {
 		err = g.installRefill(ctx, sink, position)

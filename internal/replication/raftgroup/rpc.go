@@ -57,7 +57,7 @@ func (r *RPC) handleAppend(t *raftTransport, in *incoming) error {
 	if s := r.failover.Load(); s != nil {
 		s.noteAppend(in.ctx)
 	}
-	if err := t.config.SpaceGate.admitAppend(in.body, t.lastIndex()); err != nil {
+	if err := t.config.SpaceGate.AdmitAppend(in.body, t.lastIndex()); err != nil {
 		return err
 	}
 	return t.handleAppend(in)
@@ -100,7 +100,7 @@ func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header 
 	if t == nil {
 		return nil, errNotRunning
 	}
-	answer, err := t.config.SpaceGate.receiveSnapshot(t.config.Snapshots, body, func(body io.Reader) ([]byte, error) {
+	answer, err := t.config.SpaceGate.ReceiveSnapshot(t.config.Snapshots, body, func(body io.Reader) ([]byte, error) {
 		return r.group.Load().receiveFromRaft(func() ([]byte, error) { return t.handleSnapshot(ctx, headerOf(from), header, body) })
 	})
 	t.noteRefusal(headerOf(from), err)

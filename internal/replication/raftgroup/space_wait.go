@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/raftgroup/spacegate"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -34,7 +35,7 @@ func (t *spaceTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddre
 // isNoRoom reports whether a member has refused a call for lack of room.
 func isNoRoom(err error) bool {
 	remote, ok := errors.AsType[*transport.RemoteError](err)
-	return ok && remote.Text == errNoSpace.Error()
+	return ok && remote.Text == spacegate.ErrNoSpace.Error()
 }
 
 // awaitRoom waits while a member has no room, and this node has to replicate to it in a term. Like a member that is
@@ -89,6 +90,6 @@ func (t *spaceTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress
 //
 //	answer  u8 1 | flags u8 (1 full, 2 asks for a snapshot)
 func (t *raftTransport) handleRoom(in *incoming) error {
-	in.reply(wire.Encode(1).Flags(t.config.SpaceGate.demand()).Body, nil)
+	in.reply(wire.Encode(1).Flags(t.config.SpaceGate.Demand()).Body, nil)
 	return nil
 }

@@ -1,4 +1,4 @@
-package raftgroup
+package spacegate
 
 import (
 	"io"
@@ -12,8 +12,8 @@ import (
 var roomyDisk = Allowance{Share: 1 << 30, Disk: 1 << 30, Spare: 1 << 30, Step: 1 << 20}
 
 // offerSnapshot reports whether a gate admits a snapshot, whose installation then has a result.
-func offerSnapshot(gate *SpaceGate, result error) (admitted bool) {
-	_, _ = gate.receiveSnapshot(nil, nil, func(io.Reader) ([]byte, error) {
+func offerSnapshot(gate *Gate, result error) (admitted bool) {
+	_, _ = gate.ReceiveSnapshot(nil, nil, func(io.Reader) ([]byte, error) {
 		admitted = true
 		return nil, result
 	})
@@ -21,10 +21,10 @@ func offerSnapshot(gate *SpaceGate, result error) (admitted bool) {
 }
 
 // Snapshots and measurements come in any order, and no snapshot fills the disk.
-func TestSpaceGate_DiskWithRoom_AdmitsSnapshots(t *testing.T) {
+func TestGate_DiskWithRoom_AdmitsSnapshots(t *testing.T) {
 	random := seeds.Random(t)
 	for range 2000 {
-		gate := &SpaceGate{Changed: func() {}}
+		gate := &Gate{Changed: func() {}}
 		var history []any
 		for range random.IntN(8) {
 			if random.IntN(2) == 0 {
@@ -44,17 +44,17 @@ func TestSpaceGate_DiskWithRoom_AdmitsSnapshots(t *testing.T) {
 	}
 }
 
-func TestSpaceGate_SnapshotFillsTheDisk_NextNeedsSpaceOrTime(t *testing.T) {
+func TestGate_SnapshotFillsTheDisk_NextNeedsSpaceOrTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gate, disk := &SpaceGate{Changed: func() {}}, roomyDisk
+		gate, disk := &Gate{Changed: func() {}}, roomyDisk
 		gate.Set(disk)
-		offerSnapshot(gate, errNoSpace)
+		offerSnapshot(gate, ErrNoSpace)
 		for _, remedy := range []func(){func() { disk.Spare += 2 * disk.Step }, func() { time.Sleep(snapshotRetry) }} {
-			if !gate.Set(disk) || offerSnapshot(gate, errNoSpace) {
+			if !gate.Set(disk) || offerSnapshot(gate, ErrNoSpace) {
 				t.Fatal("the snapshot is tried again although nothing has changed")
 			}
 			remedy()
-			if gate.Set(disk) || !offerSnapshot(gate, errNoSpace) {
+			if gate.Set(disk) || !offerSnapshot(gate, ErrNoSpace) {
 				t.Fatal("the snapshot is not tried again")
 			}
 		}

@@ -1,4 +1,7 @@
-package raftgroup
+// Package spacegate keeps a follower from storing appends and snapshots that its disk cannot hold. Package diskspace
+// measures the disk and sets the allowance. Package raftgroup passes each append and snapshot through the gate, and
+// makes the leader wait for a member that has refused one.
+package spacegate
 
 import (
 	"errors"
@@ -11,14 +14,14 @@ import (
 )
 
 // A member without room on its disk refuses appends and snapshots before raft sees them. It still votes and answers
-// heartbeats. Its leader then asks it regularly what it can take, and sends nothing meanwhile (space_wait.go).
+// heartbeats. Its leader then asks it regularly what it can take, and sends nothing meanwhile (raftgroup/space_wait.go).
 
 // snapshotRetry is when a snapshot that brought no room is tried again although nothing seems to have changed.
 // The size of a snapshot is only an estimate, and a leader of release v0.2.0 does not tell it.
 const snapshotRetry = 15 * time.Minute
 
-// errNoSpace refuses an append or a snapshot. Its text is part of the protocol.
-var errNoSpace = errors.New("the disk of this node has no room")
+// ErrNoSpace refuses an append or a snapshot. Its text is part of the protocol.
+var ErrNoSpace = errors.New("the disk of this node has no room")
 
 // Allowance is what the disk of this node can take, as of one measurement.
 type Allowance struct {
@@ -35,8 +38,8 @@ type Allowance struct {
 	Shrinks bool
 }
 
-// SpaceGate admits what the leader sends to this node. It admits everything until Set is called, and if it is nil.
-type SpaceGate struct {
+// Gate admits what the leader sends to this node. It admits everything until Set is called, and if it is nil.
+type Gate struct {
 	// Changed is called when Set should be called soon. It must not block.
 	Changed func()
 
@@ -61,7 +64,7 @@ type SpaceGate struct {
 }
 
 // Set replaces the allowance, and reports whether the node lacks room for what it needs next.
-func (r *SpaceGate) Set(a Allowance) (full bool) {
+func (r *Gate) Set(a Allowance) (full bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.limited, r.left = true, a
@@ -83,16 +86,16 @@ func (r *SpaceGate) Set(a Allowance) (full bool) {
 
 // The caller of these three methods holds mu.
 
-func (r *SpaceGate) full() bool { return r.left.Aside || r.refusedBytes > 0 || r.refusedSnapshot }
+func (r *Gate) full() bool { return r.left.Aside || r.refusedBytes > 0 || r.refusedSnapshot }
 
-func (r *SpaceGate) fitsEntries(bytes int64) bool { return r.left.Share > 0 && r.left.Disk >= bytes }
+func (r *Gate) fitsEntries(bytes int64) bool { return r.left.Share > 0 && r.left.Disk >= bytes }
 
-func (r *SpaceGate) fitsSnapshot() bool {
+func (r *Gate) fitsSnapshot() bool {
 	return r.left.Spare > 0 && !r.received && (r.left.Spare > r.retrySpare || !time.Now().Before(r.retryAt))
 }
 
-// admitAppend returns an error if an encoded append must not be stored in a log that ends at lastIndex.
-func (r *SpaceGate) admitAppend(body []byte, lastIndex uint64) error {
+// AdmitAppend returns an error if an encoded append must not be stored in a log that ends at lastIndex.
+func (r *Gate) AdmitAppend(body []byte, lastIndex uint64) error {
 	if r == nil {
 		return nil
 	}
@@ -106,22 +109,22 @@ func (r *SpaceGate) admitAppend(body []byte, lastIndex uint64) error {
 	}
 	switch {
 	case r.left.Aside:
-		return errNoSpace
+		return ErrNoSpace
 	case !r.limited || count == 0:
 		return nil
 	case previous < commit && !r.fitsEntries(bytes):
 		r.refusedBytes = bytes
 		r.Changed()
-		return errNoSpace
+		return ErrNoSpace
 	}
 	r.left.Share -= bytes
 	r.left.Disk -= bytes
 	return nil
 }
 
-// receiveSnapshot runs install, unless the snapshot is not expected to fit. The reader that install gets fails before
+// ReceiveSnapshot runs install, unless the snapshot is not expected to fit. The reader that install gets fails before
 // the disk of the store is full.
-func (r *SpaceGate) receiveSnapshot(store *snapshots.Store, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
+func (r *Gate) ReceiveSnapshot(store *snapshots.Store, body io.Reader, install func(io.Reader) ([]byte, error)) ([]byte, error) {
 	if r == nil {
 		return install(body)
 	}
@@ -130,7 +133,7 @@ func (r *SpaceGate) receiveSnapshot(store *snapshots.Store, body io.Reader, inst
 		return nil, err
 	}
 	answer, err := install(&boundedBody{from: body, store: store, keep: keep})
-	full := errors.Is(err, errNoSpace)
+	full := errors.Is(err, ErrNoSpace)
 	if err != nil && !full {
 		return nil, err
 	}
@@ -139,29 +142,34 @@ func (r *SpaceGate) receiveSnapshot(store *snapshots.Store, body io.Reader, inst
 	r.received, r.overflowed, r.refusedSnapshot, r.refusedBytes = r.limited, full, full, 0
 	r.Changed()
 	if full {
-		return nil, errNoSpace // the leader compares the text
+		return nil, ErrNoSpace // the leader compares the text
 	}
 	return answer, nil
 }
 
 // admitSnapshot returns Allowance.Keep, or an error.
-func (r *SpaceGate) admitSnapshot() (keep int64, err error) {
+func (r *Gate) admitSnapshot() (keep int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case !r.limited:
 	case r.left.Aside && !r.left.Shrinks:
-		return 0, errNoSpace
+		return 0, ErrNoSpace
 	case !r.fitsSnapshot():
 		r.refusedSnapshot = true
 		r.Changed()
-		return 0, errNoSpace
+		return 0, ErrNoSpace
 	}
 	return r.left.Keep, nil
 }
 
+// Bound returns a reader of a snapshot that fails with ErrNoSpace before the disk of the store is full.
+func (r *Gate) Bound(store *snapshots.Store, body io.Reader) io.Reader {
+	return &boundedBody{from: body, store: store, keep: r.kept()}
+}
+
 // kept returns Allowance.Keep.
-func (r *SpaceGate) kept() int64 {
+func (r *Gate) kept() int64 {
 	if r == nil {
 		return 0
 	}
@@ -170,8 +178,8 @@ func (r *SpaceGate) kept() int64 {
 	return r.left.Keep
 }
 
-// demand returns whether the node lacks room, and whether it then asks for a snapshot.
-func (r *SpaceGate) demand() (full, snapshot bool) {
+// Demand returns whether the node lacks room, and whether it then asks for a snapshot.
+func (r *Gate) Demand() (full, snapshot bool) {
 	if r == nil {
 		return false, false
 	}
@@ -180,7 +188,7 @@ func (r *SpaceGate) demand() (full, snapshot bool) {
 	return r.full(), r.full() && r.left.Shrinks && r.fitsSnapshot()
 }
 
-// boundedBody is a snapshot that ends with errNoSpace once less than keep bytes of a disk are free.
+// boundedBody is a snapshot that ends with ErrNoSpace once less than keep bytes of a disk are free.
 type boundedBody struct {
 	from  io.Reader
 	store *snapshots.Store
@@ -196,7 +204,7 @@ func (b *boundedBody) Read(p []byte) (int, error) {
 		b.full = err == nil && int64(usage.AvailBytes) < b.keep
 	}
 	if b.full {
-		return 0, errNoSpace
+		return 0, ErrNoSpace
 	}
 	return b.from.Read(p)
 }
