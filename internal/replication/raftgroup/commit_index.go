@@ -122,11 +122,3 @@ func (t *raftTransport) applyCommitHint() {
 		t.start(func() { t.inject(request) })
 	}
 }
-
-// inject passes a request of this node to raft's main goroutine.
-func (t *raftTransport) inject(request raft.RPC) {
-	select {
-	case t.consumer <- request:
-	case <-t.ctx.Done():
-	}
-}

@@ -228,8 +228,3 @@ func (g *Group) servers() []raft.Server {
 	}
 	return f.Configuration().Servers
 }
-
-// member returns a member with its address.
-func (c *Config) member(id raft.ServerID) transport.Member {
-	return transport.Member{ID: transport.NodeID(id), Addr: c.Locate(transport.NodeID(id))}
-}
