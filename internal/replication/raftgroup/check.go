@@ -22,8 +22,8 @@ const refusalInterval = time.Minute
 
 // noteRefusal logs that an RPC of another member was refused.
 func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
-	last, now := t.refused.Load(), time.Now()
-	if errors.Is(err, wire.ErrRefused) && (last == nil || now.Sub(*last) >= refusalInterval) && t.refused.CompareAndSwap(last, &now) {
+	last, now := t.refusalLogged.Load(), time.Now()
+	if errors.Is(err, wire.ErrRefused) && (last == nil || now.Sub(*last) >= refusalInterval) && t.refusalLogged.CompareAndSwap(last, &now) {
 		t.config.Log.Error("rejected a message from a member: one of the two nodes has a bug or corrupt memory, or this node runs an older release",
 			"member", string(from.ID), "error", err)
 	}

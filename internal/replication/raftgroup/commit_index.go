@@ -90,9 +90,9 @@ type commitHint struct {
 }
 
 func (t *raftTransport) addCommitHint(hint *commitHint) {
-	known := t.hint.Load()
+	known := t.commitHint.Load()
 	if known == nil || known.Term < hint.Term || known.Term == hint.Term && known.Index < hint.Index {
-		t.hint.Store(hint)
+		t.commitHint.Store(hint)
 	}
 	t.applyCommitHint()
 }
@@ -104,11 +104,11 @@ func (t *raftTransport) addCommitHint(hint *commitHint) {
 // entry at the commit index. raft handles it in order, compares the term of that entry with its own
 // log, and advances the commit index only if they agree (raft.go: appendEntries).
 func (t *raftTransport) applyCommitHint() {
-	hint, state := t.hint.Load(), t.raft.Load()
+	hint, state := t.commitHint.Load(), t.raft.Load()
 	if hint == nil || state == nil {
 		return
 	}
-	if (*state).CommitIndex() >= hint.Index || (*state).LastIndex() < hint.Index || !t.hint.CompareAndSwap(hint, nil) {
+	if (*state).CommitIndex() >= hint.Index || (*state).LastIndex() < hint.Index || !t.commitHint.CompareAndSwap(hint, nil) {
 		return
 	}
 	req := &raft.AppendEntriesRequest{

@@ -80,8 +80,8 @@ type Config struct {
 	Failed func(error)
 }
 
-// tolerated returns the longest delay that does not count as slow: a quarter of the election timeout.
-func (c *Config) tolerated() time.Duration { return c.ElectionTimeout / stall.ChecksPerTimeout }
+// slowThreshold returns the longest delay that does not count as slow: a quarter of the election timeout.
+func (c *Config) slowThreshold() time.Duration { return c.ElectionTimeout / stall.ChecksPerTimeout }
 
 // member returns a member with its address.
 func (c *Config) member(id raft.ServerID) transport.Member {

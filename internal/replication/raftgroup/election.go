@@ -82,11 +82,11 @@ func (e *election) noteSave(began time.Time) {
 
 // diskTime returns how long this node expects to need for storing a vote; 0 if that is negligible.
 func (e *election) diskTime() time.Duration {
-	took := 2 * e.stall.Sustained(e.config.tolerated())
+	took := 2 * e.stall.Sustained(e.config.slowThreshold())
 	if w := e.saved.Load(); w != nil && time.Since(w.ended) < termWriteTimeouts*e.config.ElectionTimeout {
 		took = max(took, w.ended.Sub(w.began))
 	}
-	if took < e.config.tolerated() {
+	if took < e.config.slowThreshold() {
 		return 0
 	}
 	return min(took, 2*stall.HangTimeouts*e.config.ElectionTimeout)
@@ -98,7 +98,7 @@ func (e *election) fitTimer() {
 	if r == nil {
 		return
 	}
-	extended := r.ReloadableConfig().ElectionTimeout-e.config.ElectionTimeout >= e.config.tolerated()
+	extended := r.ReloadableConfig().ElectionTimeout-e.config.ElectionTimeout >= e.config.slowThreshold()
 	if extended || e.diskTime() > 0 {
 		e.restartTimer()
 	}

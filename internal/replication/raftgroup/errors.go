@@ -31,7 +31,7 @@ func proposalError(err error) *quorate.Error {
 	case errors.Is(err, raft.ErrNotLeader):
 		return quorate.Errorf(quorate.CodeUnavailable, "this node is not the leader")
 	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return errYielding
+		return errHandingOver
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return quorate.Errorf(quorate.CodeUnavailable, "this node is too busy to accept the call")
 	case errors.Is(err, raft.ErrLeadershipLost):

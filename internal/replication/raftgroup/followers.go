@@ -106,7 +106,7 @@ func (f follower) healthy(timeout time.Duration) bool {
 func (f follower) state(term uint64, config *Config) leaderpolicy.Voter {
 	v := leaderpolicy.Voter{
 		ID: f.ID, Priority: f.report.priority, Condition: f.report.condition, Healthy: f.healthy(config.ElectionTimeout),
-		Failing: f.failedTerm == term, Slow: f.times.sync() >= config.tolerated(), Stored: f.stored,
+		Failing: f.failedTerm == term, Slow: f.times.sync() >= config.slowThreshold(), Stored: f.stored,
 	}
 	if v.Healthy {
 		v.HealthyFor = time.Since(f.healthySince)

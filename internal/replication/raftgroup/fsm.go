@@ -36,12 +36,12 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // apply applies some entries, given the commands among them, and sets their results.
 func (f fsm) apply(logs []*raft.Log, entries []statemachine.Entry, results []any) {
-	f.group.merging.Lock()
+	f.group.mergeMu.Lock()
 	outcomes, err := f.merge(entries)
 	if err == nil || isStateDamage(err) {
 		f.group.applied.Advance(logs[len(logs)-1].Index)
 	}
-	f.group.merging.Unlock()
+	f.group.mergeMu.Unlock()
 	for i, log := range logs {
 		switch {
 		case log.Type == raft.LogConfiguration:
@@ -105,8 +105,8 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. It installs the snapshot that was received from another node.
 func (f fsm) Restore(source io.ReadCloser) error {
-	f.group.merging.Lock()
-	defer f.group.merging.Unlock()
+	f.group.mergeMu.Lock()
+	defer f.group.mergeMu.Unlock()
 	index, term, err := f.group.config.Snapshots.InstallStaged(f.group.catchUp)
 	if errors.Is(err, snapshots.ErrStale) || isStateDamage(err) {
 		return err // nothing was changed

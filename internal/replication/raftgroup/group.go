@@ -41,24 +41,24 @@ import (
 
 // Group is this node's part in one raft group.
 type Group struct {
-	config    Config
-	stable    *stableStore
-	guard     *overwriteGuard
-	monitor   *leaderMonitor
-	placement *placement
-	changes   leaderpolicy.Changes
-	contact   contact
-	unaware   unawareLeader
+	config        Config
+	stable        *stableStore
+	guard         *overwriteGuard
+	monitor       *leaderMonitor
+	placement     *placement
+	leaderChanges leaderpolicy.Changes
+	contact       contact
+	unawareLeader unawareLeader
 	// slowCommit may be nil. Only snapshotLoop sets it.
 	slowCommit atomic.Pointer[slowCommit]
 
-	// probing is held while the disk is probed. It guards probed, which is when that last ended.
-	probing chanmutex.Mutex
-	probed  time.Time
+	// probeMu is held while the disk is probed. It guards lastProbeEnd, which is when that last ended.
+	probeMu      chanmutex.Mutex
+	lastProbeEnd time.Time
 
-	// merging is held while entries are merged or the state is replaced, and receiving while a snapshot is received and
+	// mergeMu is held while entries are merged or the state is replaced, and receiveMu while a snapshot is received and
 	// installed. refill is nil unless this node has asked for one.
-	merging, receiving chanmutex.Mutex
+	mergeMu, receiveMu chanmutex.Mutex
 	refill             atomic.Pointer[refill]
 
 	// current is the running raft instance; nil while it is being replaced.
@@ -121,8 +121,8 @@ func Start(config Config) (*Group, error) {
 	g.stable = newStableStore(config.WAL, &g.running)
 	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
 	config.Snapshots.Attach(config.Machine)
-	g.monitor, g.placement, g.probing = &leaderMonitor{group: g}, newPlacement(g), chanmutex.New()
-	g.merging, g.receiving = chanmutex.New(), chanmutex.New()
+	g.monitor, g.placement, g.probeMu = &leaderMonitor{group: g}, newPlacement(g), chanmutex.New()
+	g.mergeMu, g.receiveMu = chanmutex.New(), chanmutex.New()
 	config.RPC.stable.Store(g.stable)
 	config.RPC.group.Store(g)
 	s := &failover{group: g, woken: make(chan struct{}, 1)}

@@ -24,7 +24,7 @@ const (
 	drainSyncs = spareAppends + 3
 )
 
-var errYielding = quorate.Errorf(quorate.CodeUnavailable, "this node is transferring leadership to another node")
+var errHandingOver = quorate.Errorf(quorate.CodeUnavailable, "this node is transferring leadership to another node")
 
 // handover is one attempt to let a candidate lead. It is the only way in which a leader gives up its term:
 //
@@ -66,7 +66,7 @@ func (h *handover) run() bool {
 		h.probeBandwidth(ctx)
 	}
 	for len(h.To) > 0 && ctx.Err() == nil {
-		if h.catchUp(ctx) && h.yield(ctx) {
+		if h.catchUp(ctx) && h.stopAndCampaign(ctx) {
 			return true
 		}
 		h.To = h.To[1:]
@@ -93,9 +93,9 @@ func (h *handover) probe(ctx context.Context) {
 	timings := g.askAll(ctx, h.instance, members, request)
 	h.timings = make(map[transport.NodeID]time.Duration)
 	for range members {
-		if t := <-timings; t.err == nil && t.took <= h.limit() {
+		if t := <-timings; t.err == nil && t.took <= h.probeLimit() {
 			h.timings[t.member.ID] = t.took
-			defer time.AfterFunc(g.config.tolerated(), cancel).Stop()
+			defer time.AfterFunc(g.config.slowThreshold(), cancel).Stop()
 		}
 	}
 	h.To = slices.DeleteFunc(h.To, func(id transport.NodeID) bool {
@@ -104,8 +104,8 @@ func (h *handover) probe(ctx context.Context) {
 	})
 }
 
-// limit returns how long a successor may take for a commit.
-func (h *handover) limit() time.Duration {
+// probeLimit returns how long a successor may take for a commit.
+func (h *handover) probeLimit() time.Duration {
 	switch {
 	case h.Reason.Degraded():
 		// The degradation may have ended, as when the whole network was down for a moment.
@@ -114,7 +114,7 @@ func (h *handover) limit() time.Duration {
 		}
 		return -1
 	case h.Reason == leaderpolicy.ReasonPriority:
-		return h.group.config.tolerated() // a slower one would hand over again
+		return h.group.config.slowThreshold() // a slower one would hand over again
 	}
 	return probeTimeouts * h.group.config.ElectionTimeout
 }
@@ -123,7 +123,7 @@ func (h *handover) limit() time.Duration {
 func (h *handover) catchUp(ctx context.Context) bool {
 	switch {
 	case h.Reason.Degraded():
-		return h.timings[h.To[0]] <= h.limit()
+		return h.timings[h.To[0]] <= h.probeLimit()
 	case h.urgent:
 		return h.candidate().stored >= h.group.Committed()
 	}
@@ -135,11 +135,11 @@ func (h *handover) catchUp(ctx context.Context) bool {
 // hasStored reports whether the candidate has the log up to an index, and still answers.
 func (h *handover) hasStored(index uint64) bool {
 	f := h.candidate()
-	return f.storedTerm == h.term && f.stored >= index && time.Since(f.accepted) < h.patience()
+	return f.storedTerm == h.term && f.stored >= index && time.Since(f.accepted) < h.waitLimit()
 }
 
-// patience returns how long a working candidate may need for entries that a majority has received.
-func (h *handover) patience() time.Duration {
+// waitLimit returns how long a working candidate may need for entries that a majority has received.
+func (h *handover) waitLimit() time.Duration {
 	f, timeout := h.candidate(), h.group.config.ElectionTimeout
 	return timeout/2 + 2*f.roundTrip + min(drainSyncs*f.times.sync(), stall.HangTimeouts*timeout)
 }
@@ -154,18 +154,18 @@ func (h *handover) await(ctx context.Context, index uint64, met func() bool) boo
 		if progress := g.config.lastProgress(raft.ServerID(h.To[0])); progress.After(since) && g.Committed() < index {
 			since = progress
 		}
-		if time.Since(since) > h.patience() || h.candidate().failedTerm == h.term || !backoff.Sleep(ctx, pauses.After(polls)) {
+		if time.Since(since) > h.waitLimit() || h.candidate().failedTerm == h.term || !backoff.Sleep(ctx, pauses.After(polls)) {
 			return false
 		}
 	}
 	return true
 }
 
-// yield stops writes, and tells the candidate to campaign. It reports whether the candidate may have been told.
-func (h *handover) yield(ctx context.Context) bool {
+// stopAndCampaign stops writes, and tells the candidate to campaign. It reports whether the candidate may have been told.
+func (h *handover) stopAndCampaign(ctx context.Context) bool {
 	p := h.group.placement
-	p.yielding.Store(true)
-	defer p.yielding.Store(false)
+	p.handingOver.Store(true)
+	defer p.handingOver.Store(false)
 	return h.drain(ctx) && h.leads() && h.campaign()
 }
 
@@ -176,10 +176,10 @@ func (h *handover) yield(ctx context.Context) bool {
 func (h *handover) drain(ctx context.Context) bool {
 	g, i := h.group, h.instance
 	if h.urgent {
-		waited := backoff.Sleep(ctx, 2*g.config.tolerated())
+		waited := backoff.Sleep(ctx, 2*g.config.slowThreshold())
 		stored := func(id transport.NodeID) uint64 { return i.transport.followers.get(id).stored }
 		slices.SortStableFunc(h.To, func(a, b transport.NodeID) int { return cmp.Compare(stored(b), stored(a)) })
-		return waited && h.timings[h.To[0]] <= h.limit()
+		return waited && h.timings[h.To[0]] <= h.probeLimit()
 	}
 	complete := func() bool { return h.hasStored(i.raft.LastIndex()) }
 	answered := h.await(ctx, i.raft.LastIndex(), func() bool { return g.placement.proposals.Load() == 0 && complete() })
@@ -191,7 +191,7 @@ func (h *handover) campaign() bool {
 	g, to := h.group, h.group.config.member(raft.ServerID(h.To[0]))
 	h.report()
 	// The candidate stores its vote before this node hears of it, and an entry meanwhile would cost it the election.
-	ctx, cancel := context.WithTimeout(h.instance.transport.ctx, g.config.ElectionTimeout+h.patience())
+	ctx, cancel := context.WithTimeout(h.instance.transport.ctx, g.config.ElectionTimeout+h.waitLimit())
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
 	// Not through the raftTransport, which is silent while the disk hangs.

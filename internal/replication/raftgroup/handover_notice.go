@@ -20,7 +20,7 @@ func (g *Group) observeLeader(i *instance) string {
 	if i.raft.CurrentTerm() != term {
 		return ""
 	}
-	return g.changes.Observe(leader.ID, term, g.config.ElectionTimeout)
+	return g.leaderChanges.Observe(leader.ID, term, g.config.ElectionTimeout)
 }
 
 // announceHandover sends the notice, and waits for no answer. It reaches the successor before TimeoutNow, because both use
@@ -29,8 +29,8 @@ func (g *Group) announceHandover(term uint64, reason leaderpolicy.Reason) {
 	g.placement.mu.Lock()
 	newerUsed := g.placement.newerUsed
 	g.placement.mu.Unlock()
-	count := g.changes.History().NextCount(reason, newerUsed, time.Now(), g.config.ElectionTimeout)
-	g.changes.Expect(g.config.Self, term, reason, count, voteTimeouts*g.config.ElectionTimeout)
+	count := g.leaderChanges.History().NextCount(reason, newerUsed, time.Now(), g.config.ElectionTimeout)
+	g.leaderChanges.Expect(g.config.Self, term, reason, count, voteTimeouts*g.config.ElectionTimeout)
 	body := wire.Encode(32).U64(term).Bytes([]byte(reason.Name())).Uvarint(uint64(count)).Body
 	for _, server := range g.servers() {
 		if member := g.config.member(server.ID); member.ID != g.config.Self {
@@ -43,7 +43,7 @@ func (r *RPC) handleHandover(_ context.Context, from transport.Member, body []by
 	d := wire.Decode(body)
 	term, reason, count := d.U64(), leaderpolicy.ReasonNamed(string(d.Bytes())), min(d.Uvarint(), math.MaxInt16)
 	if g := r.group.Load(); g != nil && d.End() == nil {
-		g.changes.Expect(from.ID, term, reason, int(count), voteTimeouts*g.config.ElectionTimeout)
+		g.leaderChanges.Expect(from.ID, term, reason, int(count), voteTimeouts*g.config.ElectionTimeout)
 	}
 	reply(nil, d.End())
 }
@@ -51,7 +51,7 @@ func (r *RPC) handleHandover(_ context.Context, from transport.Member, body []by
 // reportedPriority returns the priority that this node tells its leader: the lowest during its cooldown. The leader
 // may not know of that, if it has restarted or runs v0.3.0.
 func (g *Group) reportedPriority() int64 {
-	if g.changes.History().PassesOver(g.config.Self, time.Now(), g.config.ElectionTimeout) {
+	if g.leaderChanges.History().PassesOver(g.config.Self, time.Now(), g.config.ElectionTimeout) {
 		return math.MinInt64
 	}
 	return int64(g.config.Priority)

@@ -53,8 +53,8 @@ func (g *Group) leaderHealth() error {
 	if _, err := g.LeaderTerm(); err != nil {
 		return err
 	}
-	if g.placement.yielding.Load() {
-		return errYielding
+	if g.placement.handingOver.Load() {
+		return errHandingOver
 	}
 	if g.monitor.waitingChecks.Load() >= stall.HangTimeouts*stall.ChecksPerTimeout {
 		return errNotCommitting

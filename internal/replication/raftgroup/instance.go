@@ -69,7 +69,7 @@ func (g *Group) newRaft(t *spaceTransport) (r *raft.Raft, err error) {
 		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.Last,
 		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.Limit(g.limitToOld(to), logBytes) },
 		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended, stored: t.wakePipelines,
-		appending: &g.Stall.Appending, hidden: &t.hidden, isApplied: g.isAppliedByRaft, fail: g.fail,
+		appending: &g.Stall.Appending, hiddenIndex: &t.hiddenIndex, isApplied: g.isAppliedByRaft, fail: g.fail,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }

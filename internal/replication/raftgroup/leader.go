@@ -61,13 +61,13 @@ func (g *Group) LeaderTerm() (uint64, error) {
 // AwaitTerm returns at once, unless this node has just become the leader. Then it waits until the
 // node is ready to serve, or no longer leads, or ctx ends.
 func (g *Group) AwaitTerm(ctx context.Context) {
-	isOpening := func() bool {
+	isPreparing := func() bool {
 		i := g.current.Load()
 		return i != nil && i.raft.State() == raft.Leader && i.raft.CurrentTerm() != g.noOpTerm.Load() && g.Err() == nil && g.condition() != leaderpolicy.Unusable
 	}
-	for isOpening() && ctx.Err() == nil {
+	for isPreparing() && ctx.Err() == nil {
 		changed := g.Changed()
-		if !isOpening() {
+		if !isPreparing() {
 			return
 		}
 		select {

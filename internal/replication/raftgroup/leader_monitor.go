@@ -54,11 +54,11 @@ func (m *leaderMonitor) run() {
 	g := m.group
 	for {
 		select {
-		case due := <-cadence.After(g.config.tolerated()):
+		case due := <-cadence.After(g.config.slowThreshold()):
 			// A goroutine that yields waits for a processor as long as one that returns from a system call.
 			runtime.Gosched()
 			explained := schedulings * time.Since(due)
-			g.Stall.Check(g.config.tolerated(), explained, g.config.WAL.LastIndex(), g.config.Log)
+			g.Stall.Check(g.config.slowThreshold(), explained, g.config.WAL.LastIndex(), g.config.Log)
 			m.check(explained)
 		case <-g.ctx.Done():
 			return
@@ -82,7 +82,7 @@ func (m *leaderMonitor) check(explained time.Duration) {
 		m.pending, m.slowLinkChecks = false, 0
 	}
 	m.saturation.check(g, i)
-	worst := degradation{leaderpolicy.ReasonSlowDisk, g.Stall.Sustained(g.config.tolerated())}
+	worst := degradation{leaderpolicy.ReasonSlowDisk, g.Stall.Sustained(g.config.slowThreshold())}
 	if delay := m.linkDelay(i, explained); delay > worst.delay {
 		worst = degradation{leaderpolicy.ReasonSlowLinks, delay}
 	}
@@ -109,7 +109,7 @@ func (m *leaderMonitor) linkDelay(i *instance, explained time.Duration) time.Dur
 	}
 	slices.Sort(delays)
 	delay := delays[len(delays)/2] - explained
-	if delay < g.config.tolerated() {
+	if delay < g.config.slowThreshold() {
 		m.slowLinkChecks = 0
 		return 0
 	}
@@ -142,7 +142,7 @@ func (m *leaderMonitor) stuck(i *instance) time.Duration {
 	if m.isReplicating(i, applied) { // not while a needed voter catches up: calls wait for more than their own bytes then
 		m.waitingChecks.Store(0)
 	}
-	return time.Duration(m.stuckChecks) * m.group.config.tolerated()
+	return time.Duration(m.stuckChecks) * m.group.config.slowThreshold()
 }
 
 // isReplicating reports whether the log is on its way to the voters that a majority still lacks, counting those that have
@@ -150,7 +150,7 @@ func (m *leaderMonitor) stuck(i *instance) time.Duration {
 func (m *leaderMonitor) isReplicating(i *instance, from uint64) bool {
 	g := m.group
 	voters, last := g.OtherVoters(), i.raft.LastIndex()
-	recent := time.Now().Add(-g.config.tolerated())
+	recent := time.Now().Add(-g.config.slowThreshold())
 	missing, receiving := (len(voters)+1)/2, 0
 	for _, f := range i.transport.followers.of(voters) {
 		id := raft.ServerID(f.ID)

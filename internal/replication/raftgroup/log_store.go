@@ -39,8 +39,8 @@ type logStore struct {
 	stored func()
 	// appending is told when StoreLogs runs; may be nil.
 	appending *stall.Operations
-	// hidden is spaceTransport.hidden; may be nil.
-	hidden *atomic.Uint64
+	// hiddenIndex is spaceTransport.hiddenIndex; may be nil.
+	hiddenIndex *atomic.Uint64
 	// isApplied reports whether raft has passed an entry to the state machine, and fail stops the
 	// group. Only a damaged entry needs them.
 	isApplied func(index uint64) bool
@@ -64,7 +64,7 @@ func (l *logStore) LastIndex() (uint64, error) { return l.log.LastIndex(), nil }
 //
 // A command that is not in memory is returned without its data: see log_reads.go.
 func (l *logStore) GetLog(index uint64, into *raft.Log) error {
-	if l.hidden != nil && l.hidden.Load() == index && l.hidden.CompareAndSwap(index, 0) {
+	if l.hiddenIndex != nil && l.hiddenIndex.Load() == index && l.hiddenIndex.CompareAndSwap(index, 0) {
 		return raft.ErrLogNotFound
 	}
 	if s, ok := l.log.Summary(index); ok && !s.Cached && raft.LogType(s.Kind) == raft.LogCommand {

@@ -154,8 +154,8 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 	if i == nil || previous == 0 {
 		return 0, errNotParticipating()
 	}
-	if c.group.placement.yielding.Load() {
-		return 0, errYielding
+	if c.group.placement.handingOver.Load() {
+		return 0, errHandingOver
 	}
 	if ctx.Err() != nil {
 		return 0, quorate.Errorf(quorate.CodeUnavailable, "%s before the membership change began", retry.Ended(ctx))

@@ -41,7 +41,7 @@ func (u *unawareLeader) leads(term uint64) bool {
 
 // LeaderRefusal returns an error while this node refuses its leader: as an observer, or because its own term is damaged.
 func (g *Group) LeaderRefusal() error {
-	if last := g.unaware.last.Load(); last != nil && time.Since(last.at) < contactTimeouts*g.config.ElectionTimeout {
+	if last := g.unawareLeader.last.Load(); last != nil && time.Since(last.at) < contactTimeouts*g.config.ElectionTimeout {
 		return errUnawareLeader
 	}
 	return g.checkOwnTerm()
@@ -57,10 +57,10 @@ func (g *Group) admitHeartbeat(term uint64, aware bool) error {
 		return nil
 	}
 	if aware || !g.Observes() {
-		g.unaware.last.Store(nil)
+		g.unawareLeader.last.Store(nil)
 		return nil
 	}
-	g.unaware.last.Store(&refusedHeartbeat{term, time.Now()})
+	g.unawareLeader.last.Store(&refusedHeartbeat{term, time.Now()})
 	return errUnawareLeader
 }
 
@@ -84,7 +84,7 @@ func (c *Config) isObserver(s raft.Server) bool {
 // alone had received the entry from a leader that is then lost, the other voters might never elect a successor.
 func (t *raftTransport) awaitDemotion(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	isDemoted := func() bool {
-		demoting := t.members.demoting.Load()
+		demoting := t.configurations.demoting.Load()
 		return demoting != nil && raft.ServerID(*demoting) == id
 	}
 	if !isDemoted() || !slices.ContainsFunc(req.Entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }) {

@@ -32,10 +32,10 @@ type pipeline struct {
 	sent      chan *appendFuture // in the order of sending
 	consumer  chan raft.AppendFuture
 	delivery  sync.WaitGroup
-	// loaded has the appends with entries that may be unanswered, oldest first, and loadedBytes is their size. Only
+	// withEntries has the appends with entries that may be unanswered, oldest first, and withEntriesBytes is their size. Only
 	// raft's sending goroutine uses them.
-	loaded      []*appendFuture
-	loadedBytes int
+	withEntries      []*appendFuture
+	withEntriesBytes int
 	// sentCommit is the commit index in the newest append. It belongs to that goroutine too.
 	sentCommit uint64
 	// woken receives a value from wake.
@@ -76,8 +76,8 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	last, stored, hasEntries := lastEntry(req), storedCommit(req), len(req.Entries) > 0
 	p.sentCommit = stored
 	if hasEntries {
-		p.loaded = append(p.loaded, f)
-		p.loadedBytes += f.bytes
+		p.withEntries = append(p.withEntries, f)
+		p.withEntriesBytes += f.bytes
 	}
 	for _, entry := range req.Entries {
 		entry.Data, entry.Extensions = nil, nil // raft keeps the request, but needs only the indexes
@@ -95,7 +95,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 			if hasEntries {
 				p.transport.followers.update(p.to.ID, func(known *follower) { known.noteAppend(f.start) })
 			}
-			p.transport.accepted(raft.ServerID(p.to.ID), req.Term, last, stored)
+			p.transport.noteAccepted(raft.ServerID(p.to.ID), req.Term, last, stored)
 		}
 	})
 	if err != nil {
@@ -110,8 +110,8 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 // A follower syncs each append by itself. If a slow follower got every entry in an append of its own, it would lag by
 // pipelineMax syncs, and could not vote until it had worked through them.
 func (p *pipeline) awaitCapacity() bool {
-	for len(p.loaded) > 0 {
-		oldest := p.loaded[0]
+	for len(p.withEntries) > 0 {
+		oldest := p.withEntries[0]
 		if !oldest.answered() && !p.full() {
 			return true
 		}
@@ -120,8 +120,8 @@ func (p *pipeline) awaitCapacity() bool {
 		case <-p.ctx.Done():
 			return false
 		}
-		p.loaded = slices.Delete(p.loaded, 0, 1)
-		p.loadedBytes -= oldest.bytes
+		p.withEntries = slices.Delete(p.withEntries, 0, 1)
+		p.withEntriesBytes -= oldest.bytes
 	}
 	return true
 }
@@ -129,16 +129,16 @@ func (p *pipeline) awaitCapacity() bool {
 // spareAppends is how many appends a follower may have beyond its window, so that it never waits for the next one.
 const spareAppends = 2
 
-// full reports whether the loaded appends keep the link and the disk of the follower busy.
+// full reports whether the withEntries appends keep the link and the disk of the follower busy.
 func (p *pipeline) full() bool {
-	if p.loadedBytes >= pipelineBytesMax {
+	if p.withEntriesBytes >= pipelineBytesMax {
 		return true
 	}
 	window := 1
 	if times := p.transport.followers.get(p.to.ID).times; times.trips.count > 0 {
 		window, _ = fitWindow([]linkTimes{times}, 1)
 	}
-	return len(p.loaded) >= window+spareAppends
+	return len(p.withEntries) >= window+spareAppends
 }
 
 // deliver passes responses to raft in the order of the appends. raft reads none after the first

@@ -27,9 +27,9 @@ type placement struct {
 	requests chan transferRequest
 	// requesting counts the callers that wait to send to requests. A handover of a lower rank gives way to them.
 	requesting atomic.Int32
-	// yielding is true while this node takes no entries, because it hands over. proposals counts the unanswered ones.
-	yielding  atomic.Bool
-	proposals atomic.Int32
+	// handingOver is true while this node takes no entries, because it hands over. proposals counts the unanswered ones.
+	handingOver atomic.Bool
+	proposals   atomic.Int32
 
 	// Only the goroutine of run uses these. term is that of the last step.
 	term     uint64
@@ -186,7 +186,7 @@ func (p *placement) situation(i *instance, claims []leaderpolicy.Claim) leaderpo
 	g := p.group
 	s := leaderpolicy.Situation{
 		Now: time.Now(), Timeout: g.config.ElectionTimeout, Priority: int64(g.config.Priority), Condition: g.condition(),
-		Claims: claims, Attempts: p.attempts, History: g.changes.History(),
+		Claims: claims, Attempts: p.attempts, History: g.leaderChanges.History(),
 	}
 	for _, f := range i.transport.followers.of(g.OtherVoters()) {
 		s.Voters = append(s.Voters, f.state(p.term, &g.config))

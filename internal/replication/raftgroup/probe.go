@@ -117,7 +117,7 @@ func (g *Group) runProbe(ctx context.Context, i *instance, from transport.NodeID
 		elapsed := time.Since(began)
 		times = append(times, max(answer.took, elapsed))
 		slices.Sort(times)
-		if len(times) >= missing && times[missing-1] <= max(elapsed, g.config.tolerated()) {
+		if len(times) >= missing && times[missing-1] <= max(elapsed, g.config.slowThreshold()) {
 			break
 		}
 	}
@@ -131,19 +131,19 @@ func (g *Group) runProbe(ctx context.Context, i *instance, from transport.NodeID
 func (g *Group) probeDisk(ctx context.Context) (time.Duration, error) {
 	asked := time.Now()
 	select {
-	case g.probing <- struct{}{}:
+	case g.probeMu <- struct{}{}:
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	defer g.probing.Unlock()
-	if g.probed.Before(asked) {
+	defer g.probeMu.Unlock()
+	if g.lastProbeEnd.Before(asked) {
 		wait := g.Stall.IO.Begin()
 		err := g.config.WAL.Probe()
 		wait.End()
 		if err != nil {
 			return 0, err
 		}
-		g.probed = time.Now()
+		g.lastProbeEnd = time.Now()
 	}
 	return g.Stall.Worst(), nil
 }

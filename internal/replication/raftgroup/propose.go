@@ -37,9 +37,9 @@ func (g *Group) submit(i *instance, data []byte) Proposal {
 		return Proposal{err: quorate.Errorf(quorate.CodeInternal, "no node could merge the log entry of the call, so it was not applied: %v", err)}
 	}
 	g.placement.proposals.Add(1) // first, so that a handover either sees the proposal or prevents it
-	if g.placement.yielding.Load() {
+	if g.placement.handingOver.Load() {
 		g.placement.proposals.Add(-1)
-		return Proposal{err: errYielding}
+		return Proposal{err: errHandingOver}
 	}
 	return Proposal{group: g, instance: i, future: i.raft.Apply(data, 0)}
 }

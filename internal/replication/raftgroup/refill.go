@@ -46,10 +46,10 @@ func (g *Group) Refill(ctx context.Context, source transport.Member) error {
 	r := &refill{source: source.ID, token: rand.Uint64(), body: sent, cancel: cancel}
 	g.refill.Store(r) // first, so that a snapshot of the leader either finds it or has the lock
 	defer g.refill.Store(nil)
-	if !g.receiving.TryLock() {
+	if !g.receiveMu.TryLock() {
 		return errRaftSnapshot
 	}
-	defer g.receiving.Unlock()
+	defer g.receiveMu.Unlock()
 	defer context.AfterFunc(ctx, func() { sent.CloseWithError(context.Cause(ctx)) })()
 
 	position := g.position()
@@ -87,22 +87,22 @@ func (g *Group) installRefill(ctx context.Context, sink *snapshots.Sink, positio
 		if err := g.catchUp(sink.State(), position); err != nil { // most of the work, while entries are merged
 			return errors.Join(err, sink.Cancel())
 		}
-		g.merging.Lock()
+		g.mergeMu.Lock()
 		if g.IsLeader() {
-			g.merging.Unlock()
+			g.mergeMu.Unlock()
 			return errors.Join(errors.New("this node has become the leader"), sink.Cancel())
 		}
 		if g.appliedOrCovered() >= sink.State().Meta().Index {
-			defer g.merging.Unlock()
+			defer g.mergeMu.Unlock()
 			return g.replaceDamaged(sink, position)
 		}
-		g.merging.Unlock()
+		g.mergeMu.Unlock()
 		backoff.Sleep(ctx, g.config.ElectionTimeout/20)
 	}
 	return errors.Join(context.Cause(ctx), sink.Cancel())
 }
 
-// replaceDamaged is the last step of installRefill. The caller holds merging.
+// replaceDamaged is the last step of installRefill. The caller holds mergeMu.
 func (g *Group) replaceDamaged(sink *snapshots.Sink, position uint64) error {
 	if err := g.catchUp(sink.State(), position); err != nil {
 		return errors.Join(err, sink.Cancel())
@@ -135,7 +135,7 @@ func (g *Group) catchUp(state *storage.Store, position uint64) error {
 // receiveFromRaft runs the receipt of a snapshot that raft has sent. It takes the place of a refill, which could not end
 // without the missing entries.
 func (g *Group) receiveFromRaft(receive func() ([]byte, error)) ([]byte, error) {
-	for !g.receiving.TryLock() {
+	for !g.receiveMu.TryLock() {
 		if r := g.refill.Load(); r != nil {
 			r.cancel(errRaftSnapshot)
 		}
@@ -143,7 +143,7 @@ func (g *Group) receiveFromRaft(receive func() ([]byte, error)) ([]byte, error) 
 			return nil, errNotRunning
 		}
 	}
-	defer g.receiving.Unlock()
+	defer g.receiveMu.Unlock()
 	return receive()
 }
 

@@ -107,7 +107,7 @@ func (t *raftTransport) awaitContact(id raft.ServerID, term uint64) bool {
 
 // isSilent reports whether a member has accepted no heartbeat for an election timeout.
 func (t *raftTransport) isSilent(id raft.ServerID) bool {
-	return time.Since(t.members.LastContact(transport.NodeID(id))) > t.config.ElectionTimeout
+	return time.Since(t.configurations.LastContact(transport.NodeID(id))) > t.config.ElectionTimeout
 }
 
 // pause waits for a time, and reports whether this node replicates to a member in a term before and after it.

@@ -88,5 +88,5 @@ func (t *raftTransport) takeTurn(id raft.ServerID, term uint64, snapshot io.Read
 }
 
 func (t *raftTransport) isObserver(id raft.ServerID) bool {
-	return t.config.NeverVotes(transport.NodeID(id)) && !isVoter(t.members.group.servers(), transport.NodeID(id))
+	return t.config.NeverVotes(transport.NodeID(id)) && !isVoter(t.configurations.group.servers(), transport.NodeID(id))
 }

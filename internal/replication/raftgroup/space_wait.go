@@ -18,9 +18,9 @@ const roomPollsPerTimeout = 4
 // spaceTransport is a raftTransport that sends nothing to a member while it has no room.
 type spaceTransport struct {
 	*raftTransport
-	// snapshotGoal is an index that such a member wants a snapshot of, and hidden an entry that raft is to miss once.
+	// snapshotGoal is an index that such a member wants a snapshot of, and hiddenIndex an entry that raft is to miss once.
 	// Each is 0 if there is none.
-	snapshotGoal, hidden atomic.Uint64
+	snapshotGoal, hiddenIndex atomic.Uint64
 }
 
 // InstallSnapshot implements raft.Transport.
@@ -81,7 +81,7 @@ func (t *spaceTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapsh
 func (t *spaceTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.raftTransport.AppendEntries(id, addr, req, resp)
 	if isNoRoom(err) && t.awaitRoom(id, req.Term, req.PrevLogEntry) {
-		t.hidden.Store(req.PrevLogEntry + 1)
+		t.hiddenIndex.Store(req.PrevLogEntry + 1)
 	}
 	return err
 }

@@ -20,14 +20,14 @@ type raftTransport struct {
 	stable *stableStore
 	guard  *overwriteGuard
 	stall  *stall.Watchdog
-	// members is told when a member has accepted a heartbeat.
-	members   *Configurations
-	holds     *loghold.Holds
-	snapshots snapshotQueue
-	followers followers
-	terms     termlimit.Limit
-	election  *election
-	consumer  chan raft.RPC
+	// configurations is told when a member has accepted a heartbeat.
+	configurations *Configurations
+	holds          *loghold.Holds
+	snapshots      snapshotQueue
+	followers      followers
+	terms          termlimit.Limit
+	election       *election
+	consumer       chan raft.RPC
 	// pipelines is the set of *pipeline that are not closed.
 	pipelines sync.Map
 
@@ -36,12 +36,12 @@ type raftTransport struct {
 	heartbeatHandler func(raft.RPC)
 	// raft is the state of the raft instance; nil until it runs.
 	raft atomic.Pointer[raftState]
-	// hint is the newest commit index that raft was not told yet; may be nil.
-	hint atomic.Pointer[commitHint]
+	// commitHint is the newest commit index that raft was not told yet; may be nil.
+	commitHint atomic.Pointer[commitHint]
 	// leaderTerm is the term of the last leader that was heard, also if raft refused it; 0 if none was.
 	leaderTerm atomic.Uint64
-	// refused is when a refused RPC was last logged; nil if none was.
-	refused atomic.Pointer[time.Time]
+	// refusalLogged is when a refused RPC was last logged; nil if none was.
+	refusalLogged atomic.Pointer[time.Time]
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -61,10 +61,10 @@ type raftState interface {
 	GetConfiguration() raft.ConfigurationFuture
 }
 
-func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *stall.Watchdog, members *Configurations) *raftTransport {
+func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *stall.Watchdog, configurations *Configurations) *raftTransport {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &raftTransport{
-		config: config, stable: stable, guard: guard, stall: stall, members: members,
+		config: config, stable: stable, guard: guard, stall: stall, configurations: configurations,
 		election: &election{config: config, stall: stall},
 		holds:    loghold.New(config.Log, config.HeldBytesMax, config.lastProgress), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
 	}

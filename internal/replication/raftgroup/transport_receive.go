@@ -57,7 +57,7 @@ func (t *raftTransport) handleAppend(in *incoming) error {
 	if err == nil {
 		err = wire.CheckAppend(req)
 	}
-	if err == nil && t.config.NeverVote && t.members.group.unaware.leads(req.Term) {
+	if err == nil && t.config.NeverVote && t.configurations.group.unawareLeader.leads(req.Term) {
 		err = errUnawareLeader
 	}
 	if last := wire.LeaderLastIndex(in.body); err == nil && last > 0 {
@@ -86,11 +86,13 @@ func (t *raftTransport) handleAppend(in *incoming) error {
 	})
 }
 
-func (t *raftTransport) handleHeartbeat(in *incoming) error { return t.takeHeartbeat(in, false) }
+func (t *raftTransport) handleHeartbeat(in *incoming) error { return t.receiveHeartbeat(in, false) }
 
-func (t *raftTransport) handleObserverHeartbeat(in *incoming) error { return t.takeHeartbeat(in, true) }
+func (t *raftTransport) handleObserverHeartbeat(in *incoming) error {
+	return t.receiveHeartbeat(in, true)
+}
 
-// takeHeartbeat calls raft's heartbeat handler directly where that is safe, and otherwise passes
+// receiveHeartbeat calls raft's heartbeat handler directly where that is safe, and otherwise passes
 // the heartbeat to raft's main goroutine.
 //
 // The handler runs concurrently with the main goroutine and writes raft's state and term (raft.go:
@@ -99,7 +101,7 @@ func (t *raftTransport) handleObserverHeartbeat(in *incoming) error { return t.t
 // heartbeat, and cannot change meanwhile, the handler has nothing to write. So a follower responds
 // even while its main goroutine waits for the disk, and the state of a leader or a candidate
 // changes only on its main goroutine.
-func (t *raftTransport) takeHeartbeat(in *incoming, asObserver bool) error {
+func (t *raftTransport) receiveHeartbeat(in *incoming, asObserver bool) error {
 	req, err := wire.DecodeAppend(in.body, in.header)
 	if err != nil {
 		return err
@@ -111,7 +113,7 @@ func (t *raftTransport) takeHeartbeat(in *incoming, asObserver bool) error {
 		return err
 	}
 	if t.config.NeverVote {
-		if err := t.members.group.admitHeartbeat(req.Term, asObserver); err != nil {
+		if err := t.configurations.group.admitHeartbeat(req.Term, asObserver); err != nil {
 			return err
 		}
 	}
@@ -183,7 +185,7 @@ func (t *raftTransport) handleTimeoutNow(in *incoming) error {
 	if err := t.checkOtherLeader(in.header); err != nil {
 		return err
 	}
-	if t.config.NeverVote && t.members.group.Observes() { // raft would campaign without a vote (raft.go: timeoutNow)
+	if t.config.NeverVote && t.configurations.group.Observes() { // raft would campaign without a vote (raft.go: timeoutNow)
 		return errors.New("an observer does not lead")
 	}
 	return t.dispatch(in, &raft.TimeoutNowRequest{RPCHeader: in.header}, nil)

@@ -47,10 +47,10 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	}
 	switch {
 	case resp.Success && heartbeat:
-		t.members.noteContact(transport.NodeID(id), sent)
+		t.configurations.noteContact(transport.NodeID(id), sent)
 		t.followers.update(transport.NodeID(id), func(f *follower) { f.noteHeartbeat(sent) })
 	case resp.Success:
-		t.accepted(id, req.Term, lastEntry(req), storedCommit(req))
+		t.noteAccepted(id, req.Term, lastEntry(req), storedCommit(req))
 	case heartbeat && resp.Term > req.Term:
 		t.learnTerm(transport.NodeID(id), resp.Term)
 	}
@@ -70,9 +70,9 @@ func (t *raftTransport) learnTerm(from transport.NodeID, term uint64) {
 	t.inject(request)
 }
 
-// accepted is called when a follower has accepted an append. It has the leader's log up to last,
+// noteAccepted is called when a follower has accepted an append. It has the leader's log up to last,
 // and the committed log up to stored on its disk.
-func (t *raftTransport) accepted(id raft.ServerID, term, last, stored uint64) {
+func (t *raftTransport) noteAccepted(id raft.ServerID, term, last, stored uint64) {
 	t.holds.Advance(id, last)
 	t.followers.update(transport.NodeID(id), func(f *follower) { f.noteStored(term, last) })
 	t.config.SetStoredIndex(transport.NodeID(id), stored)
