@@ -1,26 +1,3 @@
-// Package raftgroup wraps hashicorp/raft: a Group is this node's membership in one raft group. Only this
-// package and its subpackages snapshots and wire import hashicorp/raft.
-//
-// It keeps these rules:
-//
-//   - An entry is answered once a majority has it on disk and it was applied here. Every error
-//     says whether the entry may still be applied.
-//   - This node serves reads as the leader only in a term whose no-op entry it has applied, and
-//     only after a majority has confirmed that term (package readindex).
-//   - A node whose disk fails stops. While its disk hangs, it takes no part.
-//   - A node whose state is damaged still votes and stores the log (damage.go).
-//   - One owner decides when a leader hands over, and to whom (placement.go, package leaderpolicy).
-//   - Work that advances is not restarted, however slow it is.
-//
-// It does not know what an entry means, does not batch, and does not retry.
-//
-// hashicorp/raft v1.7.3 is used unmodified. Where it would break a rule, code in this package
-// prevents that from outside. Comments on such code name the file and the function of
-// hashicorp/raft, as in (raft.go: persistVote).
-//
-// A group runs raft's own goroutines; supervise, noOpLoop, snapshotLoop, failover, keepContact,
-// leaderMonitor and placement; one goroutine for each RPC that was not answered yet, one for each pipeline to a
-// follower, and one while raft receives a commit index early (AdvanceCommit).
 package raftgroup
 
 import (
