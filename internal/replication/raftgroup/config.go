@@ -1,8 +1,10 @@
 package raftgroup
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -78,6 +80,26 @@ type Config struct {
 	Counters *stats.Counters
 	// Failed is called once if the group has to stop.
 	Failed func(error)
+}
+
+// setDefaults fills in the optional fields that the group uses without a check.
+func (c *Config) setDefaults() {
+	if c.SetStoredIndex == nil {
+		c.SetStoredIndex = func(transport.NodeID, uint64) {}
+	}
+	if c.Removed == nil {
+		c.Removed = func([]transport.NodeID) {}
+	}
+	if c.NeverVotes == nil {
+		c.NeverVotes = func(transport.NodeID) bool { return false }
+	}
+	if c.NeverVote {
+		// This node may still have a vote from earlier times. A leader cannot give up its own vote, so any other voter
+		// should lead.
+		c.Priority = math.MinInt + 1
+	}
+	c.Counters = cmp.Or(c.Counters, new(stats.Counters))
+	c.LogBytes = cmp.Or(c.LogBytes, logBytesDefault)
 }
 
 // slowThreshold returns the longest delay that does not count as slow: a quarter of the election timeout.

@@ -3,7 +3,6 @@ package raftgroup
 import (
 	"cmp"
 	"context"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,114 +11,123 @@ import (
 	"github.com/quorate/quorate/internal/base/watermark"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/transport"
-	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/storage/stall"
 )
 
+// This file starts and stops a Group, which is this node's part in one raft group. "raft" is hashicorp/raft. Its memory
+// can become wrong when a snapshot replaces the log, so the Group outlives its raft instance and can replace it. The
+// "state" is the replicated data on this node's disk, and to "merge" an entry is to apply its writes to the state.
+//
+// Invariants:
+//
+//   - At most one raft instance uses the log at a time. Callers load Group.current, and must expect nil.
+//   - Before raft starts, the group knows which entries the state reflects, so that no leader can overwrite them unnoticed.
+//   - A failure is permanent. The group then accepts no proposal and merges no entry, and Config.Failed is called once.
+//     A damaged state is no failure: the node still votes and stores the log.
+//
+// Start begins these goroutines, and Close waits for them:
+//
+//	supervise      publishes changes of leadership, restarts raft, and fails the group if the log has failed
+//	failover       replaces a leader whose process has exited
+//	noOpLoop       commits the entry that makes a new leader ready to serve
+//	snapshotLoop   takes snapshots, and truncates the log
+//	keepContact    reports to the leader, as a follower
+//	leaderMonitor  checks the disk, and the progress of a leader
+//	placement      hands leadership over to another voter
+//
+// raft's own goroutines, and the goroutines that serve its RPCs, belong to the instance and stop with it. The methods of
+// Group are safe for concurrent use.
+
 // Group is this node's part in one raft group.
 type Group struct {
-	config        Config
-	stable        *stableStore
-	guard         *overwriteGuard
-	monitor       *leaderMonitor
-	placement     *placement
+	// Start sets these fields, and they never change.
+	config    Config
+	stable    *stableStore
+	guard     *overwriteGuard
+	monitor   *leaderMonitor
+	placement *placement
+
+	// leaderChanges has the changes of leader that this node has seen, and their reasons.
 	leaderChanges leaderpolicy.Changes
-	contact       contact
+	// contact is what this node has learned from its leader's answers, as a follower.
+	contact contact
+	// unawareLeader is a leader that this node refuses because it might give this node a vote: see Config.NeverVote.
 	unawareLeader unawareLeader
-	// slowCommit may be nil. Only snapshotLoop sets it.
+	// slowCommit is an entry that stays in the log longer because its commit was slow; may be nil. Only snapshotLoop sets it.
 	slowCommit atomic.Pointer[slowCommit]
 
-	// probeMu is held while the disk is probed. It guards lastProbeEnd, which is when that last ended.
+	// probeMu is held during a sync that measures the disk. It guards lastProbeEnd. Like the next two mutexes it is a
+	// channel, because it is held during I/O.
 	probeMu      chanmutex.Mutex
 	lastProbeEnd time.Time
 
-	// mergeMu is held while entries are merged or the state is replaced, and receiveMu while a snapshot is received and
-	// installed. refill is nil unless this node has asked for one.
-	mergeMu, receiveMu chanmutex.Mutex
-	refill             atomic.Pointer[refill]
+	// mergeMu is held while entries are merged or the state is replaced.
+	mergeMu chanmutex.Mutex
+	// receiveMu is held while a snapshot is received and installed. It is locked before mergeMu.
+	receiveMu chanmutex.Mutex
+	// refill is this node's request for a snapshot that replaces its damaged state; nil if there is none.
+	refill atomic.Pointer[refill]
 
-	// current is the running raft instance; nil while it is being replaced.
+	// current is the running raft instance; nil while it is being replaced, and after Close.
 	current atomic.Pointer[instance]
-	// running is set while raft's goroutines use the log and the stable store.
+	// running is set once raft's goroutines use the log and the stable store. The stores may end such a goroutine after a
+	// disk error, but must return the error to the goroutine that is starting raft.
 	running atomic.Bool
-	// noOpTerm is the last term that this node led and was ready to serve in. noOpIndex is the
-	// index of its no-op entry; all entries before it are applied.
+	// noOpTerm is the last term in which this node led and became ready to serve. noOpIndex is the index of the no-op
+	// entry that it committed for that purpose; all entries up to it are applied. Only noOpLoop sets them.
 	noOpTerm, noOpIndex atomic.Uint64
-	// applied is the index of the last entry that was applied. raft passes only commands and
-	// configurations to the state machine.
+	// applied is the index of the last entry that raft's state machine goroutine has finished with. It can stay below
+	// the commit index, because raft passes only commands and configurations to that goroutine.
 	applied watermark.Mark
-	// installed is the index of the newest snapshot from another node. The log agrees with it.
+	// installed is the index of the newest snapshot from another node. The log agrees with that snapshot.
 	installed atomic.Uint64
 	// logEnd caches the last LogEnd that was read from the log.
 	logEnd atomic.Value
+
 	// Term is the newest term that this node has heard of.
 	Term watermark.Mark
 	// Configurations is what this node knows of the members, and changes them.
 	Configurations Configurations
 	// Stall knows whether the disk of this node hangs.
 	Stall *stall.Watchdog
-	// Aside is set while this node should neither serve nor lead.
+	// Aside is set while this node should neither serve nor lead, for example because its disk is nearly full.
 	Aside Aside
 
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
-	tasks    sync.WaitGroup
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup // the goroutines that Start begins
+	// supervise receives from these two channels. Each holds one pending signal.
 	restart  chan struct{} // raft must be restarted
-	observed chan struct{} // raft's state or leader may have changed
+	observed chan struct{} // raft's role or leader may have changed
 
 	// mu guards the fields below.
 	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when role, term or leader change
-	err     error
+	changed chan struct{} // closed and replaced when the role, the term or the leader changes
+	err     error         // the first failure
 }
 
-// Start joins the group.
+// Start joins the group. It returns once raft runs, and does not wait for a leader.
 func Start(config Config) (*Group, error) {
-	if config.SetStoredIndex == nil {
-		config.SetStoredIndex = func(transport.NodeID, uint64) {}
-	}
-	if config.Removed == nil {
-		config.Removed = func([]transport.NodeID) {}
-	}
-	if config.NeverVotes == nil {
-		config.NeverVotes = func(transport.NodeID) bool { return false }
-	}
-	if config.NeverVote { // a leader cannot give up its own vote, so any other voter should lead
-		config.Priority = math.MinInt + 1
-	}
-	config.Counters = cmp.Or(config.Counters, new(stats.Counters))
-	config.LogBytes = cmp.Or(config.LogBytes, logBytesDefault)
-	ctx, cancel := context.WithCancel(context.Background())
-	g := &Group{
-		config: config, ctx: ctx, cancel: cancel, Stall: cmp.Or(config.Stall, new(stall.Watchdog)),
-		restart: make(chan struct{}, 1), observed: make(chan struct{}, 1), changed: make(chan struct{}),
-	}
-	g.Configurations.group, g.Configurations.contacts = g, make(map[transport.NodeID]time.Time)
-	g.stable = newStableStore(config.WAL, &g.running)
-	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
+	config.setDefaults()
+	g := newGroup(config)
 	config.Snapshots.Attach(config.Machine)
-	g.monitor, g.placement, g.probeMu = &leaderMonitor{group: g}, newPlacement(g), chanmutex.New()
-	g.mergeMu, g.receiveMu = chanmutex.New(), chanmutex.New()
+	failover := &failover{group: g, woken: make(chan struct{}, 1)}
 	config.RPC.stable.Store(g.stable)
 	config.RPC.group.Store(g)
-	s := &failover{group: g, woken: make(chan struct{}, 1)}
-	config.RPC.failover.Store(s)
-	err := bootstrap(&g.config, g.stable)
-	if err == nil {
-		err = g.guard.recover()
-	}
-	if err == nil {
-		err = mergeCommitted(&g.config, g.guard.recovered)
-	}
+	config.RPC.failover.Store(failover)
+
+	err := g.recoverFromDisk()
+	// The log and the vote do not depend on the state, and the other members may need both for a majority. So raft starts
+	// even if the state is damaged, and a snapshot from another member can replace that state later.
 	if err == nil || isStateDamage(err) {
 		err = g.startRaft()
 	}
 	if err != nil {
-		cancel()
+		g.cancel()
 		return nil, err
 	}
 	g.tasks.Go(g.supervise)
-	g.tasks.Go(s.run)
+	g.tasks.Go(failover.run)
 	g.tasks.Go(g.noOpLoop)
 	g.tasks.Go(g.snapshotLoop)
 	g.tasks.Go(g.keepContact)
@@ -128,11 +136,49 @@ func Start(config Config) (*Group, error) {
 	return g, nil
 }
 
-// Close leaves the group. Propose must not be called any more.
+// newGroup returns a group that runs nothing yet.
+func newGroup(config Config) *Group {
+	ctx, cancel := context.WithCancel(context.Background())
+	g := &Group{
+		config:    config,
+		probeMu:   chanmutex.New(),
+		mergeMu:   chanmutex.New(),
+		receiveMu: chanmutex.New(),
+		Stall:     cmp.Or(config.Stall, new(stall.Watchdog)),
+		ctx:       ctx,
+		cancel:    cancel,
+		restart:   make(chan struct{}, 1),
+		observed:  make(chan struct{}, 1),
+		changed:   make(chan struct{}),
+	}
+	g.Configurations.group = g
+	g.Configurations.contacts = make(map[transport.NodeID]time.Time)
+	g.stable = newStableStore(config.WAL, &g.running)
+	g.guard = &overwriteGuard{config: &g.config, stable: g.stable, applied: &g.applied, fail: g.fail}
+	g.monitor = &leaderMonitor{group: g}
+	g.placement = newPlacement(g)
+	return g
+}
+
+// recoverFromDisk prepares the log and the state for raft. It writes the first entry of a new cluster, finds out which
+// entries are known to be committed, and merges the committed entries that the state has lost in a crash.
+func (g *Group) recoverFromDisk() error {
+	if err := bootstrap(&g.config, g.stable); err != nil {
+		return err
+	}
+	if err := g.guard.recover(); err != nil {
+		return err
+	}
+	return mergeCommitted(&g.config, g.guard.recovered)
+}
+
+// Close stops this node's part in the group, which remains a member. Submit must not be called any more.
 func (g *Group) Close() {
+	// The goroutines end first. Otherwise supervise could start a new raft instance after this one has stopped.
 	g.cancel()
 	g.tasks.Wait()
-	if i := g.current.Swap(nil); i != nil {
+	i := g.current.Swap(nil)
+	if i != nil {
 		g.stopRaft(i)
 	}
 	g.notifyChanged()
@@ -145,7 +191,8 @@ func (g *Group) Err() error {
 	return g.err
 }
 
-// fail stops the node.
+// fail records that the group cannot continue, and tells its owner, which stops the node. Only the first failure counts.
+// fail does not stop raft itself: raft's own goroutines call it, and a shutdown waits for them.
 func (g *Group) fail(err error) {
 	g.mu.Lock()
 	first := g.err == nil
@@ -158,7 +205,8 @@ func (g *Group) fail(err error) {
 	}
 }
 
-// Changed returns a channel that is closed at the next change of role, term or leader.
+// Changed returns a channel that is closed at the next change of role, term or leader. A caller that waits for a
+// condition must get the channel before it checks the condition, or it may miss the change.
 func (g *Group) Changed() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
