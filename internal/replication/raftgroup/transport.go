@@ -14,45 +14,71 @@ import (
 	"github.com/quorate/quorate/internal/storage/stall"
 )
 
-// raftTransport implements raft.Transport for one raft instance, on the transport between nodes.
+// raftTransport connects one instance of hashicorp/raft to the other nodes. This file has its fields and its lifetime.
+// transport_send.go has the RPCs that raft sends, and transport_receive.go has the RPCs that it receives.
+//
+// The connections belong to package transport, which also carries other traffic and outlives a raft instance. When raft is
+// restarted, it gets a new raftTransport. Every message passes through this type, so it is also where Quorate checks
+// messages, watches followers and influences raft without changing raft's code.
+//
+// Invariants:
+//
+//   - Nothing waits for raft after Close. raft does not answer the RPCs that it has yet to handle when it shuts down, so
+//     every such wait also ends with ctx.
+//   - Close waits for every goroutine that start has begun, and none begins afterwards.
+//   - A node that no longer leads a term begins no append or heartbeat in that term (hasSteppedDown).
+//
+// raft's goroutines call the sending methods, and the goroutines that read the connections call the receiving methods. Only
+// raft's main goroutine receives from consumer. mu guards closed; each other field is constant, atomic or has its own lock.
+
+// raftTransport implements raft.Transport for one raft instance.
 type raftTransport struct {
 	config *Config
+	// stable has the term that is durable on this node.
 	stable *stableStore
-	guard  *overwriteGuard
-	stall  *stall.Watchdog
+	// guard stops the node if a leader lacks entries that this node has applied.
+	guard *overwriteGuard
+	// stall knows whether the disk hangs. Appends, heartbeats and votes are then neither sent nor received.
+	stall *stall.Watchdog
 	// configurations is told when a member has accepted a heartbeat.
 	configurations *Configurations
-	holds          *loghold.Holds
-	snapshots      snapshotQueue
-	followers      followers
-	terms          termlimit.Limit
-	election       *election
-	consumer       chan raft.RPC
-	// pipelines is the set of *pipeline that are not closed.
+	// holds keeps the log entries that members need after their snapshots.
+	holds *loghold.Holds
+	// snapshots orders the members that never vote and wait for a snapshot.
+	snapshots snapshotQueue
+	// followers is what this node has learned of the other members while it led.
+	followers followers
+	// terms refuses implausibly high terms.
+	terms termlimit.Limit
+	// election adapts raft's timers to slow disks.
+	election *election
+	// consumer passes RPCs to raft's main goroutine. It has no buffer, so raft handles the RPCs of one sender in order.
+	consumer chan raft.RPC
+	// pipelines is the set of *pipeline that are not closed. A leader has one for each follower that keeps up.
 	pipelines sync.Map
 
-	// heartbeatHandler handles heartbeats concurrently with raft's main goroutine. NewRaft sets it,
-	// before raft is set.
+	// heartbeatHandler handles a heartbeat concurrently with raft's main goroutine. raft.NewRaft sets it before the field
+	// raft is set, so a goroutine that has loaded that field may use the handler.
 	heartbeatHandler func(raft.RPC)
-	// raft is the state of the raft instance; nil until it runs.
+	// raft is the raft instance. It is nil until the instance runs: raft needs its transport first, and may already use it.
 	raft atomic.Pointer[raftState]
-	// commitHint is the newest commit index that raft was not told yet; may be nil.
+	// commitHint is the newest commit index that a leader has sent outside of an append, until raft is told; may be nil.
 	commitHint atomic.Pointer[commitHint]
-	// leaderTerm is the term of the last leader that was heard, also if raft refused it; 0 if none was.
+	// leaderTerm is the term of the last leader that was heard, even if raft refused it; 0 if none was heard.
 	leaderTerm atomic.Uint64
 	// refusalLogged is when a refused RPC was last logged; nil if none was.
 	refusalLogged atomic.Pointer[time.Time]
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
-	pending sync.WaitGroup // goroutines that wait for raft
+	pending sync.WaitGroup // the goroutines of start
 
-	// mu guards closed, so that no goroutine is started after Close.
+	// mu guards closed, so that no goroutine is added to pending while Close waits for it.
 	mu     sync.Mutex
 	closed bool
 }
 
-// raftState is implemented by raft.Raft.
+// raftState is the part of raft.Raft that the transport reads. No method waits for raft's main goroutine.
 type raftState interface {
 	State() raft.RaftState
 	CommitIndex() uint64
@@ -64,13 +90,20 @@ type raftState interface {
 func newTransport(config *Config, stable *stableStore, guard *overwriteGuard, stall *stall.Watchdog, configurations *Configurations) *raftTransport {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &raftTransport{
-		config: config, stable: stable, guard: guard, stall: stall, configurations: configurations,
-		election: &election{config: config, stall: stall},
-		holds:    loghold.New(config.Log, config.HeldBytesMax, config.lastProgress), consumer: make(chan raft.RPC), ctx: ctx, cancel: cancel,
+		config:         config,
+		stable:         stable,
+		guard:          guard,
+		stall:          stall,
+		configurations: configurations,
+		holds:          loghold.New(config.Log, config.HeldBytesMax, config.lastProgress),
+		election:       &election{config: config, stall: stall},
+		consumer:       make(chan raft.RPC),
+		ctx:            ctx,
+		cancel:         cancel,
 	}
 }
 
-// Close implements raft.WithClose.
+// Close implements raft.WithClose. It may be called more than once, and leaves the connections open.
 func (t *raftTransport) Close() error {
 	t.mu.Lock()
 	t.closed = true
@@ -80,20 +113,23 @@ func (t *raftTransport) Close() error {
 	return nil
 }
 
-// start runs f on a goroutine that Close waits for. It returns false if the transport is closed.
+// start runs f on a goroutine that Close waits for, so f must return once ctx has ended. If the transport is closed, start
+// returns false and does not run f.
 func (t *raftTransport) start(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.closed {
-		t.pending.Go(f)
+	if t.closed {
+		return false
 	}
-	return !t.closed
+	t.pending.Go(f)
+	return true
 }
 
 // Consumer implements raft.Transport.
 func (t *raftTransport) Consumer() <-chan raft.RPC { return t.consumer }
 
-// LocalAddr implements raft.Transport.
+// LocalAddr implements raft.Transport. What raft calls an address is the member's id. raft records votes by address, and a
+// network address may later belong to another member. Config.Locate finds the network address for each RPC.
 func (t *raftTransport) LocalAddr() raft.ServerAddress { return wire.AddressOf(t.config.Self) }
 
 // EncodePeer implements raft.Transport.
@@ -113,16 +149,22 @@ func (t *raftTransport) lastIndex() uint64 {
 	return 0
 }
 
-// hasSteppedDown reports whether this node no longer leads a term.
+// hasSteppedDown reports whether this node does not lead a term, or no longer does. Senders check it before each append
+// and heartbeat.
 //
-// raft goes on sending heartbeats until the goroutine that replicates has returned (replication.go: replicate), and that
-// may wait for answers which never come. Followers that still hear those heartbeats would elect no successor.
+// A deposed raft continues to send heartbeats until the goroutine that replicates to that follower has returned
+// (replication.go: replicate), and that goroutine may be waiting for a response that never comes. Followers that still
+// heard those heartbeats would elect no successor.
 func (t *raftTransport) hasSteppedDown(term uint64) bool {
 	state := t.raft.Load()
-	return state != nil && ((*state).State() != raft.Leader || t.stable.term.Load() != term)
+	if state == nil {
+		return false // raft has only just started, and cannot be asked yet
+	}
+	return (*state).State() != raft.Leader || t.stable.term.Load() != term
 }
 
-// inject passes a request of this node to raft's main goroutine.
+// inject passes an RPC to raft's main goroutine as if another node had sent it. raft has no other way to be told to campaign,
+// to adopt a term or to advance its commit index. The RPC's response channel needs a buffer, because no one reads it.
 func (t *raftTransport) inject(request raft.RPC) {
 	select {
 	case t.consumer <- request:
