@@ -10,6 +10,25 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// This file gives the commit index to readers and to followers.
+//
+// A linearizable read takes the leader's commit index, has a majority confirm the leader (package readindex), and waits
+// until its own node has applied that index. Commit, Committed and WaitApplied serve such reads.
+//
+// hashicorp/raft tells a follower of a commit only with the next append, which on an idle leader comes 50 ms or more later.
+// Reads and watches on the follower would wait that long. So the leader also announces each commit in a short notice. The
+// follower keeps the announced index as a "hint", and passes it to raft once it has the entries.
+//
+// Invariants:
+//
+//   - No commit index leaves this node before its own log is durable up to that index. raft's commit index can be higher,
+//     because raft counts a leader whose sync has not ended (async_append.go).
+//   - A hint commits only entries that match the leader's log, because raft checks it like any other append.
+//   - A hint may be lost or overtaken. That only delays the follower until the next append.
+//
+// Any goroutine may call the methods of Group. raft's state machine goroutine announces commits, and the goroutine that reads
+// the leader's connection receives them. The only state is raftTransport.commitHint, which is atomic.
+
 // Commit is a commit index that a leader knows in its term. The entry at Index is of that term.
 type Commit struct{ Term, Index uint64 }
 
@@ -22,38 +41,44 @@ func (g *Group) Committed() uint64 {
 	return 0
 }
 
-// DurableTerm returns the term on the disk of this node. The node has granted no vote and accepted no entry in a
-// later one: see handleConfirm.
+// DurableTerm returns the term on the disk of this node. raft stores a term before it acts in it, so this node has granted no
+// vote and accepted no entry in a later term. A follower sends the term with its read, as its confirmation of the leader.
 func (g *Group) DurableTerm() uint64 { return g.stable.term.Load() }
 
-// Commit returns the commit index of a leader that is ready to serve.
+// Commit returns the commit index of this node, if it leads and is ready to serve. It is ready once it has committed and
+// applied a no-op entry in its term, so the index covers all writes that earlier leaders have acknowledged.
 func (g *Group) Commit() (Commit, error) {
 	term, err := g.LeaderTerm()
 	if err != nil {
 		return Commit{}, err
 	}
 	commit := Commit{Term: term, Index: g.Committed()}
-	// A leader appends entries of its own term, and its no-op entry is committed. So the entry at
-	// the commit index is of this term too, provided that the node has led it all along.
-	if now, err := g.LeaderTerm(); err != nil || now != term {
+	// The no-op entry and all later entries of this leader have its term, so the entry at the commit index has that term too.
+	// But if this node was deposed after the first check, the index may be a successor's, and name an entry of a later term.
+	termAfter, err := g.LeaderTerm()
+	if err != nil || termAfter != term {
 		return Commit{}, quorate.Errorf(quorate.CodeUnavailable, "the leader changed during the request")
 	}
 	return commit, nil
 }
 
-// WaitApplied returns nil once the state reflects the log up to an index that Committed returned
-// while this node was a leader ready to serve. It implements readindex.Quorum.
+// WaitApplied returns nil once this node has applied the log up to an index that Committed returned while it was a leader
+// ready to serve. It implements readindex.Quorum.
 func (g *Group) WaitApplied(ctx context.Context, index uint64) error {
-	// The entries after the no-op entry are commands and configurations, and each of them advances
-	// applied.
-	if index <= g.noOpIndex.Load() || g.applied.Wait(ctx, index) == nil {
+	if index <= g.noOpIndex.Load() {
 		return nil
 	}
-	return quorate.Errorf(quorate.CodeUnavailable, "the leader did not apply its committed entries in time")
+	// raft does not pass every type of entry to the state machine, so applied skips some indexes. But the entries of a term
+	// after its no-op entry are commands and configurations, and each of them advances applied.
+	if err := g.applied.Wait(ctx, index); err != nil {
+		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not apply its committed entries in time")
+	}
+	return nil
 }
 
-// announceCommit tells the followers that an entry is committed, if this node leads the term of that entry. Their
-// clients would otherwise hear of it with the next entry, or after CommitTimeout. The entry must be durable here.
+// announceCommit tells the followers that an entry is committed. Every node calls it before it applies entries, but only the
+// leader of the entry's term sends a notice. The entry must be durable here. The notice gets no answer, and goes only to the
+// followers that keep up, which are those with a pipeline. Its first byte is the version of the format:
 //
 //	notice  u8 1 | term u64 | index u64
 func (t *raftTransport) announceCommit(commit Commit) {
@@ -66,17 +91,29 @@ func (t *raftTransport) announceCommit(commit Commit) {
 	}
 }
 
-// handleCommit receives the notice of announceCommit. It follows an append, so this node knows its term.
+// handleCommit receives the notice of announceCommit. It must not block.
 func (r *RPC) handleCommit(from transport.Member, body []byte) {
 	d := wire.Decode(body)
 	commit := Commit{Term: d.U64(), Index: d.U64()}
-	if t := r.raft.Load(); t != nil && d.End() == nil && commit.Term == t.stable.term.Load() && t.checkLeader(commit.Term) == nil {
-		t.addCommitHint(&commitHint{from, commit})
+	t := r.raft.Load()
+	if t == nil || d.End() != nil {
+		return
 	}
+	// A notice follows an append of the same leader, so this node already has its term. A notice with any other term is late
+	// or damaged. It is dropped, because raft would adopt a later term from the hint.
+	if commit.Term != t.stable.term.Load() {
+		return
+	}
+	if err := t.checkLeader(commit.Term); err != nil {
+		return
+	}
+	t.addCommitHint(&commitHint{from, commit})
 }
 
-// AdvanceCommit tells raft on a follower the commit index of the leader, as soon as the entries
-// have arrived. A reader needs that if the leader has not announced the commit, as up to v0.3.0.
+// AdvanceCommit passes a commit index to raft on a follower, as soon as the entries have arrived. A reader calls it with the
+// index that the leader has returned for its read.
+//
+// Legacy(v0.3.0): a leader of that release announces no commits, so the read would wait for its next append.
 func (g *Group) AdvanceCommit(leader transport.Member, commit Commit) {
 	if i := g.current.Load(); i != nil {
 		i.transport.addCommitHint(&commitHint{leader, commit})
@@ -89,27 +126,42 @@ type commitHint struct {
 	Commit
 }
 
+// isAfter reports whether a commit is newer than another commit.
+func (c Commit) isAfter(other Commit) bool {
+	return c.Term > other.Term || (c.Term == other.Term && c.Index > other.Index)
+}
+
+// addCommitHint keeps a hint unless a newer hint is waiting. Of two concurrent calls the older hint may win, which is harmless.
 func (t *raftTransport) addCommitHint(hint *commitHint) {
-	known := t.commitHint.Load()
-	if known == nil || known.Term < hint.Term || known.Term == hint.Term && known.Index < hint.Index {
+	waiting := t.commitHint.Load()
+	if waiting == nil || hint.isAfter(waiting.Commit) {
 		t.commitHint.Store(hint)
 	}
 	t.applyCommitHint()
 }
 
-// applyCommitHint passes the newest hint to raft, if the entries have arrived and raft does not
-// know yet that they are committed. It is called whenever either may have become true.
+// applyCommitHint passes the waiting hint to raft, if the entries have arrived and raft does not know yet that they are
+// committed. It is called after each new hint and after each append, and does not block.
 //
-// raft receives an append that its leader could have sent: one without entries that follows the
-// entry at the commit index. raft handles it in order, compares the term of that entry with its own
-// log, and advances the commit index only if they agree (raft.go: appendEntries).
+// raft has no method that sets the commit index. So it receives an append that its leader could have sent: an append without
+// entries whose previous entry is the committed entry. That is safe even if this log has another leader's entry at that index.
+// raft compares the term of the previous entry with its own log, and advances the commit index only if they agree (raft.go:
+// appendEntries). Equal terms at one index imply equal logs up to that index.
 func (t *raftTransport) applyCommitHint() {
-	hint, state := t.commitHint.Load(), t.raft.Load()
+	hint := t.commitHint.Load()
+	state := t.raft.Load()
 	if hint == nil || state == nil {
 		return
 	}
-	if (*state).CommitIndex() >= hint.Index || (*state).LastIndex() < hint.Index || !t.commitHint.CompareAndSwap(hint, nil) {
+	if (*state).CommitIndex() >= hint.Index {
 		return
+	}
+	if (*state).LastIndex() < hint.Index {
+		return // the hint waits for the append that brings the entry
+	}
+	taken := t.commitHint.CompareAndSwap(hint, nil)
+	if !taken {
+		return // another goroutine passes on this hint or its replacement
 	}
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: headerOf(hint.from), Term: hint.Term,
@@ -118,7 +170,7 @@ func (t *raftTransport) applyCommitHint() {
 	request := raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)} // the response is ignored
 	select {
 	case t.consumer <- request:
-	default:
+	default: // raft's main goroutine is busy
 		t.start(func() { t.inject(request) })
 	}
 }

@@ -13,6 +13,18 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// This file says whether this node leads, which a linearizable read must know. There are three degrees of certainty:
+//
+//	IsLeader    hashicorp/raft has the role of the leader. The node may still lack writes of earlier terms in its state.
+//	LeaderTerm  The node is also ready to serve: it has committed and applied a no-op entry in its term (noop.go), and so
+//	            all writes that earlier leaders have acknowledged. A successor may have been elected without its knowledge.
+//	Confirm     Another voter knows no later term. If a majority, with this node, says so after a read has arrived, no
+//	            successor had acknowledged a write before that read. Package readindex asks the voters and counts.
+//
+// A read needs LeaderTerm and a majority of confirmations. There are no leases, so no clock decides whether it is correct.
+//
+// Any goroutine may call these methods. They take no lock on raft, so its role and term can change between two lines.
+
 // IsLeader reports whether raft on this node believes that it leads. Another node may lead a later
 // term already, and this one may not be ready to serve yet: see Confirm and LeaderTerm.
 func (g *Group) IsLeader() bool {
@@ -26,9 +38,12 @@ func (g *Group) Leader() transport.Member {
 	if i == nil {
 		return transport.Member{}
 	}
-	// For a moment after this node has stepped down, raft still names it as the leader.
 	_, id := i.raft.LeaderWithID()
-	if id == "" || transport.NodeID(id) == g.config.Self && i.raft.State() != raft.Leader {
+	if id == "" {
+		return transport.Member{}
+	}
+	// raft keeps the leader's id apart from its own role. This node names itself only while it has the role.
+	if transport.NodeID(id) == g.config.Self && i.raft.State() != raft.Leader {
 		return transport.Member{}
 	}
 	return g.config.member(id)
@@ -41,14 +56,17 @@ func (g *Group) LeaderTerm() (uint64, error) {
 	if i == nil {
 		return 0, errNotParticipating()
 	}
-	// A node that has failed may lead for a moment longer.
+	// A node that has failed may lead for a moment longer, but applies no more entries.
 	if err := g.Err(); err != nil {
 		return 0, errStopping(err)
 	}
+	// The order of the reads matters: the term of readiness, then the role, then the current term. Terms never decrease. So if
+	// the two terms are equal, the role was read in that term, and not in a later term in which this node is not ready yet.
 	term := g.noOpTerm.Load()
 	if i.raft.State() != raft.Leader {
 		return 0, quorate.Errorf(quorate.CodeUnavailable, "this node is not the leader")
 	}
+	// The state is too damaged to apply entries, so it may lack acknowledged writes.
 	if g.condition() == leaderpolicy.Unusable {
 		return 0, ErrDamaged
 	}
@@ -58,16 +76,13 @@ func (g *Group) LeaderTerm() (uint64, error) {
 	return term, nil
 }
 
-// AwaitTerm returns at once, unless this node has just become the leader. Then it waits until the
-// node is ready to serve, or no longer leads, or ctx ends.
+// AwaitTerm returns immediately, unless this node has just become the leader. Then it waits until the node is ready to serve,
+// or no longer leads, or ctx ends. It spares calls a refusal and a retry; the caller must still check LeaderTerm.
 func (g *Group) AwaitTerm(ctx context.Context) {
-	isPreparing := func() bool {
-		i := g.current.Load()
-		return i != nil && i.raft.State() == raft.Leader && i.raft.CurrentTerm() != g.noOpTerm.Load() && g.Err() == nil && g.condition() != leaderpolicy.Unusable
-	}
-	for isPreparing() && ctx.Err() == nil {
+	for g.isPreparingTerm() && ctx.Err() == nil {
+		// The first check keeps the lock in Changed off the common path. The second finds a change that came before Changed.
 		changed := g.Changed()
-		if !isPreparing() {
+		if !g.isPreparingTerm() {
 			return
 		}
 		select {
@@ -77,12 +92,25 @@ func (g *Group) AwaitTerm(ctx context.Context) {
 	}
 }
 
-// Confirm asks a voter whether it knows no term later than term. It implements readindex.Quorum.
+// isPreparingTerm reports whether this node leads, is not ready to serve yet, and can still become ready.
+func (g *Group) isPreparingTerm() bool {
+	i := g.current.Load()
+	if i == nil || i.raft.State() != raft.Leader || i.raft.CurrentTerm() == g.noOpTerm.Load() {
+		return false
+	}
+	return g.Err() == nil && g.condition() != leaderpolicy.Unusable
+}
+
+// Confirm returns nil if a voter knows no later term than term. It implements readindex.Quorum.
 //
-// raft's own VerifyLeader proves less: it counts responses to requests that were sent before it was
-// called (replication.go: notifyAll), and those of members that have no vote (raft.go:
-// verifyLeader).
+// The voter answers with the term on its disk, and raft stores a term before it votes or accepts an entry in it. So the voter
+// had not helped a later leader when it answered.
+//
+// raft's own VerifyLeader is not used, because it allows stale reads. It counts responses to requests that were sent before
+// it was called (replication.go: notifyAll), and a leader that was paused may receive those long after it was replaced. It
+// also counts members without a vote (raft.go: verifyLeader), although the voters can elect a successor without them.
 func (g *Group) Confirm(ctx context.Context, voter string, term uint64) error {
+	// The member may have been removed since the caller listed the voters.
 	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == voter }) {
 		return fmt.Errorf("node %s is no longer a member", voter)
 	}
