@@ -16,6 +16,24 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// This file reads and changes the configuration: the members of the group, and which of them vote. A member without a vote is
+// a learner. Package membership decides which change is wise, and this file has hashicorp/raft carry it out.
+//
+// A node knows two configurations. The newest configuration in its log decides elections and commits, even before it is
+// committed, and may still be overwritten; Members, OtherVoters and Voters return it. The newest committed configuration is
+// final, so only it proves that a member was removed; Configurations.Committed returns it.
+//
+// Invariants:
+//
+//   - A change affects one member, and follows a committed configuration. So the majorities before and after it overlap.
+//   - Only a leader that is ready to serve begins a change, and not while it is handing leadership over.
+//   - A member that is added begins as a learner.
+//   - The error of a change says whether the change may still take effect.
+//   - The index of the committed configuration never decreases.
+//
+// Any goroutine may read. The caller makes one change at a time. raft's state machine goroutine records each committed
+// configuration, and raft's heartbeat goroutines record the contacts with members.
+
 // Member is one member of the group.
 type Member struct {
 	transport.Member
@@ -35,7 +53,7 @@ func (g *Group) Members() []Member {
 
 // Configuration is a committed configuration of the group.
 type Configuration struct {
-	// Index is that of its log entry; 0 if the node does not know any yet.
+	// Index is the index of its log entry; 0 if the node knows no committed configuration yet.
 	Index   uint64             `json:"index"`
 	Members []transport.NodeID `json:"members"`
 }
@@ -47,14 +65,16 @@ func (c Configuration) Has(id transport.NodeID) bool { return slices.Contains(c.
 // leads.
 type Configurations struct {
 	group *Group
-	// committed is the newest committed one; nil until one is known.
+	// committed is the newest committed configuration; nil until one is known.
 	committed atomic.Pointer[Configuration]
-	// demoting is the argument of Demote or Remove while that runs, and otherwise nil.
+	// demoting is the member that a running Demote or Remove is about, and otherwise nil. The transport withholds the new
+	// configuration from that member meanwhile (awaitDemotion). With that entry, the member would neither campaign nor vote
+	// for a node that lacks the entry. If it alone had the entry and this leader failed, the others might never elect a leader.
 	demoting atomic.Pointer[transport.NodeID]
 
 	// mu guards contacts.
 	mu sync.Mutex
-	// contacts is when the newest heartbeats of this node were sent that members have accepted.
+	// contacts has, for each member, when this node sent the newest heartbeat that the member has accepted.
 	contacts map[transport.NodeID]time.Time
 }
 
@@ -70,6 +90,7 @@ func (c *Configurations) Committed() Configuration {
 func (c *Configurations) setCommitted(index uint64, servers []raft.Server) {
 	previous := c.Committed()
 	if index <= previous.Index {
+		// A restarted raft begins at its snapshot, and passes the configurations after it again.
 		return
 	}
 	newest := &Configuration{Index: index}
@@ -77,14 +98,15 @@ func (c *Configurations) setCommitted(index uint64, servers []raft.Server) {
 		newest.Members = append(newest.Members, transport.NodeID(s.ID))
 	}
 	c.committed.Store(newest)
-	if removed := slices.DeleteFunc(slices.Clone(previous.Members), newest.Has); len(removed) > 0 {
+	removed := slices.DeleteFunc(slices.Clone(previous.Members), newest.Has)
+	if len(removed) > 0 {
 		c.forgetRemoved(servers)
 		c.group.config.Removed(removed)
 	}
 }
 
-// forgetRemoved drops what this node has learned as the leader about all nodes that are neither in a committed
-// configuration nor in the newest one.
+// forgetRemoved drops what this node has learned as the leader about former members. It keeps the members of the newest
+// configuration too, because a later entry than the committed configuration may already have added one.
 func (c *Configurations) forgetRemoved(committed []raft.Server) {
 	kept := slices.Concat(committed, c.group.servers())
 	isGone := func(id transport.NodeID) bool {
@@ -98,22 +120,22 @@ func (c *Configurations) forgetRemoved(committed []raft.Server) {
 	maps.DeleteFunc(c.contacts, func(id transport.NodeID, _ time.Time) bool { return isGone(id) })
 }
 
-// AddLearner adds a member without a vote, which has just answered. It returns the index of a
-// configuration that has it.
+// AddLearner adds a member without a vote, which has just been heard from. It returns the index of a committed configuration
+// that has the member, so a repeated request succeeds too.
 //
-// raft makes a new voter count at once, with an empty log (configuration.go: nextConfiguration). So
-// every member begins as a learner.
+// There is no way to add a voter. raft would count it towards the majority immediately (configuration.go: nextConfiguration),
+// and commits could stall until it had received the whole log.
 func (c *Configurations) AddLearner(ctx context.Context, id transport.NodeID) (index uint64, err error) {
 	if newest := c.Committed(); newest.Has(id) {
 		return newest.Index, nil
 	}
-	c.noteContact(id, time.Now())
+	c.noteContact(id, time.Now()) // or the member would count as silent until its first heartbeat
 	return c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
 		return r.AddNonvoter(raft.ServerID(id), wire.AddressOf(id), previous, c.group.config.ElectionTimeout)
 	})
 }
 
-// Promote gives a learner a vote.
+// Promote gives a learner a vote. The caller has checked that it is a member and has caught up.
 func (c *Configurations) Promote(ctx context.Context, id transport.NodeID) error {
 	_, err := c.change(ctx, func(r *raft.Raft, previous uint64) raft.IndexFuture {
 		return r.AddVoter(raft.ServerID(id), wire.AddressOf(id), previous, c.group.config.ElectionTimeout)
@@ -131,8 +153,8 @@ func (c *Configurations) Demote(ctx context.Context, id transport.NodeID) error 
 	return err
 }
 
-// Remove removes a member other than this node. A leader that removes itself would lead until that
-// is committed, and leave the others without one (raft.go: leaderLoop).
+// Remove removes a member other than this node. A leader that removed itself would step down at the commit, and leave the
+// others without a leader until an election timeout (raft.go: leaderLoop).
 func (c *Configurations) Remove(ctx context.Context, id transport.NodeID) error {
 	c.demoting.Store(&id)
 	defer c.demoting.Store(nil)
@@ -142,21 +164,28 @@ func (c *Configurations) Remove(ctx context.Context, id transport.NodeID) error 
 	return err
 }
 
-// change changes the configuration, if this node leads, and waits until the new one is
-// committed. It fails if the configuration is no longer the one that the caller knows. raft does not
-// tell the index of the newest one (api.go: GetConfiguration), and accepts a change only once that
-// is committed, so the index of the newest committed one serves. The error has the outcome.
+// change has raft make one change, and returns the index of the new configuration once it is committed. The error is a
+// *quorate.Error with the outcome.
+//
+// request passes previous to raft, which refuses the change unless that is the index of its newest configuration
+// (configuration.go: nextConfiguration). So a change cannot take effect on top of a configuration that this node has not seen
+// committed, such as the result of an earlier change whose caller has given up.
 func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, previous uint64) raft.IndexFuture) (uint64, error) {
 	if _, err := c.group.LeaderTerm(); err != nil {
 		return 0, err
 	}
-	i, previous := c.group.current.Load(), c.Committed().Index
-	if i == nil || previous == 0 {
+	i := c.group.current.Load()
+	// raft does not tell the index of its newest configuration (api.go: GetConfiguration). But it accepts a change only while
+	// that configuration is committed (raft.go: configurationChangeChIfStable), so the committed index serves.
+	previous := c.Committed().Index
+	if i == nil || previous == 0 { // with 0, raft would skip its comparison
 		return 0, errNotParticipating()
 	}
+	// The successor is about to campaign, and could lose the election if this log got another entry.
 	if c.group.placement.handingOver.Load() {
 		return 0, errHandingOver
 	}
+	// Up to here raft has seen nothing, so an error means that the change was not applied.
 	if ctx.Err() != nil {
 		return 0, quorate.Errorf(quorate.CodeUnavailable, "%s before the membership change began", retry.Ended(ctx))
 	}
@@ -164,6 +193,7 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 		index uint64
 		err   error
 	}
+	// raft's futures take no context, so another goroutine waits. It ends when raft answers or stops.
 	done := make(chan result, 1)
 	go func() {
 		future := request(i.raft, previous)
@@ -178,6 +208,7 @@ func (c *Configurations) change(ctx context.Context, request func(r *raft.Raft, 
 	case r := <-done:
 		return r.index, r.err
 	case <-ctx.Done():
+		// The request cannot be withdrawn. This leader or the next may still commit it.
 		return 0, retry.Unknown(retry.Ended(ctx) + " before a majority confirmed the membership change")
 	}
 }
@@ -188,15 +219,16 @@ func (c *Configurations) noteContact(id transport.NodeID, at time.Time) {
 	c.contacts[id] = at
 }
 
-// LastContact returns when the newest heartbeat of this node was sent that a member has accepted; zero if there
-// is none.
+// LastContact returns when this node sent the newest heartbeat that a member has accepted, or else when it added the member.
+// It is zero if neither has happened.
 func (c *Configurations) LastContact(id transport.NodeID) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.contacts[id]
 }
 
-// OtherVoters returns the voters of the newest configuration except this node.
+// OtherVoters returns the voters of the newest configuration except this node. A read counts the confirmations of these
+// members. A learner must not be among them, because the voters can elect another leader without its knowledge.
 func (g *Group) OtherVoters() []transport.Member {
 	var others []transport.Member
 	for _, s := range g.servers() {
@@ -216,7 +248,8 @@ func (g *Group) Voters() []string {
 	return ids
 }
 
-// servers returns the newest configuration, also while raft is restarted and after Close.
+// servers returns the newest configuration. It asks the last raft instance, even a stopped one, so that the members remain
+// known while raft is restarted and after Close.
 func (g *Group) servers() []raft.Server {
 	r := g.guard.raft.Load()
 	if r == nil {
