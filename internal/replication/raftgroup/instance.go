@@ -13,11 +13,23 @@ import (
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 )
 
-// instance is one raft instance. A group may restart raft, see supervise.
+// This file starts and stops one instance of hashicorp/raft, and gives it the stores and the transport of this package. A group
+// usually has one instance for its whole life. It replaces the instance if a snapshot has deleted entries that raft still
+// remembers (Group.reconcileLog).
+//
+// Invariants:
+//
+//   - raft starts on a log that agrees with the newest snapshot.
+//   - An instance is published in Group.current, and receives RPCs, only once it is complete.
+//   - Every caller that waits for a raft future gets an answer when the instance stops (instance.await).
+//
+// Start, then Group.supervise, then Close call startRaft and stopRaft, so no two calls overlap.
+
+// instance is one raft instance. Its fields never change.
 type instance struct {
 	raft      *raft.Raft
 	transport *raftTransport
-	space     *spaceTransport // wraps transport
+	space     *spaceTransport // what raft calls: transport, with the handling of full disks
 	observer  *raft.Observer
 	stopped   chan struct{} // closed when raft has shut down
 }
@@ -25,13 +37,14 @@ type instance struct {
 // startRaft starts a raft instance on the log and the newest snapshot.
 func (g *Group) startRaft() error {
 	index, term := g.config.Snapshots.Last()
+	// A crash may have come between the installation of a snapshot and the deletion of a log that conflicts with it.
 	if err := snapshots.MatchLog(g.config.WAL, index, term); err != nil {
 		return err
 	}
 	g.Configurations.setCommitted(g.config.Snapshots.Configuration())
 	t := newTransport(&g.config, g.stable, g.guard, g.Stall, &g.Configurations)
-	room := &spaceTransport{raftTransport: t}
-	r, err := g.newRaft(room)
+	space := &spaceTransport{raftTransport: t}
+	r, err := g.newRaft(space)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
 	}
@@ -41,7 +54,7 @@ func (g *Group) startRaft() error {
 	g.running.Store(true)
 	state := raftState(r)
 	t.raft.Store(&state)
-	i := &instance{raft: r, transport: t, space: room, observer: newObserver(g.observed, t.election), stopped: make(chan struct{})}
+	i := &instance{raft: r, transport: t, space: space, observer: newObserver(g.observed, t.election), stopped: make(chan struct{})}
 	r.RegisterObserver(i.observer)
 	g.current.Store(i)
 	g.config.RPC.raft.Store(t)
@@ -66,10 +79,19 @@ func (g *Group) newRaft(t *spaceTransport) (r *raft.Raft, err error) {
 		}
 	}()
 	logs := &logStore{
-		log: g.config.WAL, running: &g.running, snapshot: g.config.Snapshots.Last,
-		checkTruncate: g.guard.checkTruncate, limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.Limit(g.limitToOld(to), logBytes) },
-		async: func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 }, appended: g.config.Appended, stored: t.wakePipelines,
-		appending: &g.Stall.Appending, hiddenIndex: &t.hiddenIndex, isApplied: g.isAppliedByRaft, fail: g.fail,
+		log:      g.config.WAL,
+		running:  &g.running,
+		snapshot: g.config.Snapshots.Last,
+		// A single voter gains nothing from an early return: its own sync is the commit.
+		async:         func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 },
+		checkTruncate: g.guard.checkTruncate,
+		limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.Limit(g.limitToOld(to), logBytes) },
+		appended:      g.config.Appended,
+		stored:        t.wakePipelines,
+		appending:     &g.Stall.Appending,
+		hiddenIndex:   &t.hiddenIndex,
+		isApplied:     g.isAppliedByRaft,
+		fail:          g.fail,
 	}
 	return raft.NewRaft(raftConfig(&g.config), fsm{g}, logs, g.stable, g.config.Snapshots, t)
 }
@@ -83,7 +105,7 @@ func raftConfig(config *Config) *raft.Config {
 	c.LocalID = raft.ServerID(config.Self)
 	c.HeartbeatTimeout = config.ElectionTimeout
 	c.ElectionTimeout = config.ElectionTimeout
-	// A leader that hears of no majority gives up when the others look for another one, and not before: on a
+	// A leader that hears of no majority gives up when the others look for another leader, and not before: on a
 	// busy machine answers are late.
 	c.LeaderLeaseTimeout = config.ElectionTimeout
 	c.CommitTimeout = min(c.CommitTimeout, config.ElectionTimeout/4)

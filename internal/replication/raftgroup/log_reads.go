@@ -11,10 +11,13 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// raft bounds its reads of the log by the number of entries, whatever their size: raftBatchEntries for each append
+// hashicorp/raft bounds its reads of the log by the number of entries, whatever their size: raftBatchEntries for each append
 // (replication.go: setNewLogs), and 128 such batches ahead of the state machine (raft.go: processLogs). It also reads a
 // whole entry to learn its term. But raft never looks at the data of a command. So the log store returns a command
 // that is not in memory without its data, and the transport and the state machine load what they use, bounded in bytes.
+//
+// The invariant is that no entry is sent or applied without its data. raft's goroutine for each follower calls prepareAppend,
+// which reads all entries of an append again, and its state machine goroutine calls loadCommands. This file has no state.
 
 const (
 	// appendBytesMax bounds the entries of one append, and those that are loaded for one merge. All entries in flight in
@@ -34,8 +37,8 @@ func isUnloaded(e *raft.Log) bool { return e.Type == raft.LogCommand && e.Data =
 // prepareAppend completes an append of raft, or returns why it must not be sent.
 func (t *raftTransport) prepareAppend(req *raft.AppendEntriesRequest) error {
 	err := fillAppend(t.config.WAL, req, t.lastIndex())
-	// Checked after reading: a successor may have written to the log of this node. Other nodes must get those entries
-	// from the successor, see checkLastIndex.
+	// This check must follow the reads. Once this node is deposed, its successor may overwrite its log, and the entries that
+	// were read may be the successor's. Other nodes must get those from the successor: see checkLastIndex.
 	if t.hasSteppedDown(req.Term) {
 		return raft.ErrNotLeader
 	}
@@ -57,7 +60,10 @@ func fillAppend(log *wal.Log, req *raft.AppendEntriesRequest, last uint64) error
 	for index := req.PrevLogEntry + 1; index <= last && len(req.Entries) < appendEntriesMax; index++ {
 		s, ok := log.Summary(index)
 		size += s.Bytes
-		if !ok || s.Term > req.Term || len(req.Entries) > 0 && size > appendBytesMax {
+		if !ok || s.Term > req.Term {
+			break // the entry was truncated, or is a successor's
+		}
+		if len(req.Entries) > 0 && size > appendBytesMax {
 			break
 		}
 		e, err := log.Entry(index)
@@ -94,7 +100,7 @@ func loadData(log *wal.Log, e *raft.Log) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read entry %d: %w", e.Index, err)
 	}
-	if stored.Term != e.Term {
+	if stored.Term != e.Term { // a committed entry was replaced, so a member has lost acknowledged data
 		return nil, errOverwritten{e.Index}
 	}
 	return stored.Data, nil

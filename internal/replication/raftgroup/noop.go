@@ -10,13 +10,24 @@ import (
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 )
 
-// noOpLoop commits a no-op entry in each term that this node leads. Once it is merged here, the
-// state reflects everything that was acknowledged in earlier terms, and nothing that an earlier
-// leader proposed can take effect any more.
+// A new leader has every committed entry in its log, but does not know which entries are committed, and may not have applied
+// them. So it cannot serve yet: a read could miss an acknowledged write, and a write would be executed on an old state. This
+// file makes it ready, by committing a no-op entry (section 8 of the Raft paper). hashicorp/raft commits an empty entry too, but
+// does not pass it to the state machine, so nothing shows when the entries before it have been applied.
+//
+// The invariant is that Group.noOpTerm is a term only after this node has applied its no-op entry of that term, and
+// Config.PrepareTerm has succeeded. The state then has every write of earlier terms, and nothing that an earlier leader has
+// proposed can take effect any more. LeaderTerm compares noOpTerm with the current term.
+//
+// The goroutine of noOpLoop is the only writer of noOpTerm and noOpIndex.
+
+// noOpLoop makes this node ready in each term that it leads, until the group closes. It checks at each change of leadership,
+// and regularly, so that a failed attempt is repeated.
 func (g *Group) noOpLoop() {
 	for g.ctx.Err() == nil {
 		changed := g.Changed()
-		if i := g.current.Load(); i != nil && g.commitNoOp(i) {
+		i := g.current.Load()
+		if i != nil && g.commitNoOp(i) {
 			g.notifyChanged()
 		}
 		select {
@@ -33,6 +44,7 @@ func (g *Group) commitNoOp(i *instance) bool {
 	if i.raft.State() != raft.Leader || g.noOpTerm.Load() == term || g.condition() == leaderpolicy.Unusable {
 		return false
 	}
+	// Another goroutine waits for raft. Close waits for this goroutine before it stops raft, and the entry may never commit.
 	var index uint64
 	var err error
 	done := make(chan struct{})
@@ -45,10 +57,14 @@ func (g *Group) commitNoOp(i *instance) bool {
 	case <-g.ctx.Done():
 		return false
 	}
-	// Compare terms again: the entry may have been committed in a later one.
-	if err != nil || i.raft.CurrentTerm() != term || g.prepareTerm(i, term) != nil {
+	// This node may have lost the term meanwhile. The entry then says nothing about the writes of the terms after it.
+	if err != nil || i.raft.CurrentTerm() != term {
 		return false
 	}
+	if err := g.prepareTerm(i, term); err != nil {
+		return false
+	}
+	// The term is stored last, because it lets readers in, and they use the index.
 	g.noOpIndex.Store(index)
 	g.noOpTerm.Store(term)
 	return true

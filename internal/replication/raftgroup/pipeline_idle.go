@@ -8,15 +8,23 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// raft sends an append after each CommitTimeout, even if the follower knows all of it. That timeout must be short, because
-// it also paces a catch-up and the retry after a broken connection (replication.go: pipelineReplicate, replicate). So a
-// pipeline holds such an append back, and with it raft's sending goroutine and its timer.
+// This file keeps an idle cluster quiet. hashicorp/raft sends each follower an append after each CommitTimeout, even if the
+// follower knows all of it. That timeout must be short, because it also paces a catch-up and the retry after a broken
+// connection (replication.go: pipelineReplicate, replicate). So the pipeline to a follower holds such an append back, and with
+// it raft's sending goroutine and its timer. Heartbeats have their own goroutine, and are not affected.
 //
-// Each check-in of the follower releases one append. That tells the leader of a lost end of the log, and the follower
-// of the commit index. It also reassures a follower whose election timeout is shorter than the leader's pause
-// between heartbeats.
+// The invariant is that only an append without news is delayed: the follower has been sent every entry, and the commit of the
+// last entry. A new entry in the log ends the delay (logStore.stored).
+//
+// Each check-in, the regular report of a follower to its leader, also releases one append. That tells the leader if the
+// follower has lost the end of its log, and tells the follower the commit index. It also reassures a follower whose election
+// timeout is shorter than the leader's pause between heartbeats.
+//
+// raft's sending goroutine waits in holdIfIdle. Any goroutine may wake it.
 
-// holdMax bounds the delay without a check-in, which v0.2.0 does not send. It is below the default election timeout.
+// holdMax bounds the delay without a check-in. It is below the default election timeout.
+//
+// Legacy(v0.2.0): a follower of that release never checks in.
 const holdMax = 750 * time.Millisecond
 
 // holdIfIdle delays an append that has no news for the follower, and reports whether the append is still to be sent.

@@ -13,13 +13,22 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// placement owns the question of who leads. Features give it reasons, and never transfer leadership themselves:
+// hashicorp/raft keeps a leader for as long as a majority answers its heartbeats. Quorate has many reasons to prefer another
+// voter, such as a slow or full disk, a damaged state, a higher priority or an operator's request. If each feature transferred
+// leadership by itself, they would undo each other. So features only give reasons, and this file owns the "placement" of the
+// leader. A transfer is called a handover, and a "claim" is a reason with the voters that would satisfy it.
 //
-//	the monitor     finds that this node is degraded                         leader_monitor.go
+//	the monitor     finds that this node is slow or commits nothing          leader_monitor.go
 //	the decision    ranks the reasons and the candidates, without I/O        package leaderpolicy
 //	the handover    probes the candidates, and tells one to campaign         handover.go, probe.go
 //
-// Safety depends on none of this: votes alone decide who leads.
+// The invariant is that at most one handover runs at a time, for the reason of the highest rank that is due. Safety depends on
+// none of this: votes alone decide who leads.
+//
+// The goroutine of placement.run decides and hands over. Any goroutine may give it a reason, through Suggest or
+// TransferLeadership, and the monitor wakes it at each check.
+
+// placement decides when this node hands leadership over, and to whom.
 type placement struct {
 	group *Group
 	// woken receives a value when a reason may have appeared.
@@ -27,11 +36,13 @@ type placement struct {
 	requests chan transferRequest
 	// requesting counts the callers that wait to send to requests. A handover of a lower rank gives way to them.
 	requesting atomic.Int32
-	// handingOver is true while this node takes no entries, because it hands over. proposals counts the unanswered ones.
+	// handingOver is true while this node refuses entries, because it hands over. proposals counts the entries that were
+	// submitted and not answered yet, which the handover waits for.
 	handingOver atomic.Bool
 	proposals   atomic.Int32
 
-	// Only the goroutine of run uses these. term is that of the last step.
+	// Only the goroutine of run uses these. term is the term of the last step, and attempts delays a reason whose
+	// handover has failed.
 	term     uint64
 	attempts leaderpolicy.Attempts
 
@@ -39,6 +50,7 @@ type placement struct {
 	mu sync.Mutex
 	// suggested has the time of each recent call of Suggest.
 	suggested map[suggestion]time.Time
+	// newerUsed is the time of the last call of NoteNewerOperation.
 	newerUsed time.Time
 }
 
@@ -174,7 +186,7 @@ func (p *placement) step(requested ...leaderpolicy.Claim) {
 		return
 	}
 	campaigned := newHandover(g, i, p.term, decided).run()
-	if leader := g.Leader().ID; leader != "" && leader != g.config.Self {
+	if leader := g.Leader().ID; leader != "" && leader != g.config.Self { // it has succeeded
 		p.attempts = leaderpolicy.Attempts{}
 		return
 	}
@@ -192,7 +204,11 @@ func (p *placement) situation(i *instance, claims []leaderpolicy.Claim) leaderpo
 		s.Voters = append(s.Voters, f.state(p.term, &g.config))
 	}
 	s.Snapshotting = slices.ContainsFunc(g.servers(), func(m raft.Server) bool {
-		return !g.config.isObserver(m) && i.transport.holds.Receiving(m.ID) && i.transport.followers.get(transport.NodeID(m.ID)).snapshotFailedTerm != p.term
+		if g.config.isObserver(m) || !i.transport.holds.Receiving(m.ID) {
+			return false
+		}
+		// An attempt after a failed attempt does not count, since the attempts may never end.
+		return i.transport.followers.get(transport.NodeID(m.ID)).snapshotFailedTerm != p.term
 	})
 	if d := g.monitor.degradation.Load(); d != nil {
 		s.Claims = append(s.Claims, leaderpolicy.Claim{Reason: d.reason})

@@ -12,9 +12,15 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// raft pauses twice as long after each append or snapshot that fails, up to 10 s (replication.go: replicateTo). A member
-// that has recovered would get no entries for that long, and writes would stop if another one failed meanwhile. So raft
-// learns of few failures: one for all of an absence, and one for each resendTime in which a member refuses an append.
+// This file sends the appends to a member that has no pipeline: at the start of a term, and after any failure or refusal.
+//
+// hashicorp/raft pauses twice as long after each append or snapshot that fails, up to 10 s (replication.go: replicateTo). A member
+// that has recovered would get no entries for that long, and writes would stop if another member failed meanwhile. So the
+// transport retries by itself, and raft learns of few failures: one for a whole absence, and one for each resendTime in which a
+// member that answers heartbeats fails to take an append. Sending an append twice is harmless, as always in Raft.
+//
+// The invariant is that every wait here ends soon after this node has stopped leading the term, or the member was removed. The
+// waits block raft's goroutine for that one member, and no other goroutine.
 
 const (
 	// resendTime is for how long an append that fails is sent again before raft learns of it.
@@ -45,8 +51,15 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 		if err == nil {
 			return answer, nil
 		}
-		t.followers.update(transport.NodeID(id), func(f *follower) { f.failedTerm, f.rejects = req.Term, wire.IsRejection(err) })
-		if isNoRoom(err) || !t.pause(id, req.Term, pauses.After(failures)) || !t.awaitContact(id, req.Term) || time.Since(began) >= resendTime {
+		t.followers.update(transport.NodeID(id), func(f *follower) {
+			f.failedTerm = req.Term
+			f.rejects = wire.IsRejection(err)
+		})
+		if isNoRoom(err) {
+			return nil, err
+		}
+		replicating := t.pause(id, req.Term, pauses.After(failures)) && t.awaitContact(id, req.Term)
+		if !replicating || time.Since(began) >= resendTime {
 			return nil, err
 		}
 	}
@@ -56,7 +69,8 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 // through a conflicting log one entry at a time, and would send megabytes with each step (replication.go: replicateTo).
 func (t *raftTransport) isCostlyGuess(id raft.ServerID, req *raft.AppendEntriesRequest) bool {
 	known := t.followers.get(transport.NodeID(id))
-	if req.PrevLogEntry == 0 || known.storedTerm == req.Term && known.stored >= req.PrevLogEntry {
+	hasPrevious := known.storedTerm == req.Term && known.stored >= req.PrevLogEntry
+	if req.PrevLogEntry == 0 || hasPrevious {
 		return false
 	}
 	return t.config.WAL.BytesAfter(req.PrevLogEntry) > guessBytesMax

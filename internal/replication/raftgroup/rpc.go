@@ -12,6 +12,17 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// This file routes the calls of other nodes to their handlers. The handlers must be registered before the transport between
+// nodes starts, which is before the group exists, and they remain while the group replaces its instance of hashicorp/raft. So
+// each call looks up its receiver, and is refused if there is none yet.
+//
+// Invariants:
+//
+//   - The sender that raft sees is the member that the connection's handshake has identified, never a field of the message.
+//   - While the disk hangs, raft gets no append, heartbeat or request for a vote. The other members then treat this node as down.
+//
+// The handlers run on the goroutines that read the connections. The group sets the fields of RPC, which are atomic.
+
 // errNotRunning answers RPCs that arrive before raft runs or after it has stopped.
 var errNotRunning = errors.New("raft is not running on this node")
 
@@ -53,6 +64,8 @@ func NewRPC(t *transport.Transport) *RPC {
 	return r
 }
 
+// handleAppend notes the leader's connection, whose end may show that the leader's process has exited. It refuses entries that
+// the disk cannot hold before raft sees them, because a failed write would stop the node.
 func (r *RPC) handleAppend(t *raftTransport, in *incoming) error {
 	if s := r.failover.Load(); s != nil {
 		s.noteAppend(in.ctx)
@@ -82,10 +95,9 @@ func (r *RPC) handle(method func(*raftTransport, *incoming) error) transport.Han
 	}
 }
 
-// handleConfirm answers with the durable term of this node. raft makes a term durable before it
-// grants a vote or accepts an entry in it (raft.go: requestVote, appendEntries). So a leader that
-// gets no later term from a majority was, when it asked, the only one that could acknowledge
-// anything.
+// handleConfirm answers Group.Confirm with the durable term of this node. raft makes a term durable before it grants a vote or
+// accepts an entry in it (raft.go: requestVote, appendEntries). So if a majority answers a leader with no later term, no later
+// leader had acknowledged anything when that leader asked. The answer waits neither for raft nor for the disk.
 func (r *RPC) handleConfirm(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
 	stable := r.stable.Load()
 	if stable == nil {
@@ -107,7 +119,8 @@ func (r *RPC) handleSnapshot(ctx context.Context, from transport.Member, header 
 	return answer, err
 }
 
-// headerOf names the sender of an RPC to raft: the member that the handshake has identified.
+// headerOf names the sender of an RPC to raft. The address in it is derived from the id, because raft records a vote by the
+// candidate's address, and a network address may later belong to another member.
 func headerOf(from transport.Member) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from.ID), Addr: []byte(wire.AddressOf(from.ID))}
 }

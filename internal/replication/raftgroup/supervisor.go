@@ -5,6 +5,13 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
+// The goroutine of supervise does what cannot be done on the goroutines of hashicorp/raft. It turns raft's observations, which
+// must not block raft, into Group.Changed, Group.Term and one log line for each change of leadership. It restarts raft, which
+// waits for those goroutines. And it fails the group when the write-ahead log has failed, whichever goroutine met the error.
+//
+// A signal only says that something may have changed, and several signals may arrive as one. So supervise reads raft's current
+// role, term and leader each time, and also at regular intervals. Between Start and Close, only it replaces Group.current.
+
 // supervise logs changes of leadership, restarts raft where that is necessary, and stops the node
 // if its log has failed.
 func (g *Group) supervise() {
