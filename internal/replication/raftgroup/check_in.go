@@ -201,7 +201,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	var commit uint64
 	var serves bool
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
-		// Release v0.2.0 does not know the method. Its appends tell the commit index.
+		// Legacy(v0.2.0): that release does not know the method. Its appends tell the commit index.
 		commit, serves, err = g.Committed(), true, nil
 	} else if err == nil {
 		d := wire.Decode(answer)
@@ -215,7 +215,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	g.contact.note(leader.ID, serves, time.Since(sent), err)
 }
 
-// handleCheckIn answers a follower. It returns no error, which the follower would take for that of an older release.
+// handleCheckIn answers a follower. It returns no error, because the follower would conclude that its leader runs v0.2.0.
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := wire.Decode(body)
 	priority, flags := d.U64(), d.U8()
