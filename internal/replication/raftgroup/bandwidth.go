@@ -47,17 +47,22 @@ type saturation struct {
 // restart publishes a rate, and ends the measurement in progress.
 func (s *saturation) restart(rate uint64) {
 	s.rate.Store(rate)
-	s.checks, s.idleChecks, s.commits = 0, 0, 0
+	s.checks = 0
+	s.idleChecks = 0
+	s.commits = 0
 }
 
 // check is called at each check of a leader's monitor.
 func (s *saturation) check(g *Group, i *instance) {
-	port, busy := g.config.RPC.transport, g.waitsForLink(i)
+	port := g.config.RPC.transport
+	busy := g.waitsForLink(i)
 	if s.checks == 0 {
 		if !busy && s.rate.Load() == 0 {
 			return
 		}
-		s.began, s.sent, s.committed = time.Now(), port.Stats().BytesOut, g.Committed()
+		s.began = time.Now()
+		s.sent = port.Stats().BytesOut
+		s.committed = g.Committed()
 	}
 	s.checks++
 	if !busy {
@@ -81,7 +86,8 @@ func (g *Group) waitsForLink(i *instance) bool {
 	if time.Since(g.config.RPC.transport.LastCongestion()) > busyTime {
 		return false
 	}
-	voters, slow := g.OtherVoters(), 0
+	voters := g.OtherVoters()
+	slow := 0
 	for _, f := range i.transport.followers.of(voters) {
 		silent := time.Since(f.heartbeat) > g.config.ElectionTimeout
 		if silent || time.Since(g.config.lastProgress(raft.ServerID(f.ID))) < g.config.ElectionTimeout {

@@ -22,8 +22,13 @@ const refusalInterval = time.Minute
 
 // noteRefusal logs that an RPC of another member was refused.
 func (t *raftTransport) noteRefusal(from raft.RPCHeader, err error) {
-	last, now := t.refusalLogged.Load(), time.Now()
-	if errors.Is(err, wire.ErrRefused) && (last == nil || now.Sub(*last) >= refusalInterval) && t.refusalLogged.CompareAndSwap(last, &now) {
+	last := t.refusalLogged.Load()
+	now := time.Now()
+	due := last == nil || now.Sub(*last) >= refusalInterval
+	if !errors.Is(err, wire.ErrRefused) || !due {
+		return
+	}
+	if t.refusalLogged.CompareAndSwap(last, &now) {
 		t.config.Log.Error("rejected a message from a member: one of the two nodes has a bug or corrupt memory, or this node runs an older release",
 			"member", string(from.ID), "error", err)
 	}
@@ -86,7 +91,8 @@ func (t *raftTransport) readAppendResponse(body []byte, resp *raft.AppendEntries
 
 // readResult reads the response to a vote, a pre-vote or a snapshot.
 func (t *raftTransport) readResult(body []byte) (term uint64, ok bool, err error) {
-	if term, ok, err = wire.DecodeResult(body); err == nil {
+	term, ok, err = wire.DecodeResult(body)
+	if err == nil {
 		err = t.checkTerm(term)
 	}
 	if err != nil {
@@ -101,7 +107,8 @@ func (g *Group) checkOwnTerm() error {
 	if t == nil {
 		return nil
 	}
-	leader, own := t.leaderTerm.Load(), t.stable.term.Load()
+	leader := t.leaderTerm.Load()
+	own := t.stable.term.Load()
 	if leader == 0 || new(termlimit.Limit).Admits(leader, own) || g.Leader().ID != "" {
 		return nil
 	}

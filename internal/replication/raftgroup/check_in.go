@@ -110,11 +110,15 @@ func (c *contact) note(leader transport.NodeID, serves bool, roundTrip time.Dura
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.leader != leader {
-		c.leader, c.answered, c.blocked = leader, time.Time{}, time.Time{}
+		c.leader = leader
+		c.answered = time.Time{}
+		c.blocked = time.Time{}
 	}
-	c.failure, c.roundTrip = err, roundTrip
+	c.failure = err
+	c.roundTrip = roundTrip
 	if err == nil {
-		c.answered, c.serves = time.Now(), serves
+		c.answered = time.Now()
+		c.serves = serves
 	}
 }
 
@@ -130,7 +134,8 @@ func (c *contact) compare(term, commit, applied uint64, timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.term != term {
-		c.term, c.termJoined = term, time.Now()
+		c.term = term
+		c.termJoined = time.Now()
 	}
 	waited := time.Since(c.goalSet)
 	c.overdue = applied < min(commit, c.goal) && waited > c.toleratedLag(timeout)
@@ -138,12 +143,14 @@ func (c *contact) compare(term, commit, applied uint64, timeout time.Duration) {
 	case applied >= commit:
 		c.keepsUp = true
 	case applied >= c.goal:
-		c.keepsUp = c.goal > 0 && (waited <= timeout || c.keepsUp && waited <= stall.HangTimeouts*timeout)
+		stillKeepsUp := c.keepsUp && waited <= stall.HangTimeouts*timeout
+		c.keepsUp = c.goal > 0 && (waited <= timeout || stillKeepsUp)
 	default:
 		c.keepsUp = c.keepsUp && waited <= stall.HangTimeouts*timeout
 		return
 	}
-	c.goal, c.goalSet = commit, time.Now()
+	c.goal = commit
+	c.goalSet = time.Now()
 }
 
 // toleratedLag returns a limit that is lower than stall.HangTimeouts early in a term: the link to the new leader is untried, and
@@ -202,10 +209,13 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	var serves bool
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
 		// Legacy(v0.2.0): that release does not know the method. Its appends tell the commit index.
-		commit, serves, err = g.Committed(), true, nil
+		commit = g.Committed()
+		serves = true
+		err = nil
 	} else if err == nil {
 		d := wire.Decode(answer)
-		commit, serves = d.U64(), wire.Flag(d.U8(), 0)
+		commit = d.U64()
+		serves = wire.Flag(d.U8(), 0)
 		err = d.End()
 	}
 	if err == nil && serves && commit > 0 {
@@ -218,7 +228,8 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 // handleCheckIn answers a follower. It returns no error, because the follower would conclude that its leader runs v0.2.0.
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := wire.Decode(body)
-	priority, flags := d.U64(), d.U8()
+	priority := d.U64()
+	flags := d.U8()
 	report := checkIn{priority: int64(priority), healthy: wire.Flag(flags, 0), unanswered: wire.Flag(flags, 3)}
 	if wire.Flag(flags, 2) {
 		report.condition = leaderpolicy.Unusable
@@ -248,7 +259,8 @@ func (g *Group) noteCheckIn(from transport.NodeID, report checkIn) {
 		if !f.healthy(g.config.ElectionTimeout) {
 			f.healthySince = time.Now()
 		}
-		f.checkedIn, f.report = time.Now(), report
+		f.checkedIn = time.Now()
+		f.report = report
 		if !report.unanswered {
 			f.answered = f.checkedIn
 		}

@@ -27,7 +27,7 @@ func (g *Group) condition() leaderpolicy.Condition {
 
 // CheckState returns ErrDamaged if this node must not answer calls from its state.
 func (g *Group) CheckState() error {
-	if c := g.condition(); c == leaderpolicy.Unusable || c == leaderpolicy.Distrusted && !g.IsLeader() {
+	if c := g.condition(); c == leaderpolicy.Unusable || (c == leaderpolicy.Distrusted && !g.IsLeader()) {
 		return ErrDamaged
 	}
 	return nil

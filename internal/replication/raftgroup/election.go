@@ -131,7 +131,9 @@ func (e *election) expireTimer() {
 
 // reload gives raft a configuration, and wakes its main goroutine. The caller holds reloading.
 func (e *election) reload(c raft.ReloadableConfig) {
-	for _, c.HeartbeatTimeout = range []time.Duration{e.config.ElectionTimeout + 1, e.config.ElectionTimeout} {
+	// raft wakes only when its heartbeat timeout is lowered, so the timeout is first raised by a nanosecond.
+	for _, timeout := range []time.Duration{e.config.ElectionTimeout + 1, e.config.ElectionTimeout} {
+		c.HeartbeatTimeout = timeout
 		err := e.raft.Load().ReloadConfig(c)
 		invariant.Must(err == nil, "raft accepts a longer election timeout: %v", err)
 	}
@@ -187,7 +189,9 @@ func (t *raftTransport) ping(id raft.ServerID) error {
 // askForVote repeats a request that fails while the election lasts. Otherwise a slow voter would extend an election in
 // which a voter that has just started takes no part.
 func (t *raftTransport) askForVote(id raft.ServerID, term uint64, body []byte) ([]byte, error) {
-	for began, timeout := time.Now(), t.config.ElectionTimeout; ; {
+	began := time.Now()
+	timeout := t.config.ElectionTimeout
+	for {
 		answer, err := t.callVoter(id, transport.MethodVote, body)
 		if err == nil || time.Since(began) > voteTimeouts*timeout || !backoff.Sleep(t.ctx, timeout/2) || !t.campaigns(term) {
 			return answer, err
@@ -202,7 +206,9 @@ func (t *raftTransport) campaigns(term uint64) bool {
 
 // callVoter asks for a vote or a pre-vote. The call and the election continue while the voter shows that it is alive.
 func (t *raftTransport) callVoter(id raft.ServerID, method transport.Method, body []byte) ([]byte, error) {
-	began, timeout, term := time.Now(), t.config.ElectionTimeout, t.stable.term.Load()
+	began := time.Now()
+	timeout := t.config.ElectionTimeout
+	term := t.stable.term.Load()
 	ctx, stop := t.while(timeout/2, func(call context.Context) bool {
 		waits := t.ping(id) == nil && call.Err() == nil && t.stable.term.Load() == term && time.Since(began) < voteTimeouts*timeout
 		if waits && method == transport.MethodVote { // a pre-vote stores nothing, so the next round loses no work

@@ -73,7 +73,8 @@ func (s *failover) run() {
 // to succeed it.
 func (s *failover) replaceLeader() {
 	g := s.group
-	i, leader := g.current.Load(), g.Leader()
+	i := g.current.Load()
+	leader := g.Leader()
 	if i == nil || leader.ID == "" || leader.ID == g.config.Self || !isVoter(g.servers(), g.config.Self) {
 		return
 	}
@@ -141,8 +142,8 @@ func (s *failover) isAgreed(ctx context.Context, i *instance, term uint64, leade
 	for _, other := range others {
 		i.transport.start(func() {
 			body, err := g.config.RPC.transport.Call(ctx, other, transport.Control, transport.MethodSucceed, wire.EncodeVote(term, last, lastTerm, false))
-			var a answer
-			if a.err = err; err == nil {
+			a := answer{err: err}
+			if err == nil {
 				_, a.agrees, a.err = wire.DecodeResult(body)
 			}
 			answers <- a
@@ -173,7 +174,7 @@ func (s *failover) agrees(ctx context.Context, i *instance, candidate transport.
 	ctx, cancel := context.WithTimeout(ctx, g.config.ElectionTimeout/4)
 	defer cancel()
 	leader := g.Leader()
-	if i.raft.CurrentTerm() > req.Term || leader.ID == g.config.Self || leader.ID != "" && !s.isGone(ctx, leader) {
+	if i.raft.CurrentTerm() > req.Term || leader.ID == g.config.Self || (leader.ID != "" && !s.isGone(ctx, leader)) {
 		return false
 	}
 	last := i.raft.LastIndex()

@@ -47,8 +47,11 @@ func (f *follower) noteStored(term, last uint64) {
 	if last != f.stored {
 		f.advanced = f.accepted
 	}
-	f.stored, f.storedTerm = last, term
-	f.failedTerm, f.rejects, f.snapshotFailedTerm = 0, false, 0
+	f.stored = last
+	f.storedTerm = term
+	f.failedTerm = 0
+	f.rejects = false
+	f.snapshotFailedTerm = 0
 }
 
 // get returns what is known of a member, without its address.

@@ -78,8 +78,10 @@ func (m *leaderMonitor) check(explained time.Duration) {
 		return
 	}
 	if term := i.raft.CurrentTerm(); term != m.term {
-		m.term, m.since = term, time.Now()
-		m.pending, m.slowLinkChecks = false, 0
+		m.term = term
+		m.since = time.Now()
+		m.pending = false
+		m.slowLinkChecks = 0
 	}
 	m.saturation.check(g, i)
 	worst := degradation{leaderpolicy.ReasonSlowDisk, g.Stall.Sustained(g.config.slowThreshold())}
@@ -129,7 +131,8 @@ func (g *Group) isCongested() bool {
 func (m *leaderMonitor) stuck(i *instance) time.Duration {
 	applied := m.group.applied.Index()
 	if !m.pending || applied != m.applied {
-		m.applied, m.pending = applied, i.raft.LastIndex() > applied
+		m.applied = applied
+		m.pending = i.raft.LastIndex() > applied
 		m.waitingChecks.Store(0)
 		m.stuckChecks = 0
 		return 0
@@ -149,9 +152,11 @@ func (m *leaderMonitor) stuck(i *instance) time.Duration {
 // the entry at an index.
 func (m *leaderMonitor) isReplicating(i *instance, from uint64) bool {
 	g := m.group
-	voters, last := g.OtherVoters(), i.raft.LastIndex()
+	voters := g.OtherVoters()
+	last := i.raft.LastIndex()
 	recent := time.Now().Add(-g.config.slowThreshold())
-	missing, receiving := (len(voters)+1)/2, 0
+	missing := (len(voters) + 1) / 2
+	receiving := 0
 	for _, f := range i.transport.followers.of(voters) {
 		id := raft.ServerID(f.ID)
 		switch {

@@ -101,7 +101,8 @@ func newestProven(log *wal.Log, last wal.Entry) wal.Entry {
 		case commands > 0 && (h.NoOp || commands >= statemachine.WindowMax || newest.Sub(h.Time) >= statemachine.FlightTimeMax):
 			return e
 		case !h.NoOp:
-			commands, newest = commands+1, max(newest, h.Time)
+			commands = commands + 1
+			newest = max(newest, h.Time)
 		}
 	}
 	return wal.Entry{}
@@ -118,7 +119,8 @@ func (g *Group) CurrentEnd(confirmed time.Time) LogEnd {
 			end.Complete = complete
 		}
 	}
-	if end.Led = g.noOpTerm.Load() == end.Term; end.Led {
+	end.Led = g.noOpTerm.Load() == end.Term
+	if end.Led {
 		return end
 	}
 	if g.Observes() && (g.contact.lags() || g.Aside.Err() != nil) {
@@ -163,7 +165,9 @@ func writesAfter(log *wal.Log, end LogEnd, to time.Time) uint64 {
 			break
 		}
 		if h, _, err := entry.Read(e.Data); raft.LogType(e.Kind) == raft.LogCommand && err == nil && !h.NoOp {
-			newest, oldest, since = max(newest, h.Base+h.Count), h.Base, wire.FromNanos(e.Time)
+			newest = max(newest, h.Base+h.Count)
+			oldest = h.Base
+			since = wire.FromNanos(e.Time)
 		}
 	}
 	if !end.Complete.After(since) || to.Before(end.Complete) {

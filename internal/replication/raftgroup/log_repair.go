@@ -16,7 +16,8 @@ import (
 // repairLog removes the entries of damaged segments as far as they are applied. It does not wait until all of them
 // are: the rest may commit only with a follower that needs the damaged entry, and so must get a snapshot first.
 func (g *Group) repairLog(i *instance) {
-	log, store := g.config.WAL, g.config.Snapshots
+	log := g.config.WAL
+	store := g.config.Snapshots
 	if newest := store.Index(); newest < log.DamagedIndex() && newest < g.applied.Index() {
 		g.countSnapshot(g.takeSnapshot(i, g.config.LogBytes/2))
 	}
@@ -58,5 +59,7 @@ func (t *raftTransport) skipCovered(req *raft.AppendEntriesRequest) {
 	if count <= uint64(len(req.Entries)) {
 		term = req.Entries[count-1].Term // raft compares it with the term of the snapshot
 	}
-	req.PrevLogEntry, req.PrevLogTerm, req.Entries = covered, term, req.Entries[min(count, uint64(len(req.Entries))):]
+	req.PrevLogEntry = covered
+	req.PrevLogTerm = term
+	req.Entries = req.Entries[min(count, uint64(len(req.Entries))):]
 }

@@ -58,7 +58,8 @@ func (e errOverwritten) Error() string {
 func (o *overwriteGuard) recover() error {
 	index, _ := o.config.Snapshots.Last()
 	flushed := o.config.Snapshots.FlushedIndex()
-	state, last := o.config.Machine.Meta().Index, o.config.WAL.LastIndex()
+	state := o.config.Machine.Meta().Index
+	last := o.config.WAL.LastIndex()
 	if err := o.config.Snapshots.CheckLogEnd(state, last); err != nil {
 		return fmt.Errorf("%w; put back the newest copy of the whole data directory", err)
 	}
@@ -112,7 +113,7 @@ func (o *overwriteGuard) leaderLacks(t *raftTransport, leader raft.ServerID, ind
 		return false
 	}
 	own, known := o.termAt(index)
-	return theirs.Last < index || known && theirs.EntryTerm != 0 && theirs.EntryTerm != own
+	return theirs.Last < index || (known && theirs.EntryTerm != 0 && theirs.EntryTerm != own)
 }
 
 // handleCompare answers leaderLacks.

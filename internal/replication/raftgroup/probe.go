@@ -63,7 +63,8 @@ func (g *Group) askAll(ctx context.Context, i *instance, members []transport.Mem
 // handleProbe takes part in a probe.
 func (r *RPC) handleProbe(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := wire.Decode(body)
-	index, flags := d.U64(), d.U8()
+	index := d.U64()
+	flags := d.U8()
 	if err := d.End(); err != nil {
 		reply(nil, err)
 		return

@@ -165,7 +165,8 @@ func (r *RPC) handleState(_ context.Context, from transport.Member, header []byt
 // handleSendState answers the request of Refill once the state was sent.
 func (r *RPC) handleSendState(t *raftTransport, in *incoming) error {
 	d := wire.Decode(in.body)
-	token, position := d.U64(), d.U64()
+	token := d.U64()
+	position := d.U64()
 	if err := d.End(); err != nil {
 		return err
 	}

@@ -44,7 +44,8 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 	}
 	ctx, stop := t.whileReplicating(id, req.Term)
 	defer stop()
-	began, timeout := time.Now(), t.config.ElectionTimeout
+	began := time.Now()
+	timeout := t.config.ElectionTimeout
 	pauses := backoff.Schedule{Min: timeout / 100, Max: timeout / 2}
 	for failures := 1; ; failures++ {
 		answer, err := t.call(ctx, id, transport.Log, transport.MethodAppend, wire.EncodeAppend(req, t.lastIndex()))

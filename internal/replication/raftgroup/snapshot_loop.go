@@ -72,7 +72,7 @@ func (g *Group) snapshotDue(applied uint64, logBytes int64) bool {
 	since := applied - min(applied, newest)
 	delay := snapshotDelay(g.config.Self, newest, g.config.SnapshotEntries/4)
 	return since >= g.config.SnapshotEntries+delay ||
-		since > 0 && g.config.WAL.Bytes() > logBytes && g.config.WAL.BytesAfter(newest) > logBytes/2
+		(since > 0 && g.config.WAL.Bytes() > logBytes && g.config.WAL.BytesAfter(newest) > logBytes/2)
 }
 
 // truncationDue reports whether the log is too long, and the newest snapshot is still the one from which the node has
@@ -133,8 +133,10 @@ func (q *quietLog) shouldShrink(g *Group) bool {
 	if time.Since(q.checked) < quietTime {
 		return false
 	}
-	log, before := config.WAL, q.last
-	q.checked, q.last = time.Now(), log.LastIndex()
+	log := config.WAL
+	before := q.last
+	q.checked = time.Now()
+	q.last = log.LastIndex()
 	least := max(2*config.LogBytes/quietKeptShare, config.Machine.DiskBytes())
 	if q.old == q.last || log.Bytes() < least || log.BytesAfter(before) > config.LogBytes/quietGrowthShare {
 		return false
@@ -204,16 +206,19 @@ func (g *Group) firstSlowCommit() uint64 {
 // limitToOld returns up to which entry, at most to, all are older than Config.LogRetention. Those that do
 // not fit Config.RetainedBytesMax count as old.
 func (g *Group) limitToOld(to uint64) uint64 {
-	config, log, slow := &g.config, g.config.WAL, g.firstSlowCommit()
+	config := &g.config
+	log := g.config.WAL
+	slow := g.firstSlowCommit()
 	first := log.FirstIndex()
 	if config.LogRetention <= 0 || to < first {
 		return to
 	}
-	since, most := time.Now().Add(-config.LogRetention).UnixNano(), config.RetainedBytesMax()
+	since := time.Now().Add(-config.LogRetention).UnixNano()
+	most := config.RetainedBytesMax()
 	old := sort.Search(int(to-first+1), func(i int) bool {
 		index := first + uint64(i)
 		e, found := log.Summary(index)
-		return !found || (e.TimeMax >= since || index >= slow) && log.BytesAfter(index-1) <= most
+		return !found || ((e.TimeMax >= since || index >= slow) && log.BytesAfter(index-1) <= most)
 	})
 	return first + uint64(old) - 1
 }

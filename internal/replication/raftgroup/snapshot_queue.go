@@ -45,7 +45,8 @@ func (q *snapshotQueue) ask(id raft.ServerID) bool {
 	defer q.mu.Unlock()
 	at := q.position(id)
 	if at < 0 {
-		at, q.waiting = len(q.waiting), append(q.waiting, waitingObserver{id: id})
+		at = len(q.waiting)
+		q.waiting = append(q.waiting, waitingObserver{id: id})
 	}
 	q.waiting[at].asked = time.Now()
 	for time.Since(q.waiting[0].asked) > turnTime {

@@ -111,7 +111,8 @@ func (s *stableStore) saveTerm(term uint64) error {
 	if e := s.election.Load(); e != nil {
 		defer e.noteSave(time.Now())
 		if candidate := e.candidateFor(term); candidate != nil {
-			vote.VotedTerm, vote.Candidate = term, candidate
+			vote.VotedTerm = term
+			vote.Candidate = candidate
 			s.foreseen = true
 		}
 	}
@@ -126,7 +127,8 @@ func (s *stableStore) Set(key, value []byte) error {
 		return fmt.Errorf("raft stores bytes under unknown key %q", key)
 	}
 	vote := s.log.Vote()
-	vote.VotedTerm, vote.Candidate = s.votedTerm, value
+	vote.VotedTerm = s.votedTerm
+	vote.Candidate = value
 	s.foreseen = false
 	return s.save(vote)
 }

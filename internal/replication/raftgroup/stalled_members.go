@@ -42,7 +42,8 @@ func (s *StalledMembers) Find(g *Group, aside map[transport.NodeID]bool) map[tra
 	}
 	before := s.histories
 	if term := i.raft.CurrentTerm(); term != s.term {
-		s.term, before = term, nil
+		s.term = term
+		before = nil
 	}
 	s.histories = make(map[transport.NodeID]storeHistory)
 	stalled := make(map[transport.NodeID]bool)
@@ -60,7 +61,8 @@ func (s *StalledMembers) Find(g *Group, aside map[transport.NodeID]bool) map[tra
 // observe updates the history of a member, which may owe entries, and reports whether the member is stalled.
 func (h *storeHistory) observe(g *Group, f follower, owes bool) bool {
 	if !owes || f.stored != h.stored {
-		h.stored, h.advanced = f.stored, time.Now()
+		h.stored = f.stored
+		h.advanced = time.Now()
 	}
 	if progress := g.config.lastProgress(raft.ServerID(f.ID)); progress.After(h.advanced) {
 		h.advanced = progress
@@ -68,7 +70,7 @@ func (h *storeHistory) observe(g *Group, f follower, owes bool) bool {
 	// One heartbeat that times out changes nothing.
 	silent := min(time.Since(f.heartbeat), time.Since(h.began)) > g.config.ElectionTimeout*3/2+2*f.roundTrip
 	// A member that rejects an append gets no more time: each one that it accepted in between would renew that time.
-	if silent || owes && f.rejects || time.Since(h.advanced) > storeTimeouts*g.config.ElectionTimeout {
+	if silent || (owes && f.rejects) || time.Since(h.advanced) > storeTimeouts*g.config.ElectionTimeout {
 		h.goal = g.Committed()
 		return true
 	}

@@ -46,7 +46,8 @@ func fitWindow(followers []linkTimes, needed int) (entries int, spacing time.Dur
 	slices.SortFunc(followers, func(a, b linkTimes) int { return cmp.Compare(a.roundTrip()+a.sync(), b.roundTrip()+b.sync()) })
 	var trip, sync time.Duration
 	for _, f := range followers[:needed] {
-		trip, sync = max(trip, f.roundTrip()), max(sync, f.sync())
+		trip = max(trip, f.roundTrip())
+		sync = max(sync, f.sync())
 	}
 	syncs := (trip + sync + sync*3/4) / max(sync, 1)
 	n := max(min(syncs, trip/spacingMin, statemachine.WindowMax), 1)
@@ -68,13 +69,15 @@ const tripsRecent, syncsRecent = 4, 7
 
 // noteHeartbeat is called when the follower has accepted a heartbeat.
 func (f *follower) noteHeartbeat(sent time.Time) {
-	f.heartbeat, f.roundTrip = sent, time.Since(sent)
+	f.heartbeat = sent
+	f.roundTrip = time.Since(sent)
 	f.times.trips.add(f.roundTrip)
 }
 
 // noteAppend is called when the follower has accepted entries of a pipeline.
 func (f *follower) noteAppend(sent time.Time) {
-	t, now := &f.times, time.Now()
+	t := &f.times
+	now := time.Now()
 	t.syncs.add(max(min(now.Sub(sent)-f.roundTrip, now.Sub(t.appended)), 0))
 	t.appended = now
 }
@@ -107,7 +110,8 @@ type samples struct {
 
 func (s *samples) add(d time.Duration) {
 	copy(s.all[1:], s.all[:])
-	s.all[0], s.count = d, min(s.count+1, samplesKept)
+	s.all[0] = d
+	s.count = min(s.count+1, samplesKept)
 }
 
 func (s *samples) newest(n int) []time.Duration { return s.all[:min(n, s.count)] }

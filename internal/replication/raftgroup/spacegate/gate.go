@@ -67,15 +67,18 @@ type Gate struct {
 func (r *Gate) Set(a Allowance) (full bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.limited, r.left = true, a
+	r.limited = true
+	r.left = a
 	if r.received {
-		r.received, r.retrySpare, r.retryAt = false, a.Spare+a.Step, time.Now().Add(snapshotRetry)
+		r.received = false
+		r.retrySpare = a.Spare + a.Step
+		r.retryAt = time.Now().Add(snapshotRetry)
 	}
 	if r.fitsEntries(r.refusedBytes) {
 		r.refusedBytes = 0
 	}
 	// A snapshot that was refused only because it came too soon after another one shows no lack of room.
-	if r.fitsSnapshot() || a.Spare > 0 && !r.overflowed {
+	if r.fitsSnapshot() || (a.Spare > 0 && !r.overflowed) {
 		r.refusedSnapshot = false
 	}
 	if !r.full() {
@@ -100,12 +103,19 @@ func (r *Gate) AdmitAppend(body []byte, lastIndex uint64) error {
 		return nil
 	}
 	// The fields before the entries; see wire.DecodeAppend, which also refuses a malformed body.
-	d, bytes := wire.Decode(body), int64(len(body))
-	_, previous, _, commit, _, count := d.U64(), d.U64(), d.U64(), d.U64(), d.U64(), d.Uvarint()
+	d := wire.Decode(body)
+	bytes := int64(len(body))
+	d.U64() // the term
+	previous := d.U64()
+	d.U64() // the term of the previous entry
+	commit := d.U64()
+	d.U64() // the leader's last index
+	count := d.Uvarint()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if lastIndex != r.lastIndex { // a leader has the entries after all
-		r.lastIndex, r.refusedSnapshot = lastIndex, false
+		r.lastIndex = lastIndex
+		r.refusedSnapshot = false
 	}
 	switch {
 	case r.left.Aside:
@@ -139,7 +149,10 @@ func (r *Gate) ReceiveSnapshot(store *snapshots.Store, body io.Reader, install f
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.received, r.overflowed, r.refusedSnapshot, r.refusedBytes = r.limited, full, full, 0
+	r.received = r.limited
+	r.overflowed = full
+	r.refusedSnapshot = full
+	r.refusedBytes = 0
 	r.Changed()
 	if full {
 		return nil, ErrNoSpace // the leader compares the text

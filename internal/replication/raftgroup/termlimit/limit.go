@@ -58,7 +58,9 @@ func (l *Limit) wait(own uint64) time.Duration {
 	defer l.mu.Unlock()
 	now := time.Now()
 	if l.refused.IsZero() || l.own != own {
-		l.own, l.waited, l.refused = own, 0, now
+		l.own = own
+		l.waited = 0
+		l.refused = now
 	}
 	l.waited = min(l.waited+min(now.Sub(l.refused), refusalGapMax), refusalMax)
 	l.refused = now
