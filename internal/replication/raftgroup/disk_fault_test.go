@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
@@ -158,18 +159,30 @@ func TestGroup_FailedDisk_Read(t *testing.T) {
 	inClusterOf(t, 3, func(_ int, _ *raftgroup.Config, w *wal.Options) { w.CacheBytes = 1 }, func(t *testing.T, c *cluster) {
 		f := &failOn{kinds: []errorfs.OpKind{errorfs.OpFileReadAt, errorfs.OpFileRead}}
 		c.restartWith(0, true, f)
-		c.mustAdd(0, 5)
+		sum := c.mustAdd(0, 5)
 		f.armed.Store(true)
-		_, err := c.add(0)
-		if err := <-c.nodes[0].failed; !errors.Is(err, errorfs.ErrInjected) {
-			t.Errorf("the node failed with %v (%v)", err, err)
+		lastBefore := c.nodes[0].group.LastLogged()
+		_, writeErr := c.add(0)
+		if failure := <-c.nodes[0].failed; !errors.Is(failure, errorfs.ErrInjected) {
+			t.Errorf("the node failed with %v; the write returned %v", failure, writeErr)
 		}
-		// If the read fails before the call is proposed, the call is not applied.
-		if err != nil {
-			mustBeUnavailable(t, err, !strings.HasPrefix(err.Error(), "this node is stopping"))
+		// The read may fail before the write is proposed, before it commits, or afterwards. Only a write
+		// that has reached the log may be applied, and its error must then leave the outcome open.
+		logged := c.nodes[0].group.LastLogged() > lastBefore
+		least, most := sum, sum
+		switch {
+		case writeErr == nil:
+			least, most = sum+1, sum+1
+		case logged:
+			mustBeUnavailable(t, writeErr, true)
+			most = sum + 1
+		case quorate.CodeOf(writeErr) != quorate.CodeUnavailable: // either outcome is true: the failed log may have refused it
+			t.Errorf("the write returned %v, want unavailable", writeErr)
 		}
 		c.stop(0)
-		c.mustAdd(c.leader(), 5)
+		if got := c.mustAdd(c.leader(), 5) - 5; got < least || got > most {
+			t.Errorf("the write returned %v and left the sum %d, want %d to %d", writeErr, got, least, most)
+		}
 	})
 }
 
