@@ -133,7 +133,9 @@ func (s *Store) BeginHistory(log *wal.Log, machine *statemachine.Machine, self t
 // HasBegun reports whether a node has begun the history of a cluster that it has recovered. since is the index after
 // the last entry of the old cluster. It is called before raft starts.
 //
-// BeginHistory leaves a snapshot after since. Release v0.2.0 writes a configuration at since, and continues the log.
+// BeginHistory leaves a snapshot after since.
+//
+// Legacy(v0.2.0): that release writes a configuration at since, and continues the log.
 // Its history has begun once a command takes effect or the members change. Its commands have no effect while the
 // state of the old cluster is ahead of the log.
 func (s *Store) HasBegun(log *wal.Log, state storage.Meta, since uint64) (bool, error) {
