@@ -123,8 +123,7 @@ func TestIndex_ListsEveryPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	current, _, _ := strings.Cut(string(content), "## Former page names")
-	links := append(linksOf(index, current), index)
+	links := append(linksOf(index, string(content)), index)
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
 		pages, _ := fs.Glob(tree, pattern)
 		for _, page := range pages {
