@@ -31,9 +31,9 @@ type Batch struct {
 	readBytes int
 	// writeCount counts the calls of Set and Delete.
 	writeCount uint64
-	// gaps are ranges without a live key in the batch, which its scans have found. lastSet is writeCount after the
+	// holes are ranges without a live key in the batch, which its scans have found. lastSet is writeCount after the
 	// newest Set.
-	gaps    *gapTree
+	holes   *holeTree
 	lastSet uint64
 	// bytes is the size of the writes in the log, from above. It does not count what was rolled
 	// back.
@@ -52,7 +52,7 @@ type savepoint struct {
 	writes      int // length of the journal
 	bytes       int
 	expiryStats ExpiryStats
-	gaps        *gapTree
+	holes       *holeTree
 }
 
 // Begin begins a batch on the view. The batch can be used until the view is released.
@@ -120,7 +120,7 @@ func (b *Batch) put(space Space, key, value []byte, deleted bool) *write {
 	}
 	if !deleted {
 		b.lastSet = b.writeCount
-		b.gaps = b.gaps.without(b.key)
+		b.holes = b.holes.without(b.key)
 	}
 	// Clip it: a reader that appends to the value must not write into its memory.
 	w.value, w.deleted, w.expired = slices.Clip(value), deleted, false
@@ -133,7 +133,7 @@ func (b *Batch) Bytes() int { return b.bytes }
 // Accept makes the writes so far permanent: Rollback will not undo them.
 func (b *Batch) Accept() {
 	b.clearJournal()
-	b.accepted = savepoint{bytes: b.bytes, expiryStats: b.expiryStats, gaps: b.gaps}
+	b.accepted = savepoint{bytes: b.bytes, expiryStats: b.expiryStats, holes: b.holes}
 }
 
 // Rollback undoes the writes since the last Accept.
@@ -145,7 +145,7 @@ func (b *Batch) Rollback() {
 // Savepoint returns a function that undoes the writes since the call of Savepoint. It must not be
 // called after Accept or Rollback, or after the function of an earlier savepoint.
 func (b *Batch) Savepoint() (restore func()) {
-	to := savepoint{writes: len(b.journal), bytes: b.bytes, expiryStats: b.expiryStats, gaps: b.gaps}
+	to := savepoint{writes: len(b.journal), bytes: b.bytes, expiryStats: b.expiryStats, holes: b.holes}
 	return func() { b.rollbackTo(to) }
 }
 
@@ -176,7 +176,7 @@ func (b *Batch) Squasher() (squash func() int) {
 func (b *Batch) rollbackTo(to savepoint) {
 	invariant.Must(to.writes <= len(b.journal), "a savepoint is not older than the last Accept")
 	if to.writes < len(b.journal) {
-		b.gaps = to.gaps
+		b.holes = to.holes
 	}
 	b.rollback(to.writes)
 	b.bytes, b.expiryStats = to.bytes, to.expiryStats
@@ -446,8 +446,8 @@ func (s *Scan) Next() (key, value []byte, ok bool) {
 	steps := s.steps
 	key, value, ok = s.nextLive()
 	// The scan does not see keys that were added after it began.
-	if steps = s.steps - steps; steps >= gapStepsMin && s.batch.lastSet <= s.startedAt && !s.before.view.wasAborted() {
-		s.batch.gaps = s.batch.gaps.add(gapBetween(s.direction, s.written.lower, s.written.upper, s.last.key, key, steps))
+	if steps = s.steps - steps; steps >= holeStepsMin && s.batch.lastSet <= s.startedAt && !s.before.view.wasAborted() {
+		s.batch.holes = s.batch.holes.add(holeBetween(s.direction, s.written.lower, s.written.upper, s.last.key, key, steps))
 	}
 	if ok {
 		s.last.set(key)
@@ -474,19 +474,19 @@ func (s *Scan) nextLive() (key, value []byte, ok bool) {
 			return one.key, w.value, true
 		}
 		s.steps++
-		if g := b.gaps.find(b.key); g != nil {
-			s.jump(g)
+		if h := b.holes.find(b.key); h != nil {
+			s.jump(h)
 		}
 	}
 }
 
-// jump moves past a gap that the scan has reached.
-func (s *Scan) jump(g *gap) {
+// jump moves past a hole that the scan has reached.
+func (s *Scan) jump(h *hole) {
 	s.steps += jumpSteps
-	s.written.jump(g)
-	if !s.hasStored || !g.isBehind(fullKey(s.space, s.stored.key), s.direction) {
+	s.written.jump(h)
+	if !s.hasStored || !h.isBehind(fullKey(s.space, s.stored.key), s.direction) {
 		s.hasStored = false
-		s.before.jump(g)
+		s.before.jump(h)
 	}
 }
 

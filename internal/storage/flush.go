@@ -84,7 +84,7 @@ func (s *Store) flushMemtable(m *flushable) error {
 		s.fail.set(fmt.Errorf("write state: %w", err))
 		return errors.Join(err, batch.Close())
 	}
-	s.ageGaps(m)
+	s.ageHoles(m)
 	before, after := s.current.Load().pebble, newPebbleSnapshot(s, m.sequence)
 	rows.finish(&before.cache, &after.cache, m.Table)
 	s.updateState(func(next *state) {

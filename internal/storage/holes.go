@@ -10,20 +10,20 @@ import (
 
 // A deleted key stays in the memtable until a flush, and then in Pebble until a compaction. A scan that stepped over all
 // of them would make a queue slower with each row that it has served. So a scan that passes many deleted keys in a row
-// records the range as a gap, and later scans jump over it, in every layer and in both directions.
+// records the range as a hole, and later scans jump over it, in every layer and in both directions.
 //
-// Commits know nothing of gaps. The memtables are a log of the writes, and whoever needs the gaps of a newer state
-// splits them at the keys that were set since: the next scan, or else the flush. Gaps are only in memory, so after a
+// Commits know nothing of holes. The memtables are a log of the writes, and whoever needs the holes of a newer state
+// splits them at the keys that were set since: the next scan, or else the flush. Holes are only in memory, so after a
 // restart the first scan of a range passes its deleted keys once. They change what a scan reads, but never its result.
 
 const (
-	// gapBytesMax is the maximum memory of the gaps of a state: 50,000 gaps with keys of 20 bytes.
-	gapBytesMax = 8 << 20
-	// splitsMax bounds the splits while gaps are brought up to date; so many take about 10 ms. After that, each gap is
+	// holeBytesMax is the maximum memory of the holes of a state: 50,000 holes with keys of 20 bytes.
+	holeBytesMax = 8 << 20
+	// splitsMax bounds the splits while holes are brought up to date; so many take about 10 ms. After that, each hole is
 	// still split once, and a part of it in which another key was set is dropped. So a burst of writes to one queue
-	// does not cost the others their gaps.
+	// does not cost the others their holes.
 	splitsMax = 4096
-	// writesPerStepMax bounds the work for a gap that a scan of an old view has found: it is compared with at most so
+	// writesPerStepMax bounds the work for a hole that a scan of an old view has found: it is compared with at most so
 	// many later writes for each of its steps.
 	writesPerStepMax = 64
 )
@@ -36,44 +36,44 @@ type writePosition struct {
 	inTable memtable.Position
 }
 
-// knownGaps is gaps of the state at a position.
-type knownGaps struct {
-	tree *gapTree
+// knownHoles is holes of the state at a position.
+type knownHoles struct {
+	tree *holeTree
 	at   writePosition
 }
 
-// gapTree returns the gaps of the view.
-func (v *View) gapTree() *gapTree {
-	known := v.ownGaps.Load()
+// holeTree returns the holes of the view.
+func (v *View) holeTree() *holeTree {
+	known := v.ownHoles.Load()
 	if known == nil {
-		if v.gaps == nil {
+		if v.holes == nil {
 			return nil
 		}
-		known = v.store.gapsOf(v.state)
-		v.ownGaps.Store(known)
+		known = v.store.holesOf(v.state)
+		v.ownHoles.Store(known)
 	}
 	return known.tree
 }
 
-// gapsOf brings the gaps of a state up to date. Unless a newer state has done that, it shares the result.
-func (s *Store) gapsOf(of *state) *knownGaps {
-	if of.gaps.at.writes == of.end.writes {
-		return of.gaps
+// holesOf brings the holes of a state up to date. Unless a newer state has done that, it shares the result.
+func (s *Store) holesOf(of *state) *knownHoles {
+	if of.holes.at.writes == of.end.writes {
+		return of.holes
 	}
-	s.gapsMu.Lock()
-	defer s.gapsMu.Unlock()
-	newest := s.current.Load().gaps
+	s.holesMu.Lock()
+	defer s.holesMu.Unlock()
+	newest := s.current.Load().holes
 	switch {
 	case newest == nil || newest.at.writes > of.end.writes:
-		return &knownGaps{of.advance(of.gaps), of.end}
+		return &knownHoles{of.advance(of.holes), of.end}
 	case newest.at.writes == of.end.writes:
 		return newest
 	}
-	return s.publishGaps(of.advance(newest), of.end)
+	return s.publishHoles(of.advance(newest), of.end)
 }
 
-// advance returns what is left of the gaps of an earlier state. known may be nil.
-func (s *state) advance(known *knownGaps) *gapTree {
+// advance returns what is left of the holes of an earlier state. known may be nil.
+func (s *state) advance(known *knownHoles) *holeTree {
 	if known == nil || len(s.memtables) == 0 || known.at.writes < s.memtables[len(s.memtables)-1].writesBefore {
 		return nil // some of the writes since are only in Pebble
 	}
@@ -94,76 +94,76 @@ func (s *state) advance(known *knownGaps) *gapTree {
 			if r.Deleted() {
 				continue
 			}
-			switch g := tree.find(r.Key); {
-			case g == nil:
-			case splits < splitsMax || g == known.tree.find(r.Key):
+			switch h := tree.find(r.Key); {
+			case h == nil:
+			case splits < splitsMax || h == known.tree.find(r.Key):
 				splits++
-				tree = tree.replace(g, g.split(r.Key))
+				tree = tree.replace(h, h.split(r.Key))
 			default:
-				tree = tree.replace(g, nil)
+				tree = tree.replace(h, nil)
 			}
 		}
 	}
 	return tree
 }
 
-// addGap records a gap that a scan of the view has passed, for the view and for later ones.
-func (v *View) addGap(g *gap) {
-	v.ownGaps.Store(&knownGaps{limitGaps(v.gapTree().add(g)), v.end})
+// addHole records a hole that a scan of the view has passed, for the view and for later ones.
+func (v *View) addHole(h *hole) {
+	v.ownHoles.Store(&knownHoles{limitHoles(v.holeTree().add(h)), v.end})
 	s := v.store
-	s.gapsMu.Lock()
-	defer s.gapsMu.Unlock()
+	s.holesMu.Lock()
+	defer s.holesMu.Unlock()
 	now := s.current.Load()
-	if len(v.memtables) == 0 || now.end.writes-v.end.writes > g.steps*writesPerStepMax {
+	if len(v.memtables) == 0 || now.end.writes-v.end.writes > h.steps*writesPerStepMax {
 		return
 	}
-	tree := now.advance(now.gaps)
-	for _, part := range now.advance(&knownGaps{leafOf(g), v.end}).appendTo(nil) {
+	tree := now.advance(now.holes)
+	for _, part := range now.advance(&knownHoles{leafOf(h), v.end}).appendTo(nil) {
 		tree = tree.add(part)
 	}
-	s.publishGaps(tree, now.end)
+	s.publishHoles(tree, now.end)
 }
 
-// ageGaps is called before a flushed memtable is dropped, and with it the log of its writes. Gaps make each write a
-// little more expensive, so an unused gap is dropped once there were more writes than it saves steps.
-func (s *Store) ageGaps(flushed *flushable) {
-	s.gapsMu.Lock()
-	defer s.gapsMu.Unlock()
+// ageHoles is called before a flushed memtable is dropped, and with it the log of its writes. Holes make each write a
+// little more expensive, so an unused hole is dropped once there were more writes than it saves steps.
+func (s *Store) ageHoles(flushed *flushable) {
+	s.holesMu.Lock()
+	defer s.holesMu.Unlock()
 	now := s.current.Load()
-	var kept []*gap
-	for _, g := range now.advance(now.gaps).appendTo(nil) {
-		if g.used.Swap(false) {
-			kept = append(kept, g)
-		} else if steps := g.steps - (flushed.end.writes - flushed.writesBefore); steps > 0 {
-			kept = append(kept, newGap(g.lower, g.upper, steps, false))
+	var kept []*hole
+	for _, h := range now.advance(now.holes).appendTo(nil) {
+		if h.used.Swap(false) {
+			kept = append(kept, h)
+		} else if steps := h.steps - (flushed.end.writes - flushed.writesBefore); steps > 0 {
+			kept = append(kept, newHole(h.lower, h.upper, steps, false))
 		}
 	}
-	s.publishGaps(treeOf(kept), now.end)
+	s.publishHoles(treeOf(kept), now.end)
 }
 
-// publishGaps gives the current state and later ones the gaps of a position. The caller holds gapsMu.
-func (s *Store) publishGaps(tree *gapTree, at writePosition) *knownGaps {
-	known := &knownGaps{limitGaps(tree), at}
+// publishHoles gives the current state and later ones the holes of a position. The caller holds holesMu.
+func (s *Store) publishHoles(tree *holeTree, at writePosition) *knownHoles {
+	known := &knownHoles{limitHoles(tree), at}
 	s.updateState(func(next *state) {
-		next.gaps = known
+		next.holes = known
 		if tree == nil {
-			next.gaps = nil
+			next.holes = nil
 		}
 	})
 	return known
 }
 
-// limitGaps returns the tree if it has at most gapBytesMax, and otherwise the half of that which saves most steps.
-func limitGaps(tree *gapTree) *gapTree {
-	if tree.bytes() <= gapBytesMax {
+// limitHoles returns the tree if it has at most holeBytesMax, and otherwise the half of that which saves most steps.
+func limitHoles(tree *holeTree) *holeTree {
+	if tree.bytes() <= holeBytesMax {
 		return tree
 	}
-	gaps := tree.appendTo(nil)
-	slices.SortFunc(gaps, func(a, b *gap) int { return cmp.Compare(b.steps, a.steps) })
+	holes := tree.appendTo(nil)
+	slices.SortFunc(holes, func(a, b *hole) int { return cmp.Compare(b.steps, a.steps) })
 	count := 0
-	for size := 0; size < gapBytesMax/2; count++ {
-		size += gaps[count].bytes()
+	for size := 0; size < holeBytesMax/2; count++ {
+		size += holes[count].bytes()
 	}
-	slices.SortFunc(gaps[:count], func(a, b *gap) int { return bytes.Compare(a.lower, b.lower) })
-	return treeOf(gaps[:count])
+	slices.SortFunc(holes[:count], func(a, b *hole) int { return bytes.Compare(a.lower, b.lower) })
+	return treeOf(holes[:count])
 }

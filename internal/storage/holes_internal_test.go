@@ -286,13 +286,13 @@ func modelKey(n int) []byte {
 }
 
 // Long runs of keys are deleted and a few are set, in batches with savepoints, while old views stay in use.
-func TestScan_WithGaps_AgreesWithAModel(t *testing.T) {
+func TestScan_WithHoles_AgreesWithAModel(t *testing.T) {
 	for seed := range seeds.From(t, testkit.Size[uint64](2, 6)) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { checkGaps(t, seed) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { checkHoles(t, seed) })
 	}
 }
 
-func checkGaps(t *testing.T, seed uint64) {
+func checkHoles(t *testing.T, seed uint64) {
 	type oldView struct {
 		*View
 		keys keysModel
@@ -333,7 +333,7 @@ func checkGaps(t *testing.T, seed uint64) {
 		p.finish(left)
 		byRevision[p.revision] = maps.Clone(keys)
 	}
-	withGaps := [2]int{}
+	withHoles := [2]int{}
 	for range 500 {
 		switch n := rng.IntN(40); {
 		case n < 10:
@@ -379,19 +379,19 @@ func checkGaps(t *testing.T, seed uint64) {
 				}, scan.close
 			})
 		}
-		if p.batch.gaps != nil {
-			withGaps[0]++
+		if p.batch.holes != nil {
+			withHoles[0]++
 		}
-		if p.store.current.Load().gaps != nil {
-			withGaps[1]++
+		if p.store.current.Load().holes != nil {
+			withHoles[1]++
 		}
 	}
-	if withGaps[0] == 0 || withGaps[1] == 0 {
-		t.Errorf("the batch and the store had gaps in %v steps, so this test proves nothing", withGaps)
+	if withHoles[0] == 0 || withHoles[1] == 0 {
+		t.Errorf("the batch and the store had holes in %v steps, so this test proves nothing", withHoles)
 	}
 }
 
-func TestGaps_UnusedOnesAreDropped(t *testing.T) {
+func TestHoles_UnusedOnesAreDropped(t *testing.T) {
 	p := newPipeline(t, inMemory(0), 0)
 	for i := range 100 {
 		p.batch.Delete(Data, rowKey(0, i))
@@ -403,13 +403,13 @@ func TestGaps_UnusedOnesAreDropped(t *testing.T) {
 			p.put(1, i)
 		}
 		p.flush()
-		if got := p.store.current.Load().gaps != nil; got != known {
-			t.Errorf("after %d flushes of 60 writes, a gap of 100 keys is known: %v", flushes+1, got)
+		if got := p.store.current.Load().holes != nil; got != known {
+			t.Errorf("after %d flushes of 60 writes, a hole of 100 keys is known: %v", flushes+1, got)
 		}
 	}
 }
 
-func TestGaps_OutlastABurstToAnotherQueue(t *testing.T) {
+func TestHoles_OutlastABurstToAnotherQueue(t *testing.T) {
 	const served = 200
 	p := newPipeline(t, inMemory(0), 0)
 	for i := range served {
@@ -417,7 +417,7 @@ func TestGaps_OutlastABurstToAnotherQueue(t *testing.T) {
 	}
 	p.finish(0)
 	p.first(rowKey(1, 0), rowKey(2, 0), ascending)
-	p.batch.view.addGap(newGap(fullKey(Data, rowKey(0, 0)), fullKey(Data, rowKey(0, 2*splitsMax)), 1<<40, true))
+	p.batch.view.addHole(newHole(fullKey(Data, rowKey(0, 0)), fullKey(Data, rowKey(0, 2*splitsMax)), 1<<40, true))
 	for i := range splitsMax {
 		p.put(0, i)
 	}
@@ -432,24 +432,24 @@ func TestGaps_OutlastABurstToAnotherQueue(t *testing.T) {
 	}
 }
 
-func TestGaps_AreLimited(t *testing.T) {
-	var gaps []*gap
+func TestHoles_AreLimited(t *testing.T) {
+	var holes []*hole
 	for i := range 1100 {
 		lower := append(rowKey(0, i), make([]byte, 4<<10)...)
-		gaps = append(gaps, newGap(lower, successor(lower), int64(i%100), true))
+		holes = append(holes, newHole(lower, successor(lower), int64(i%100), true))
 	}
-	kept := limitGaps(treeOf(gaps))
-	if kept.bytes() > gapBytesMax*6/10 || kept.find(gaps[99].lower) == nil || kept.find(gaps[100].lower) != nil {
-		t.Errorf("%d bytes of gaps are kept, or not those that save most steps", kept.bytes())
+	kept := limitHoles(treeOf(holes))
+	if kept.bytes() > holeBytesMax*6/10 || kept.find(holes[99].lower) == nil || kept.find(holes[100].lower) != nil {
+		t.Errorf("%d bytes of holes are kept, or not those that save most steps", kept.bytes())
 	}
 
 	p := newPipeline(t, inMemory(0), 0)
-	p.batch.view.addGap(newGap([]byte("d"), []byte("e"), 1<<40, true))
+	p.batch.view.addHole(newHole([]byte("d"), []byte("e"), 1<<40, true))
 	for i := range splitsMax + 1 {
 		p.put(0, i)
 	}
 	p.finish(0)
-	if left := p.batch.view.gapTree().appendTo(nil); len(left) != splitsMax {
-		t.Errorf("%d gaps are left after %d writes to one", len(left), splitsMax+1)
+	if left := p.batch.view.holeTree().appendTo(nil); len(left) != splitsMax {
+		t.Errorf("%d holes are left after %d writes to one", len(left), splitsMax+1)
 	}
 }

@@ -52,10 +52,10 @@ type mergingIter struct {
 	err          error
 	// steps is the work so far, in keys that were visited; pebbleSteps is the part inside Pebble.
 	steps, pebbleSteps int64
-	// ahead is the next gap; nil if there is none.
-	ahead *gap
-	// gaps, which may be nil, direction and keysOnly are set before open. With keysOnly, value is always nil.
-	gaps      *gapTree
+	// ahead is the next hole; nil if there is none.
+	ahead *hole
+	// holes, which may be nil, direction and keysOnly are set before open. With keysOnly, value is always nil.
+	holes     *holeTree
 	direction direction
 	keysOnly  bool
 	valid     bool // the iterator is at a key, and there was no error
@@ -81,16 +81,16 @@ const pebbleAge = math.MaxInt
 func (m *mergingIter) open(memtables []*flushable, r reader, sequence uint64, lower, upper []byte) {
 	m.sequence = sequence
 	m.options = pebble.IterOptions{LowerBound: lower, UpperBound: upper}
-	m.findGap(m.start())
-	if g := m.ahead; g != nil && m.direction.compare(g.end(!m.direction), m.start()) <= 0 {
-		g.use()
+	m.findHole(m.start())
+	if h := m.ahead; h != nil && m.direction.compare(h.end(!m.direction), m.start()) <= 0 {
+		h.use()
 		if m.direction == descending {
-			upper = g.lower
+			upper = h.lower
 		} else {
-			lower = g.upper
+			lower = h.upper
 		}
 		m.options = pebble.IterOptions{LowerBound: lower, UpperBound: upper}
-		m.findGap(m.start())
+		m.findHole(m.start())
 	}
 	if bytes.Compare(lower, upper) >= 0 {
 		return
@@ -128,7 +128,7 @@ func (m *mergingIter) next() {
 		if m.err != nil || len(m.levels) == 0 && !m.pebblePaused {
 			break
 		}
-		if m.gapIsNext() {
+		if m.holeIsNext() {
 			m.jump(m.ahead)
 		} else {
 			m.nextKey()
@@ -137,36 +137,36 @@ func (m *mergingIter) next() {
 	m.valid = m.valid && m.err == nil
 }
 
-// gapIsNext reports whether no level has a key before the next gap.
-func (m *mergingIter) gapIsNext() bool {
+// holeIsNext reports whether no level has a key before the next hole.
+func (m *mergingIter) holeIsNext() bool {
 	return m.ahead != nil && (len(m.levels) == 0 || !m.ahead.isAhead(m.levels[0].key, m.direction))
 }
 
-// findGap sets ahead to the first gap of the range from a bound on.
-func (m *mergingIter) findGap(from []byte) {
-	m.ahead = m.gaps.next(from, m.direction)
-	if g := m.ahead; g != nil && (bytes.Compare(g.lower, m.options.UpperBound) >= 0 || bytes.Compare(g.upper, m.options.LowerBound) <= 0) {
+// findHole sets ahead to the first hole of the range from a bound on.
+func (m *mergingIter) findHole(from []byte) {
+	m.ahead = m.holes.next(from, m.direction)
+	if h := m.ahead; h != nil && (bytes.Compare(h.lower, m.options.UpperBound) >= 0 || bytes.Compare(h.upper, m.options.LowerBound) <= 0) {
 		m.ahead = nil
 	}
 }
 
-// jump moves all levels past a gap. No level may have a key before the gap that is still needed.
-func (m *mergingIter) jump(g *gap) {
-	g.use()
+// jump moves all levels past a hole. No level may have a key before the hole that is still needed.
+func (m *mergingIter) jump(h *hole) {
+	h.use()
 	m.steps += jumpSteps
 	levels := m.levels
 	m.levels = m.levels[:0]
 	for _, l := range levels {
 		switch {
-		case g.isBehind(l.key, m.direction):
+		case h.isBehind(l.key, m.direction):
 			m.push(l)
 		case l.memtable == nil:
 			m.pebblePaused = true
 		default:
 			if m.direction == descending {
-				l.iter.DropFrom(g.lower)
+				l.iter.DropFrom(h.lower)
 			} else {
-				l.iter.DropBefore(g.upper)
+				l.iter.DropBefore(h.upper)
 			}
 			if m.advance(&l) {
 				m.push(l)
@@ -174,9 +174,9 @@ func (m *mergingIter) jump(g *gap) {
 		}
 	}
 	if m.pebblePaused {
-		m.pebbleSeek = g.end(m.direction)
+		m.pebbleSeek = h.end(m.direction)
 	}
-	m.findGap(g.end(m.direction))
+	m.findHole(h.end(m.direction))
 }
 
 // nextKey consumes the first key in all levels. Its value is that of the newest level with a
@@ -263,12 +263,12 @@ func (m *mergingIter) resumePebble() {
 	m.pebbleSteps = steps
 }
 
-// pebbleLimit returns where Pebble is to pause: after the next key of the memtables, or at the next gap; nil if there is
-// neither. Pebble passes its deleted keys unseen, and must not pass those of a gap, or those after the key that the
-// caller gets next: no gap would be recorded for them.
+// pebbleLimit returns where Pebble is to pause: after the next key of the memtables, or at the next hole; nil if there is
+// neither. Pebble passes its deleted keys unseen, and must not pass those of a hole, or those after the key that the
+// caller gets next: no hole would be recorded for them.
 func (m *mergingIter) pebbleLimit() []byte {
 	switch {
-	case m.gapIsNext():
+	case m.holeIsNext():
 		return m.ahead.end(!m.direction)
 	case len(m.levels) == 0:
 		return nil

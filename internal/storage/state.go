@@ -23,8 +23,8 @@ type state struct {
 	lastFlush <-chan struct{}
 	// end is the position after the newest commit.
 	end writePosition
-	// gaps is nil if none is known. Their position is not after end, and the memtables have all writes since.
-	gaps *knownGaps
+	// holes is nil if none is known. Their position is not after end, and the memtables have all writes since.
+	holes *knownHoles
 }
 
 // flushable is a memtable and what its flush needs.

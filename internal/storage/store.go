@@ -207,8 +207,8 @@ type Store struct {
 	// stateMu is held while current is replaced.
 	stateMu sync.Mutex
 	current atomic.Pointer[state]
-	// gapsMu is held while the gaps of the current state are replaced. Commits never wait for it.
-	gapsMu sync.Mutex
+	// holesMu is held while the holes of the current state are replaced. Commits never wait for it.
+	holesMu sync.Mutex
 	// l0Backlog is true while compactions do not keep up.
 	l0Backlog atomic.Bool
 	// writeCounts counts the writes since the store was opened, and reclaimed is those that the last

@@ -89,12 +89,12 @@ func (it *beforeIter) next() (keyValue, bool) {
 	return keyValue{key: slices.Clip(bytes.Clone(w.key[1:])), value: slices.Clip(w.value), deleted: w.deleted}, true
 }
 
-// jump moves past a gap that the iterator has reached.
-func (it *beforeIter) jump(g *gap) {
-	it.hasStored = it.hasStored && g.isBehind(fullKey(Space(it.view.lower[0]), it.stored.key), it.view.iter.direction)
-	it.view.jump(g)
+// jump moves past a hole that the iterator has reached.
+func (it *beforeIter) jump(h *hole) {
+	it.hasStored = it.hasStored && h.isBehind(fullKey(Space(it.view.lower[0]), it.stored.key), it.view.iter.direction)
+	it.view.jump(h)
 	for _, keys := range it.earlier {
-		keys.jump(g)
+		keys.jump(h)
 	}
 }
 

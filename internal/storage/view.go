@@ -22,8 +22,8 @@ type View struct {
 	store *Store
 	*state
 	released atomic.Bool
-	// ownGaps is the gaps at the end of the state, with those that scans of the view have found; nil until needed.
-	ownGaps atomic.Pointer[knownGaps]
+	// ownHoles is the holes at the end of the state, with those that scans of the view have found; nil until needed.
+	ownHoles atomic.Pointer[knownHoles]
 	// lookups counts the keys that were looked up in Pebble. idleSeeker is nil until needed, and while it is in use.
 	lookups    atomic.Int64
 	idleSeeker atomic.Pointer[seeker]
@@ -204,7 +204,7 @@ func (s *viewIter) next() (one keyValue, ok bool) {
 	defer s.mu.Unlock()
 	steps := s.iter.steps
 	if begin {
-		s.iter.gaps = s.view.gapTree()
+		s.iter.holes = s.view.holeTree()
 		s.view.openIter(&s.iter, s.lower, s.upper)
 		s.open = true
 		s.view.pebble.iters.Store(s, nil)
@@ -219,8 +219,8 @@ func (s *viewIter) next() (one keyValue, ok bool) {
 			one.value = s.copy(s.iter.value)
 		}
 	}
-	if steps = s.iter.steps - steps; steps >= gapStepsMin && s.iter.err == nil {
-		s.view.addGap(gapBetween(s.iter.direction, s.lower, s.upper, s.last.key, one.key, steps))
+	if steps = s.iter.steps - steps; steps >= holeStepsMin && s.iter.err == nil {
+		s.view.addHole(holeBetween(s.iter.direction, s.lower, s.upper, s.last.key, one.key, steps))
 	}
 	if ok {
 		s.last.set(one.key)
@@ -230,20 +230,20 @@ func (s *viewIter) next() (one keyValue, ok bool) {
 	return one, ok
 }
 
-// jump moves past a gap of a batch that the iterator has reached. The view may have keys there.
-func (s *viewIter) jump(g *gap) {
+// jump moves past a hole of a batch that the iterator has reached. The view may have keys there.
+func (s *viewIter) jump(h *hole) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.iter.direction
-	if !s.open || g.isBehind(s.iter.fullKey, d) {
+	if !s.open || h.isBehind(s.iter.fullKey, d) {
 		return
 	}
-	s.iter.jump(g)
+	s.iter.jump(h)
 	s.last.key = nil
 	if d == descending {
-		s.upper = g.lower
+		s.upper = h.lower
 	} else {
-		s.lower = g.upper
+		s.lower = h.upper
 	}
 }
 

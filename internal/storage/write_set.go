@@ -232,9 +232,9 @@ func (k *writeSetIter) skip() {
 	k.step()
 }
 
-// jump moves to the first key after a gap.
-func (k *writeSetIter) jump(g *gap) {
-	k.from, k.after = g.end(k.direction), k.direction == descending
+// jump moves to the first key after a hole.
+func (k *writeSetIter) jump(h *hole) {
+	k.from, k.after = h.end(k.direction), k.direction == descending
 	k.seek()
 }
 
