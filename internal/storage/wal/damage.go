@@ -7,7 +7,7 @@ import (
 )
 
 // A running log does not rewrite a damaged segment, because the same sectors hold acknowledged entries. It drops the
-// segment instead, and with it all older ones, since the chain has no gaps:
+// segment instead, and with it all older ones, since the log has no gaps:
 //
 //  1. Verify or Entry finds the damage. From then on, nothing is written to the segment or to an older one.
 //  2. The owner of the log takes a snapshot that covers DamagedIndex, and calls TruncateDamaged.
@@ -101,7 +101,7 @@ func (l *Log) DamagedIndex() uint64 {
 	}
 	newest, positions := l.segments.newestDamaged.Load(), l.index.positions
 	count := sort.Search(len(positions), func(i int) bool { return positions[i].segment.sequence > newest })
-	// A segment without entries may have the record that Open needs to replay a chain without its beginning. Only
+	// A segment without entries may have the record that Open needs to replay a log without its beginning. Only
 	// another truncation replaces that record, and it must remove an entry if there is one.
 	return l.index.first + uint64(max(count, 1)) - 1
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// replay replays the stream in a chain of segments.
+// replay replays the stream in a sequence of segments.
 //
-// It applies one batch after the other. Where the next one is missing, it searches the rest of the
-// chain for later ones. A batch is written only after the previous one is durable, so:
+// It applies one batch after the other. Where the next one is missing, it searches the remaining
+// segments for later ones. A batch is written only after the previous one is durable, so:
 //
 //   - If there is a valid record of a later batch, the missing one was acknowledged: the log is
 //     damaged.
@@ -22,7 +22,7 @@ type replay struct {
 	// index receives the entries.
 	index *index
 	// complete says that index holds exactly the entries that the log had at this point. That is
-	// not the case at the start of a chain whose oldest segments were removed, until a record says
+	// not the case at the start of a log whose oldest segments were removed, until a record says
 	// which entries were left.
 	complete bool
 	// anchor is the segment of the last record that truncated the front or removed everything, or
@@ -34,7 +34,7 @@ type replay struct {
 	end uint64
 	// last is the number of the last batch that was applied.
 	last uint64
-	// tail is the position in the chain of the segment that has last, from start to offset. Without a
+	// tail is the position of the segment that has last, from start to offset. Without a
 	// batch they are 0, headerBytes and headerBytes.
 	tail          int
 	start, offset int64
@@ -62,14 +62,14 @@ type recordAt struct {
 	offset int64
 }
 
-// run replays the chain.
-func (p *replay) run(chain []*segment) error {
+// run replays the segments.
+func (p *replay) run(segments []*segment) error {
 	p.start, p.offset = headerBytes, headerBytes
 	var data window
 	unreadable := make(map[*segment]error)
-	for i, s := range chain {
+	for i, s := range segments {
 		data.open(s)
-		err := p.replaySegment(chain, i, &data)
+		err := p.replaySegment(segments, i, &data)
 		if data.err != nil {
 			return fmt.Errorf("read %s: %w", s.path, data.err)
 		}
@@ -82,11 +82,11 @@ func (p *replay) run(chain []*segment) error {
 	}
 	// A segment is prepared only while the one before it is in use, so at most one may follow the
 	// tail.
-	if p.tail+2 < len(chain) {
+	if p.tail+2 < len(segments) {
 		return damaged(p.gapPath, p.gapOffset, "a batch is missing here, although two more segments follow")
 	}
 	if !p.complete && p.skipped == nil {
-		return damaged(chain[0].path, 0, "older segments are missing, and no record says that they were removed")
+		return damaged(segments[0].path, 0, "older segments are missing, and no record says that they were removed")
 	}
 	return p.skipUnreadable(unreadable)
 }
@@ -104,15 +104,15 @@ func (p *replay) skipUnreadable(unreadable map[*segment]error) error {
 	return nil
 }
 
-// replaySegment applies the batches at the start of the i-th segment of the chain, and checks the rest of it.
-func (p *replay) replaySegment(chain []*segment, i int, data *window) error {
-	s := chain[i]
+// replaySegment applies the batches at the start of the i-th segment, and checks the rest of it.
+func (p *replay) replaySegment(segments []*segment, i int, data *window) error {
+	s := segments[i]
 	if i == 0 {
 		p.last = firstBatch(data, s.sequence == 1)
 	}
 	end, err := p.replayFrom(i, s, data, headerBytes)
 	if err == nil && p.skipped != nil {
-		end, err = p.skipDamage(chain[:i+1], data, end)
+		end, err = p.skipDamage(segments[:i+1], data, end)
 	}
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (p *replay) replaySegment(chain []*segment, i int, data *window) error {
 		return err
 	}
 	s.sealed.Store(s.continues(data, s.durable.Load()))
-	if s.continues(data, end) && i+1 == len(chain) {
+	if s.continues(data, end) && i+1 == len(segments) {
 		return damaged(s.path, end, "the next segment is missing")
 	}
 	return nil
@@ -135,7 +135,7 @@ func fileSize(f vfs.File) (int64, error) {
 	return info.Size(), nil
 }
 
-// firstBatch returns the number before that of the first batch of a chain: 0 at the start of a log,
+// firstBatch returns the number before that of the first batch of the segments: 0 at the start of a log,
 // otherwise as the first record says.
 func firstBatch(data *window, beginning bool) uint64 {
 	r, ok := data.header(headerBytes)

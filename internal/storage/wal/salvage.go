@@ -154,10 +154,10 @@ func (p *replay) losesOnlyCovered(covered, term uint64, m marker) bool {
 	}
 }
 
-// skipDamage continues the replay after each damage in the last segment of chain, where the next batch is missing at
+// skipDamage continues the replay after each damage in the last of the segments, where the next batch is missing at
 // end. It returns the offset at which the replay ends in that segment.
-func (p *replay) skipDamage(chain []*segment, data *window, end int64) (_ int64, err error) {
-	s := chain[len(chain)-1]
+func (p *replay) skipDamage(segments []*segment, data *window, end int64) (_ int64, err error) {
+	s := segments[len(segments)-1]
 	// boundary is the newest offset at which a batch is known to begin.
 	boundary := int64(headerBytes)
 	for offset, used := end, data.usedBytes(); offset < used; {
@@ -169,11 +169,11 @@ func (p *replay) skipDamage(chain []*segment, data *window, end int64) (_ int64,
 		after, intact := s.restOfBatch(data, offset, r.batch)
 		resumes := intact && (offset == boundary || s.isFollowed(data, after, r.batch))
 		if resumes || r.batch > p.last+1 {
-			p.forget(chain, end, offset, r.batch)
+			p.forget(segments, end, offset, r.batch)
 		}
 		switch {
 		case resumes:
-			if end, err = p.replayFrom(len(chain)-1, s, data, offset); err != nil {
+			if end, err = p.replayFrom(len(segments)-1, s, data, offset); err != nil {
 				return 0, err
 			}
 			offset = end
@@ -212,24 +212,24 @@ func (s *segment) isFollowed(data *window, end int64, batch uint64) bool {
 }
 
 // forget discards what was replayed, because damage lies before a record of a batch. The record is at offset in the last
-// segment of chain, where the replay has stopped at end.
-func (p *replay) forget(chain []*segment, end, offset int64, batch uint64) {
+// of the segments, where the replay has stopped at end.
+func (p *replay) forget(segments []*segment, end, offset int64, batch uint64) {
 	note := func(s *segment, offset int64) {
 		if p.skipped[s] == nil {
 			p.skipped[s] = damagedInUse(s.path, offset, "a record is not what was written")
 		}
 	}
-	i := len(chain) - 1
-	for _, s := range chain[p.tail:i] {
+	i := len(segments) - 1
+	for _, s := range segments[p.tail:i] {
 		if !s.sealed.Load() {
 			note(s, s.durable.Load())
 		}
 	}
 	// The repair must remove everything before the record.
 	if offset > headerBytes || i == 0 {
-		note(chain[i], end)
+		note(segments[i], end)
 	} else {
-		note(chain[i-1], chain[i-1].durable.Load())
+		note(segments[i-1], segments[i-1].durable.Load())
 	}
 	*p.index = index{}
 	p.complete, p.end, p.last = false, 0, batch-1

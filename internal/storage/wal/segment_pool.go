@@ -35,7 +35,7 @@ type segmentPool struct {
 	// requested asks for next. bulk says that the batches before the last request had bulkBytes on average.
 	requested, bulk bool
 	// obsolete holds segments that are not needed any more, oldest first. They are removed in this
-	// order, so that the files on disk are always a chain without a gap.
+	// order, so that the files on disk are always a sequence without a gap.
 	obsolete []*segment
 	// damaged holds the segments that are known to be damaged, oldest first, until their files are
 	// durably removed.
@@ -66,7 +66,7 @@ func (p *segmentPool) open() []*segment {
 	return all
 }
 
-// openAll opens the chain of segments, or creates the first one.
+// openAll opens the sequence of segments, or creates the first one.
 func (p *segmentPool) openAll(sequences []uint64) error {
 	if len(sequences) == 0 {
 		// The spare may be the first segment itself, if a crash interrupted its creation.

@@ -1,6 +1,6 @@
 // Package wal keeps the log of one raft group on disk, and its current term and vote.
 //
-// The log is one stream of records in a chain of segment files. Replaying it from the oldest
+// The log is one stream of records in a sequence of segment files. Replaying it from the oldest
 // segment gives the entries. Each Append writes one batch, with one write and one sync. Truncating
 // the log is a record in the same stream, so its order among the appends is always clear. The vote
 // is in a file of its own (vote.go), because it is overwritten in place.
