@@ -12,7 +12,7 @@
 //
 //	files.go       rereads the files of this node
 //	comparison.go  asks all members for one slice of their state after the other
-//	witness.go     answers those questions
+//	digest.go      answers those questions
 //	series.go      skips members that do not answer
 //	verdict.go     decides who differs, without I/O
 //	damage.go      what this node knows of its own damage
