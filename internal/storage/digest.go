@@ -20,7 +20,7 @@ type Digest struct {
 
 // Digest describes the slice that begins at a key with its space, or at the first key if that is nil. The slice ends with
 // its table, or with the record that reaches a size. A damaged block is an ErrDamaged that leaves the store usable.
-// A store with known damage is no witness, and returns that damage.
+// A store with known damage has no digest to compare, and returns that damage.
 func (v *View) Digest(from []byte, size int) (Digest, error) {
 	if err := v.store.Damage(); errors.Is(err, ErrDamaged) {
 		return Digest{}, err

@@ -116,8 +116,8 @@ func (m *Monitor) compareIfDue(running time.Duration) {
 }
 
 var (
-	errNotLeading = errors.New("this node no longer leads")
-	errNoWitness  = errors.New("fewer than two members can compare their contents: the others are down, behind, damaged, or run release v0.3.0 or older")
+	errNotLeading    = errors.New("this node no longer leads")
+	errTooFewMembers = errors.New("fewer than two members can compare their contents: the others are down, behind, damaged, or run release v0.3.0 or older")
 )
 
 // compareAll compares the slices that a comparison lacks, and reports the result to all members.
@@ -140,7 +140,7 @@ func (m *Monitor) compareAll(ctx context.Context, c Comparison, regular bool) (C
 			result = all.compareOnAll(ctx, request)
 		}
 		if len(result.digests) < 2 {
-			return c, errors.Join(ctx.Err(), errNoWitness)
+			return c, errors.Join(ctx.Err(), errTooFewMembers)
 		}
 		read, took := 0, time.Duration(0)
 		for _, d := range result.digests {

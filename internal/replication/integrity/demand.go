@@ -67,7 +67,7 @@ func (m *Monitor) Verify(ctx context.Context) (v Verification, err error) {
 			if c, v.Incomplete = m.compareAll(ctx, Comparison{Period: Period{Began: m.now()}}, false); v.Incomplete == nil {
 				v.Comparison = &c
 			}
-			if errors.Is(v.Incomplete, errNoWitness) && slices.Equal(idsOf(withoutObservers(members)), []transport.NodeID{m.parts.Self}) {
+			if errors.Is(v.Incomplete, errTooFewMembers) && slices.Equal(idsOf(withoutObservers(members)), []transport.NodeID{m.parts.Self}) {
 				v.Incomplete = nil // the only voter needs no observer
 			}
 		}

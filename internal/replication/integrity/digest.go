@@ -80,8 +80,8 @@ type report struct {
 	Choice  *choice     `json:"choice,omitempty"`
 }
 
-// witness keeps the recordings between the two rounds.
-type witness struct {
+// recorder keeps the recordings between the two rounds.
+type recorder struct {
 	mu     sync.Mutex
 	closed bool
 	open   map[recordingKey]recording
@@ -102,45 +102,45 @@ func (m *Monitor) prepare(_ context.Context, from transport.NodeID, token uint64
 	if err := m.parts.Machine.Store().Damage(); errors.Is(err, storage.ErrDamaged) {
 		return 0, err
 	}
-	w, key := &m.witness, recordingKey{from, token}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if _, repeated := w.open[key]; repeated || w.closed || len(w.open) >= recordingsMax {
+	rec, key := &m.recorder, recordingKey{from, token}
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	if _, repeated := rec.open[key]; repeated || rec.closed || len(rec.open) >= recordingsMax {
 		return 0, errors.New("this member takes part in too many comparisons")
 	}
-	if w.open == nil {
-		w.open = make(map[recordingKey]recording)
+	if rec.open == nil {
+		rec.open = make(map[recordingKey]recording)
 	}
 	r := recording{Recording: m.parts.Machine.Record()}
 	r.expiry = time.AfterFunc(2*prepareTimeouts*m.parts.ElectionTimeout, func() {
-		if r := w.take(key); r != nil {
+		if r := rec.take(key); r != nil {
 			r.Close()
 		}
 	})
-	w.open[key] = r
+	rec.open[key] = r
 	return r.First, nil
 }
 
 // take returns a recording, which the caller must close; nil if it has ended.
-func (w *witness) take(key recordingKey) *statemachine.Recording {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	r, ok := w.open[key]
+func (rec *recorder) take(key recordingKey) *statemachine.Recording {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	r, ok := rec.open[key]
 	if ok {
 		r.expiry.Stop()
-		delete(w.open, key)
+		delete(rec.open, key)
 	}
 	return r.Recording
 }
 
-func (w *witness) close() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, r := range w.open {
+func (rec *recorder) close() {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	for _, r := range rec.open {
 		r.expiry.Stop()
 		r.Close()
 	}
-	w.open, w.closed = nil, true
+	rec.open, rec.closed = nil, true
 }
 
 func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request digestRequest) (digest, error) {
@@ -148,7 +148,7 @@ func (m *Monitor) digest(ctx context.Context, from transport.NodeID, request dig
 		m.config.Journal.Change(func(r *Record) { r.Comparing = progress })
 		m.start(func() { m.config.Journal.update(progressInterval, func(*Record) {}) })
 	}
-	r := m.witness.take(recordingKey{from, request.Token})
+	r := m.recorder.take(recordingKey{from, request.Token})
 	if r == nil {
 		return digest{}, errors.New("the request has come too late")
 	}

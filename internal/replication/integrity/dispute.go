@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// A dispute is a difference that no majority of witnesses has decided. Each member that hears of it records it, because a later
+// A dispute is a difference that no independent majority has decided. Each member that hears of it records it, because a later
 // comparison may lack the member that differs.
 
 const (

@@ -19,7 +19,7 @@
 //	doubt.go       a mismatch, or the report of another member, until a comparison has decided
 //	dispute.go     differences that no majority has decided
 //	choice.go      the operator's choice of a copy
-//	provenance.go  whether the state of this node is a witness, and what becomes of it when it is replaced
+//	provenance.go  whether the state of this node is independent, and what becomes of it when it is replaced
 //	repair.go      refills the state, or stops the node
 //	journal.go     what outlasts a restart
 //
@@ -88,7 +88,7 @@ type Monitor struct {
 	woken   chan struct{}
 	// onDemand has an element while files are verified on demand.
 	onDemand chan struct{}
-	witness  witness
+	recorder recorder
 	tasks    sync.WaitGroup
 
 	// mu guards the fields below. It is not held during I/O.
@@ -138,7 +138,7 @@ func (m *Monitor) Wait() {
 	m.closed = true
 	m.mu.Unlock()
 	m.tasks.Wait()
-	m.witness.close()
+	m.recorder.close()
 }
 
 // SaveProgress lets the next start continue the work in progress exactly where it has stopped. It is called after Wait.

@@ -211,7 +211,7 @@ func (m *Monitor) findSound(members []raftgroup.Member) (sound []transport.NodeI
 }
 
 // anyOf picks one of some members at random, so that a member which cannot send does not block the repair. An observer
-// is the last resort: it may be far away, and its copy is no witness.
+// is the last resort: it may be far away, and its state counts for no majority.
 func anyOf(members []raftgroup.Member, ids []transport.NodeID) transport.Member {
 	candidates := only(members, ids)
 	if preferred := withoutObservers(candidates); len(preferred) > 0 {

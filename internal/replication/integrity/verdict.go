@@ -16,7 +16,7 @@ const positionName = "(revision)"
 // verdict is what the digests of one slice prove.
 type verdict struct {
 	// agreeing has the members with a proven digest, and odd the others that have answered. Both are empty if no digest is
-	// proven. The proof is a majority of witnesses, or that all members agree and no differing copy was lost.
+	// proven. The proof is an independent majority, or that all members agree and no differing copy was lost.
 	agreeing, odd []transport.NodeID
 	// differs is true unless all digests are equal, and table then names where they differ.
 	differs bool
@@ -94,7 +94,7 @@ func judgeParties(all []raftgroup.Member, digests map[transport.NodeID]digest) (
 	for _, candidate := range members {
 		d := digests[candidate]
 		equal := slices.DeleteFunc(slices.Clone(members), func(id transport.NodeID) bool { return !digests[id].equal(d) })
-		if unanimous || countWitnesses(intersection(equal, voters), digests) > len(voters)/2 {
+		if unanimous || countIndependent(intersection(equal, voters), digests) > len(voters)/2 {
 			v.agreeing, v.next = equal, d.Next
 			v.odd = slices.DeleteFunc(members, func(id transport.NodeID) bool { return slices.Contains(equal, id) })
 			break
@@ -103,22 +103,22 @@ func judgeParties(all []raftgroup.Member, digests map[transport.NodeID]digest) (
 	return v
 }
 
-// countWitnesses returns how many independent states some members have. A copy counts as its source, and not at all if the
+// countIndependent returns how many independent states some members have. A copy counts as its source, and not at all if the
 // source is silent or a copy too. A member that has left out a write would outvote the members that have it.
-func countWitnesses(members []transport.NodeID, digests map[transport.NodeID]digest) int {
-	witnesses := make(map[transport.NodeID]bool)
+func countIndependent(members []transport.NodeID, digests map[transport.NodeID]digest) int {
+	independent := make(map[transport.NodeID]bool)
 	for _, id := range members {
 		switch d := digests[id]; {
 		case d.LeftOut:
 		case !d.Copied:
-			witnesses[id] = true
+			independent[id] = true
 		default:
 			if source, answered := digests[d.Source]; answered && !source.Copied {
-				witnesses[d.Source] = true
+				independent[d.Source] = true
 			}
 		}
 	}
-	return len(witnesses)
+	return len(independent)
 }
 
 // earlier returns the smaller of two keys, of which nil is the greatest.

@@ -41,7 +41,7 @@ type Injury struct {
 	At      time.Duration
 	// repaired is when the damage was gone from the disk, and the node knew no damage; 0 until then.
 	repaired atomic.Int64
-	// Sent is set when a node with wrong contents has sent its state, so that its copy may be no independent witness.
+	// Sent is set when a node with wrong contents has sent its state, so that its copy may not be independent.
 	// Copied is set if no member knew of a difference then: the wrong row may get a majority, and stay.
 	Sent, Copied atomic.Bool
 	// suspects is the MachineSet of the nodes that have left out a patch since. They serve nothing from their state.
