@@ -63,7 +63,7 @@ func mustReplace(t *testing.T, fs vfs.FS, path string, content []byte) {
 	must(t, errors.Join(err, f.Close()))
 }
 
-// classified is the file system of a node, whose witness is a file of a new store.
+// classified is the file system of a node, whose control file is a file of a new store.
 func classified(fs vfs.FS) vfs.FS { return reread.Classify(fs, fs.PathJoin(dir, "MANIFEST-000001")) }
 
 func verifyTables(s *storage.Store) error { return s.VerifyTables(0, nil, func(uint64) {}) }

@@ -16,13 +16,13 @@ import (
 // checksum: a disk reports a bad sector in this way, and a file system with checksums of its own reports any flipped bit.
 var ErrUnreadable = errors.New("the file is unreadable")
 
-// Classify returns a file system whose reads tell a damaged file from a failing disk. The witnesses are paths of files that are
-// not empty. A failed read is attributed to the disk unless a witness other than the file itself is readable.
-func Classify(disk vfs.FS, witnesses ...string) vfs.FS { return &classifyingFS{disk, witnesses} }
+// Classify returns a file system whose reads tell a damaged file from a failing disk. The controls are paths of files that are
+// not empty. A failed read is attributed to the disk unless a control file other than the file itself is readable.
+func Classify(disk vfs.FS, controls ...string) vfs.FS { return &classifyingFS{disk, controls} }
 
 type classifyingFS struct {
 	vfs.FS
-	witnesses []string
+	controls []string
 }
 
 // Unwrap implements vfs.FS.
@@ -68,29 +68,29 @@ func (f *classifyingFile) ReadAt(into []byte, offset int64) (int, error) {
 	return f.classify(func() (int, error) { return f.File.ReadAt(into, offset) })
 }
 
-// attempts is how many reads must fail, each followed by a successful read of a witness.
+// attempts is how many reads must fail, each followed by a successful read of a control file.
 const attempts = 2
 
 // classify returns the result of a read. An ErrUnreadable hides the code of the system, which would pass for a failing disk.
 func (f *classifyingFile) classify(attempt func() (int, error)) (n int, err error) {
 	for range attempts {
-		if n, err = attempt(); err == nil || !mayBeDamage(err) || !slices.ContainsFunc(f.disk.witnesses, f.isWitnessed) {
+		if n, err = attempt(); err == nil || !mayBeDamage(err) || !slices.ContainsFunc(f.disk.controls, f.canReadControl) {
 			return n, err
 		}
 	}
 	return n, fmt.Errorf("%w: %v", ErrUnreadable, err)
 }
 
-// isWitnessed reports whether another file on the disk is readable.
-func (f *classifyingFile) isWitnessed(witness string) bool {
-	if witness == f.path {
+// canReadControl reports whether another file on the disk is readable.
+func (f *classifyingFile) canReadControl(control string) bool {
+	if control == f.path {
 		return false
 	}
-	if _, err := read(f.disk.FS, witness, make([]byte, 1), 0); err != nil {
+	if _, err := read(f.disk.FS, control, make([]byte, 1), 0); err != nil {
 		return false
 	}
 	// A cached page says nothing about the disk.
-	return readUncached(f.disk.FS, witness) == nil
+	return readUncached(f.disk.FS, control) == nil
 }
 
 // mayBeDamage reports whether the error of a read may be caused by the content of the file. It lists the exceptions, because
@@ -104,7 +104,7 @@ func mayBeDamage(err error) bool {
 }
 
 // notDamage has the errors of the process, of its memory and of the connection to a network volume. They can affect one open
-// file while a witness, which is opened anew, is readable.
+// file while a control file, which is opened anew, is readable.
 var notDamage = []error{
 	io.EOF, fs.ErrClosed, fs.ErrPermission, syscall.ENOMEM, syscall.ENOBUFS, syscall.EINTR, syscall.EAGAIN,
 	syscall.ESTALE, syscall.ETIMEDOUT, syscall.ENOTCONN,

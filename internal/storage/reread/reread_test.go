@@ -90,7 +90,7 @@ func TestClassify_TellsTheFileFromTheDisk(t *testing.T) {
 		"a timeout":      {inFile, syscall.ETIMEDOUT, true, false},
 		"no connection":  {inFile, syscall.ENOTCONN, true, false},
 		"try again":      {inFile, syscall.EAGAIN, true, false},
-		"one witness":    {func(op errorfs.Op, _ int) bool { return isRead(op) && op.Path != "second" }, syscall.EIO, true, true},
+		"one control":    {func(op errorfs.Op, _ int) bool { return isRead(op) && op.Path != "second" }, syscall.EIO, true, true},
 		"the disk":       {func(op errorfs.Op, _ int) bool { return isRead(op) }, syscall.EIO, true, false},
 		"opening":        {func(op errorfs.Op, _ int) bool { return op.Kind == errorfs.OpOpen && op.Path == "file" }, syscall.EIO, true, false},
 	} {
