@@ -20,15 +20,15 @@ import (
 // startStopReplication). But every other member says which configuration it knows. An id never returns after its removal,
 // so a configuration that is newer than the one that added this node, and does not have it, is proof.
 
-// Hear decides for a member that gets a request or a reply from another node. witnesses is what the nodes of its cluster
+// Hear decides for a member that gets a request or a reply from another node. reports is what the nodes of its cluster
 // have recently said, including this message, if that showed the member's removal.
-func (n *Node) Hear(other *peerinfo.Info, witnesses []peerinfo.Info) Action {
+func (n *Node) Hear(other *peerinfo.Info, reports []peerinfo.Info) Action {
 	switch {
 	case n.Cluster == "", other.Node == n.Node, n.Stored.Removed:
 		return Action{}
 	case other.Cluster != n.Cluster:
 		return n.leaveIfEnded(other)
-	case n.Stored.RemovedIn(other.Configuration) && n.believes(other, witnesses):
+	case n.Stored.RemovedIn(other.Configuration) && n.believes(other, reports):
 		return n.leaveRemoved(cmp.Or(other.ProfileOf(other.Leader).Peer, other.Peer))
 	}
 	return n.followPlan(other)
@@ -52,7 +52,7 @@ func (n *Node) Outdated(err error) Action {
 }
 
 // believes reports whether this node accepts a configuration that shows its removal.
-func (n *Node) believes(other *peerinfo.Info, witnesses []peerinfo.Info) bool {
+func (n *Node) believes(other *peerinfo.Info, reports []peerinfo.Info) bool {
 	if !n.Started {
 		// A node that starts believes a single member, so that removed nodes never elect each other. If that member
 		// was wrong, the node joins anew.
@@ -61,8 +61,8 @@ func (n *Node) believes(other *peerinfo.Info, witnesses []peerinfo.Info) bool {
 	// One member with a bug must not stop the others, so a second member has to agree. Only voters can be expected to
 	// answer, since observers may be gone for good.
 	c, agree := other.Configuration, 0
-	for _, w := range witnesses {
-		if c.Has(w.Node) && w.Configuration.Index == c.Index && slices.Equal(w.Configuration.Members, c.Members) {
+	for _, report := range reports {
+		if c.Has(report.Node) && report.Configuration.Index == c.Index && slices.Equal(report.Configuration.Members, c.Members) {
 			agree++
 		}
 	}

@@ -47,8 +47,8 @@ func TestHear_Removal_NeedsTwoMembersThatAgree(t *testing.T) {
 		return peerinfo.Info{Profile: profile(id), Cluster: "own", Voters: voters, Configuration: raftgroup.Configuration{Index: index, Members: ids{"b", "c"}}}
 	}
 	for name, tt := range map[string]struct {
-		witnesses []peerinfo.Info
-		want      clusterpolicy.Kind
+		reports []peerinfo.Info
+		want    clusterpolicy.Kind
 	}{
 		"one of two voters":          {[]peerinfo.Info{says("b", 7, "b", "c")}, clusterpolicy.Proceed},
 		"one member of v0.3.0":       {[]peerinfo.Info{says("b", 7)}, clusterpolicy.Proceed},
@@ -58,7 +58,7 @@ func TestHear_Removal_NeedsTwoMembersThatAgree(t *testing.T) {
 		"the only voter":             {[]peerinfo.Info{says("b", 7, "b")}, clusterpolicy.Leave},
 		"a stranger beside only one": {[]peerinfo.Info{says("x", 7, "b")}, clusterpolicy.Proceed},
 	} {
-		if got := voterA().Hear(&tt.witnesses[0], tt.witnesses); got.Kind != tt.want {
+		if got := voterA().Hear(&tt.reports[0], tt.reports); got.Kind != tt.want {
 			t.Errorf("%s: got %+v", name, got)
 		}
 	}

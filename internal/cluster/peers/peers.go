@@ -90,15 +90,15 @@ func (p *Protocols) register() {
 // learn takes what another node says.
 func (p *Protocols) learn(info peerinfo.Info) {
 	id := p.dir.Identity()
-	var witnesses []peerinfo.Info
+	var reports []peerinfo.Info
 	if id.Cluster != "" && info.Cluster == id.Cluster && info.Node != id.Node {
 		p.records.learn(append(info.Profiles, info.Profile), info.Node)
 		p.noteNamesake(info.Profile)
 		if id.RemovedIn(info.Configuration) {
-			witnesses = p.removal.addWitness(info)
+			reports = p.removal.addReport(info)
 		}
 	}
-	p.exchange.act(p.exchange.node().Hear(&info, witnesses))
+	p.exchange.act(p.exchange.node().Hear(&info, reports))
 }
 
 // forReplica returns what the replica has to know about the members.

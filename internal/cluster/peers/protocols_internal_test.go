@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-func TestRemoval_AddWitness_KeepsTheLastRecentMessageOfEachNode(t *testing.T) {
+func TestRemoval_AddReport_KeepsTheLastRecentMessageOfEachNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r removal
 		for i, step := range []struct {
@@ -18,8 +18,8 @@ func TestRemoval_AddWitness_KeepsTheLastRecentMessageOfEachNode(t *testing.T) {
 			want  int
 		}{{0, "a", 1}, {0, "a", 1}, {0, "b", 2}, {2 * removalInterval, "b", 1}} {
 			time.Sleep(step.after)
-			if got := r.addWitness(peerinfo.Info{Profile: peerinfo.Profile{Node: step.by}}); len(got) != step.want {
-				t.Errorf("step %d: %d witnesses, want %d", i, len(got), step.want)
+			if got := r.addReport(peerinfo.Info{Profile: peerinfo.Profile{Node: step.by}}); len(got) != step.want {
+				t.Errorf("step %d: %d reports, want %d", i, len(got), step.want)
 			}
 		}
 	})

@@ -17,25 +17,27 @@ type removal struct {
 	// unnotified is members that were removed and have to hear of it.
 	unnotified chan []transport.NodeID
 
-	// mu guards witnesses.
+	// mu guards reports.
 	mu sync.Mutex
-	// witnesses has the last message of each node whose configuration has shown the removal of this node.
-	witnesses []witness
+	// reports has the last message of each node whose configuration has shown the removal of this node.
+	reports []removalReport
 }
 
-type witness struct {
+type removalReport struct {
 	info peerinfo.Info
 	at   time.Time
 }
 
-// addWitness notes such a message, and returns those that are recent enough to count.
-func (r *removal) addWitness(info peerinfo.Info) (recent []peerinfo.Info) {
+// addReport notes such a message, and returns those that are recent enough to count.
+func (r *removal) addReport(info peerinfo.Info) (recent []peerinfo.Info) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.witnesses = slices.DeleteFunc(r.witnesses, func(w witness) bool { return w.info.Node == info.Node || time.Since(w.at) > removalInterval })
-	r.witnesses = append(r.witnesses, witness{info, time.Now()})
-	for _, w := range r.witnesses {
-		recent = append(recent, w.info)
+	r.reports = slices.DeleteFunc(r.reports, func(report removalReport) bool {
+		return report.info.Node == info.Node || time.Since(report.at) > removalInterval
+	})
+	r.reports = append(r.reports, removalReport{info, time.Now()})
+	for _, report := range r.reports {
+		recent = append(recent, report.info)
 	}
 	return recent
 }

@@ -172,7 +172,7 @@ func (l *life) survey(m int) clusterpolicy.Action {
 // hearAll passes a member the messages of the nodes that it asks, and of those that ask it.
 func (l *life) hearAll(m int) bool {
 	n, view, asked := &l.machines[m], l.view(m), l.knownMachines(m)
-	var witnesses []peerinfo.Info
+	var reports []peerinfo.Info
 	for other := range l.present.all() {
 		o := &l.machines[other]
 		if !l.reaches(m, other) || !asked.has(other) && !l.knownMachines(other).has(m) {
@@ -187,9 +187,9 @@ func (l *life) hearAll(m int) bool {
 		}
 		info := &l.view(other).Info
 		if o.cluster == n.cluster && view.Stored.RemovedIn(info.Configuration) {
-			witnesses = append(witnesses, *info)
+			reports = append(reports, *info)
 		}
-		if l.carryOut(m, view.Hear(info, witnesses)) {
+		if l.carryOut(m, view.Hear(info, reports)) {
 			return true
 		}
 	}
