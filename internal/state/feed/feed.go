@@ -10,7 +10,7 @@
 //	waiters.go  one goroutine passes new blocks to the steps that wait
 //	pacer.go    delays watchers while they compete with writers
 //	listing.go  pages of all rows
-//	guard.go    ends the steps that wait on a node that cannot serve
+//	watchdog.go ends the steps that wait on a node that cannot serve
 //
 // Its own tests need no cluster. The tests across restarts and partitions are in node/feed_watch_test.go:
 //
