@@ -57,7 +57,7 @@ type Feed struct {
 	paced, quiet, eager *waiters
 	listings            *listings
 	pacer               *pacer
-	guard               *guard
+	watchdog            *watchdog
 }
 
 // New returns the feed of a state and its log. Fresh waits until the state is no older than an age; 0 for one
@@ -66,8 +66,8 @@ func New(machine *statemachine.Machine, log Log, memory share.Budget, fresh func
 	p := &pacer{machine: machine}
 	f := &Feed{
 		machine: machine, log: log, fresh: fresh, pacer: p, listings: newListings(machine),
-		guard: newGuard(func() error { return nil }, freshMax),
-		paced: newWaiters(machine, log, memory), quiet: newWaiters(machine, log, memory), eager: newWaiters(machine, log, memory),
+		watchdog: newWatchdog(func() error { return nil }, freshMax),
+		paced:    newWaiters(machine, log, memory), quiet: newWaiters(machine, log, memory), eager: newWaiters(machine, log, memory),
 	}
 	f.paced.rest = p.rest
 	f.quiet.byKey = new(rangeindex.Index[*waiter])
@@ -77,7 +77,7 @@ func New(machine *statemachine.Machine, log Log, memory share.Budget, fresh func
 // RequireHealth makes steps that wait for a change fail while health has been returning errors for two election
 // timeouts, and 2 s at least. Health must not block. Call RequireHealth before the first step.
 func (f *Feed) RequireHealth(health func() error, electionTimeout time.Duration) {
-	f.guard = newGuard(health, max(2*electionTimeout, freshMax))
+	f.watchdog = newWatchdog(health, max(2*electionTimeout, freshMax))
 }
 
 // Close releases the snapshots and ends the goroutine. Steps fail from then on.
@@ -86,7 +86,7 @@ func (f *Feed) Close() {
 	f.quiet.close()
 	f.eager.close()
 	f.listings.close()
-	f.guard.close()
+	f.watchdog.close()
 }
 
 // Waiting returns the number of steps that wait for a change.
@@ -150,10 +150,10 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page watchstep.Pag
 
 // refresh waits until the state is no older than an age.
 func (f *Feed) refresh(ctx context.Context, step *watchstep.Step, age time.Duration) error {
-	limit := f.guard.grace
+	limit := f.watchdog.grace
 	if step.Eager {
 		limit = freshMax
-	} else if f.guard.health() == nil {
+	} else if f.watchdog.health() == nil {
 		limit = max(limit, watchstep.StepWaitMax) // its links may be slow
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -181,8 +181,8 @@ func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Range
 	defer cancel()
 	serving := context.Background()
 	if step.Wait > 0 && !step.Eager {
-		serving = f.guard.enter()
-		defer f.guard.leave()
+		serving = f.watchdog.enter()
+		defer f.watchdog.leave()
 		defer context.AfterFunc(serving, cancel)()
 	}
 	if step.Unpaid > 0 {

@@ -181,7 +181,7 @@ func (bs *blocks) read(ctx context.Context, revision uint64, at, state statemach
 			return nil, err
 		}
 		h, writes, merged, err := at.Advance(e)
-		if err == nil && merged && isGap(&h) {
+		if err == nil && merged && followsRecovery(&h) {
 			err = ErrGone
 		}
 		if err == nil && merged && !h.NoOp {
@@ -198,8 +198,8 @@ func (bs *blocks) read(ctx context.Context, revision uint64, at, state statemach
 	return b, nil
 }
 
-// isGap reports whether an entry follows a recovery. Watchers may have seen writes that were lost in it.
-func isGap(h *entry.Header) bool { return h.NoOp && h.Count > 1 }
+// followsRecovery reports whether an entry follows a recovery. Watchers may have seen writes that were lost in it.
+func followsRecovery(h *entry.Header) bool { return h.NoOp && h.Count > 1 }
 
 // seek returns a position after which the log has all writes that follow a revision, and no entry with writes
 // that ends before it.
@@ -232,7 +232,7 @@ func (bs *blocks) seek(ctx context.Context, revision uint64, state statemachine.
 		case err != nil:
 			return state, err
 		case !ok:
-		case isGap(&h):
+		case followsRecovery(&h):
 			return state, ErrGone
 		case h.NoOp:
 			if before--; before == revision {

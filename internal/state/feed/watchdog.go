@@ -9,12 +9,12 @@ import (
 	"github.com/quorate/quorate/internal/base/cadence"
 )
 
-// healthInterval is how often the guard asks whether the node can serve.
+// healthInterval is how often the watchdog asks whether the node can serve.
 const healthInterval = 250 * time.Millisecond
 
-// guard ends the steps that wait for a change on a node that cannot serve: to a watcher, such a node would look
+// watchdog ends the steps that wait for a change on a node that cannot serve: to a watcher, such a node would look
 // like a quiet table. One timer asks for all steps, and runs only while there are steps or the node cannot serve.
-type guard struct {
+type watchdog struct {
 	health func() error
 	// grace is how long the node may be unable to serve before steps end. It covers an election.
 	grace time.Duration
@@ -22,7 +22,7 @@ type guard struct {
 	// mu guards the fields below.
 	mu    sync.Mutex
 	steps int
-	// timer calls check; nil while the guard does not run.
+	// timer calls check; nil while the watchdog does not run.
 	timer *time.Timer
 	// failingSince is zero if the node could serve at the last check.
 	failingSince time.Time
@@ -32,56 +32,56 @@ type guard struct {
 	closed  bool
 }
 
-func newGuard(health func() error, grace time.Duration) *guard {
-	g := &guard{health: health, grace: grace}
-	g.serving, g.fail = context.WithCancelCause(context.Background())
-	return g
+func newWatchdog(health func() error, grace time.Duration) *watchdog {
+	w := &watchdog{health: health, grace: grace}
+	w.serving, w.fail = context.WithCancelCause(context.Background())
+	return w
 }
 
 // enter counts a step until leave, and returns a context that ends when the step must.
-func (g *guard) enter() context.Context {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.steps++
-	if g.timer == nil && !g.closed {
-		g.timer = time.AfterFunc(cadence.Until(healthInterval), g.check)
+func (w *watchdog) enter() context.Context {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.steps++
+	if w.timer == nil && !w.closed {
+		w.timer = time.AfterFunc(cadence.Until(healthInterval), w.check)
 	}
-	return g.serving
+	return w.serving
 }
 
-func (g *guard) leave() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.steps--
+func (w *watchdog) leave() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.steps--
 }
 
-func (g *guard) check() {
-	err := g.health()
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (w *watchdog) check() {
+	err := w.health()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch {
 	case err == nil:
-		g.failingSince = time.Time{}
-		if g.serving.Err() != nil {
-			g.serving, g.fail = context.WithCancelCause(context.Background())
+		w.failingSince = time.Time{}
+		if w.serving.Err() != nil {
+			w.serving, w.fail = context.WithCancelCause(context.Background())
 		}
-	case g.failingSince.IsZero():
-		g.failingSince = time.Now()
-	case time.Since(g.failingSince) >= g.grace:
-		g.fail(quorate.Errorf(quorate.CodeUnavailable, "this node cannot serve: %v", err))
+	case w.failingSince.IsZero():
+		w.failingSince = time.Now()
+	case time.Since(w.failingSince) >= w.grace:
+		w.fail(quorate.Errorf(quorate.CodeUnavailable, "this node cannot serve: %v", err))
 	}
-	if g.closed || g.steps == 0 && err == nil {
-		g.timer = nil
+	if w.closed || w.steps == 0 && err == nil {
+		w.timer = nil
 		return
 	}
-	g.timer.Reset(cadence.Until(healthInterval))
+	w.timer.Reset(cadence.Until(healthInterval))
 }
 
-func (g *guard) close() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.closed = true
-	if g.timer != nil {
-		g.timer.Stop()
+func (w *watchdog) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.closed = true
+	if w.timer != nil {
+		w.timer.Stop()
 	}
 }
