@@ -10,22 +10,22 @@ import (
 	"github.com/quorate/quorate/internal/core"
 )
 
-// Collector finds garbage: rows that belong to another row, which has ended. It notes them in the state, and a trigger
-// deletes what is noted. Only the leader collects garbage.
+// Collector finds garbage: rows that belong to another row, which has ended. It marks them in the state, and a trigger
+// deletes what is marked. Only the leader collects garbage.
 type Collector interface {
 	// Concerns reports whether Note needs the changes of a key of the state.
 	Concerns(key []byte) bool
-	// Note notes the garbage that the changes of an entry have left, and returns the keys that it has written.
+	// Note marks the garbage that the changes of an entry have left, and returns the keys that it has written.
 	// It may be called again with the same changes.
 	Note(state core.State, changes iter.Seq[core.KeyChange]) (written [][]byte)
-	// Audit looks for garbage that no entry has noted, from a position on. The first position is 0, and so is next
-	// after the last one. note is nil if it has found none.
-	Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, next uint64)
+	// Audit looks for garbage that no entry has marked, from a position on. The first position is 0, and so is next
+	// after the last one. mark is nil if it has found none.
+	Audit(view *quorate.View, from uint64) (mark func(*quorate.Tx) error, next uint64)
 	// IsStream reports whether the stored row of a key of package kv holds a stream.
 	IsStream(row []byte) bool
 }
 
-// Collecting returns a trigger with the Collector that makes its notes.
+// Collecting returns a trigger with the Collector that marks its garbage.
 func Collecting(trigger quorate.Part, c Collector) quorate.Part {
 	return quorate.Define(CollectorTrigger, trigger, bridge.Extend(core.Extension{Name: CollectorTrigger, Value: c}))
 }

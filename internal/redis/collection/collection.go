@@ -18,7 +18,7 @@
 //
 // A key is deleted, replaced or expires by one write to its own row, without code of this package. The
 // rows of its collection are garbage then: no key refers to their number any more. The leader finds them among
-// the writes of each entry and notes them, and a trigger deletes them in steps: see Collector. A command that
+// the writes of each entry and marks them, and a trigger deletes them in steps: see Collector. A command that
 // knows of the end makes the first step itself, with Clean.
 //
 // Beside its own tests, it is tested through the Redis commands:

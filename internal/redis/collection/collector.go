@@ -15,18 +15,18 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// A note says that a collection may be garbage. It is a row of Table:
+// A marker says that a collection may be garbage. It is a row of Table:
 //
-//	2^63+1 number   when a step last ended at this note, in nanoseconds since 1970; 0 at first
+//	2^63+1 number   when a step last ended at this marker, in nanoseconds since 1970; 0 at first
 //
-// No collection has that number. Release v0.2.0 takes the notes for a collection without an owner, and deletes them.
-const notes = 1<<63 + 1
+// No collection has that number. Release v0.2.0 takes the markers for a collection without an owner, and deletes them.
+const markers = 1<<63 + 1
 
 const (
 	// stepPause is the time between two steps of the trigger, so that an entry has at most one.
 	stepPause = 5 * time.Millisecond
-	// noteRows is the work for a note besides its rows, in rows.
-	noteRows = 2
+	// markerRows is the work for a marker besides its rows, in rows.
+	markerRows = 2
 	// auditedMax is how many collections one Audit looks at: some 5 ms.
 	auditedMax = 256
 )
@@ -59,7 +59,7 @@ func ownedBy(key []byte) uint64 {
 // Note implements extension.Collector. A collection is garbage if a key had it before the entry, or got it during the
 // entry, and no written key has it now.
 func (c *collector) Note(state core.State, changes iter.Seq[core.KeyChange]) (written [][]byte) {
-	if !hasRows(state, 0, notes) {
+	if !hasRows(state, 0, markers) {
 		return nil // so a service without collections reads no old values
 	}
 	var ended map[uint64]bool
@@ -84,8 +84,8 @@ func (c *collector) Note(state core.State, changes iter.Seq[core.KeyChange]) (wr
 		if !ended[number] || !hasRows(state, number, number+1) {
 			continue
 		}
-		key := stateKey(notes, number)
-		if _, noted := state.Get(key); !noted {
+		key := stateKey(markers, number)
+		if _, marked := state.Get(key); !marked {
 			state.Replace(key, codec.AppendElements([]byte{codec.RowVersion}, values.Int(0)))
 			written = append(written, key)
 		}
@@ -134,7 +134,7 @@ func headInRow(row []byte) (typ, number quorate.Value) {
 }
 
 // Audit implements extension.Collector.
-func (c *collector) Audit(view *quorate.View, from uint64) (note func(*quorate.Tx) error, position uint64) {
+func (c *collector) Audit(view *quorate.View, from uint64) (mark func(*quorate.Tx) error, position uint64) {
 	var garbage []uint64
 	for range auditedMax {
 		number, owner := next(view, from)
@@ -152,18 +152,18 @@ func (c *collector) Audit(view *quorate.View, from uint64) (note func(*quorate.T
 	}
 	return func(tx *quorate.Tx) error {
 		for _, number := range garbage {
-			Table.Put(tx, rowKey{notes, number}, values.Int(0))
+			Table.Put(tx, rowKey{markers, number}, values.Int(0))
 		}
 		return nil
 	}, from
 }
 
-// free is the trigger. It deletes rows of the noted collections, for one step. It trusts no note: only the key that owns
+// free is the trigger. It deletes rows of the marked collections, for one step. It trusts no marker: only the key that owns
 // a collection decides whether that is garbage.
 func (c *collector) free(tx *quorate.Tx) error {
 	left := newBudget()
-	for key, note := range Table.Range(tx, quorate.PrefixFields(rowKey{Collection: notes}, 1)) {
-		last := time.Unix(0, note.Int())
+	for key, marker := range Table.Range(tx, quorate.PrefixFields(rowKey{Collection: markers}, 1)) {
+		last := time.Unix(0, marker.Int())
 		if since := tx.Now().Sub(last); 0 <= since && since < stepPause && left == newBudget() {
 			return quorate.BlockedUntil(last.Add(stepPause), nil)
 		}
@@ -172,13 +172,13 @@ func (c *collector) free(tx *quorate.Tx) error {
 			return nil
 		}
 		Table.Delete(tx, key)
-		left.rows -= noteRows
+		left.rows -= markerRows
 	}
 	return nil
 }
 
-// freeOne deletes the rows of a collection unless it is live, and reports whether its note is done.
+// freeOne deletes the rows of a collection unless it is live, and reports whether its marker is done.
 func (c *collector) freeOne(tx *quorate.Tx, number uint64, left *budget) (done bool) {
 	row, _ := Table.Get(tx, rowKey{number, ownerNode})
-	return number >= notes || ownerIn(row).holds(c.stored(tx), number) || clean(tx, number, left)
+	return number >= markers || ownerIn(row).holds(c.stored(tx), number) || clean(tx, number, left)
 }

@@ -83,7 +83,7 @@ func (o owner) holds(stored Stored, number uint64) bool {
 // a part of the rows was deleted. It returns 0 if there is none.
 func next(from quorate.Reader, number uint64) (found uint64, by owner) {
 	for key, row := range Table.Range(from, quorate.From(rowKey{Collection: number})) {
-		if key.Collection >= notes {
+		if key.Collection >= markers {
 			break
 		}
 		if key.Node == ownerNode {

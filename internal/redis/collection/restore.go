@@ -174,7 +174,7 @@ func (r *restored) Commit(tx *quorate.Tx) ([]byte, error) {
 // Release implements extension.Record.
 func (r *restored) Release(tx *quorate.Tx) error {
 	if _, committed := Table.Get(tx, rowKey{r.number, ownerNode}); !committed {
-		Table.Put(tx, rowKey{notes, r.number}, values.Int(0))
+		Table.Put(tx, rowKey{markers, r.number}, values.Int(0))
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 // auditRetry is the wait after a step of an audit has failed.
 const auditRetry = time.Second
 
-// auditJobs is a Source. Its jobs look once in each term for garbage without a note: what a leader of release
+// auditJobs is a Source. Its jobs look once in each term for garbage without a marker: what a leader of release
 // v0.2.0 has left, or a restore of rows. They only read unless they find some.
 func (l *Leader) auditJobs() (jobs []Job, _ <-chan struct{}) {
 	for i, c := range l.Machine.Collectors() {
@@ -33,9 +33,9 @@ type audit struct {
 // step continues the audit. It takes at most half of a processor, even without callers.
 func (a *audit) step(ctx context.Context) (Result, error) {
 	began := time.Now()
-	note, next, err := a.Machine.Audit(a.collector, a.from)
-	if err == nil && note != nil {
-		err = a.Batch.Do(ctx, []quorate.Call{*note})[0].Err
+	mark, next, err := a.Machine.Audit(a.collector, a.from)
+	if err == nil && mark != nil {
+		err = a.Batch.Do(ctx, []quorate.Call{*mark})[0].Err
 	}
 	if err != nil {
 		return Result{Wait: auditRetry}, err

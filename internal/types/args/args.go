@@ -94,7 +94,7 @@ func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
 	return s
 }
 
-// Typed returns a result with the note by which the APIs show it: see values.Value.As.
+// Typed returns a result with the Go type by which the APIs show it: see values.Value.As.
 func (s *Signature) Typed(result values.Value) values.Value {
 	if s.OwnResult == nil {
 		return result
