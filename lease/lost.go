@@ -7,15 +7,15 @@ import (
 )
 
 // A restore or a recovery loses the grants between the newest number in its state and the first revision of the new
-// cluster. A session's newest token does not reveal such a loss, because a later grant raises it above the gap. So each gap
-// is a row of numbers, with its end in the key and the last number before it as the value.
+// cluster. A session's newest token does not reveal such a loss, because a later grant raises it above the lost numbers. So each
+// range of lost numbers is a row of numbers, with its end in the key and the last number before it as the value.
 
 const gapPrefix = "gap before "
 
 // gapKey sorts as its number does.
 func gapKey(end uint64) string { return fmt.Sprintf("%s%020d", gapPrefix, end) }
 
-// recordGap runs at each restore and recovery. It keeps only the gaps that are newer than some session.
+// recordGap runs at each restore and recovery. It keeps only the lost ranges that are newer than some session.
 func recordGap(tx *quorate.Tx) error {
 	oldest := tx.Revision()
 	for id := range sessions.Keys(tx) {

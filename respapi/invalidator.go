@@ -114,7 +114,7 @@ func (inv *invalidator) follow(ctx context.Context) {
 	}
 }
 
-// wakeBlocked wakes the clients that wait for changed keys. After a gap, any key may have changed.
+// wakeBlocked wakes the clients that wait for changed keys. After missed revisions, any key may have changed.
 func (inv *invalidator) wakeBlocked(ctx context.Context, changes Changes) {
 	s := inv.server
 	keys := s.blocked.keysAmong(changes.Keys)

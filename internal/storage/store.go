@@ -90,8 +90,8 @@ type Meta struct {
 	// Revision is the number of transactions in the state. It identifies the state permanently: it
 	// never decreases, not with a new term, a restart or a snapshot.
 	Revision uint64
-	// Chain is a hash over all merged entries, in order. Nodes with the same Revision have the same
-	// Chain.
+	// Chain is the log hash: a hash over all merged entries, in order. Nodes with the same Revision
+	// have the same log hash.
 	Chain uint64
 	// Clock is log time: the newest timestamp, and the offset that turns it into the time of day.
 	Clock logtime.State

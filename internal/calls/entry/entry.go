@@ -6,7 +6,7 @@
 //
 //	┌─────────┬──────┬──────┬─────────────────────┬───────────────────────────────┬───────────────┬────────┐
 //	│ version │ kind │ term │ base                │ after                         │ forwarded     │ writes │
-//	│ u8 = 6  │ u8   │      │ revision, chain u64 │ count, time, offset, replies, │ length, bytes │        │
+//	│ u8 = 6  │ u8   │      │ revision, hash u64  │ count, time, offset, replies, │ length, bytes │        │
 //	│         │      │      │                     │ sessions, expiring, next      │               │        │
 //	└─────────┴──────┴──────┴─────────────────────┴───────────────────────────────┴───────────────┴────────┘
 //
@@ -19,7 +19,7 @@
 // before the term. A release that does not support that level refuses the entry.
 //
 //	term        of the leader that executed the calls
-//	base        revision and chain of the state on which it did
+//	base        revision and log hash of the state on which it did
 //	count       number of transactions in the entry, at least 1: the revision grows by it
 //	time        log time of the execution; offset turns it into the time of day
 //	replies     number of cached replies in the state after the entry
@@ -43,7 +43,7 @@
 //	3 key      nothing: the value is the key of the previous write, without its space
 //
 // Example: a call that sets the key "hits" of space 'd' to the bytes 2c 01, executed in term 4 at
-// log time 5, on the state of revision 16 with chain 0x3f:
+// log time 5, on the state of revision 16 with log hash 0x3f:
 //
 //	06 01 | 04 | 10  3f 00 00 00 00 00 00 00 | 01 05 00 00 00 00 00 | 00 | 64  00  04 68 69 74 73  08  2c 01
 package entry
@@ -90,7 +90,7 @@ type Header struct {
 	Term  uint64
 
 	Base  uint64 // revision of the state on which the calls were executed
-	Chain uint64 // hash of all entries merged into that state
+	Chain uint64 // log hash: the hash of all entries merged into that state
 
 	Count  uint64 // number of transactions, by which the revision grows
 	Time   logtime.Time

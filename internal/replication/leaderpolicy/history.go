@@ -29,7 +29,7 @@ type streak struct {
 	at    time.Time
 }
 
-// extended returns the streak with one more event. After a longer gap than gapMax, a new streak begins.
+// extended returns the streak with one more event. After a longer pause than gapMax, a new streak begins.
 func (s streak) extended(now time.Time, gapMax time.Duration) streak {
 	if now.Sub(s.at) > gapMax {
 		return streak{1, now}

@@ -74,7 +74,7 @@ func usualBytes(b []byte, at int) int {
 // floatBytes is the size of an element of kind Float.
 const floatBytes = 1 + 8
 
-// Place is a pair of a name and a value among others, or the gap before one: its number and its offsets.
+// Place is a pair of a name and a value among others, or the position before one: its number and its offsets.
 type Place struct{ Index, From, To int }
 
 // cutName returns the offsets of the text of the name at an offset. end is beyond len(b) if there is none.
@@ -114,7 +114,7 @@ func FindName(b []byte, name string) (p Place, found, ok bool) {
 	return Place{}, false, true
 }
 
-// PlaceScore returns the gap for a new pair among those of b, which are in the order of their values of kind Float,
+// PlaceScore returns the position for a new pair among those of b, which are in the order of their values of kind Float,
 // and then of their names. ok is false if it has met damage.
 func PlaceScore(b []byte, score float64, name string) (p Place, ok bool) {
 	index, at := 0, 0
