@@ -29,9 +29,9 @@ type streak struct {
 	at    time.Time
 }
 
-// extended returns the streak with one more event. After a longer pause than gapMax, a new streak begins.
-func (s streak) extended(now time.Time, gapMax time.Duration) streak {
-	if now.Sub(s.at) > gapMax {
+// extended returns the streak with one more event. After a longer pause than pauseMax, a new streak begins.
+func (s streak) extended(now time.Time, pauseMax time.Duration) streak {
+	if now.Sub(s.at) > pauseMax {
 		return streak{1, now}
 	}
 	return streak{s.count + 1, now}
