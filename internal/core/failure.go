@@ -3,9 +3,9 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"runtime"
 	"runtime/debug"
-	"strings"
 
 	"github.com/quorate/quorate/internal/types/gotype"
 )
@@ -54,6 +54,8 @@ func asFailure(p any) (failure, bool) {
 
 // RunView runs a function on a view, which may be that of a transaction. It returns why the
 // transaction cannot be committed, or nil.
+//
+//go:noinline // isInCall looks for its frame
 func RunView(view *Handle, fn func() error) (err error) {
 	defer recoverFailure(&err)
 	err = fn()
@@ -82,7 +84,9 @@ func (h *Handle) attempt(fn func()) (err error) {
 	return nil
 }
 
-// isInCall reports whether a function that recovers the failures of tables is on the stack. It is slow.
+// isInCall reports whether the current goroutine is inside Operation.Run or RunView, which recover the failures of tables.
+// Go has no state for each goroutine, so isInCall searches the stack for the addresses of those two functions. That is
+// slow, and happens only after a panic or a late use of a handle.
 func isInCall() bool {
 	stack := make([]uintptr, 64)
 	depth := runtime.Callers(0, stack)
@@ -90,17 +94,22 @@ func isInCall() bool {
 		stack = make([]uintptr, 8*depth)
 		depth = runtime.Callers(0, stack)
 	}
-	prefix := modulePath + "/internal/core."
+	run := entryOf((*Operation).Run)
+	runView := entryOf(RunView)
 	for frames := runtime.CallersFrames(stack[:depth]); ; {
 		frame, more := frames.Next()
-		switch strings.TrimPrefix(frame.Function, prefix) {
-		case "(*Operation).Run", "RunView":
+		if frame.Entry == run || frame.Entry == runView {
 			return true
 		}
 		if !more {
 			return false
 		}
 	}
+}
+
+// entryOf returns the runtime.Frame.Entry that a function has on a stack, provided that it is never inlined.
+func entryOf(function any) uintptr {
+	return runtime.FuncForPC(reflect.ValueOf(function).Pointer()).Entry()
 }
 
 // panicError returns the error of an operation that is panicking with p. Its message does not have the text of the panic,

@@ -153,6 +153,8 @@ func (o *Operation) checkArgs(list [][]byte) (err error) {
 
 // Run runs the operation, and ends its handle. The caller drops the writes if there is an error. A panic becomes an error
 // of code CodePanicked, whose cause is the panic with its stack, and ErrAbandoned one of code CodeTooSlow.
+//
+//go:noinline // isInCall looks for its frame
 func (o *Operation) Run(h *Handle, args [][]byte) (v values.Value, err error) {
 	defer o.endCall(h, &v, &err)
 	if !o.info.Container {

@@ -358,3 +358,51 @@ func TestTx_KeptIteratorFailsAnotherCall(t *testing.T) {
 func drain[K, V any](rows iter.Seq2[K, V]) func() {
 	return func() { rows(func(K, V) bool { return true }) }
 }
+
+// The failure of a table panics where Operation.Run or RunView will recover it. On any other goroutine, a panic would
+// end the process.
+func TestTx_FailurePanicsOnlyInsideACall(t *testing.T) {
+	db := quoratetest.NewLocal(t, quorate.Define("late", quorate.Write[useKept]("USE", "")))
+	if err := db.Update(t.Context(), func(tx *quorate.Tx) error { keptTx = tx; return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if keptTxPanics(0) {
+		t.Error("a late use panics outside any call")
+	}
+	for _, depth := range []int{0, 1000} {
+		if panicked, err := quorate.Do(t.Context(), db, useKept{Depth: depth}); !panicked || err != nil {
+			t.Errorf("at depth %d in a command, a late use panics: %t, %v", depth, panicked, err)
+		}
+		err := db.View(t.Context(), func(*quorate.View) error {
+			if !keptTxPanics(depth) {
+				t.Errorf("at depth %d in a view, a late use does not panic", depth)
+			}
+			aside := make(chan bool)
+			go func() { aside <- keptTxPanics(depth) }()
+			if <-aside {
+				t.Error("a late use panics on a goroutine that a view has started")
+			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// keptTx is a transaction that has ended.
+var keptTx *quorate.Tx
+
+type useKept struct{ Depth int }
+
+func (u useKept) Apply(*quorate.Tx) (bool, error) { return keptTxPanics(u.Depth), nil }
+
+// keptTxPanics reports whether a use of keptTx panics below so many further frames.
+func keptTxPanics(depth int) (panicked bool) {
+	if depth > 0 {
+		return keptTxPanics(depth - 1)
+	}
+	defer func() { panicked = recover() != nil }()
+	shelves.Get(keptTx, "a")
+	return false
+}
