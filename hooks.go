@@ -3,11 +3,12 @@ package quorate
 import (
 	"context"
 	"errors"
+	"reflect"
 
 	"github.com/quorate/quorate/internal/core"
 )
 
-// Package core cannot import the types of this package, so it gets the few functions that need them.
+// Package core cannot import the types of this package, so it gets them, and the few functions that need them, as hooks.
 func init() {
 	core.Hooks.NewError = newError
 	core.Hooks.ErrorOf = func(err error) (core.ErrorFields, error) {
@@ -27,6 +28,9 @@ func init() {
 	}
 	core.Hooks.HandleOf = func(reader any) *core.Handle { return reader.(Reader).handle() }
 	core.Hooks.ExecutorOf = func(on any) core.Executor { return executorAdapter{on.(Executor)} }
+	core.Hooks.RowRef = reflect.TypeFor[RowRef]()
+	core.Hooks.Txn = reflect.TypeFor[Txn]()
+	core.Hooks.TxnResult = reflect.TypeFor[TxnResult]()
 }
 
 func newError(f core.ErrorFields) error {

@@ -22,12 +22,10 @@ var Hooks struct {
 	HandleOf func(reader any) *Handle
 	// ExecutorOf converts a quorate.Executor.
 	ExecutorOf func(on any) Executor
+
+	// RowRef, Txn and TxnResult are the types of package quorate with these names.
+	RowRef, Txn, TxnResult reflect.Type
 }
 
 // modulePath is the import path of package quorate.
 var modulePath = strings.TrimSuffix(reflect.TypeFor[Handle]().PkgPath(), "/internal/core")
-
-// isPublic reports whether a type, which may be nil, is the type of package quorate with a name.
-func isPublic(t reflect.Type, name string) bool {
-	return t != nil && t.Name() == name && t.PkgPath() == modulePath
-}

@@ -183,7 +183,7 @@ func (s *Service) ResolveLegacy(name *string, call *Call) {
 		return
 	}
 	op := s.byType[call.Op.kind]
-	if isPublic(call.Op.kind, "Txn") {
+	if call.Op.kind == Hooks.Txn {
 		op = s.byName[args.TxnName]
 	}
 	if op != nil {

@@ -131,7 +131,7 @@ func (r *route) needsLink(view *Handle, oldKey []byte) bool {
 // mayRefer reports whether a table that stores references may have one to a row. Only a table whose keys are the
 // references can tell exactly.
 func (t *Table) mayRefer(view *Handle, rowKey []byte) bool {
-	if !isPublic(t.keyType, "RowRef") || hasRefs(t.rowType) {
+	if t.keyType != Hooks.RowRef || hasRefs(t.rowType) {
 		return schema.HasRows(view.state, t.name)
 	}
 	return slices.ContainsFunc(aliasesOf(view, rowKey), func(alias []byte) bool {
@@ -162,7 +162,7 @@ func hasRefs(t reflect.Type) bool {
 	seen := make(map[reflect.Type]bool)
 	for todo := []reflect.Type{t}; len(todo) > 0; todo = todo[1:] {
 		t := todo[0]
-		if isPublic(t, "RowRef") {
+		if t == Hooks.RowRef {
 			return true
 		}
 		if seen[t] {

@@ -92,7 +92,7 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 
 // ResultSchema returns the schema of a type of results, or why results cannot have it.
 func ResultSchema(t reflect.Type) (args.Schema, error) {
-	if isPublic(t, "TxnResult") {
+	if t == Hooks.TxnResult {
 		return args.TxnResultSchema(), nil
 	}
 	if err := values.CheckType(t); err != nil {

@@ -50,7 +50,7 @@ func SchemaOf(s *Service) *shape.Schema {
 }
 
 func resultShape(t reflect.Type) *shape.Type {
-	if t == nil || isPublic(t, "TxnResult") {
+	if t == nil || t == Hooks.TxnResult {
 		return nil
 	}
 	return shape.Result(t)

@@ -12,7 +12,7 @@ import (
 // eachType calls visit for the keys, rows, arguments and results of a service, with words that say which of them a type is.
 func (s *Service) eachType(visit func(t reflect.Type, use string)) {
 	add := func(t reflect.Type, format, name string) {
-		if t != nil && !isPublic(t, "TxnResult") {
+		if t != nil && t != Hooks.TxnResult {
 			visit(t, fmt.Sprintf(format, name))
 		}
 	}
