@@ -28,6 +28,8 @@ func init() {
 	}
 	core.Hooks.HandleOf = func(reader any) *core.Handle { return reader.(Reader).handle() }
 	core.Hooks.ExecutorOf = func(on any) core.Executor { return executorAdapter{on.(Executor)} }
+	core.Hooks.NewPart = func(impl core.Part) any { return part{impl} }
+	core.Hooks.PartOf = func(public any) core.Part { return public.(Part).corePart() }
 	core.Hooks.RowRef = reflect.TypeFor[RowRef]()
 	core.Hooks.Txn = reflect.TypeFor[Txn]()
 	core.Hooks.TxnResult = reflect.TypeFor[TxnResult]()

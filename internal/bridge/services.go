@@ -30,12 +30,10 @@ func Triggers(s *quorate.Service) (calls []quorate.Call) {
 }
 
 // Extend returns a part that adds a value to ServiceInfo.Extensions.
-func Extend(e core.Extension) quorate.Part { return asPart(e.Name, &e) }
+func Extend(e core.Extension) quorate.Part { return asPart(&e) }
 
-// asPart converts a part. A user must not take it for the service that carries it.
-func asPart(name string, part core.Part) quorate.Part {
-	return struct{ quorate.Part }{(*quorate.Service)(core.Carrying(name, part))}
-}
+// asPart converts a part.
+func asPart(part core.Part) quorate.Part { return core.Hooks.NewPart(part).(quorate.Part) }
 
 // Upkeep returns an operation that is marked as upkeep: see core.Operation.MarkUpkeep.
 func Upkeep(op quorate.Operation) quorate.Operation {
@@ -46,7 +44,7 @@ func Upkeep(op quorate.Operation) quorate.Operation {
 // UpkeepTrigger is quorate.Trigger for upkeep.
 func UpkeepTrigger(name string, fn func(*quorate.Tx) error) quorate.Part {
 	run := func(h *core.Handle) (quorate.Value, error) { return quorate.Value{}, fn(h.Tx().(*quorate.Tx)) }
-	return asPart(name, &core.Trigger{Name: name, Run: run, Upkeep: true})
+	return asPart(&core.Trigger{Name: name, Run: run, Upkeep: true})
 }
 
 // Schema returns the shapes that a service declares.

@@ -8,8 +8,7 @@ import (
 
 // TableOf returns a table without the types of its keys and rows; nil for the zero Table.
 func TableOf[K, V any](table quorate.Table[K, V]) *core.Table {
-	watch := core.Operation(quorate.Watch(table, "", "")) // only an operation tells its table
-	return watch.Watched()
+	return core.Hooks.PartOf(table).(*core.Table)
 }
 
 // Executor returns an Executor for the watches of a core.Table.

@@ -22,6 +22,9 @@ var Hooks struct {
 	HandleOf func(reader any) *Handle
 	// ExecutorOf converts a quorate.Executor.
 	ExecutorOf func(on any) Executor
+	// NewPart returns a quorate.Part that adds a part to a service. PartOf returns what a quorate.Part adds.
+	NewPart func(Part) any
+	PartOf  func(public any) Part
 
 	// RowRef, Txn and TxnResult are the types of package quorate with these names.
 	RowRef, Txn, TxnResult reflect.Type

@@ -86,16 +86,6 @@ func newService(name string) *Service {
 	return s
 }
 
-// Carrying returns a service that only carries a trigger or an extension into Define. A *quorate.Service is the one
-// quorate.Part that other packages can make.
-func Carrying(name string, part Part) *Service {
-	s := newService(name)
-	if err := part.addTo(s); err != nil {
-		panic(err)
-	}
-	return s
-}
-
 func (s *Service) define(parts []Part) error {
 	if s.name == "" {
 		return errors.New("a service needs a name")
