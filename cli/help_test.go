@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/kv"
 	kvredis "github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/lease"
 )
@@ -17,6 +18,11 @@ var (
 	composed = quorate.Define("shop", kvredis.Service, lease.Service, next,
 		quorate.Write[Take]("TAKE", "Hand out a ticket."), quorate.Read[Last]("LAST", "Return the last ticket."),
 		quorate.Write[promote]("LEASE.CAR", "Lease a car."),
+	)
+	// redeclared lists built-in types itself, one of them under another name.
+	redeclared = quorate.Define("cache", next, quorate.Write[Take]("TAKE", "Hand out a ticket."),
+		quorate.Read[kv.Scan]("SCAN", "List."), quorate.Read[kv.Get]("GET", "Get."), quorate.Read[kv.TTL]("TTL", "Ask."),
+		quorate.Write[kv.Put]("PUT", "Put."), quorate.Write[kv.Inc]("INC", "Add."), quorate.Write[kv.Append]("EXTEND", "Append."),
 	)
 )
 
@@ -36,8 +42,9 @@ func TestHelp_IsShort(t *testing.T) {
 
 func TestHelp_BeginsWithOwnOperations(t *testing.T) {
 	for service, want := range map[*quorate.Service]string{
-		builtIn:  "cas delete expire get inc put scan txn",
-		composed: "last lease.car take txn",
+		builtIn:    "cas delete expire get inc put scan txn",
+		composed:   "last lease.car take txn",
+		redeclared: "take txn",
 	} {
 		help := runOf(t, service, "--help").out
 		_, sections, _ := strings.Cut(help, " COMMAND [flags] | --version\n\nOperations of the "+service.Name()+" service:\n")

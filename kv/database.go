@@ -19,7 +19,7 @@ func InDatabase(database int) quorate.Option {
 // tables has the table of each database.
 var tables = func() (all [Databases]quorate.Table[Key, record]) {
 	for database := range all {
-		all[database] = multidb.NewTable[Key, record](database)
+		all[database] = bridge.BuiltInTable(multidb.NewTable[Key, record](database))
 	}
 	return all
 }()

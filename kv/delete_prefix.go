@@ -28,7 +28,7 @@ type PrefixBatch struct {
 }
 
 func deletePrefixOperation() quorate.Operation {
-	op := quorate.Write[DeletePrefix]("DELETE_PREFIX", "Delete the keys with a prefix in batches, and count them. A dry run only counts them.")
+	op := bridge.BuiltInWrite[DeletePrefix]("DELETE_PREFIX", "Delete the keys with a prefix in batches, and count them. A dry run only counts them.")
 	bridge.Info(&op).Yields = true
 	return op
 }

@@ -1,5 +1,5 @@
-// Package kv is the built-in service: strings and counters under keys. It uses only the public API,
-// as any other service does, except for details of rights.
+// Package kv is the built-in service: strings and counters under keys. It keeps them in ordinary tables,
+// as any other service does.
 //
 //	PUT      key value [ttl until nx xx keepttl]   the value             conflict if nx or xx fails
 //	GETPUT   key value [ttl until nx xx keepttl]   the old value or none conflict if nx or xx fails
@@ -52,40 +52,41 @@ package kv
 
 import (
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
 
 // Service is the built-in service.
 var Service = quorate.Define("kv", allTables(), collection.Under(stored), collection.Collector(isRecord, stored), collection.Restorer, watch,
-	quorate.Write[Put]("PUT", "Store a value under a key and return it. With nx or xx, it can fail with a conflict."),
-	quorate.Read[Get]("GET", "Return the value under a key, or the error not_found."),
-	quorate.Write[Delete]("DELETE", "Delete a key and return whether it existed."),
-	quorate.Write[Inc]("INC", "Add to the integer under a key and return the new value. A missing key starts at 0."),
-	quorate.Write[Cas]("CAS", "Store a value if the key has the expected value. Otherwise the conflict error contains its current value. Without ttl, until or keepttl, the key no longer expires."),
-	quorate.Write[GetPut]("GETPUT", "Store a value and return the old one."),
-	quorate.Write[MPut]("MPUT", "Store values under several keys, all or none, and return how many."),
-	quorate.Read[MGet]("MGET", "Return the values under several keys at one revision. The value of a missing key is null."),
-	quorate.Read[Exists]("EXISTS", "Count how many of the keys exist."),
-	quorate.Read[Length]("LENGTH", "Return the length of a value in bytes."),
-	quorate.Read[Range]("RANGE", "Return a part of a value, from start to end inclusive. Negative positions count from the end."),
-	quorate.Read[Type]("TYPE", "Return the type of a value: string, hash, list, set, zset, stream or none."),
-	quorate.Read[Version]("VERSION", "Return the revision of the last write to a key. It is 0 for a missing key."),
-	quorate.Write[MDelete]("MDELETE", "Delete several keys and return how many existed."),
-	quorate.Write[GetDel]("GETDEL", "Delete a key and return its value."),
-	quorate.Write[Flush]("FLUSH", "Delete all keys in batches. While more is true, call it again with after set to next."),
-	quorate.Write[IncFloat]("INCFLOAT", "Add to the number under a key, which may have a fraction."),
-	quorate.Write[Append]("APPEND", "Append to a value and return the new length."),
-	quorate.Write[SetRange]("SETRANGE", "Replace a part of a value and return the new length."),
-	quorate.Write[Expire]("EXPIRE", "Set a key's time to live and return whether it was set."),
-	quorate.Read[TTL]("TTL", "Return a key's time to live."),
-	quorate.Write[Persist]("PERSIST", "Remove a key's time to live and return whether it had one."),
-	quorate.Write[GetEx]("GETEX", "Return a value and change its time to live."),
-	quorate.Write[Rename]("RENAME", "Rename a key and return whether it was renamed."),
-	quorate.Write[Copy]("COPY", "Copy a value to another key and return whether it was copied."),
-	quorate.Read[Scan]("SCAN", "Return the keys in the order of their bytes, in pages."),
-	quorate.Read[Size]("SIZE", "Count the keys in batches."),
-	quorate.Read[Random]("RANDOM", "Return a pseudorandom key, chosen by a number."),
+	bridge.BuiltInWrite[Put]("PUT", "Store a value under a key and return it. With nx or xx, it can fail with a conflict."),
+	bridge.BuiltInRead[Get]("GET", "Return the value under a key, or the error not_found."),
+	bridge.BuiltInWrite[Delete]("DELETE", "Delete a key and return whether it existed."),
+	bridge.BuiltInWrite[Inc]("INC", "Add to the integer under a key and return the new value. A missing key starts at 0."),
+	bridge.BuiltInWrite[Cas]("CAS", "Store a value if the key has the expected value. Otherwise the conflict error contains its current value. Without ttl, until or keepttl, the key no longer expires."),
+	bridge.BuiltInWrite[GetPut]("GETPUT", "Store a value and return the old one."),
+	bridge.BuiltInWrite[MPut]("MPUT", "Store values under several keys, all or none, and return how many."),
+	bridge.BuiltInRead[MGet]("MGET", "Return the values under several keys at one revision. The value of a missing key is null."),
+	bridge.BuiltInRead[Exists]("EXISTS", "Count how many of the keys exist."),
+	bridge.BuiltInRead[Length]("LENGTH", "Return the length of a value in bytes."),
+	bridge.BuiltInRead[Range]("RANGE", "Return a part of a value, from start to end inclusive. Negative positions count from the end."),
+	bridge.BuiltInRead[Type]("TYPE", "Return the type of a value: string, hash, list, set, zset, stream or none."),
+	bridge.BuiltInRead[Version]("VERSION", "Return the revision of the last write to a key. It is 0 for a missing key."),
+	bridge.BuiltInWrite[MDelete]("MDELETE", "Delete several keys and return how many existed."),
+	bridge.BuiltInWrite[GetDel]("GETDEL", "Delete a key and return its value."),
+	bridge.BuiltInWrite[Flush]("FLUSH", "Delete all keys in batches. While more is true, call it again with after set to next."),
+	bridge.BuiltInWrite[IncFloat]("INCFLOAT", "Add to the number under a key, which may have a fraction."),
+	bridge.BuiltInWrite[Append]("APPEND", "Append to a value and return the new length."),
+	bridge.BuiltInWrite[SetRange]("SETRANGE", "Replace a part of a value and return the new length."),
+	bridge.BuiltInWrite[Expire]("EXPIRE", "Set a key's time to live and return whether it was set."),
+	bridge.BuiltInRead[TTL]("TTL", "Return a key's time to live."),
+	bridge.BuiltInWrite[Persist]("PERSIST", "Remove a key's time to live and return whether it had one."),
+	bridge.BuiltInWrite[GetEx]("GETEX", "Return a value and change its time to live."),
+	bridge.BuiltInWrite[Rename]("RENAME", "Rename a key and return whether it was renamed."),
+	bridge.BuiltInWrite[Copy]("COPY", "Copy a value to another key and return whether it was copied."),
+	bridge.BuiltInRead[Scan]("SCAN", "Return the keys in the order of their bytes, in pages."),
+	bridge.BuiltInRead[Size]("SIZE", "Count the keys in batches."),
+	bridge.BuiltInRead[Random]("RANDOM", "Return a pseudorandom key, chosen by a number."),
 	deletePrefixOperation(),
 )
 

@@ -24,7 +24,7 @@ type Reconcile struct {
 
 // reconcileOperation needs the right for LEASE.RENEW instead of its own, so that the rules of existing users apply to it.
 func reconcileOperation() quorate.Operation {
-	op := quorate.Write[Reconcile]("LEASE.RECONCILE", "Renew a session, release the claims that the caller no longer has, and return the tokens that it has lost.")
+	op := bridge.BuiltInWrite[Reconcile]("LEASE.RECONCILE", "Renew a session, release the claims that the caller no longer has, and return the tokens that it has lost.")
 	bridge.Info(&op).Container = true
 	return op
 }

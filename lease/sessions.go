@@ -28,7 +28,7 @@ type session struct {
 	Broken bool `json:"-" quorate:"store"`
 }
 
-var sessions = quorate.NewTable[ID, session]("lease.sessions")
+var sessions = bridge.BuiltInTable(quorate.NewTable[ID, session]("lease.sessions"))
 
 func (s session) isPlaceholder() bool { return s.TTL == 0 }
 

@@ -1,36 +1,11 @@
 package core
 
 import (
-	"reflect"
-	"slices"
-	"strings"
-
 	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
-// This file has what a person needs beside RowTables and ListRows to find a table, an operation or a row.
-
-// BuiltIn reports whether the operation comes from package kv, redis or lease.
-func (o *Operation) BuiltIn() bool { return isFrom(o.kind, "/kv", "/kv/redis", "/lease") }
-
-// BuiltInTables returns the names in RowTables that belong to package kv or lease.
-func BuiltInTables(s *Service) []string {
-	// Many tables of package lease have only standard types, so they are known by their names.
-	sessions := s.tables["lease.sessions"]
-	hasLease := sessions != nil && isFrom(sessions.rowType, "/lease")
-	keys := s.tables["kv"]
-	hasKV := keys != nil && isFrom(keys.rowType, "/kv")
-	return slices.DeleteFunc(RowTables(s), func(name string) bool {
-		builtIn := hasLease && strings.HasPrefix(name, "lease.") || hasKV && s.tables[name].rowType == keys.rowType
-		return !builtIn
-	})
-}
-
-// isFrom reports whether a type, which may be nil, is declared in one of some packages of this module.
-func isFrom(t reflect.Type, packages ...string) bool {
-	return t != nil && slices.ContainsFunc(packages, func(path string) bool { return t.PkgPath() == modulePath+path })
-}
+// This file has what a person needs beside RowTables and ListRows to find a row.
 
 // browsedTable returns a table of RowTables.
 func (s *Service) browsedTable(name string) (*Table, error) {

@@ -1,9 +1,6 @@
 package core
 
-import (
-	"reflect"
-	"strings"
-)
+import "reflect"
 
 // Hooks reach the types that stay in package quorate, because users see their fields or implement them. That package imports
 // this one, and sets them when it is initialized.
@@ -29,6 +26,3 @@ var Hooks struct {
 	// RowRef, Txn and TxnResult are the types of package quorate with these names.
 	RowRef, Txn, TxnResult reflect.Type
 }
-
-// modulePath is the import path of package quorate.
-var modulePath = strings.TrimSuffix(reflect.TypeFor[Handle]().PkgPath(), "/internal/core")

@@ -179,8 +179,7 @@ func (o *Operation) endCall(view *Handle, v *values.Value, err *error) {
 // userCodeOf returns where an operation with the given types runs code of the user. An operation for which it returns 0
 // must not pass its handle to such code.
 func userCodeOf(kind, result reflect.Type, validates bool) UserCode {
-	switch kind.PkgPath() {
-	case modulePath, modulePath + "/internal/core", modulePath + "/kv", modulePath + "/kv/redis", modulePath + "/lease":
+	if isBuiltIn(kind) || kind == reflect.TypeFor[watchStep]() {
 		return 0
 	}
 	code := InBody

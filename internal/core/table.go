@@ -37,6 +37,8 @@ type Table struct {
 	formerly  []string
 	// counters is true for the table of NewCounters.
 	counters bool
+	// builtIn is set by MarkBuiltIn.
+	builtIn bool
 	// database is 0 for database 0 and for ordinary tables. If it is not 0, a table of the
 	// program with the same name replaces this table.
 	database int

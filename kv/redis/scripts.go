@@ -20,15 +20,15 @@ import (
 
 // Service is kv.Service with the operations that the commands for scripts, collections and messages need.
 var Service = quorate.Define(kv.Service.Name(), kv.Service,
-	quorate.Write[Eval]("EVAL", "Run a script in Lua 5.1 as one transaction. It calls Redis commands with redis.call."),
+	bridge.BuiltInWrite[Eval]("EVAL", "Run a script in Lua 5.1 as one transaction. It calls Redis commands with redis.call."),
 	messages,
-	quorate.Write[Publish]("PUBLISH", "Send a message to the clients that have subscribed to a channel with SUBSCRIBE."),
-	quorate.Read[Messages]("MESSAGES", "Return the messages published after a position. Messages are kept for 10 seconds."),
+	bridge.BuiltInWrite[Publish]("PUBLISH", "Send a message to the clients that have subscribed to a channel with SUBSCRIBE."),
+	bridge.BuiltInRead[Messages]("MESSAGES", "Return the messages published after a position. Messages are kept for 10 seconds."),
 	settings,
-	container(quorate.Write[SetEvents]("SETEVENTS", "Select the keyspace notifications that subscribers get, as CONFIG SET notify-keyspace-events does.")),
-	quorate.Read[GetEvents]("GETEVENTS", "Return the letters that select keyspace notifications."),
-	container(quorate.Write[Write]("REDIS", "Run a Redis command on a hash, list, set, sorted set or stream, such as HSET user:7 name ann.")),
-	container(quorate.Read[Read]("REDIS_RO", "Run a Redis command that only reads a hash, list, set, sorted set or stream, such as HGETALL user:7.")))
+	container(bridge.BuiltInWrite[SetEvents]("SETEVENTS", "Select the keyspace notifications that subscribers get, as CONFIG SET notify-keyspace-events does.")),
+	bridge.BuiltInRead[GetEvents]("GETEVENTS", "Return the letters that select keyspace notifications."),
+	container(bridge.BuiltInWrite[Write]("REDIS", "Run a Redis command on a hash, list, set, sorted set or stream, such as HSET user:7 name ann.")),
+	container(bridge.BuiltInRead[Read]("REDIS_RO", "Run a Redis command that only reads a hash, list, set, sorted set or stream, such as HGETALL user:7.")))
 
 // Eval runs a script in Lua 5.1 as one transaction, like EVAL in Redis. Its result is an integer, a
 // string, none, or a list of these. A status or an error that the script returns is a map with the
