@@ -2,7 +2,6 @@ package bridge
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -29,8 +28,13 @@ func RefuseWaitsAmong(calls []quorate.Call) []quorate.Call {
 	return calls
 }
 
-// IsTrigger reports whether a call is a result of Triggers. The name of an operation has no space.
-func IsTrigger(call *quorate.Call) bool { return strings.HasPrefix(call.Name, "trigger ") }
+// TriggerName returns the name of the trigger that a call from Triggers runs, and "" for any other call.
+func TriggerName(call *quorate.Call) string {
+	if op := core.CallOf(call).Op; op != nil {
+		return op.Info().Trigger
+	}
+	return ""
+}
 
 // IsWatch reports whether some calls are the step of a watch, which is always alone.
 func IsWatch(s *quorate.Service, calls []quorate.Call) bool {

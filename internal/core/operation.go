@@ -222,4 +222,6 @@ type OperationInfo struct {
 	Yields bool
 	// WatchedTable is the name of the table that it publishes, or "".
 	WatchedTable string
+	// Trigger is the name of the trigger that it runs, or "".
+	Trigger string
 }

@@ -68,6 +68,7 @@ func (s *Service) Triggers() (commands []*Operation) {
 	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
 		op := Function(s, "trigger "+name, s.triggers[name].Run)
 		op.upkeep = s.triggers[name].Upkeep
+		op.info.Trigger = name
 		commands = append(commands, op)
 	}
 	return commands

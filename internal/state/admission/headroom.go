@@ -71,7 +71,7 @@ func IsReclaiming(err error) bool {
 // allowance does not end when other programs take the reserve.
 func (e *Entry) hasSpaceForUpkeep(call *quorate.Call, wrote int, writes Writes) bool {
 	switch reserve := e.headroom.Reserve; {
-	case bridge.IsTrigger(call):
+	case bridge.TriggerName(call) != "":
 		return true // it ends only sessions that were admitted
 	case writes.RowsGrowth() <= rewriteBytesMax:
 		return e.gate.upkeepCalls.takeUpkeep(call, reserve/upkeepReserveBytes) // only the log grows, until it is truncated

@@ -166,7 +166,7 @@ func (r *runner) reportTrigger(run *waiterRun, err error) {
 	}
 	room, now := r.machine.room, r.meta.Clock.Time
 	pauseMin, pauseMax := r.machine.onTrigger(TriggerRun{
-		Name: strings.TrimPrefix(run.Call.Name, "trigger "), Took: time.Since(run.began), Err: err,
+		Name: bridge.TriggerName(&run.Call), Took: time.Since(run.began), Err: err,
 		Again: room.IsReady(run.Waiter), WithCalls: r.taken > 0,
 	})
 	if pauseMax > 0 {
