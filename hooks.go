@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // Package core cannot import the types of this package, so it gets them, and the few functions that need them, as hooks.
@@ -33,6 +34,7 @@ func init() {
 	core.Hooks.RowRef = reflect.TypeFor[RowRef]()
 	core.Hooks.Txn = reflect.TypeFor[Txn]()
 	core.Hooks.TxnResult = reflect.TypeFor[TxnResult]()
+	gotype.Hooks.Page = reflect.TypeFor[Page[int, int]]()
 }
 
 func newError(f core.ErrorFields) error {

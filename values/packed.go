@@ -6,12 +6,14 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/packed/layout"
 )
 
 // A list or map is either a tree, or packed: see package internal/types/packed. A cursor reads both.
 
 func init() {
+	gotype.Hooks.Value = reflect.TypeFor[Value]()
 	layout.Hooks = layout.Funcs[Value]{
 		Of: pack, FromWire: fromWire, ContentOf: Value.content, Unpack: Value.unpacked, Walk: Value.walk, HasNames: Value.hasNames,
 		IntoKnown: Value.intoKnown, Sizer: func(t reflect.Type) func(reflect.Value) int { return planOf(t, false).size },

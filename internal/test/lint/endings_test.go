@@ -3,6 +3,7 @@ package lint_test
 import (
 	"fmt"
 	"go/ast"
+	"slices"
 	"strings"
 )
 
@@ -16,7 +17,10 @@ func (f file) selected(expr *ast.SelectorExpr) (imported, name string) {
 	return f.imports[qualifier.Name], expr.Sel.Name
 }
 
-// onlySetsHooks reports whether each statement assigns to a variable of internal/core or internal/sys/platform.
+// hookPackages is the packages whose variables an init function may set.
+var hookPackages = []string{"internal/core", "internal/sys/platform", "internal/sys/dial", "internal/types/gotype", "internal/types/packed/layout"}
+
+// onlySetsHooks reports whether each statement assigns to a variable of hookPackages.
 func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 	for _, statement := range body.List {
 		assignment, ok := statement.(*ast.AssignStmt)
@@ -31,8 +35,7 @@ func (f file) onlySetsHooks(body *ast.BlockStmt) bool {
 			target = hooks
 		}
 		imported, _ := f.selected(target)
-		if imported != module+"/internal/core" && imported != module+"/internal/sys/platform" && imported != module+"/internal/sys/dial" &&
-			imported != module+"/internal/types/packed/layout" {
+		if !slices.Contains(hookPackages, strings.TrimPrefix(imported, module+"/")) {
 			return false
 		}
 	}
@@ -54,7 +57,7 @@ func checkEndings(files []file) (broken []string) {
 			switch n := node.(type) {
 			case *ast.FuncDecl:
 				if n.Recv == nil && n.Name.Name == "init" && !f.onlySetsHooks(n.Body) {
-					broken = append(broken, f.at(n)+": an init function may only set the hooks of internal/core, internal/sys/platform, internal/sys/dial and internal/types/packed/layout")
+					broken = append(broken, f.at(n)+": an init function may only set the hooks of "+strings.Join(hookPackages, ", "))
 				}
 			case *ast.SelectorExpr:
 				imported, name := f.selected(n)

@@ -19,7 +19,7 @@ func TestComponentName(t *testing.T) {
 		"PageOfMapOfStringInt": reflect.TypeFor[Page[map[string]int]](),
 		"PageOfPageOfError":    reflect.TypeFor[Page[Page[Error]]](),
 	} {
-		if got := identifier(componentNameOf("github.com/quorate/quorate", page.Name())); got != want {
+		if got := identifier(nameWithArguments(page)); got != want {
 			t.Errorf("%s is named %s, want %s", page, got, want)
 		}
 		if got := componentName(page); got != "Page" {

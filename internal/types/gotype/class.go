@@ -71,7 +71,7 @@ func StructureOf(t reflect.Type) Class {
 		return Bytes
 	case class == Array && t.Len() > 0 && t.Elem().Kind() == reflect.Uint8:
 		return ByteArray
-	case class == Struct && t.Name() == "Value" && t.PkgPath() == "github.com/quorate/quorate/values": // which imports this package
+	case class == Struct && t == Hooks.Value:
 		return Value
 	case class == Struct && t.ConvertibleTo(timeType):
 		return Time

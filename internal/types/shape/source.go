@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
@@ -87,7 +88,7 @@ func (t *Type) withSource(input bool) *Type {
 
 func goName(t reflect.Type) string {
 	switch class := gotype.ClassOf(t); {
-	case class == gotype.Struct, class == gotype.Value, t.PkgPath() == "time" && class == gotype.Time:
+	case class == gotype.Struct, class == gotype.Value, t == reflect.TypeFor[time.Time]():
 	case t.PkgPath() != "":
 		return t.String()
 	case class == gotype.Bytes:

@@ -1,0 +1,12 @@
+package gotype
+
+import "reflect"
+
+// Hooks has the public types that the packages of internal/types treat specially. They cannot name those types, whose packages
+// import them. Each type's package sets its field when it is initialized.
+var Hooks struct {
+	// Value is values.Value.
+	Value reflect.Type
+	// Page is any one instance of the generic type quorate.Page.
+	Page reflect.Type
+}
