@@ -1,6 +1,7 @@
 package usercode
 
 import (
+	"reflect"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -25,10 +26,11 @@ func stacksWith(marker string) []string {
 
 // stackOf returns stacksWith for the log. Goroutines that user code has started inherit its label, and come last.
 func stackOf(marker string) string {
+	thisPackage := reflect.TypeFor[Guard]().PkgPath() + "."
 	var own, started string
 	for _, stack := range stacksWith(marker) {
 		_, frames, _ := strings.Cut(stack, "\n#") // after the raw addresses
-		if strings.Contains(frames, "/usercode.") {
+		if strings.Contains(frames, thisPackage) {
 			own += "#" + frames + "\n\n"
 		} else {
 			started += "#" + frames + "\n\n"
