@@ -6,7 +6,19 @@ import (
 	"time"
 )
 
-// open fails unless the service of a view may use the table, which may be nil. A service that lists any table must list it.
+// This file has the reads and writes of a table's rows, to which the typed methods of quorate.Table forward. Each exported
+// method takes the same steps:
+//
+//  1. It locks the handle, and has no effect if the call has ended: see Handle.
+//  2. It checks that the service may use the table (open).
+//  3. It encodes the key, and checks the caller's rights for the row (stateKey). A scan instead leaves out the rows that the
+//     caller may not read.
+//  4. It reads or writes the state. Each row that the call's code gets to see is passed to noteInput: see inputs.go. Each write
+//     lies between beforeWrite and afterWrite, which move the row if a migration needs that, and update the indexes.
+//
+// No method returns an error. A failure panics, and so ends the transaction or query: see failure.go.
+
+// open returns the table, and fails unless the view's service may use it. The table is nil for the zero quorate.Table.
 func (t *Table) open(view *Handle) *Table {
 	if t == nil {
 		view.fault(zeroTable)
@@ -26,6 +38,7 @@ func (t *Table) Get(view *Handle, s *Slot) *Slot {
 	rowKey := t.open(view).stateKey(view, s, toRead)
 	stored, found := view.get(rowKey)
 	if !found && view.migrates {
+		// During a Move or Rename, the row may still be in the old table.
 		_, stored = view.unmoved(t, rowKey)
 		found = stored != nil
 	}
@@ -49,7 +62,7 @@ const (
 	Replace                    // keeps those fields and the expiry
 )
 
-// Write stores the row in a slot, with an expiry unless that is zero or the mode keeps it.
+// Write stores the row in a slot under the key in that slot. A zero expiry means never. Replace ignores the expiry.
 func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 	defer tx.leave()
 	if !tx.enter() {
@@ -62,8 +75,10 @@ func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 	case Put:
 		tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
 	case Overwrite:
+		// The new row is unrelated to the stored rows, so it must be logged whole, and not as a patch of a row that the
+		// command has read. Hiding the large inputs during this write ensures that: see noteOutput.
 		inputs := tx.large
-		tx.large = nil // for this write only
+		tx.large = nil
 		tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
 		tx.large = inputs
 	case Replace:
@@ -79,7 +94,9 @@ func (t *Table) Add(tx *Handle, s *Slot, n int64) int64 {
 		return 0
 	}
 	rowKey := t.open(tx).stateKey(tx, s, toRead|toWrite)
-	tx.unmoved(t, rowKey) // fails for a row that cannot be converted, which beforeWrite would discard
+	// If the row is still in an old table and cannot be converted, beforeWrite would replace it with a zero row, and the
+	// counter would start again at 0. Reading the old row first fails the transaction instead.
+	tx.unmoved(t, rowKey)
 	old := tx.beforeWrite(t, rowKey)
 	if stored, found := tx.get(rowKey); found {
 		tx.noteInput(rowKey, stored)
@@ -111,6 +128,9 @@ func (t *Table) Delete(tx *Handle, s *Slot) {
 	if !tx.enter() {
 		return
 	}
+	// The service does not list the old table of a Move or Rename, so open refuses that table. Delete still accepts it, so
+	// that a row on which the migration fails can be deleted. But if the row may have moved already, deleting it from the old
+	// table would silently have no effect, so open gets to refuse that too.
 	if !tx.isRetired(t) || tx.mayHaveMoved(t, t.stateKey(tx, s, toWrite)) {
 		t.open(tx)
 	}
@@ -143,6 +163,7 @@ func (t *Table) ScanKeys(view *Handle, bounds []Bound) Scan {
 	return t.scan(view, bounds, keysOnly, func(t *Table, view *Handle, rowKey, _ []byte) *Slot { return t.decodeKey(view, rowKey) })
 }
 
+// scan returns the rows within all bounds, except for those that are hidden. decode puts each row into a slot.
 func (t *Table) scan(view *Handle, bounds []Bound, kind scanKind, decode func(t *Table, view *Handle, rowKey, stored []byte) *Slot) Scan {
 	defer view.leave()
 	if !view.enter() {
@@ -171,7 +192,8 @@ func (t *Table) keyRange(view *Handle, bounds []Bound) keyRange {
 	return within
 }
 
-// checkListed fails if the service lists tables, but not this one.
+// checkListed fails if the service lists tables, but not this one. A service that lists no tables may use any table that has
+// no earlier version. The handle remembers the last table that has passed, so consecutive uses of one table are checked once.
 func (h *Handle) checkListed(t *Table) {
 	if h.service != nil && h.service.listsTables() {
 		switch listed := h.service.tables[t.name]; listed {
@@ -191,8 +213,8 @@ func (h *Handle) checkListed(t *Table) {
 	h.lastTable = t
 }
 
-// GetEncoded is Get with the key and the row as package codec encodes them. The table must have no earlier version or
-// name, and the row must not be modified.
+// GetEncoded is like Get, but takes the key and returns the row as package codec encodes them. It converts no row, so the table
+// must have no earlier version or name. The caller must not modify the row.
 func (t *Table) GetEncoded(view *Handle, key []byte) (row []byte, found bool) {
 	defer view.leave()
 	if !view.enter() {
@@ -206,7 +228,8 @@ func (t *Table) GetEncoded(view *Handle, key []byte) (row []byte, found bool) {
 	return row, found
 }
 
-// ReplaceEncoded is Replace, as GetEncoded is Get.
+// ReplaceEncoded stores an encoded row under an encoded key, and keeps the expiry of the existing row. As for GetEncoded, the
+// table must have no earlier version or name.
 func (t *Table) ReplaceEncoded(tx *Handle, key, row []byte) {
 	defer tx.leave()
 	if !tx.enter() {
