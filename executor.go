@@ -80,7 +80,8 @@ func Ask[R any](ctx context.Context, on Executor, q Query[R], options ...Option)
 // A function has no arguments to compare, so if the same user passes a different function with the same id,
 // that call also gets the first reply. With an empty id, each call takes effect.
 //
-// The argument on must be one of those that DB names, or a wrapper that passes the context to it.
+// The argument on must be a node, a Server of package server or a Local of package quoratetest, or a wrapper that passes ctx to
+// the Update of one of them.
 func UpdateOnce[R any](ctx context.Context, on DB, id CallID, fn func(tx *Tx) (R, error)) (R, error) {
 	var zero, result R
 	err := updateOnce(ctx, on, id, &result, func(tx *Tx) (Value, error) {
