@@ -56,7 +56,7 @@ func appendEvent(state core.State, event Event) error {
 func (u *Users) events(ctx context.Context) (events []Event, err error) {
 	events = []Event{}
 	err = u.node.View(asProcess(ctx), func(view *quorate.View) error {
-		for _, text := range bridge.ReadStateOf(view).Scan(auditKey(0), auditKey(math.MaxUint64)) {
+		for _, text := range bridge.Handle(view).State().Scan(auditKey(0), auditKey(math.MaxUint64)) {
 			events = append(events, Event{})
 			if err := json.Unmarshal(text, &events[len(events)-1]); err != nil {
 				return fmt.Errorf("read the audit trail: %w", err)

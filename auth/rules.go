@@ -27,7 +27,7 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 	if rule == "" {
 		return nil, nil
 	}
-	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(core.RowTables((*core.Service)(u.node.Service())), acl.LockTable) {
+	if _, ok := acl.LockPattern(rule); ok && !slices.Contains(core.RowTables(bridge.Service(u.node.Service())), acl.LockTable) {
 		return nil, invalid("the service has no locks: it does not include package lease")
 	}
 	switch sign, name := rule[:1], rule[1:]; sign {
@@ -44,9 +44,9 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 		if rules := u.tableRules(access, pattern); len(rules) > 0 {
 			return rules, nil
 		}
-		if table, ok := acl.TableOf(pattern); ok && !(*core.Service)(u.node.Service()).HasTable(table) {
+		if table, ok := acl.TableOf(pattern); ok && !bridge.Service(u.node.Service()).HasTable(table) {
 			return nil, invalid("the service has no such table")
-		} else if !ok && pattern != "*" && !(*core.Service)(u.node.Service()).HasTable(acl.KeyTable) {
+		} else if !ok && pattern != "*" && !bridge.Service(u.node.Service()).HasTable(acl.KeyTable) {
 			return nil, invalid("the service has tables instead of keys: write ~table(NAME)")
 		}
 	}
@@ -60,7 +60,7 @@ func (u *Users) tableRules(access, pattern string) (rules []string) {
 	if !isTable || !isPrefix {
 		return nil
 	}
-	for _, table := range core.RowTables((*core.Service)(u.node.Service())) {
+	for _, table := range core.RowTables(bridge.Service(u.node.Service())) {
 		if strings.HasPrefix(table, prefix) {
 			rules = append(rules, access+"~table("+table+")")
 		}
@@ -82,7 +82,7 @@ func (u *Users) resolveOperation(sign, name string) (rules []string, err error) 
 	}
 	command, _, _ := strings.Cut(name, "|")
 	switch free := slices.Contains(strings.Fields(alwaysAllowed), command); {
-	case ok && !bridge.Info(op).Container:
+	case ok && !bridge.Operation(op).Info().Container:
 		return []string{sign + name}, nil
 	case free && sign == "+":
 		return nil, nil
@@ -101,7 +101,7 @@ var baseCategories = []string{string(acl.All), string(acl.Read), string(acl.Writ
 func (u *Users) categories() map[string][]string {
 	all := map[string][]string{"read": nil, "write": nil, "admin": nil}
 	for _, op := range u.node.Service().Operations() {
-		if category := string(acl.CategoryOf(op.Writes()))[1:]; !bridge.Info(&op).Container {
+		if category := string(acl.CategoryOf(op.Writes()))[1:]; !bridge.Operation(&op).Info().Container {
 			all[category] = append(all[category], strings.ToLower(op.Name()))
 		}
 	}

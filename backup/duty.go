@@ -132,7 +132,7 @@ func (d *duty) beginRound(ctx context.Context) (r round) {
 	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()
 	err := d.node.View(ctx, func(view *quorate.View) error {
-		if at := bridge.Context(view); at.Time != 0 { // the clock begins with the first write
+		if at := bridge.Handle(view).At(); at.Time != 0 { // the clock begins with the first write
 			d.clusterOffset = new(view.Now().Sub(platform.Of(d.node).Now()))
 			r.wallOffset = at.WallOffset
 			r.clock = logtime.State{Time: max(at.Clock, at.Time), Offset: cmp.Or(at.WallOffset, at.Offset)}

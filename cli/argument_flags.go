@@ -66,7 +66,7 @@ func newArgumentFlags(cmd *cobra.Command, op *quorate.Operation, in io.Reader) *
 	nodes.staleFlag(&others)
 	g := &argumentFlags{cmd: cmd, op: op, in: in}
 	flags := cmd.Flags()
-	for _, argument := range bridge.Signature(op).Arguments() {
+	for _, argument := range bridge.Operation(op).Signature().Arguments() {
 		f := &argumentFlag{argument: argument, name: nameOf(argument.Name)}
 		for f.name == "" || f.name == "help" || others.Flags().Lookup(f.name) != nil || flags.Lookup(f.name) != nil {
 			f.name = strings.TrimSuffix("arg-"+f.name, "-")
@@ -82,7 +82,9 @@ func newArgumentFlags(cmd *cobra.Command, op *quorate.Operation, in io.Reader) *
 }
 
 // isTransaction reports whether the operation takes one JSON object.
-func (g *argumentFlags) isTransaction() bool { return bridge.Signature(g.op).Arguments() == nil }
+func (g *argumentFlags) isTransaction() bool {
+	return bridge.Operation(g.op).Signature().Arguments() == nil
+}
 
 // flag returns the flag of an argument, nil if there is none.
 func (g *argumentFlags) flag(argument string) *argumentFlag {

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/lease"
 )
@@ -74,7 +75,7 @@ TTL, as by the command expire. A row whose TTL has ended is listed under "delete
 // isLeaseTable reports whether a table of a service belongs to package lease. A user's table may have a name such as
 // lease.notes, and even the name of one of these tables if the service lacks that package.
 func isLeaseTable(service *quorate.Service, table string) bool {
-	return (*core.Service)(service).HasTable(acl.LockTable) && (*core.Service)(lease.Service).HasTable(table)
+	return bridge.Service(service).HasTable(acl.LockTable) && bridge.Service(lease.Service).HasTable(table)
 }
 
 // describeEntry returns a line with the keys that an entry has written, and whether it raises the level. The line has
@@ -91,7 +92,7 @@ func describeEntry(service *quorate.Service, e backup.Entry) string {
 			action = change.Action
 			fmt.Fprintf(&text, "  %s", action)
 		}
-		key := core.KeyText((*core.Service)(service), change.Table, change.Key)
+		key := core.KeyText(bridge.Service(service), change.Table, change.Key)
 		fmt.Fprintf(&text, " %s %s", printableJSON(change.Table), printableJSON(key))
 	}
 	return text.String()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/kv"
@@ -21,7 +22,7 @@ func TestDescribeEntry_KeysAsRowsTakesThem(t *testing.T) {
 	service := quorate.Define("shop", kv.Service, quorate.NewTable[int64, string]("orders"))
 	for _, c := range [][2]string{{"orders", "-42"}, {"kv", `"a b"`}, {"kv.3", `"\u202e\u009b"`}, {"kv", `"12"`}} {
 		table, key := c[0], c[1]
-		row, err := core.DecodeLine((*core.Service)(service), []byte(`{"table":"`+table+`","key":`+key+`}`), 0)
+		row, err := core.DecodeLine(bridge.Service(service), []byte(`{"table":"`+table+`","key":`+key+`}`), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +55,7 @@ func TestDescribeEntry_AnyKey(t *testing.T) {
 		if table == "" && !strings.HasSuffix(line, fmt.Sprintf("set  %q", key)) {
 			t.Errorf("a key without a table is shown as %q", line)
 		}
-		s := (*core.Service)(service)
+		s := bridge.Service(service)
 		for _, stateKey := range [][]byte{append([]byte(table+"\x00"), key...), key} {
 			for _, text := range []string{
 				core.NameRow(s, core.Row{Table: table, Key: stateKey}), core.DescribeKey(s, stateKey),

@@ -116,7 +116,7 @@ are printed first).`,
 func (p *program) exampleLoad() string {
 	op := p.exampleOperation()
 	words := exampleOf(op)
-	for i, a := range bridge.Signature(op).Arguments()[:len(words)] {
+	for i, a := range bridge.Operation(op).Signature().Arguments()[:len(words)] {
 		if a.Type.Kind() == reflect.String {
 			words[i] += "-" + loadgen.Placeholder
 			break

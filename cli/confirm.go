@@ -62,7 +62,7 @@ func (p *program) slip(given *argumentFlags, places []*argumentFlag, words []str
 
 // returnsPages reports whether the result of an operation has the fields next and more.
 func returnsPages(op *quorate.Operation) bool {
-	fields, _ := bridge.Signature(op).Result.Keyword("properties").(args.Schema)
+	fields, _ := bridge.Operation(op).Signature().Result.Keyword("properties").(args.Schema)
 	return fields.Keyword("next") != nil && fields.Keyword("more") != nil
 }
 

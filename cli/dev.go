@@ -68,7 +68,7 @@ func (p *program) firstCall() (command, path string) {
 		return p.commandOf["INC"] + " hits", typedExample("INC -d", `{"key":"hits"}`)
 	}
 	op := p.exampleOperation()
-	if bridge.Signature(op).Arguments() == nil {
+	if bridge.Operation(op).Signature().Arguments() == nil {
 		return "status", "status"
 	}
 	words := exampleOf(op)

@@ -19,7 +19,7 @@ func (p *program) exampleOperation() *quorate.Operation {
 	operations := p.service.Operations()
 	for i := range operations {
 		op := &operations[i]
-		if bridge.Signature(op).Arguments() != nil && !slices.ContainsFunc(exampleOf(op), isJSON) {
+		if bridge.Operation(op).Signature().Arguments() != nil && !slices.ContainsFunc(exampleOf(op), isJSON) {
 			return op
 		}
 	}
@@ -49,7 +49,7 @@ func (p *program) example(op *quorate.Operation, given *argumentFlags, command s
 // exampleOf returns arguments that an operation takes: the required ones, a string being the name
 // of its field.
 func exampleOf(op *quorate.Operation) (words []string) {
-	arguments := bridge.Signature(op).Arguments()
+	arguments := bridge.Operation(op).Signature().Arguments()
 	last := -1
 	for i, a := range arguments {
 		if !a.Optional && !a.List {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/lease"
 )
 
@@ -74,7 +74,7 @@ func (p *program) operationsByOrigin() (own, ofKV, ofLease []string) {
 			own = append(own, name)
 		case slices.ContainsFunc(lease.Service.Operations(), same):
 			ofLease = append(ofLease, name)
-		case p.hasKV && (*core.Operation)(&op).BuiltIn(): // also those of kv/redis, which this package must not import
+		case p.hasKV && bridge.Operation(&op).BuiltIn(): // also those of kv/redis, which this package must not import
 			ofKV = append(ofKV, name)
 		default:
 			own = append(own, name)

@@ -94,7 +94,7 @@ func (p *program) addExec(root *cobra.Command) {
 
 // execText returns the words of exec as arguments. There a time.Duration is a number of nanoseconds.
 func execText(op *quorate.Operation, words []string) (text [][]byte) {
-	arguments := bridge.Signature(op).Arguments()
+	arguments := bridge.Operation(op).Signature().Arguments()
 	for i, word := range words {
 		if len(arguments) > 0 && typeWord(arguments[min(i, len(arguments)-1)].Type) == "duration" && isInteger(word) {
 			word += "ns"

@@ -12,7 +12,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/core"
 )
 
 // shadowedPrefix begins the name of an operation's command if another command has its own name.
@@ -124,7 +123,7 @@ func callPages(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, del
 // be a retry.
 func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
 	call := bridge.Wire{Name: op.Name(), Args: args}.Call()
-	if _, err := bridge.Check(l.flags.service, call); (*core.Service)(l.flags.service).LeaveSizeToNode(core.CallOf(&call), err) != nil {
+	if _, err := bridge.Check(l.flags.service, call); bridge.Service(l.flags.service).LeaveSizeToNode(bridge.Call(&call), err) != nil {
 		e, ok := errors.AsType[*quorate.Error](err)
 		if !ok {
 			return quorate.Reply{}, usage("%v", err)

@@ -202,14 +202,14 @@ func statusWithID(err *quorate.Error) int {
 func (l *surface) operations() {
 	for _, op := range programService.Operations() {
 		name, required := "operation "+op.Name()+": ", 0
-		for i, a := range bridge.Signature(&op).Arguments() {
+		for i, a := range bridge.Operation(&op).Signature().Arguments() {
 			l.add("%sargument %d %s %s list=%t optional=%t default=%q unit=%q", name, i+1, a.Name, typeWord(a.Type), a.List, a.Optional, content(a.Default), a.Unit)
 			if !a.Optional {
 				required++
 			}
 		}
 		l.add("%swrites=%t, requires %d arguments", name, op.Writes(), required)
-		arguments, result := bridge.Signature(&op).Schemas()
+		arguments, result := bridge.Operation(&op).Signature().Schemas()
 		var takes, gives schema
 		if err := json.Unmarshal(arguments, &takes); err != nil {
 			l.t.Fatal(err)
@@ -217,7 +217,7 @@ func (l *surface) operations() {
 		if err := json.Unmarshal(result, &gives); err != nil {
 			l.t.Fatal(err)
 		}
-		if bridge.Signature(&op).Arguments() == nil {
+		if bridge.Operation(&op).Signature().Arguments() == nil {
 			for field := range takes.Properties {
 				l.add("%sfield %s", name, field)
 			}

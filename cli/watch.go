@@ -23,7 +23,7 @@ func (p *program) watchCommand() *cobra.Command {
 	watches := bridge.Watches(p.service)
 	var tables []string
 	for i := range watches {
-		tables = append(tables, bridge.Info(&watches[i]).WatchedTable)
+		tables = append(tables, bridge.Operation(&watches[i]).Info().WatchedTable)
 	}
 	var watch watchstep.JSONWatch
 	cmd := &cobra.Command{
@@ -58,7 +58,7 @@ Tables: ` + strings.Join(tables, ", "),
 			if !ok {
 				return usage("--db is only for the table %s", acl.KeyTable)
 			}
-			return p.printWatch(cmd, nodes, (*core.Operation)(op).Watched(), watch)
+			return p.printWatch(cmd, nodes, bridge.Operation(op).Watched(), watch)
 		},
 	}
 	flags := cmd.Flags()

@@ -38,7 +38,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	for i := range calls {
 		refusal := bridge.Raw(&calls[i]).Refusal
 		if refusal == nil { // the node takes each call to have the shapes of this client
-			refusal = (*core.Service)(c.service).CheckShapes(calls[i].Name, core.CallOf(&calls[i]))
+			refusal = bridge.Service(c.service).CheckShapes(calls[i].Name, bridge.Call(&calls[i]))
 		}
 		switch err := checkCall(&calls[i]); {
 		case refusal == nil && err == nil:

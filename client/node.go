@@ -169,14 +169,14 @@ func (c *Client) greet(ctx context.Context, n *node, wire net.Conn, preface stri
 	isFirst := own == nil && n.failures == 0
 	c.mu.Unlock()
 	if isFirst || c.config.dialer.IsConfirmed(addr, wire) {
-		return handshake(wire, preface, hello, bridge.Shapes(c.service))
+		return handshake(wire, preface, hello, bridge.Service(c.service).CallShapes())
 	}
 	if own == nil || len(hello) > 0 && c.config.TLS == nil {
 		if err := c.recognize(ctx, addr, wire, preface, own); err != nil {
 			return nil, err
 		}
 	}
-	made, err := handshake(wire, preface, hello, bridge.Shapes(c.service))
+	made, err := handshake(wire, preface, hello, bridge.Service(c.service).CallShapes())
 	_, rejected := errors.AsType[rejection](err)
 	if rejected || err == nil && own != nil && made.cluster.id != own.id && !made.cluster.history().IsRecoveryOf(own.id) {
 		if err := c.config.dialer.Confirm(ctx, addr, wire); err != nil {

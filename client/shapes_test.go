@@ -341,7 +341,7 @@ func TestShapes_Large_AreSentOnRequest(t *testing.T) {
 	type long struct{ FirstOfManyFields, SecondOfManyFields, ThirdOfManyFields string }
 	type longer struct{ A, B, C, D, E, F long }
 	service := quorate.Define("bank", swappedBank, quorate.Read[wide[longer]]("WIDE", ""))
-	if size := len(bridge.Shapes(service).Encoded()); size <= 16<<10 {
+	if size := len(bridge.Service(service).CallShapes().Encoded()); size <= 16<<10 {
 		t.Fatalf("the shapes have only %d bytes", size)
 	}
 	inBubble(t, func(t *testing.T) {

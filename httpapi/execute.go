@@ -57,13 +57,13 @@ func splitName(segment string) (name string, database int) {
 func (s *Server) lookup(name string) (*quorate.Operation, bool) {
 	name, database := splitName(name)
 	op, ok := bridge.OperationIn(s.config.Service, name, database)
-	return op, ok && bridge.Info(op).WatchedTable == ""
+	return op, ok && bridge.Operation(op).Info().WatchedTable == ""
 }
 
 // execute serves one request for an operation.
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Operation, database int) {
 	pool := s.memory
-	if r.ContentLength >= 0 && r.ContentLength <= bridge.UpkeepBytesMax && bridge.IsUpkeepName(s.config.Service, op.Name()) {
+	if r.ContentLength >= 0 && r.ContentLength <= bridge.UpkeepBytesMax && bridge.Service(s.config.Service).IsUpkeep(op.Name(), nil) {
 		pool = s.upkeepMemory
 	}
 	memory := pool.Account(share.Host(r.RemoteAddr))

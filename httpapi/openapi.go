@@ -80,7 +80,7 @@ func servers() []any {
 }
 
 func describeOperation(op *quorate.Operation, id string, refusals []clientError, schemas *args.Components) object {
-	signature := bridge.Signature(op)
+	signature := bridge.Operation(op).Signature()
 	arguments := schemas.Arguments(op.Name(), signature)
 	fields := object{
 		"value", schemas.Result(signature),

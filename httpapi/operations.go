@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 )
 
 const operationsPath = "/v1/operations"
@@ -64,11 +63,11 @@ func newCatalog(service *quorate.Service) []byte {
 	for i := range operations {
 		op := &operations[i]
 		d := operationInfo{Name: op.Name(), Doc: op.Doc(), Writes: op.Writes(), Method: http.MethodPost, Path: pathOf(op), BuiltIn: isBuiltIn(op)}
-		d.Arguments, d.Result = bridge.Signature(op).Schemas()
+		d.Arguments, d.Result = bridge.Operation(op).Signature().Schemas()
 		list.Operations = append(list.Operations, d)
 	}
 	for _, op := range bridge.Watches(service) {
-		list.Watches = append(list.Watches, watchInfo{Name: op.Name(), Doc: op.Doc(), Table: bridge.Info(&op).WatchedTable, Path: watchPath(&op)})
+		list.Watches = append(list.Watches, watchInfo{Name: op.Name(), Doc: op.Doc(), Table: bridge.Operation(&op).Info().WatchedTable, Path: watchPath(&op)})
 	}
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
@@ -79,7 +78,7 @@ func newCatalog(service *quorate.Service) []byte {
 	return body.Bytes()
 }
 
-func isBuiltIn(op *quorate.Operation) bool { return (*core.Operation)(op).BuiltIn() }
+func isBuiltIn(op *quorate.Operation) bool { return bridge.Operation(op).BuiltIn() }
 
 // pathOf returns the path of an operation.
 func pathOf(op *quorate.Operation) string { return "/" + strings.ToLower(op.Name()) }

@@ -184,7 +184,7 @@ func TestOwnTypes_ExportAndImport(t *testing.T) {
 		state := inmem.New(leaseService).Data
 		tx := bridge.NewTx(leaseService, state, core.ApplyContext{})
 		var got string
-		err := errors.Join(core.ImportRow((*core.Handle)(&tx.View), []byte(line)), core.ExportRows((*core.Handle)(&tx.View), func(line []byte) error {
+		err := errors.Join(core.ImportRow(bridge.Handle(&tx.View), []byte(line)), core.ExportRows(bridge.Handle(&tx.View), func(line []byte) error {
 			got += string(line)
 			return nil
 		}))

@@ -20,7 +20,7 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 	operations := s.config.Service.Operations()
 	for i := range operations {
 		op := &operations[i]
-		if bridge.Info(op).Yields && (s.config.Routes["POST "+pathOf(op)] != nil || s.config.Routes[pathOf(op)] != nil) {
+		if bridge.Operation(op).Info().Yields && (s.config.Routes["POST "+pathOf(op)] != nil || s.config.Routes[pathOf(op)] != nil) {
 			continue
 		}
 		mux.HandleFunc("POST "+pathOf(op), func(w http.ResponseWriter, r *http.Request) { s.execute(w, r, op, 0) })

@@ -176,5 +176,5 @@ func (s *Server) admitOverflow(w http.ResponseWriter, r *http.Request) (release 
 // isUpkeep reports whether a request calls an operation that is upkeep.
 func (s *Server) isUpkeep(r *http.Request) bool {
 	name, _ := splitName(strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/v1/"), "/"))
-	return r.Method == http.MethodPost && r.ContentLength <= bridge.UpkeepBytesMax && bridge.IsUpkeepName(s.config.Service, name)
+	return r.Method == http.MethodPost && r.ContentLength <= bridge.UpkeepBytesMax && bridge.Service(s.config.Service).IsUpkeep(name, nil)
 }

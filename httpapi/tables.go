@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
@@ -34,7 +35,7 @@ type rowPage struct {
 
 // tables serves GET /v1/tables.
 func (s *Server) tables(w http.ResponseWriter, _ *http.Request) {
-	service := (*core.Service)(s.config.Service)
+	service := bridge.Service(s.config.Service)
 	sendJSON(w, struct {
 		Tables  []string `json:"tables"`
 		BuiltIn []string `json:"built_in,omitempty"`
@@ -81,7 +82,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 		return page, err
 	}
 	defer s.pages.release()
-	service, table := (*core.Service)(s.config.Service), r.PathValue("name")
+	service, table := bridge.Service(s.config.Service), r.PathValue("name")
 	page.Rows = []json.RawMessage{}
 	page.KeyFields, page.RowFields = core.FieldNames(service, table)
 	err = s.config.View(ctx, func(view *quorate.View) (err error) {
@@ -95,7 +96,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 			}
 		}
 		size, fits := 0, true
-		err = core.ListRows((*core.Handle)(view), table, from, func(stored, line []byte) bool {
+		err = core.ListRows(bridge.Handle(view), table, from, func(stored, line []byte) bool {
 			if len(page.Rows) == pageRowsMax || size > pageBytesMax {
 				page.Next = base64.RawURLEncoding.EncodeToString(stored)
 				return false

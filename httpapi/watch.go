@@ -39,7 +39,7 @@ func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Exe
 	if show != nil {
 		stream.showKey = func(key any) bool { return show(*key.(*K)) }
 	}
-	stream.serve(on, bridge.TableOf(table))
+	stream.serve(on, bridge.Table(table))
 }
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
@@ -54,7 +54,7 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 			if database == 0 {
 				s.addWatch(mux, op, "")
 			}
-			if database != 0 || bridge.Info(op).WatchedTable == acl.KeyTable {
+			if database != 0 || bridge.Operation(op).Info().WatchedTable == acl.KeyTable {
 				s.addWatch(mux, op, suffix)
 			}
 		}
@@ -66,7 +66,7 @@ func (s *Server) addWatch(mux *http.ServeMux, op *quorate.Operation, suffix stri
 	handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		stream := watchStream{w: w, r: r, published: true, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
 		defer stream.memory.Close()
-		stream.serve(s.config.Executor, (*core.Operation)(op).Watched())
+		stream.serve(s.config.Executor, bridge.Operation(op).Watched())
 	}))
 	for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
 		if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path + suffix}}); taken == otherRoutes {

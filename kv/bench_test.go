@@ -78,10 +78,10 @@ func BenchmarkOperations(b *testing.B) {
 func run(op *quorate.Operation, tx *quorate.Tx, state core.State, at core.ApplyContext, args [][]byte) (err error) {
 	if op.Writes() {
 		bridge.ResetTx(tx, kv.Service, state, at)
-		_, err = bridge.Apply(op, tx, args)
+		_, err = bridge.Operation(op).Run(bridge.Handle(&tx.View), args)
 	} else {
-		bridge.OpenView(&tx.View, &tx.View, kv.Service, state, &at)
-		_, err = bridge.Read(op, &tx.View, args)
+		bridge.Handle(&tx.View).OpenView(bridge.Handle(&tx.View), bridge.Service(kv.Service), state, &at)
+		_, err = bridge.Operation(op).Run(bridge.Handle(&tx.View), args)
 	}
 	return err
 }

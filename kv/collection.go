@@ -4,7 +4,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -53,9 +52,9 @@ func shownWithin(from quorate.Reader, value quorate.Value, bytesMax int) quorate
 	if typ == "" {
 		return value
 	}
-	view := (*quorate.View)(core.Hooks.HandleOf(from))
-	bridge.BeginSpan(view)
-	defer bridge.EndSpan(view)
+	view := bridge.HandleOf(from)
+	view.BeginSpan()
+	defer view.EndSpan()
 	large := collection.Open(from, value)
 	slice := large.Slice
 	if typ == collection.Stream {

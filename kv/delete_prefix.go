@@ -5,7 +5,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 )
 
 // DeletePrefix deletes the keys with a prefix, in batches as Flush does: while More is true, the caller repeats it with
@@ -29,7 +28,7 @@ type PrefixBatch struct {
 
 func deletePrefixOperation() quorate.Operation {
 	op := bridge.BuiltInWrite[DeletePrefix]("DELETE_PREFIX", "Delete the keys with a prefix in batches, and count them. A dry run only counts them.")
-	bridge.Info(&op).Yields = true
+	bridge.Operation(&op).Info().Yields = true
 	return op
 }
 
@@ -46,10 +45,10 @@ func (d DeletePrefix) Apply(tx *quorate.Tx) (PrefixBatch, error) {
 	if err := bridge.Refusal(tx, d.Validate()); err != nil {
 		return PrefixBatch{}, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
-	if user := bridge.UserOf(&tx.View); user != nil && !slices.Contains(user.Operations, "+delete_prefix") {
-		(*core.Handle)(&tx.View).CheckOperation("FLUSH", true) // stored rules such as -@dangerous name only that operation
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
+	if user := bridge.Handle(&tx.View).At().User; user != nil && !slices.Contains(user.Operations, "+delete_prefix") {
+		bridge.Handle(&tx.View).CheckOperation("FLUSH", true) // stored rules such as -@dangerous name only that operation
 	}
 	done := deleteBatch(tx, keyRange{prefix: d.Prefix, after: d.After}, d.DryRun)
 	return PrefixBatch{Keys: done.Deleted, Next: done.Next, More: done.More}, nil

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/values"
 )
 
@@ -40,7 +40,7 @@ func read(from quorate.Reader, key Key) (quorate.Value, bool) {
 
 // forgetReads precedes a write that replaces a value instead of editing it. The log then has the whole value, so that it
 // also arrives on a member whose old value differs.
-func forgetReads(tx *quorate.Tx) { (*core.Handle)(&tx.View).ForgetInputs() }
+func forgetReads(tx *quorate.Tx) { bridge.Handle(&tx.View).ForgetInputs() }
 
 // store stores a value without an expiry.
 func store(tx *quorate.Tx, key Key, value quorate.Value) {

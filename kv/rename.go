@@ -29,8 +29,8 @@ func (r Rename) Apply(tx *quorate.Tx) (renamed bool, err error) {
 	if err := bridge.Refusal(tx, r.Validate()); err != nil {
 		return false, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	target, err := targetOf(tx, r.ToDB)
 	if err != nil {
 		return false, err
@@ -84,8 +84,8 @@ func (c Copy) Apply(tx *quorate.Tx) (copied bool, err error) {
 	if err := bridge.Refusal(tx, c.Validate()); err != nil {
 		return false, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	target, err := targetOf(tx, c.ToDB)
 	if err != nil {
 		return false, err

@@ -80,13 +80,13 @@ func (s Scan) Validate() error {
 
 // Read implements quorate.Query.
 func (s Scan) Read(view *quorate.View) (Page, error) {
-	bridge.BeginSpan(view)
-	defer bridge.EndSpan(view)
+	bridge.Handle(view).BeginSpan()
+	defer bridge.Handle(view).EndSpan()
 	if s.Values {
-		(*core.Handle)(view).CheckOperation("GET", false)
+		bridge.Handle(view).CheckOperation("GET", false)
 	}
 	if s.Versions {
-		(*core.Handle)(view).CheckOperation("VERSION", false)
+		bridge.Handle(view).CheckOperation("VERSION", false)
 	}
 	if s.Limit == 0 {
 		s.Limit = scanLimitDefault

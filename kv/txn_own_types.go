@@ -22,7 +22,7 @@ func (t Txn) hasOwnTypes(s *quorate.Service) bool {
 	return slices.ContainsFunc(t.Then, hasOwnArguments) || slices.ContainsFunc(t.Else, hasOwnArguments) || slices.ContainsFunc(t.If, func(c Condition) bool {
 		call, _ := s.Call(c.Query) // an error is reported later
 		op, known := bridge.Lookup(s, &call)
-		return hasOwnArguments(c.Query) || known && bridge.Signature(op).OwnResult != nil
+		return hasOwnArguments(c.Query) || known && bridge.Operation(op).Signature().OwnResult != nil
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -13,7 +13,7 @@ import (
 // watch publishes the keys. A user needs GET too: in the rules of Redis, +watch allows no reading.
 var watch = func() quorate.Operation {
 	op := quorate.Watch(tables[0], "WATCH", "Follow the keys and their changes.")
-	(*core.Operation)(&op).ShowAs(func(row any) quorate.Value { return watched(*row.(*record)) }, "GET")
+	bridge.Operation(&op).ShowAs(func(row any) quorate.Value { return watched(*row.(*record)) }, "GET")
 	return op
 }()
 

@@ -25,8 +25,8 @@ var (
 //
 // The key stays attached if the row is replaced or deleted. Call Detach in a command that deletes the row.
 func Attach[K, V any](tx *quorate.Tx, id ID, table quorate.Table[K, V], key K) error {
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	return attach(tx, id, table.Ref(tx, key))
 }
 
@@ -53,15 +53,15 @@ const refBytesMax = NameBytesMax + 65
 
 // Detach undoes Attach, and leaves the row as it is.
 func Detach[K, V any](tx *quorate.Tx, table quorate.Table[K, V], key K) {
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	detach(tx, table.Ref(tx, key))
 }
 
 // Owner returns the session to which the row under a key is attached. Use it to attach a row that is derived from that row.
 func Owner[K, V any](tx *quorate.Tx, table quorate.Table[K, V], key K) (id ID, attached bool) {
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	return ownerOf(tx, table.Ref(tx, key))
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // Sessions expire by a clock of their own, which counts ticks. A tick is a row with a TTL, so it is never shorter than
@@ -128,7 +128,7 @@ func expireSession(tx *quorate.Tx, due deadlineKey, work *int) error {
 	s, _ := sessions.Get(tx, due.Session)
 	s.Deadline = due.Tick
 	parts := s.Parts // a failure may come at the last one
-	err := (*core.Handle)(&tx.View).Isolate(func() (err error) {
+	err := bridge.Handle(&tx.View).Isolate(func() (err error) {
 		parts, err = endSession(tx, Ending{Session: due.Session, Expired: true}, s, partsPerRun-*work)
 		return err
 	})

@@ -15,8 +15,8 @@ type Close struct {
 
 // Apply implements quorate.Command.
 func (c Close) Apply(tx *quorate.Tx) (bool, error) {
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	s, err := ownSession(&tx.View, c.Session)
 	if err == ErrEnded {
 		return false, nil

@@ -32,8 +32,8 @@ func (p Put) Apply(tx *quorate.Tx) (bool, error) {
 	if err := bridge.Refusal(tx, p.Validate()); err != nil {
 		return false, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	_, replaced := Entries.Get(tx, p.Key)
 	if err := Attach(tx, p.Session, Entries, p.Key); err != nil {
 		return false, err
@@ -55,8 +55,8 @@ func (d Delete) Apply(tx *quorate.Tx) (bool, error) {
 	if err := bridge.Refusal(tx, d.Validate()); err != nil {
 		return false, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	_, existed := Entries.Get(tx, d.Key)
 	Entries.Delete(tx, d.Key)
 	Detach(tx, Entries, d.Key)

@@ -100,8 +100,8 @@ func (a Acquire) Apply(tx *quorate.Tx) (uint64, error) {
 	if err := bridge.Refusal(tx, a.Validate()); err != nil {
 		return 0, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	if err := checkLock(&tx.View, a.Name); err != nil {
 		return 0, err
 	}
@@ -198,8 +198,8 @@ func (r Release) Apply(tx *quorate.Tx) (bool, error) {
 	if err := bridge.Refusal(tx, r.Validate()); err != nil {
 		return false, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	key := claimKey{r.Session, r.Name, r.Claim}
 	s, lives := sessions.Get(tx, r.Session)
 	c, exists := claims.Get(tx, key)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 )
 
 // State says what a claim does.
@@ -73,7 +72,7 @@ func (l Locks) Read(view *quorate.View) (page ClaimPage, err error) {
 	if err != nil {
 		return page, err
 	}
-	user, read := bridge.UserOf(view), 0
+	user, read := bridge.Handle(view).At().User, 0
 	for place, key := range queue.Range(view, quorate.From(queueKey{Name: l.Prefix}), quorate.After(after)) {
 		if !strings.HasPrefix(place.Name, l.Prefix) {
 			break
@@ -123,9 +122,9 @@ func (b Break) Apply(tx *quorate.Tx) (broken []Claim, err error) {
 	if err := bridge.Refusal(tx, b.Validate()); err != nil {
 		return nil, err
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
-	(*core.Handle)(&tx.View).CheckOperation("LEASE.RELEASE", true)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
+	bridge.Handle(&tx.View).CheckOperation("LEASE.RELEASE", true)
 	if err := checkLock(&tx.View, b.Name); err != nil {
 		return nil, err
 	}

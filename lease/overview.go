@@ -85,7 +85,7 @@ func (o Overview) Read(view *quorate.View) (Summary, error) {
 
 // tallyLocks counts the claims of each lock with a prefix that the user may use.
 func tallyLocks(view *quorate.View, prefix string) (tallies []tally, partial bool) {
-	user, scanned := bridge.UserOf(view), 0
+	user, scanned := bridge.Handle(view).At().User, 0
 	for place := range queue.Keys(view, quorate.From(queueKey{Name: prefix})) {
 		if !strings.HasPrefix(place.Name, prefix) {
 			break

@@ -5,7 +5,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 )
 
 // Reconcile renews a session like Renew, and compares what the caller has with what the cluster has. It returns the
@@ -25,15 +24,15 @@ type Reconcile struct {
 // reconcileOperation needs the right for LEASE.RENEW instead of its own, so that the rules of existing users apply to it.
 func reconcileOperation() quorate.Operation {
 	op := bridge.BuiltInWrite[Reconcile]("LEASE.RECONCILE", "Renew a session, release the claims that the caller no longer has, and return the tokens that it has lost.")
-	bridge.Info(&op).Container = true
+	bridge.Operation(&op).Info().Container = true
 	return op
 }
 
 // Apply implements quorate.Command.
 func (r Reconcile) Apply(tx *quorate.Tx) (lost []uint64, err error) {
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
-	(*core.Handle)(&tx.View).CheckOperation("LEASE.RENEW", true)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
+	bridge.Handle(&tx.View).CheckOperation("LEASE.RENEW", true)
 	s, err := ownSession(&tx.View, r.Session)
 	if err != nil {
 		return nil, err
@@ -79,7 +78,7 @@ func (r Reconcile) releaseUnlisted(tx *quorate.Tx, holder owner) (tokens []uint6
 		}
 	}
 	for _, key := range unlisted {
-		(*core.Handle)(&tx.View).CheckOperation("LEASE.RELEASE", true)
+		bridge.Handle(&tx.View).CheckOperation("LEASE.RELEASE", true)
 		c, _ := claims.Get(tx, key) // the release of an earlier claim may have granted it
 		releaseOnRequest(tx, holder, key, c)
 	}

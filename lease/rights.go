@@ -11,7 +11,7 @@ import (
 
 // checkLock refuses a lock that the user may not use.
 func checkLock(view *quorate.View, name string) error {
-	if user := bridge.UserOf(view); !user.MayUseLock(name) {
+	if user := bridge.Handle(view).At().User; !user.MayUseLock(name) {
 		return quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to use the lock %.64q", user.Name, name)
 	}
 	return nil
@@ -31,7 +31,7 @@ func callerAsOwner(view *quorate.View) owner {
 	if name := view.Caller(); name != "" {
 		return owner(name)
 	}
-	if bridge.OriginOf(view).Login == "" {
+	if bridge.Handle(view).At().Origin.Login == "" {
 		return ownerProcess
 	}
 	return ownerDefault
@@ -55,7 +55,7 @@ func (o owner) isForcedBy(view *quorate.View) bool {
 
 // checkOwner refuses a session that the user may not use.
 func checkOwner(view *quorate.View, id ID, o owner) error {
-	if user := bridge.UserOf(view); user.HasLockRules() && o != callerAsOwner(view) {
+	if user := bridge.Handle(view).At().User; user.HasLockRules() && o != callerAsOwner(view) {
 		return quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to use session %d, because it is not that session's owner", user.Name, id)
 	}
 	return nil

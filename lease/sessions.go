@@ -69,8 +69,8 @@ func (o Open) Apply(tx *quorate.Tx) (ID, error) {
 	if o.TTL < TTLMin {
 		return 0, o.Validate()
 	}
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	return addSession(tx, session{TTL: o.TTL, Deadline: deadlineAfter(tx, o.TTL), Owner: callerAsOwner(&tx.View)}), nil
 }
 
@@ -87,8 +87,8 @@ type Renew struct {
 
 // Apply implements quorate.Command.
 func (r Renew) Apply(tx *quorate.Tx) (time.Duration, error) {
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	s, err := ownSession(&tx.View, r.Session)
 	if err != nil {
 		return 0, err

@@ -121,11 +121,7 @@ func (r *replayer) run(old *quorate.Call) (result, error) {
 	at := core.ApplyContext{Revision: revisionOf(r.index, r.position), Time: r.meta.Clock.Time, NextExpiry: r.batch.ExpiryStats().NextExpiry, Replay: true}
 	r.state.revision = at.Revision
 	bridge.ResetTx(&r.tx, r.service, &r.state, at)
-	if res.writes {
-		res.Value, res.Err = bridge.Apply(op, &r.tx, bridge.Raw(&call).Args)
-	} else {
-		res.Value, res.Err = bridge.Read(op, &r.tx.View, bridge.Raw(&call).Args)
-	}
+	res.Value, res.Err = bridge.Operation(op).Run(bridge.Handle(&r.tx.View), bridge.Raw(&call).Args)
 	if r.state.err != nil {
 		return res, r.state.err
 	}
@@ -173,8 +169,8 @@ func (r *replayer) checkArgs(op *quorate.Operation, call quorate.Call) error {
 	list := bridge.Raw(&call).Args
 	if op.Name() != args.TxnName {
 		bridge.Bind(op, &call)
-		if bridge.Signature(op).Newer(list) || call.Args() == nil {
-			return fmt.Errorf("its arguments are not %s", bridge.Signature(op).Usage())
+		if bridge.Operation(op).Signature().Newer(list) || call.Args() == nil {
+			return fmt.Errorf("its arguments are not %s", bridge.Operation(op).Signature().Usage())
 		}
 		return nil
 	}

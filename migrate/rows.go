@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/legacy"
 )
 
@@ -52,7 +52,7 @@ func newRowConverter(service *quorate.Service, renamed map[string]string) *rowCo
 // convert returns the rows of the new state for an old key. They share no memory with the arguments.
 func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 	record, isKV := kvRow(key, value)
-	if isKV && (*core.Service)(c.service).HasTable("kv") {
+	if isKV && bridge.Service(c.service).HasTable("kv") {
 		return []row{{bytes.Clone(key), record}}, nil
 	}
 	value = bytes.Clone(value)
@@ -69,7 +69,7 @@ func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 	if counters {
 		name = cmp.Or(c.renamed[name], name)
 	}
-	known := (*core.Service)(c.service).HasTable(name)
+	known := bridge.Service(c.service).HasTable(name)
 	if !known && (!utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || isNumber(name, rest)) {
 		return []row{raw}, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -73,7 +74,7 @@ func (n *Node) copiesOf(ctx context.Context, disputes []integrity.Difference) (a
 			for id, value := range stored {
 				c := RowCopy{Table: d.Table, Key: shown[0], Member: n.peers.Profile(id).Title()}
 				if value != nil {
-					c.Line = core.ShowStored((*core.Service)(n.Service()), d.Table, key[1:], value)
+					c.Line = core.ShowStored(bridge.Service(n.Service()), d.Table, key[1:], value)
 				}
 				copies = append(copies, c)
 			}
@@ -124,7 +125,7 @@ func (n *Node) showKeys(table string, keys [][]byte) (shown []string) {
 		if len(key) == 0 || strings.HasPrefix(table, "(") || storage.TableName(key) != table {
 			continue
 		}
-		shown = append(shown, excerpt(core.ShowKey((*core.Service)(n.Service()), table, key[1:]), 0, shownKeyBytesMax))
+		shown = append(shown, excerpt(core.ShowKey(bridge.Service(n.Service()), table, key[1:]), 0, shownKeyBytesMax))
 	}
 	return shown
 }

@@ -238,7 +238,7 @@ func (c censusCluster) audit(i int) error {
 func (c censusCluster) indexKeys(i int) (count int) {
 	c.t.Helper()
 	c.must(c.nodes[i].View(c.t.Context(), func(view *quorate.View) error {
-		for range bridge.ReadStateOf(view).Scan([]byte(index.Prefix), []byte(index.Prefix+"\xff")) {
+		for range bridge.Handle(view).State().Scan([]byte(index.Prefix), []byte(index.Prefix+"\xff")) {
 			count++
 		}
 		return nil

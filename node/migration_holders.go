@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 // declarations says how far a release migrates each table: to a version, or to retired. It is part of the status that members
@@ -22,7 +22,7 @@ const declarationsMax = 64
 // declarationsOf returns the declarations of a release, or nil if there are too many.
 func declarationsOf(service *quorate.Service) declarations {
 	all := make(declarations)
-	for name, table := range core.SchemaOf((*core.Service)(service)).Tables {
+	for name, table := range bridge.Service(service).Schema().Tables {
 		if table.Retired {
 			all[name] = retired
 		} else if len(table.Older) > 0 {

@@ -27,6 +27,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/cluster/peers"
@@ -150,10 +151,10 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 		return nil, errors.Join(fatal.Permanent(err), dir.Close())
 	}
 	config.Log = config.Log.With("node", string(dir.Identity().Node))
-	for _, warning := range core.HiddenFields((*core.Service)(service)) {
+	for _, warning := range core.HiddenFields(bridge.Service(service)) {
 		config.Log.Warn("a field is not stored", "error", warning)
 	}
-	for _, warning := range core.JSONWarnings((*core.Service)(service)) {
+	for _, warning := range core.JSONWarnings(bridge.Service(service)) {
 		config.Log.Warn("the JSON of a type differs from its declaration", "error", warning)
 	}
 	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}

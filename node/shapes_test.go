@@ -193,7 +193,7 @@ func TestDrop_DeletesTheTableForGood(t *testing.T) {
 		c.awaitMigrated(0)
 		c.mustShow(0, "[]")
 		c.must(c.nodes[0].View(t.Context(), func(view *quorate.View) error {
-			for name := range schema.StoredTables(bridge.ReadStateOf(view)) {
+			for name := range schema.StoredTables(bridge.Handle(view).State()) {
 				t.Errorf("table %s has rows", name)
 			}
 			return nil

@@ -80,7 +80,7 @@ func (f follower) runOnSnapshot(ctx context.Context, once *core.Once, fn func(tx
 	view := f.machine.View()
 	defer view.Release()
 	return f.machine.RunTransaction(view, 0, actor, func(tx *quorate.Tx) error {
-		bridge.Context(&tx.View).Optimistic = false // a Local has one release, and no record of shapes to wait for
+		bridge.Handle(&tx.View).At().Optimistic = false // a Local has one release, and no record of shapes to wait for
 		return fn(tx)
 	})
 }

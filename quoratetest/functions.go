@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
@@ -73,15 +73,15 @@ func (c *worker) tryCommand(ctx context.Context, n *Node, o *operation, call quo
 // runInside runs a call as DoIn and AskIn do. The reply has no revision if the node's release lacks the operation, or would misread
 // the call.
 func runInside(view *quorate.View, call quorate.Call) quorate.Reply {
-	h := (*core.Handle)(view)
-	if _, err := h.Service().Check(call.Name, "", "", core.CallOf(&call)); err != nil {
+	h := bridge.Handle(view)
+	if _, err := h.Service().Check(call.Name, "", "", bridge.Call(&call)); err != nil {
 		return quorate.Reply{Err: err}
 	}
 	reply := quorate.Reply{Revision: h.At().Revision}
 	if h.At().Optimistic { // the transaction gets no revision, since it writes nothing
 		reply.Revision--
 	}
-	reply.Value, reply.Err = h.Step(call.Name, core.CallOf(&call))
+	reply.Value, reply.Err = h.Step(call.Name, bridge.Call(&call))
 	return reply
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
@@ -16,7 +17,7 @@ type misplaced struct{}
 
 var isWrong func(*core.ApplyContext) bool
 
-func (misplaced) Read(v *quorate.View) (bool, error) { return isWrong((*core.Handle)(v).At()), nil }
+func (misplaced) Read(v *quorate.View) (bool, error) { return isWrong(bridge.Handle(v).At()), nil }
 
 // misplacedModel returns the model and the generator of a bank in which misplaced must be false.
 func misplacedModel() (quoratetest.Model[ledger], func(*rand.Rand) any) {
@@ -54,7 +55,7 @@ func TestUpgradeFrom_ChecksQueriesInFunctions(t *testing.T) {
 type misplacedBefore struct{}
 
 func (misplacedBefore) Read(v *quorate.View) (bool, error) {
-	return (*core.Handle)(v).At().Parent != nil, nil
+	return bridge.Handle(v).At().Parent != nil, nil
 }
 
 func TestUpgradeFrom_RunsFunctionsOnOlderNodes(t *testing.T) {

@@ -168,14 +168,14 @@ func (c *Local) execute(later time.Duration, calls ...quorate.Call) []quorate.Re
 // runBackfills makes the steps of the backfills until each is complete, or has only failed rows. The state begins empty, so
 // only a write of package rows gives them work.
 func (c *Local) runBackfills() {
-	if len(bridge.Describe(c.service).Backfills) == 0 {
+	if len(bridge.Service(c.service).Info().Backfills) == 0 {
 		return
 	}
 	tasks, _ := c.machine.IndexTasks()
 	for _, task := range slices.DeleteFunc(tasks, func(task index.Task) bool { return !task.IsBackfill() }) {
 		for more := true; more; {
 			step := new(core.BackfillStep)
-			reply := c.executeEntry(0, []quorate.Call{bridge.LocalCall(step.Command((*core.Service)(c.service), task.ID))})[0]
+			reply := c.executeEntry(0, []quorate.Call{bridge.LocalCall(step.Command(bridge.Service(c.service), task.ID))})[0]
 			if reply.Err == nil && len(step.Errors) > 0 {
 				c.mistakes.Error("backfill has failed", "error", step.Errors[0])
 			}

@@ -64,9 +64,9 @@ func (r *repeater) run(call *quorate.Call) (failed bool) {
 	var value quorate.Value
 	var err error
 	if op.Writes() {
-		value, err = bridge.Apply(op, bridge.NewTx(r.service, r, r.at), bridge.Raw(call).Args)
+		value, err = bridge.Operation(op).Run(bridge.Handle(&bridge.NewTx(r.service, r, r.at).View), bridge.Raw(call).Args)
 	} else {
-		value, err = bridge.Read(op, bridge.NewView(r.service, r, r.at), bridge.Raw(call).Args)
+		value, err = bridge.Operation(op).Run(bridge.Handle(bridge.NewView(r.service, r, r.at)), bridge.Raw(call).Args)
 	}
 	if err != nil {
 		r.record("failed with %s: %v", quorate.CodeOf(err), err)

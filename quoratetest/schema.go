@@ -51,9 +51,9 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 		t.Errorf("%s is %q: set it to update, or unset it", schemaVariable, mode)
 		return
 	}
-	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *bridge.Schema(service).WithSource()}
-	problems := slices.Clone(core.HiddenFields((*core.Service)(service)))
-	for _, warning := range core.JSONWarnings((*core.Service)(service)) {
+	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *bridge.Service(service).Schema().WithSource()}
+	problems := slices.Clone(core.HiddenFields(bridge.Service(service)))
+	for _, warning := range core.JSONWarnings(bridge.Service(service)) {
 		t.Logf("service %s: %s", service.Name(), warning)
 	}
 	if len(own.Tables) == 0 {
@@ -99,7 +99,7 @@ func (f schemaFile) compare(service *quorate.Service, path string) (outdated str
 	if f.Service != service.Name() {
 		return "", fmt.Errorf("%s is the schema of the service %q, whose data no other service can open: restore that name, or give each service its own file", path, f.Service)
 	}
-	declared, hasSource := bridge.Schema(service), f.Format > 1
+	declared, hasSource := bridge.Service(service).Schema(), f.Format > 1
 	own := declared.WithSource()
 	release := schemaFile{Schema: *declared}
 	if hasSource {
@@ -135,7 +135,7 @@ func (f *schemaFile) adoptLease(release schemaFile) {
 		return
 	}
 	f.Tables, f.Operations = maps.Clone(f.Tables), maps.Clone(f.Operations)
-	parts := bridge.Schema(lease.Service)
+	parts := bridge.Service(lease.Service).Schema()
 	for name := range parts.Tables {
 		f.Tables[name] = release.Tables[name]
 	}

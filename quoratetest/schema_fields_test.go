@@ -178,7 +178,7 @@ func TestCheckSchema_KeepsTheJSONOfCallers(t *testing.T) {
 func TestRenamedField_ExportedRows_AdviceWorks(t *testing.T) {
 	restore := func(service *quorate.Service, member string) error {
 		line := fmt.Appendf(nil, `{"table":"a","key":"k","row":{"v":[{%q:"visa"}]}}`, member)
-		return core.ImportRow((*core.Handle)(&bridge.NewTx(service, inmem.New(service).Data, core.ApplyContext{}).View), line)
+		return core.ImportRow(bridge.Handle(&bridge.NewTx(service, inmem.New(service).Data, core.ApplyContext{}).View), line)
 	}
 	err := restore(asRow[box[[]after]](), "queue")
 	for _, want := range []string{`"row.v[0].queue"`, "tag it `json:\"queue\"`, or rename it in the file"} {

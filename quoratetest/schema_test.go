@@ -102,7 +102,7 @@ func TestCheckSchema_FirstFormat_StillRefusesChanges(t *testing.T) {
 // wrote the file.
 func TestShapes_AreAsReleased(t *testing.T) {
 	newSchema(t, kinds)
-	got, err := json.Marshal(bridge.Schema(kinds))
+	got, err := json.Marshal(bridge.Service(kinds).Schema())
 	if want := (schemaAt{t, "testdata/kinds-shapes.json"}).content(); err != nil || string(got) != strings.TrimSpace(want) {
 		t.Errorf("got %s, %v\nwant %s", got, err, want)
 	}

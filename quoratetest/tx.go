@@ -36,7 +36,7 @@ func NewTx(t testing.TB, service *quorate.Service) *quorate.Tx {
 		mustClose(t, s.Close())
 	})
 	state := storage.DataState{Batch: view.Begin()}
-	info := bridge.Describe(service)
+	info := bridge.Service(service).Info()
 	index.Reconcile(state, slices.Concat(info.Indexes, info.Backfills))
 	return bridge.NewTx(service, state, core.ApplyContext{Revision: 1, Time: 1, Offset: offset})
 }

@@ -267,7 +267,7 @@ func operationDocs(service *quorate.Service, op *quorate.Operation) Docs {
 		access = "write"
 	}
 	return NewDocs(op.Name(), -1, access, "generic",
-		fmt.Sprintf("an operation of service %s; arguments: %s", service.Name(), bridge.Signature(op).Usage()))
+		fmt.Sprintf("an operation of service %s; arguments: %s", service.Name(), bridge.Operation(op).Signature().Usage()))
 }
 
 // NewDocs returns the Docs of a command that Redis does not have. The arity is the number of

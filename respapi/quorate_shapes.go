@@ -17,7 +17,7 @@ func quorateShapes(c *conn, args [][]byte) {
 		return
 	}
 	digest := string(args[2])
-	told := bridge.Shapes(c.server.config.Service)
+	told := bridge.Service(c.server.config.Service).CallShapes()
 	if digest != told.Digest() {
 		told = c.server.shapes.use(digest)
 	}

@@ -34,7 +34,7 @@ func TestQuorateShapes_AreKnownWhileAConnectionUsesThem(t *testing.T) {
 	_, address := mustServe(t, respapi.Config{Executor: inmem.New(notes)})
 	first, second := mustDial(t, address), mustDial(t, address)
 	const other = `{"operations":{"OTHER":{"arguments":{"kind":"struct"}}}}`
-	own, byDigest := "QUORATE SHAPES "+bridge.Shapes(notes).Digest(), "QUORATE SHAPES "+digestOf(other)
+	own, byDigest := "QUORATE SHAPES "+bridge.Service(notes).CallShapes().Digest(), "QUORATE SHAPES "+digestOf(other)
 	first.mustAnswer(own, "+OK")
 	first.mustAnswer(byDigest, "+MISSING")
 	first.call("QUORATE", "SHAPES", digestOf(other), other)

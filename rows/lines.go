@@ -50,7 +50,7 @@ func eachLine(from io.Reader, visit func(table string, line []byte) error) error
 
 // decodeLine decodes an exported line, in which no version means the first.
 func decodeLine(service *quorate.Service, line []byte) (core.Row, error) {
-	row, err := core.DecodeLine((*core.Service)(service), line, 1)
+	row, err := core.DecodeLine(bridge.Service(service), line, 1)
 	if err == nil && row.Stored == nil {
 		err = errors.New("the row is missing")
 	}
@@ -113,7 +113,7 @@ func openRecord(service *quorate.Service, row core.Row, parts map[string][]byte)
 	}
 	record, err := restorers[0].Open(row, parts)
 	if err != nil {
-		return nil, invalid(core.NameRow((*core.Service)(service), row), err)
+		return nil, invalid(core.NameRow(bridge.Service(service), row), err)
 	}
 	return record, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
 )
@@ -119,7 +120,7 @@ func readItems(service *quorate.Service, lines io.Reader) (items []item, skipped
 		}
 		switch group, _ := partOf(service, row); {
 		case seen[string(row.Key)]:
-			return fmt.Errorf("%s is given twice", core.NameRow((*core.Service)(service), row))
+			return fmt.Errorf("%s is given twice", core.NameRow(bridge.Service(service), row))
 		case group != 0:
 			parts[string(row.Key)] = row.Stored
 		case isManaged(service, row):
@@ -143,7 +144,7 @@ func readItems(service *quorate.Service, lines io.Reader) (items []item, skipped
 func (e *Editor) findShared(ctx context.Context, items []item) error {
 	var indexed []*item
 	for i := range items {
-		if len(items) > 1 && core.HasUniqueIndex((*core.Service)(e.db.Service()), items[i].Row) {
+		if len(items) > 1 && core.HasUniqueIndex(bridge.Service(e.db.Service()), items[i].Row) {
 			indexed = append(indexed, &items[i])
 		}
 	}
@@ -151,7 +152,7 @@ func (e *Editor) findShared(ctx context.Context, items []item) error {
 		err := e.db.View(ctx, func(view *quorate.View) error {
 			for _, it := range some {
 				if !hasExpired(view, it.Row) {
-					it.shared = core.UniqueKeys((*core.Handle)(view), it.Row)
+					it.shared = core.UniqueKeys(bridge.Handle(view), it.Row)
 				}
 			}
 			return nil
@@ -239,7 +240,7 @@ func (e *Editor) restoreBatch(ctx context.Context, id quorate.CallID, batch []it
 func (e *Editor) storeBatch(tx *quorate.Tx, batch []item, options RestoreOptions) (result batchResult, err error) {
 	var names []string
 	for _, it := range batch {
-		row, verdict := core.ConvertRow((*core.Handle)(&tx.View), it.Row), it.verdict
+		row, verdict := core.ConvertRow(bridge.Handle(&tx.View), it.Row), it.verdict
 		if verdict == nil {
 			verdict = e.judge(&tx.View, row, it.record, options)
 		}
@@ -247,11 +248,11 @@ func (e *Editor) storeBatch(tx *quorate.Tx, batch []item, options RestoreOptions
 			result.Report.add(*verdict)
 			continue
 		}
-		if err := (*core.Handle)(&tx.View).Isolate(func() error { return it.store(tx, row) }); err != nil {
+		if err := bridge.Handle(&tx.View).Isolate(func() error { return it.store(tx, row) }); err != nil {
 			return result, quorate.Errorf(quorate.CodeOf(err), "%s: %w", e.name(row), err)
 		}
 		result.Report.Restored++
-		if err := core.CheckRow((*core.Handle)(&tx.View), row); err != nil {
+		if err := core.CheckRow(bridge.Handle(&tx.View), row); err != nil {
 			result.Report.add(Report{Invalid: 1, Warnings: []string{fmt.Sprintf("%s: %v", e.name(row), err)}})
 		} else if len(it.shared) > 0 {
 			result.Report.add(Report{Invalid: 1, Warnings: []string{e.name(row) + ": another row has the same key in a unique index"}})
@@ -279,7 +280,7 @@ func (e *Editor) judge(view *quorate.View, row core.Row, record extension.Record
 	case options.Overwrite:
 		return nil
 	}
-	switch live := core.FindRow((*core.Handle)(view), row); {
+	switch live := core.FindRow(bridge.Handle(view), row); {
 	case live.Stored == nil:
 		return nil
 	case !live.Expiry.IsZero() && (row.Expiry.IsZero() || live.Expiry.Before(row.Expiry)): // a mistaken expiry would still delete it
@@ -295,7 +296,7 @@ func (it *item) store(tx *quorate.Tx, row core.Row) error {
 	if err != nil {
 		return err
 	}
-	return core.RestoreRow((*core.Handle)(&tx.View), row, it.shared)
+	return core.RestoreRow(bridge.Handle(&tx.View), row, it.shared)
 }
 
 // commit returns a row as it must be stored with the parts of its record, which may be nil.

@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/codec"
@@ -73,7 +74,7 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 		return nil, err
 	}
 	err = e.db.View(ctx, func(view *quorate.View) (err error) {
-		found := core.FindRow((*core.Handle)(view), at)
+		found := core.FindRow(bridge.Handle(view), at)
 		if found.Stored == nil {
 			return e.notFound(at)
 		}
@@ -88,7 +89,7 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 
 // show is core.ShowRow, and also counts a collection whose elements are in other rows as partial.
 func (e *Editor) show(view *quorate.View, found core.Row) (line []byte, partial bool, err error) {
-	line, partial, err = core.ShowRow((*core.Handle)(view), found)
+	line, partial, err = core.ShowRow(bridge.Handle(view), found)
 	if _, parts := openRecord(e.db.Service(), found, nil); err == nil && errors.Is(parts, extension.ErrNoParts) {
 		return append(line[:len(line)-1], `,"note":"this line lacks the elements of the collection, so it cannot be restored"}`...), true, nil
 	}
@@ -110,7 +111,7 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 			return nil, err
 		}
 		var line []byte
-		if found := core.FindRow((*core.Handle)(&tx.View), row); found.Stored != nil {
+		if found := core.FindRow(bridge.Handle(&tx.View), row); found.Stored != nil {
 			var partial bool
 			if line, partial, err = e.show(&tx.View, found); err != nil {
 				return nil, err
@@ -132,14 +133,14 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 		if row, err = commit(tx, row, record); err != nil {
 			return nil, err
 		}
-		return line, core.StoreRow((*core.Handle)(&tx.View), row)
+		return line, core.StoreRow(bridge.Handle(&tx.View), row)
 	})
 }
 
 // decodeChange returns the row to store for a change.
 func (e *Editor) decodeChange(view *quorate.View, at core.Row, key Key, change Change) (core.Row, error) {
 	shown := 0
-	if found := core.FindRow((*core.Handle)(view), at); found.Stored != nil && found.Table == at.Table {
+	if found := core.FindRow(bridge.Handle(view), at); found.Stored != nil && found.Table == at.Table {
 		shown, _ = codec.SplitVersion(found.Stored)
 	}
 	row, err := decode(e.db.Service(), key, change, shown)
@@ -149,7 +150,7 @@ func (e *Editor) decodeChange(view *quorate.View, at core.Row, key Key, change C
 			return row, err
 		}
 	}
-	switch row = core.ConvertRow((*core.Handle)(view), row); {
+	switch row = core.ConvertRow(bridge.Handle(view), row); {
 	case row.Stored == nil:
 		return row, quorate.Errorf(quorate.CodeInvalid, "a migration of table %q would drop this row", at.Table)
 	case hasExpired(view, row):
@@ -161,12 +162,12 @@ func (e *Editor) decodeChange(view *quorate.View, at core.Row, key Key, change C
 // Delete deletes a row and returns it as Put does, or returns an error with quorate.CodeNotFound.
 func (e *Editor) Delete(ctx context.Context, id quorate.CallID, key Key) (previous json.RawMessage, err error) {
 	return e.change(ctx, stepID(id, key), "delete", key, func(tx *quorate.Tx, at core.Row) ([]byte, error) {
-		found := core.FindRow((*core.Handle)(&tx.View), at)
+		found := core.FindRow(bridge.Handle(&tx.View), at)
 		if found.Stored == nil {
 			return nil, e.notFound(at)
 		}
 		line, _, err := e.show(&tx.View, found)
-		return line, cmp.Or(err, core.StoreRow((*core.Handle)(&tx.View), at))
+		return line, cmp.Or(err, core.StoreRow(bridge.Handle(&tx.View), at))
 	})
 }
 
@@ -229,7 +230,7 @@ func decode(service *quorate.Service, key Key, change Change, version int) (core
 	if err != nil {
 		return core.Row{}, invalid("the key or row is not JSON", errors.Unwrap(err))
 	}
-	row, err := core.DecodeLine((*core.Service)(service), line, version)
+	row, err := core.DecodeLine(bridge.Service(service), line, version)
 	if _, coded := err.(*quorate.Error); err != nil && !coded {
 		return row, invalid(fmt.Sprintf("table %.64q", key.Table), err)
 	}
@@ -242,7 +243,7 @@ func invalid(where string, err error) error {
 
 // name names a row in an error or in the audit trail.
 func (e *Editor) name(row core.Row) string {
-	name := core.NameRow((*core.Service)(e.db.Service()), row)
+	name := core.NameRow(bridge.Service(e.db.Service()), row)
 	if short := fmt.Sprintf("%.256s", name); short != name {
 		return fmt.Sprintf("%s… of table %q", short, row.Table)
 	}
@@ -255,7 +256,7 @@ func (e *Editor) notFound(row core.Row) error {
 
 // isManaged reports whether a row is valid only together with others that the library maintains.
 func isManaged(service *quorate.Service, row core.Row) bool {
-	return row.Indirect || strings.HasPrefix(row.Table, "lease.") && (*core.Service)(service).HasTable(acl.LockTable)
+	return row.Indirect || strings.HasPrefix(row.Table, "lease.") && bridge.Service(service).HasTable(acl.LockTable)
 }
 
 func hasExpired(view *quorate.View, row core.Row) bool {

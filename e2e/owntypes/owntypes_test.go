@@ -138,12 +138,12 @@ func TestLibraryTypes_ReadAndSentBack_AreUnchanged(t *testing.T) {
 	unchanged("the Redis protocol")
 
 	var lines [][]byte
-	must(0, core.ExportRows((*core.Handle)(bridge.NewView(service, db.Data, core.ApplyContext{})), func(line []byte) error {
+	must(0, core.ExportRows(bridge.Handle(bridge.NewView(service, db.Data, core.ApplyContext{})), func(line []byte) error {
 		lines = append(lines, slices.Clone(line))
 		return nil
 	}))
 	db.Data = inmem.New(service).Data
-	must(0, core.ImportRow((*core.Handle)(&bridge.NewTx(service, db.Data, core.ApplyContext{}).View), lines[0]))
+	must(0, core.ImportRow(bridge.Handle(&bridge.NewTx(service, db.Data, core.ApplyContext{}).View), lines[0]))
 	unchanged("export and import")
 	if strings.Contains(string(lines[0]), "stored_") {
 		t.Errorf("the export is not readable: %s", lines[0])

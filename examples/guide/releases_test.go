@@ -58,7 +58,7 @@ func TestGuide_Transcripts(t *testing.T) {
 
 func TestGuide_EachReleaseMayFollowTheLast(t *testing.T) {
 	for i, r := range releases[1:] {
-		for _, err := range bridge.Schema(releases[i].service).Changes(bridge.Schema(r.service)) {
+		for _, err := range bridge.Service(releases[i].service).Schema().Changes(bridge.Service(r.service).Schema()) {
 			t.Errorf("%s: %v", r.file, err)
 		}
 	}

@@ -1,6 +1,9 @@
-// Package bridge is package core for the packages that run services and hold the types of package quorate. It has what
-// needs a quorate.Call or a quorate.Tx, which core cannot name, and shorthands for frequent conversions. For anything else,
-// convert and call core:
+// Package bridge is the one way from the types of package quorate to their machinery in package core. Convert, and then call core:
 //
-//	core.ExportRows((*core.Handle)(view), write)
+//	bridge.Handle(view).CheckOperation("GET", false)
+//	core.ExportRows(bridge.Handle(view), write)
+//
+// No other package casts between those types or calls core.Hooks, which internal/test/lint checks. Beside the conversions, this
+// package has only the functions that take or return a type that core cannot name, such as a quorate.Call or a quorate.Tx. It has
+// no shorthand for a conversion and a call of core.
 package bridge

@@ -21,6 +21,6 @@ func BuiltInRead[Q quorate.Query[R], R any](name, doc string) quorate.Operation 
 
 // BuiltInTable marks a table as built in, and returns it: see core.BuiltInTables.
 func BuiltInTable[K, V any](table quorate.Table[K, V]) quorate.Table[K, V] {
-	TableOf(table).MarkBuiltIn()
+	Table(table).MarkBuiltIn()
 	return table
 }

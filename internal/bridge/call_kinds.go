@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
 )
 
 // Waits reports whether some calls are one that waits while its operation is blocked. Such a call is always alone.
@@ -30,7 +29,7 @@ func RefuseWaitsAmong(calls []quorate.Call) []quorate.Call {
 
 // TriggerName returns the name of the trigger that a call from Triggers runs, and "" for any other call.
 func TriggerName(call *quorate.Call) string {
-	if op := core.CallOf(call).Op; op != nil {
+	if op := Call(call).Op; op != nil {
 		return op.Info().Trigger
 	}
 	return ""
@@ -42,7 +41,7 @@ func IsWatch(s *quorate.Service, calls []quorate.Call) bool {
 		return false
 	}
 	op, ok := Lookup(s, &calls[0])
-	return ok && Info(op).WatchedTable != ""
+	return ok && Operation(op).Info().WatchedTable != ""
 }
 
 // RunsUserCode reports whether a call may run code of the user. The service may be nil.
@@ -51,7 +50,7 @@ func RunsUserCode(s *quorate.Service, call *quorate.Call) bool {
 		return true
 	}
 	op, known := Lookup(s, call)
-	return !known || Info(op).UserCode != 0
+	return !known || Operation(op).Info().UserCode != 0
 }
 
 // UpkeepBytesMax bounds the arguments of upkeep. A larger call is ordinary load.
@@ -61,7 +60,7 @@ const UpkeepBytesMax = 30 << 10
 // A TXN never is upkeep; a call that waits may be. The service finds the operation of a call that has only a name, in
 // upper case, and may be nil otherwise.
 func IsUpkeep(s *quorate.Service, call *quorate.Call) bool {
-	return (*core.Service)(s).IsUpkeep(call.Name, core.CallOf(call).Op) && Raw(call).ArgsBytes() <= UpkeepBytesMax
+	return Service(s).IsUpkeep(call.Name, Call(call).Op) && Raw(call).ArgsBytes() <= UpkeepBytesMax
 }
 
 // AllUpkeep reports whether there are calls, and each of them is upkeep.
@@ -72,11 +71,6 @@ func AllUpkeep(s *quorate.Service, calls []quorate.Call) bool {
 		}
 	}
 	return len(calls) > 0
-}
-
-// IsUpkeepName is IsUpkeep for a server that has not read the arguments yet.
-func IsUpkeepName(s *quorate.Service, name string) bool {
-	return (*core.Service)(s).IsUpkeep(name, nil)
 }
 
 // StaleMax returns the age that all of the calls tolerate. It is 0 if any call needs a linearizable read, or there is none.

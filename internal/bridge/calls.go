@@ -10,7 +10,7 @@ import (
 )
 
 // Raw returns the inner part of a call, to read or change it.
-func Raw(call *quorate.Call) *core.Raw { return &core.CallOf(call).Raw }
+func Raw(call *quorate.Call) *core.Raw { return &Call(call).Raw }
 
 // NewCall returns the call of an operation by its name, with encoded arguments.
 func NewCall(name string, args [][]byte) quorate.Call { return Wire{Name: name, Args: args}.Call() }
@@ -18,13 +18,13 @@ func NewCall(name string, args [][]byte) quorate.Call { return Wire{Name: name, 
 // LocalCall returns the call of an operation that can only be executed in this process.
 func LocalCall(op *core.Operation) quorate.Call {
 	call := quorate.Call{Name: op.Name()}
-	core.CallOf(&call).Op = op
+	Call(&call).Op = op
 	return call
 }
 
 // FunctionWithResult returns the call of a function that runs in a transaction in this process.
 func FunctionWithResult(s *quorate.Service, fn func(*quorate.Tx) (quorate.Value, error)) quorate.Call {
-	return LocalCall(core.Function((*core.Service)(s), core.FunctionName, func(h *core.Handle) (quorate.Value, error) { return fn(h.Tx().(*quorate.Tx)) }))
+	return LocalCall(core.Function(Service(s), core.FunctionName, func(h *core.Handle) (quorate.Value, error) { return fn(h.Tx().(*quorate.Tx)) }))
 }
 
 // Function is FunctionWithResult for a function without a result.
@@ -34,32 +34,22 @@ func Function(s *quorate.Service, fn func(*quorate.Tx) error) quorate.Call {
 
 // Lookup finds the operation of a call.
 func Lookup(s *quorate.Service, call *quorate.Call) (*quorate.Operation, bool) {
-	op := (*core.Service)(s).Lookup(&call.Name, core.CallOf(call))
+	op := Service(s).Lookup(&call.Name, Call(call))
 	return (*quorate.Operation)(op), op != nil
 }
 
 // Bind sets the operation of a call that was received as bytes, so that Call.Args works.
-func Bind(op *quorate.Operation, call *quorate.Call) { core.CallOf(call).Op = (*core.Operation)(op) }
+func Bind(op *quorate.Operation, call *quorate.Call) { Call(call).Op = Operation(op) }
 
 // Check returns the operation of a call, or why the call cannot be executed.
 func Check(s *quorate.Service, call quorate.Call) (*quorate.Operation, error) {
-	op, err := (*core.Service)(s).Check(call.Name, string(call.ID), call.Caller, core.CallOf(&call))
+	op, err := Service(s).Check(call.Name, string(call.ID), call.Caller, Call(&call))
 	return (*quorate.Operation)(op), err
-}
-
-// Apply runs a command, as core.Operation.Run does.
-func Apply(op *quorate.Operation, tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
-	return (*core.Operation)(op).Run((*core.Handle)(&tx.View), args)
-}
-
-// Read is Apply for a query.
-func Read(op *quorate.Operation, view *quorate.View, args [][]byte) (quorate.Value, error) {
-	return (*core.Operation)(op).Run((*core.Handle)(view), args)
 }
 
 // CallInTx runs a call in a transaction. If it fails, only its own writes are undone.
 func CallInTx(tx *quorate.Tx, call quorate.Call) (quorate.Value, error) {
-	return (*core.Handle)(&tx.View).Call(core.CallOf(&call).InTxn(call.Name))
+	return Handle(&tx.View).Call(Call(&call).InTxn(call.Name))
 }
 
 // Wire is a call as it goes to another node.

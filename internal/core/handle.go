@@ -185,8 +185,9 @@ func (h *Handle) BeginSpan() {
 	h.spans++
 }
 
-// EndSpan ends a span. Its caller must be deferred, and pass what it has recovered.
-func (h *Handle) EndSpan(recovered any) {
+// EndSpan ends a span. It must be deferred.
+func (h *Handle) EndSpan() {
+	recovered := recover()
 	h.mu.Lock()
 	h.spans--
 	h.unlock(recovered)

@@ -87,7 +87,7 @@ func (c *chain) beginByRepair(tx *Handle, rowKey []byte) (unindexed bool) {
 	if failure == nil || !failure.Complete || c.leavesFailedRows(tx, rowKey, failure) {
 		c.awaitWrite(tx)
 	}
-	release := SchemaOf(tx.service)
+	release := tx.service.Schema()
 	if !bytes.Equal(schema.Digest(release), failure.Release) {
 		c.awaitWrite(tx)
 	}

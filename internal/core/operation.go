@@ -41,6 +41,9 @@ func (o *Operation) Writes() bool { return o.writes }
 // Info returns what other packages know of it. That may be changed until the operation is listed in a service.
 func (o *Operation) Info() *OperationInfo { return &o.info }
 
+// Signature returns its arguments and its result.
+func (o *Operation) Signature() *args.Signature { return &o.info.Signature }
+
 // MarkUpkeep marks it as upkeep: work that keeps or gives back what a caller already has, such as the renewal, release and
 // expiry of a lock. Package admission refuses upkeep last.
 func (o *Operation) MarkUpkeep() { o.upkeep = true }

@@ -21,8 +21,11 @@ func (t *Table) shape() shape.Table {
 	return s
 }
 
-// SchemaOf returns the shapes that a service declares.
-func SchemaOf(s *Service) *shape.Schema {
+// Schema returns the shapes that the service declares. It is empty for a nil service.
+func (s *Service) Schema() *shape.Schema {
+	if s == nil {
+		return new(shape.Schema)
+	}
 	declared := &shape.Schema{
 		Tables: make(map[string]shape.Table), Indexes: make(map[string]shape.Index), Operations: make(map[string]shape.Operation),
 		Partial: !s.listsTables(),
@@ -69,7 +72,7 @@ func (s *Service) CallShapes() *shape.Calls {
 
 // describeCalls returns the shapes of the operations of a service, and of the tables that it publishes.
 func (s *Service) describeCalls() *shape.Calls {
-	declared := &shape.Schema{Operations: SchemaOf(s).Operations, Tables: make(map[string]shape.Table)}
+	declared := &shape.Schema{Operations: s.Schema().Operations, Tables: make(map[string]shape.Table)}
 	for _, op := range s.Watches() {
 		declared.Tables[op.info.WatchedTable] = op.watch.table.shape()
 	}

@@ -35,7 +35,7 @@ const RawPrefix = core.RawPrefix
 // The operations of package kv have the same fields in the same order, and all other arguments have
 // the same bytes. A zero argument for a field with a default keeps its old meaning only with Replayed.
 func Args(op *quorate.Operation, list [][]byte) ([][]byte, error) {
-	converted, err := args.FromLegacy(bridge.Signature(op).Codec, list)
+	converted, err := args.FromLegacy(bridge.Operation(op).Signature().Codec, list)
 	return converted, core.ArgsError(err)
 }
 
@@ -51,10 +51,10 @@ func Args(op *quorate.Operation, list [][]byte) ([][]byte, error) {
 func Replayed(s *quorate.Service, call quorate.Call, index, seed uint64) (quorate.Call, error) {
 	op, ok := bridge.Lookup(s, &call)
 	if !ok {
-		return quorate.Call{}, (*core.Service)(s).Unknown(call.Name)
+		return quorate.Call{}, bridge.Service(s).Unknown(call.Name)
 	}
-	inner := core.CallOf(&call)
-	inner.Op, inner.Raw.Checked = (*core.Operation)(op).Replayed(index, seed), true
+	inner := bridge.Call(&call)
+	inner.Op, inner.Raw.Checked = bridge.Operation(op).Replayed(index, seed), true
 	return call, nil
 }
 
@@ -63,14 +63,14 @@ func Replayed(s *quorate.Service, call quorate.Call, index, seed uint64) (quorat
 func Calls(s *quorate.Service, calls []quorate.Call) []quorate.Call {
 	cloned := false
 	for i := range calls {
-		if c := &calls[i]; c.Read == 0 && c.Settled == 0 && !core.CallOf(c).IsUnresolved() {
+		if c := &calls[i]; c.Read == 0 && c.Settled == 0 && !bridge.Call(c).IsUnresolved() {
 			continue
 		}
 		if !cloned {
 			calls, cloned = slices.Clone(calls), true
 		}
 		c := &calls[i]
-		(*core.Service)(s).ResolveLegacy(&c.Name, core.CallOf(c))
+		bridge.Service(s).ResolveLegacy(&c.Name, bridge.Call(c))
 		c.StaleMax, c.Read = max(c.StaleMax, c.Read), 0
 		bridge.Raw(c).AckedBelow, c.Settled = max(bridge.Raw(c).AckedBelow, c.Settled), 0
 	}
@@ -84,7 +84,7 @@ func WithOutcome(err error) error {
 	if !ok || e == nil || !e.OutcomeUnknown || e.Outcome == quorate.Unknown {
 		return err
 	}
-	filled, _ := core.Hooks.ErrorOf(e)
+	filled := bridge.ErrorFields(e)
 	filled.Outcome, filled.Original = uint8(quorate.Unknown), e
 	return filled.Err()
 }

@@ -31,7 +31,7 @@ func Result(service *quorate.Service, call *quorate.Call, result quorate.Value) 
 		return result
 	}
 	if op.Name() != args.TxnName {
-		return withNanoseconds(result, bridge.Signature(op).Result)
+		return withNanoseconds(result, bridge.Operation(op).Signature().Result)
 	}
 	txn, err := args.DecodeTxn(bridge.Raw(call).Args)
 	ran, bad := args.TxnResultOf(result)

@@ -31,8 +31,8 @@ func (w Write) Apply(tx *quorate.Tx) (quorate.Value, error) {
 		return quorate.Value{}, err
 	}
 	if cmd, _ := commandNamed(w.Args[0]); cmd.write != nil {
-		bridge.BeginSpan(&tx.View)
-		defer bridge.EndSpan(&tx.View)
+		bridge.Handle(&tx.View).BeginSpan()
+		defer bridge.Handle(&tx.View).EndSpan()
 		checkRight(&tx.View, w.Args[0], true)
 		return checkResult(cmd.write(tx, w.Args[1:]))
 	}
@@ -49,8 +49,8 @@ func (r Read) Validate() error { return checkCollectionCommand(r.Args, true) }
 
 // Read implements quorate.Query.
 func (r Read) Read(view *quorate.View) (quorate.Value, error) {
-	bridge.BeginSpan(view)
-	defer bridge.EndSpan(view)
+	bridge.Handle(view).BeginSpan()
+	defer bridge.Handle(view).EndSpan()
 	checkRight(view, r.Args[0], false)
 	cmd, _ := commandNamed(r.Args[0])
 	return checkResult(cmd.read(view, r.Args[1:]))

@@ -83,7 +83,7 @@ func (s SetEvents) Apply(tx *quorate.Tx) (string, error) {
 	if err := bridge.Refusal(tx, s.Validate()); err != nil {
 		return "", err
 	}
-	if user := bridge.UserOf(&tx.View); user != nil && !user.IsAdmin() {
+	if user := bridge.Handle(&tx.View).At().User; user != nil && !user.IsAdmin() {
 		return "", quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to change settings: that needs +@admin", user.Name)
 	}
 	classes := "" // in the order and form of Redis

@@ -3,6 +3,7 @@ package redis
 import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/redis/multidb"
@@ -15,14 +16,14 @@ import (
 // the key. Commands on large collections use them encoded, and so need no Value of the roots.
 var keyTables = func() (all [kv.Databases]*core.Table) {
 	for database := range all {
-		all[database] = (*core.Service)(kv.Service).ListedTable(acl.KeyTableOf(database))
+		all[database] = bridge.Service(kv.Service).ListedTable(acl.KeyTableOf(database))
 	}
 	return all
 }()
 
 // loadEncoded is kv.Load without decoding the value. It returns nil if the key does not exist.
 func loadEncoded(from quorate.Reader, key []byte) []byte {
-	row, found := keyTables[multidb.DatabaseOf(from)].GetEncoded(core.Hooks.HandleOf(from), key)
+	row, found := keyTables[multidb.DatabaseOf(from)].GetEncoded(bridge.HandleOf(from), key)
 	if !found {
 		return nil
 	}
@@ -45,5 +46,5 @@ func valueInRow(row []byte) []byte {
 // storeLarge is kv.Store for a large collection.
 func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
 	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
-	keyTables[multidb.DatabaseOf(tx)].ReplaceEncoded((*core.Handle)(&tx.View), key, large.Write(tx, string(key), revision))
+	keyTables[multidb.DatabaseOf(tx)].ReplaceEncoded(bridge.Handle(&tx.View), key, large.Write(tx, string(key), revision))
 }

@@ -80,7 +80,7 @@ func flushInTx(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 
 // flushAllInTx is FLUSHALL [ASYNC | SYNC]. It skips the databases in which its user may read nothing, unless that is all.
 func flushAllInTx(tx *quorate.Tx, args [][]byte) (_ quorate.Value, err error) {
-	user, flushed := bridge.UserOf(&tx.View), false
+	user, flushed := bridge.Handle(&tx.View).At().User, false
 	for database := 0; database < kv.Databases && err == nil; database++ {
 		if multidb.CheckDatabase(&tx.View, database) != nil || user != nil && !user.MayReadDatabase(database) {
 			continue

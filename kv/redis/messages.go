@@ -46,7 +46,7 @@ func (p Publish) Apply(tx *quorate.Tx) (int64, error) {
 	if err := bridge.Refusal(tx, p.Validate()); err != nil {
 		return 0, err
 	}
-	if user := bridge.UserOf(&tx.View); user != nil && !user.MayUseChannel(p.Channel) {
+	if user := bridge.Handle(&tx.View).At().User; user != nil && !user.MayUseChannel(p.Channel) {
 		return 0, quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions to access the channel %.64q", user.Name, p.Channel)
 	}
 	first := string(respapi.Position(tx.Revision(), 0))
@@ -73,7 +73,7 @@ func (m Messages) Read(view *quorate.View) (quorate.Value, error) {
 	var list []quorate.Value
 	size := 0
 	for position, sent := range messages.Range(view, quorate.After(string(m.After))) {
-		if user := bridge.UserOf(view); user != nil && !user.MayUseChannel(sent.Channel) {
+		if user := bridge.Handle(view).At().User; user != nil && !user.MayUseChannel(sent.Channel) {
 			continue
 		}
 		list = append(list, values.List(values.Bytes(position), values.Bytes(sent.Channel), values.Bytes(sent.Text), values.Bool(sent.Sharded)))

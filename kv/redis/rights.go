@@ -7,7 +7,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/respapi"
 )
 
@@ -53,18 +52,18 @@ func aliases(commands []respapi.Command) map[string][]string {
 
 // container marks an operation that checks rights itself, as with checkRight, and needs no right of its own.
 func container(op quorate.Operation) quorate.Operation {
-	bridge.Info(&op).Container = true
+	bridge.Operation(&op).Info().Container = true
 	return op
 }
 
 // checkRight ends the transaction unless its user may run a command on collections or on all keys.
 func checkRight(view *quorate.View, command []byte, writes bool) {
-	if bridge.UserOf(view) == nil {
+	if bridge.Handle(view).At().User == nil {
 		return
 	}
 	name := strings.ToLower(word(command))
 	if operations := operationsOf[name]; operations != nil {
 		name = operations[0]
 	}
-	(*core.Handle)(view).CheckOperation(name, writes)
+	bridge.Handle(view).CheckOperation(name, writes)
 }

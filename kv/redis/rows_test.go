@@ -21,7 +21,7 @@ import (
 
 func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 	t.Helper()
-	err := core.ExportRows((*core.Handle)(bridge.NewView(redis.Service, state, core.ApplyContext{Level: clusterLevel})), func(line []byte) error {
+	err := core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, state, core.ApplyContext{Level: clusterLevel})), func(line []byte) error {
 		rows += string(line)
 		return nil
 	})
@@ -34,7 +34,7 @@ func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
 func stateOfRows(rows string) (inmem.State, error) {
 	state := make(inmem.State)
 	for line := range strings.Lines(rows) {
-		if err := core.ImportRow((*core.Handle)(&bridge.NewTx(redis.Service, state, core.ApplyContext{}).View), []byte(line)); err != nil {
+		if err := core.ImportRow(bridge.Handle(&bridge.NewTx(redis.Service, state, core.ApplyContext{}).View), []byte(line)); err != nil {
 			return nil, err
 		}
 	}

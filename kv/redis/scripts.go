@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/lua"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
@@ -58,8 +57,8 @@ func compileError(err error) *respapi.Error {
 
 // Apply implements quorate.Command.
 func (e Eval) Apply(tx *quorate.Tx) (quorate.Value, error) {
-	bridge.BeginSpan(&tx.View)
-	defer bridge.EndSpan(&tx.View)
+	bridge.Handle(&tx.View).BeginSpan()
+	defer bridge.Handle(&tx.View).EndSpan()
 	script, err := lua.Compile(e.Script)
 	if err != nil {
 		return quorate.Value{}, e.Validate()
@@ -175,7 +174,7 @@ func eval(readOnly bool) func(args [][]byte) (quorate.Call, error) {
 			e.ReadOnly = &readOnly
 		}
 		call, err := Service.Call(e)
-		err = (*core.Service)(Service).LeaveSizeToNode(core.CallOf(&call), err)
+		err = bridge.Service(Service).LeaveSizeToNode(bridge.Call(&call), err)
 		return call, err
 	}
 }

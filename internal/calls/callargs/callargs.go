@@ -38,14 +38,14 @@ const _ = uint(JSONBytesMax - (quorate.ArgsBytesMax+2)/3*4*len(`\u0041`) - 512<<
 
 // FromJSON returns the arguments in a JSON object whose fields are those of the operation.
 func FromJSON(op *quorate.Operation, body []byte) ([][]byte, error) {
-	list, err := bridge.Signature(op).FromJSON(op.Name(), body)
+	list, err := bridge.Operation(op).Signature().FromJSON(op.Name(), body)
 	return list, core.ArgsError(err)
 }
 
 // FromText returns the arguments that a person typed, by position; nil is one that was left
 // out.
 func FromText(op *quorate.Operation, text [][]byte) ([][]byte, error) {
-	list, err := bridge.Signature(op).FromText(op.Name(), text)
+	list, err := bridge.Operation(op).Signature().FromText(op.Name(), text)
 	return list, core.ArgsError(err)
 }
 
@@ -63,7 +63,7 @@ func Read(operation any, body []byte) error {
 }
 
 // InTxn returns a call as a part of a transaction.
-func InTxn(call quorate.Call) args.Call { return core.CallOf(&call).InTxn(call.Name) }
+func InTxn(call quorate.Call) args.Call { return bridge.Call(&call).InTxn(call.Name) }
 
 // TxnCall returns the call that runs a transaction.
 func TxnCall(txn Txn) (quorate.Call, error) {
@@ -102,7 +102,7 @@ func ReadTxn(v quorate.Value) (TxnResult, error) {
 // JSONFromText returns the JSON object for arguments that a person typed, as FromJSON accepts
 // it. It does not check them.
 func JSONFromText(op *quorate.Operation, text []string) []byte {
-	arguments := bridge.Signature(op).Arguments()
+	arguments := bridge.Operation(op).Signature().Arguments()
 	if arguments == nil { // a transaction is typed as JSON
 		return []byte(strings.Join(text, " "))
 	}
@@ -170,7 +170,7 @@ func RefuseGuessed(call *quorate.Call, guess [][]byte, refusal error) {
 func RefuseJSON(call *quorate.Call, op *quorate.Operation, body []byte, refusal error) {
 	var known []args.Argument
 	if op != nil {
-		known = bridge.Signature(op).Arguments()
+		known = bridge.Operation(op).Signature().Arguments()
 	}
 	if guess, ok := args.GuessFromJSON(known, body); ok {
 		RefuseGuessed(call, guess, refusal)

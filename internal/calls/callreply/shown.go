@@ -34,7 +34,7 @@ func WithTypes(s *quorate.Service, calls []quorate.Call, replies []quorate.Reply
 	for i := range min(len(calls), len(replies)) {
 		unpack(&calls[i], &replies[i])
 	}
-	if !bridge.Describe(s).OwnResults {
+	if !bridge.Service(s).Info().OwnResults {
 		return replies
 	}
 	for i := range min(len(calls), len(replies)) {
@@ -56,7 +56,7 @@ func unpack(call *quorate.Call, reply *quorate.Reply) {
 // typed is WithTypes for one result.
 func typed(s *quorate.Service, op *quorate.Operation, list [][]byte, result quorate.Value) quorate.Value {
 	if op.Name() != args.TxnName {
-		return bridge.Signature(op).Typed(result)
+		return bridge.Operation(op).Signature().Typed(result)
 	}
 	txn, errArgs := args.DecodeTxn(list)
 	ran, errResult := args.TxnResultOf(result)
@@ -70,7 +70,7 @@ func typed(s *quorate.Service, op *quorate.Operation, list [][]byte, result quor
 	for i, call := range calls {
 		name, database := core.SplitName(call.Name)
 		if inner, ok := bridge.OperationIn(s, name, database); ok && ran.Results[i].Code == "" {
-			ran.Results[i].Value = bridge.Signature(inner).Typed(ran.Results[i].Value)
+			ran.Results[i].Value = bridge.Operation(inner).Signature().Typed(ran.Results[i].Value)
 		}
 	}
 	return ran.Value().As(reflect.TypeFor[quorate.Value]())

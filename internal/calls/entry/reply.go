@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/internal/types/packed/layout"
@@ -259,7 +260,7 @@ func appendError(dst []byte, err error) ([]byte, quorate.Value) {
 		e = &quorate.Error{Code: quorate.CodeInternal, Message: err.Error(), OutcomeUnknown: true}
 	}
 	dst = appendText(dst, string(e.Code))
-	fields, _ := core.Hooks.ErrorOf(e)
+	fields := bridge.ErrorFields(e)
 	dst = appendText(dst, joinWraps(e.Message, fields.Wraps))
 	outcome := byte(notApplied)
 	if quorate.OutcomeUnknown(e) {

@@ -21,6 +21,6 @@ type AuditSource func(*quorate.View) []AuditEvent
 
 // NewAuditEvent returns the event of an action in a transaction.
 func NewAuditEvent(tx *quorate.Tx, action string) AuditEvent {
-	origin := bridge.OriginOf(&tx.View)
+	origin := bridge.Handle(&tx.View).At().Origin
 	return AuditEvent{Time: tx.Now().Add(-tx.ClockAhead()).UTC(), User: cmp.Or(origin.Login.User(), tx.Caller()), Client: origin.Address, Action: action}
 }

@@ -14,7 +14,7 @@ import (
 
 // covers reports whether an operation, which may be nil, has user code in some places.
 func (g *Guard) covers(op *quorate.Operation, places core.UserCode) bool {
-	return g != nil && op != nil && bridge.Info(op).UserCode&places != 0
+	return g != nil && op != nil && bridge.Operation(op).Info().UserCode&places != 0
 }
 
 // Validate checks the calls whose check runs user code, and returns the calls with those marked as checked or refused. It

@@ -64,8 +64,8 @@ func TestTx_EndsInsideASpan_CommitsNoHalf(t *testing.T) {
 		c.apply = func(tx *quorate.Tx) error {
 			half := make(chan struct{})
 			go func() {
-				bridge.BeginSpan(&tx.View)
-				defer bridge.EndSpan(&tx.View)
+				bridge.Handle(&tx.View).BeginSpan()
+				defer bridge.Handle(&tx.View).EndSpan()
 				counts.Add(tx, "half", 1)
 				close(half)
 				c.hang()

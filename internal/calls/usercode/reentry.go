@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 )
 
@@ -77,7 +78,7 @@ func findWriter(meets func(*Writer) bool) *Writer {
 
 // Run calls work as the code of a transaction. It must be called on the goroutine of the writer.
 func (w *Writer) Run(tx *quorate.Tx, work func()) {
-	w.begin((*core.Handle)(&tx.View))
+	w.begin(bridge.Handle(&tx.View))
 	defer w.end()
 	work()
 }
@@ -86,9 +87,9 @@ func (w *Writer) Run(tx *quorate.Tx, work func()) {
 // remains a writer until its work ends, even if the call is abandoned.
 func (r *Run) BeginTx(tx *quorate.Tx) {
 	if w := r.supervisor.writer; w.tx == nil {
-		w.begin((*core.Handle)(&tx.View))
+		w.begin(bridge.Handle(&tx.View))
 	} else {
-		w.tx = (*core.Handle)(&tx.View)
+		w.tx = bridge.Handle(&tx.View)
 	}
 }
 

@@ -72,7 +72,7 @@ func (r *runaways) add(keys []runawayKey, n int64) {
 func (g *Guard) Admit(op *quorate.Operation, call *quorate.Call) error {
 	r := &g.runaways
 	// Functions have no arguments by which to tell them apart.
-	if r.total.Load() == 0 || bridge.Info(op).UserCode == 0 || bridge.Signature(op).Codec == nil {
+	if r.total.Load() == 0 || bridge.Operation(op).Info().UserCode == 0 || bridge.Operation(op).Signature().Codec == nil {
 		return nil
 	}
 	keys := keysOf(call)

@@ -36,7 +36,7 @@ func ExportRows(h datadir.History, backup io.Reader, w io.Writer) error {
 		if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, usersOf(view)}); err != nil {
 			return err
 		}
-		return core.ExportRows((*core.Handle)(view), func(line []byte) error {
+		return core.ExportRows(bridge.Handle(view), func(line []byte) error {
 			_, err := out.Write(line)
 			return err
 		})
@@ -169,7 +169,7 @@ func loadRows(data *localdata.Data, from io.Reader) (loaded loadedRows, err erro
 // store stores and counts some rows.
 func (l *loadedRows) store(tx *quorate.Tx, batch []rowObject) error {
 	for _, row := range batch {
-		switch err := core.ImportRow((*core.Handle)(&tx.View), row.text); {
+		switch err := core.ImportRow(bridge.Handle(&tx.View), row.text); {
 		case err == nil:
 			l.count++
 		case errors.Is(err, core.ErrExpired):

@@ -20,7 +20,7 @@ type userRules map[string]string
 // usersOf returns the users of a state with their stored rules, also those that this release does not know.
 func usersOf(view *quorate.View) userRules {
 	users, prefix := make(userRules), acl.Key("")
-	for key, rules := range bridge.ReadStateOf(view).Scan(prefix, acl.Key("\xff")) {
+	for key, rules := range bridge.Handle(view).State().Scan(prefix, acl.Key("\xff")) {
 		users[string(key[len(prefix):])] = string(rules)
 	}
 	return users

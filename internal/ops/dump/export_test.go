@@ -205,7 +205,7 @@ func TestExport_KeysThatPutRefuses(t *testing.T) {
 		if !strings.HasPrefix(line, `{"table":"kv"`) {
 			continue
 		}
-		if err := core.ImportRow((*core.Handle)(&bridge.NewTx(from.Service(), from.Data, core.ApplyContext{}).View), []byte(line)); err != nil {
+		if err := core.ImportRow(bridge.Handle(&bridge.NewTx(from.Service(), from.Data, core.ApplyContext{}).View), []byte(line)); err != nil {
 			t.Fatal(err)
 		}
 	}

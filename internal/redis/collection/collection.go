@@ -34,7 +34,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/invariant"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/values"
 )
@@ -188,7 +188,7 @@ func (l *Large) Write(tx *quorate.Tx, key string, prefix []byte) (row []byte) {
 	head := codec.AppendHead(append(make([]byte, 0, 64), prefix...), values.KindList, 1+len(roots)+len(state))
 	head = codec.AppendHead(head, values.KindList, 3)
 	head = codec.AppendElements(head, values.Bytes(l.Type), values.Uint(l.rows.collection), values.Uint(l.rows.next))
-	row = append((*core.Handle)(&tx.View).Alloc(len(head)+len(roots)*headBytesMax+rootsBytes), head...)
+	row = append(bridge.Handle(&tx.View).Alloc(len(head)+len(roots)*headBytesMax+rootsBytes), head...)
 	for i := range roots {
 		row = roots[i].appendRoot(row)
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/values"
 )
@@ -37,7 +37,7 @@ func (l *Large) Clean(tx *quorate.Tx) {
 
 // clean deletes rows of a collection, its owner first, and reports whether none is left.
 func clean(tx *quorate.Tx, number uint64, left *budget) (done bool) {
-	for slot := range (*core.Handle)(&tx.View).ScanState(stateKey(number, 0), stateKey(number+1, 0)).Each {
+	for slot := range bridge.Handle(&tx.View).ScanState(stateKey(number, 0), stateKey(number+1, 0)).Each {
 		key, row := *slot.Key.(*[]byte), *slot.Row.(*[]byte)
 		if left.spent() {
 			return false

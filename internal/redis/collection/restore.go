@@ -122,7 +122,7 @@ func (r *restored) Equals(view *quorate.View, stored []byte) bool {
 		return false
 	}
 	for node, row := range r.nodes {
-		if live, _ := encodedRows.GetEncoded((*core.Handle)(view), stateKey(number, node)[len(tablePrefix):]); !bytes.Equal(live, row) {
+		if live, _ := encodedRows.GetEncoded(bridge.Handle(view), stateKey(number, node)[len(tablePrefix):]); !bytes.Equal(live, row) {
 			return false
 		}
 	}
@@ -140,7 +140,7 @@ func (r *restored) Steps() (steps []func(*quorate.Tx) error) {
 		rest = rest[count:]
 		steps = append(steps, func(tx *quorate.Tx) error {
 			for _, node := range nodes {
-				encodedRows.ReplaceEncoded((*core.Handle)(&tx.View), stateKey(r.number, node)[len(tablePrefix):], r.nodes[node])
+				encodedRows.ReplaceEncoded(bridge.Handle(&tx.View), stateKey(r.number, node)[len(tablePrefix):], r.nodes[node])
 			}
 			return r.checkLevel(tx)
 		})
@@ -150,7 +150,7 @@ func (r *restored) Steps() (steps []func(*quorate.Tx) error) {
 
 // Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has no streams.
 func (r *restored) checkLevel(tx *quorate.Tx) error {
-	if TypeOf(r.value) == Stream && bridge.Context(&tx.View).Level == level.First {
+	if TypeOf(r.value) == Stream && bridge.Handle(&tx.View).At().Level == level.First {
 		return quorate.Errorf(quorate.CodeFailed, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
 	}
 	return nil

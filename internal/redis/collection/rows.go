@@ -9,7 +9,6 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -22,7 +21,7 @@ const (
 )
 
 // encodedRows is Table, with its keys and rows as they are stored.
-var encodedRows = bridge.TableOf(Table)
+var encodedRows = bridge.Table(Table)
 
 // stateKey returns the key of a row of Table in the state.
 func stateKey(number, node uint64) []byte {
@@ -151,7 +150,7 @@ func (r *rows) read(number uint64) *node {
 
 // load returns a node as the state has it.
 func (r *rows) load(number uint64) *node {
-	row, _ := encodedRows.GetEncoded(core.Hooks.HandleOf(r.from), r.encodedKey(number))
+	row, _ := encodedRows.GetEncoded(bridge.HandleOf(r.from), r.encodedKey(number))
 	n := r.newNode(0)
 	n.row, n.hasIndex = row, false
 	if ok := len(row) > 0 && row[0] == codec.RowVersion && n.open(row[1:]) && len(n.items) > 0; !ok {
@@ -193,7 +192,7 @@ func (r *rows) write(tx *quorate.Tx, key string) {
 		case u.node == nil:
 			Table.Delete(tx, rowKey{r.collection, u.number})
 		case u.node.changed:
-			encodedRows.ReplaceEncoded((*core.Handle)(&tx.View), r.encodedKey(u.number), u.node.row)
+			encodedRows.ReplaceEncoded(bridge.Handle(&tx.View), r.encodedKey(u.number), u.node.row)
 			u.node.changed = false
 		}
 	}

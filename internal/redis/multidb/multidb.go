@@ -18,7 +18,7 @@ import (
 // NewTable returns the table of a database.
 func NewTable[K, V any](database int) quorate.Table[K, V] {
 	table := quorate.NewTable[K, V](acl.KeyTableOf(database))
-	bridge.TableOf(table).SetDatabase(database)
+	bridge.Table(table).SetDatabase(database)
 	return table
 }
 
@@ -30,17 +30,17 @@ func WatchAll(ctx context.Context, first *core.Table, on quorate.Executor, after
 // DatabasesOf returns the number of databases of a service: 1 unless it includes package kv and has no table of its
 // own with the name of a database.
 func DatabasesOf(s *quorate.Service) int {
-	if bridge.Describe(s).Databases {
+	if bridge.Service(s).Info().Databases {
 		return acl.Databases
 	}
 	return 1
 }
 
 // DatabaseOf returns the database of a view or a transaction.
-func DatabaseOf(from quorate.Reader) int { return core.Hooks.HandleOf(from).At().Database }
+func DatabaseOf(from quorate.Reader) int { return bridge.HandleOf(from).At().Database }
 
 // SelectDatabase changes the database of a view. The caller has checked it with CheckDatabase.
-func SelectDatabase(view *quorate.View, database int) { bridge.Context(view).Database = database }
+func SelectDatabase(view *quorate.View, database int) { bridge.Handle(view).At().Database = database }
 
 // InDatabase runs fn while a view has another database.
 func InDatabase(view *quorate.View, database int, fn func()) {
@@ -55,7 +55,7 @@ func CheckDatabase(view *quorate.View, database int) error {
 	case database == 0:
 	case s != nil && DatabasesOf(s) == 1:
 		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
-	case bridge.Context(view).Level == level.First:
+	case bridge.Handle(view).At().Level == level.First:
 		// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has only database 0.
 		return core.ErrDatabaseLevel()
 	}

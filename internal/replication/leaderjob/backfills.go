@@ -68,7 +68,7 @@ func (b *backfiller) step(ctx context.Context) (Result, error) {
 	}
 	began := time.Now()
 	step := &core.BackfillStep{Fatal: b.fatal, Hanging: slices.Clone(b.hanging)}
-	if err := b.execute(ctx, bridge.LocalCall(step.Command((*core.Service)(b.service), b.id))); err != nil {
+	if err := b.execute(ctx, bridge.LocalCall(step.Command(bridge.Service(b.service), b.id))); err != nil {
 		return b.afterError(step, err, time.Since(began))
 	}
 	b.last = step.BackfillStep
@@ -118,7 +118,7 @@ func (b *backfiller) afterError(step *core.BackfillStep, err error, took time.Du
 		b.hanging = append(b.hanging, step)
 	}
 	// Callers have waited for the step, which may have taken far longer than pacing charges.
-	return Result{Wait: max(took, retries.Min)}, fmt.Errorf("%s: %w", core.DescribeKey((*core.Service)(b.service), row), err)
+	return Result{Wait: max(took, retries.Min)}, fmt.Errorf("%s: %w", core.DescribeKey(bridge.Service(b.service), row), err)
 }
 
 // fatalRowsMax bounds backfiller.fatal. It exceeds the rows of one step, which could otherwise never succeed.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -57,7 +58,7 @@ func (s *Set) inspectionJobs() ([]Job, <-chan struct{}) {
 	s.findings.byJob = make(map[ID][]schema.Finding)
 	jobs := []Job{{ID: ID{Kind: Inspection}, Step: s.findOmitted}}
 	turn := make(chan struct{}, 1)
-	for _, start := range core.Inspections((*core.Service)(s.leader.Service), false) {
+	for _, start := range core.Inspections(bridge.Service(s.leader.Service), false) {
 		n := &inspector{Set: s, id: ID{Kind: Inspection, Name: cmp.Or(start.Index, start.Table), Scope: start.Kind}, start: start, turn: turn}
 		jobs = append(jobs, Job{ID: n.id, Step: n.step, Urgent: true})
 	}

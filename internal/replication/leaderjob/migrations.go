@@ -78,7 +78,7 @@ func (m migrator) advance(ctx context.Context, table string) (Result, error) {
 
 func (m migrator) step(ctx context.Context, table string, log *slog.Logger) error {
 	step := new(core.MigrationStep)
-	if err := m.commit(ctx, bridge.LocalCall(step.Command((*core.Service)(m.Service), table))); err != nil {
+	if err := m.commit(ctx, bridge.LocalCall(step.Command(bridge.Service(m.Service), table))); err != nil {
 		return err
 	}
 	if step.Finished {

@@ -67,7 +67,7 @@ func InspectRestored(data *localdata.Data, log *slog.Logger) {
 // indexes with their rows: that would prolong an outage, and the first leader repeats it.
 func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Finding)) error {
 	var last string // the inspections of one index follow each other
-	for _, n := range core.Inspections((*core.Service)(r.service), true) {
+	for _, n := range core.Inspections(bridge.Service(r.service), true) {
 		if !fill && n.Kind == schema.IndexDiffers {
 			continue
 		}
@@ -102,7 +102,7 @@ func (r restored) fill(ctx context.Context, id index.ID) (err error) {
 	for _, task := range declaredTasks(m) {
 		moves := task.Phase == schema.Moving && m.Release().Destination(task.Table) == id.Table
 		for step := new(core.MigrationStep); err == nil && moves && !step.Finished; {
-			err = r.apply(ctx, bridge.LocalCall(step.Command((*core.Service)(r.service), task.Table)))
+			err = r.apply(ctx, bridge.LocalCall(step.Command(bridge.Service(r.service), task.Table)))
 		}
 	}
 	return err

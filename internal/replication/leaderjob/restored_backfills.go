@@ -20,7 +20,7 @@ const failedRowsShown = 10
 // RehearseBackfills runs the incomplete backfills on a state that has passed RehearseRestored, and returns the number of rows that
 // they have visited. It fails if one would stay incomplete in a cluster.
 func RehearseBackfills(ctx context.Context, data *localdata.Data, callTimeout time.Duration) (rows uint64, err error) {
-	ids := bridge.Describe(data.Service()).Backfills
+	ids := bridge.Service(data.Service()).Info().Backfills
 	if len(ids) == 0 {
 		return 0, nil
 	}
@@ -93,7 +93,7 @@ func (r restored) finishMigrations(ctx context.Context) error {
 	if err := r.apply(ctx, m.BeginMigrations(m.Meta().Term)); err != nil {
 		return err
 	}
-	for _, id := range bridge.Describe(r.service).Indexes {
+	for _, id := range bridge.Service(r.service).Info().Indexes {
 		for step := (&statemachine.IndexStep{More: true}); step.More; {
 			if err := r.apply(ctx, step.Call(r.service, id)); err != nil {
 				return err
@@ -102,7 +102,7 @@ func (r restored) finishMigrations(ctx context.Context) error {
 	}
 	for _, task := range declaredTasks(m) {
 		for step := new(core.MigrationStep); !step.Finished; {
-			if err := r.apply(ctx, bridge.LocalCall(step.Command((*core.Service)(r.service), task.Table))); err != nil {
+			if err := r.apply(ctx, bridge.LocalCall(step.Command(bridge.Service(r.service), task.Table))); err != nil {
 				return err
 			}
 		}

@@ -60,11 +60,11 @@ type forwardedShapes struct {
 func newForwardedShapes(service *quorate.Service) *forwardedShapes {
 	var decoded []string // the APIs decode these results, to call their marshaling methods
 	for _, op := range service.Operations() {
-		if bridge.Signature(&op).OwnResult != nil {
+		if bridge.Operation(&op).Signature().OwnResult != nil {
 			decoded = append(decoded, op.Name())
 		}
 	}
-	typed := bridge.Shapes(service)
+	typed := bridge.Service(service).CallShapes()
 	return &forwardedShapes{typed: typed, byName: typed.WithoutResults(decoded...), others: make(map[string]*shape.Calls)}
 }
 

@@ -107,7 +107,7 @@ func (r *Replica) UnreadyIndexes() []index.Task {
 	view := r.data.Machine.View()
 	defer view.Release()
 	tasks := slices.DeleteFunc(r.indexTasks(view), index.Task.IsBackfill)
-	return index.Unready(view, tasks, bridge.Describe(r.service).Indexes)
+	return index.Unready(view, tasks, bridge.Service(r.service).Info().Indexes)
 }
 
 // Backfill is the task of a backfill, with the errors of its first failed rows.
@@ -125,7 +125,7 @@ func (r *Replica) IncompleteBackfills(errorsMax int) (all []Backfill) {
 	view := r.data.Machine.View()
 	defer view.Release()
 	tasks := slices.DeleteFunc(r.indexTasks(view), func(task index.Task) bool { return !task.IsBackfill() })
-	for _, task := range index.Unready(view, tasks, bridge.Describe(r.service).Backfills) {
+	for _, task := range index.Unready(view, tasks, bridge.Service(r.service).Info().Backfills) {
 		b := Backfill{Task: task}
 		if task.Pass().Failed > 0 {
 			b.Errors = task.Errors(view, errorsMax)

@@ -84,5 +84,5 @@ func (s *server) serveKnowsCall(_ context.Context, _ transport.Member, body []by
 // knowsCall reports whether a service has the operation of a call, and all its arguments.
 func knowsCall(service *quorate.Service, call *quorate.Call) bool {
 	op, ok := bridge.Lookup(service, call)
-	return ok && !bridge.Signature(op).Newer(bridge.Raw(call).Args)
+	return ok && !bridge.Operation(op).Signature().Newer(bridge.Raw(call).Args)
 }

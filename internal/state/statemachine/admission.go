@@ -5,7 +5,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -64,7 +64,7 @@ func (m *Machine) measureRows(user *acl.User) func() (bytes int64, ok bool) {
 		limited := &limitedView{View: state, timeout: measureTimeMax, work: m.turns.Work()}
 		defer limited.work.Pause()
 		err := m.runView(limited, m.contextOf(state, 0), func(view *quorate.View) error {
-			bytes = (*core.Handle)(view).StoredBytes(user.Writable) + unmerged
+			bytes = bridge.Handle(view).StoredBytes(user.Writable) + unmerged
 			ok = true
 			return nil
 		})

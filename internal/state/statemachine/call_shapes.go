@@ -22,7 +22,7 @@ func (m *Machine) CheckCall(call *quorate.Call) error {
 	if sent == nil {
 		return nil
 	}
-	own := bridge.Shapes(m.service)
+	own := bridge.Service(m.service).CallShapes()
 	if sent == own {
 		return nil
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/args"
@@ -152,7 +151,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 
 // copyToBatch copies data into memory that the batch may keep.
 func (r *runner) copyToBatch(data []byte) []byte {
-	return append((*core.Handle)(&r.memory).Alloc(len(data)), data...)
+	return append(bridge.Handle(&r.memory).Alloc(len(data)), data...)
 }
 
 // bufBytesMax is the size up to which scratch.buf is reused.
@@ -267,7 +266,7 @@ func (r *runner) hashedArgs(call *quorate.Call) [][]byte {
 	}
 	var codec args.Codec
 	if op, ok := bridge.Lookup(r.machine.service, call); ok {
-		codec = bridge.Signature(op).Codec
+		codec = bridge.Operation(op).Signature().Codec
 	}
 	if shorter, err := args.WithoutEmptyCollections(codec, list); err == nil {
 		return shorter

@@ -30,7 +30,7 @@ type handles[T any] struct {
 // next returns a zero handle for a call of an operation. calls is the number of calls that are still expected,
 // including this call, and only sets the size of a new block.
 func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
-	if bridge.Info(op).UserCode == 0 {
+	if bridge.Operation(op).Info().UserCode == 0 {
 		return h.reuse()
 	}
 	if len(h.unused) == 0 {

@@ -43,7 +43,7 @@ func (s *IndexStep) Call(service *quorate.Service, id index.ID) quorate.Call {
 	return bridge.Function(service, func(tx *quorate.Tx) error {
 		state, _ := bridge.StateOf(tx)
 		s.Task, s.More = index.Step(state, id, func(rowKey, row []byte) {
-			core.FillIndex((*core.Handle)(&tx.View), id.Name, rowKey, row)
+			core.FillIndex(bridge.Handle(&tx.View), id.Name, rowKey, row)
 		})
 		return nil
 	})
@@ -56,7 +56,7 @@ func (m *Machine) Inspect(n *core.Inspection) (ready, more bool, err error) {
 	}
 	// The function of an index may hang. Its query is then abandoned, and may still write to its own copies.
 	own, ownReady, ownMore := new(*n), false, false
-	if query := own.Query((*core.Service)(m.service), &ownReady, &ownMore); query != nil {
+	if query := own.Query(bridge.Service(m.service), &ownReady, &ownMore); query != nil {
 		if err := m.Read([]quorate.Call{bridge.LocalCall(query)}, 0)[0].Err; err != nil {
 			return false, false, err
 		}
@@ -64,7 +64,7 @@ func (m *Machine) Inspect(n *core.Inspection) (ready, more bool, err error) {
 		return ownReady, ownMore, nil
 	}
 	err = m.RunView(context.Background(), 0, Actor{}, measureTimeMax, func(view *quorate.View) error {
-		ready, more = n.Step((*core.Handle)(view))
+		ready, more = n.Step(bridge.Handle(view))
 		return nil
 	})
 	return ready, more, err

@@ -58,9 +58,9 @@ func (m *Machine) ReadIn(tx *core.Handle, calls []quorate.Call) []quorate.Reply 
 		}
 		op, _ := bridge.Lookup(m.service, call)
 		var value quorate.Value
-		err := tx.Lend(context.Background(), (*core.Service)(m.service), call.Name, func(view *core.Handle) (err error) {
+		err := tx.Lend(context.Background(), bridge.Service(m.service), call.Name, func(view *core.Handle) (err error) {
 			if _, err = actorOf(call).authorize(view.At(), m.Users()); err == nil {
-				value, err = bridge.Read(op, (*quorate.View)(view), bridge.Raw(call).Args)
+				value, err = bridge.Operation(op).Run(view, bridge.Raw(call).Args)
 			}
 			return err
 		})
@@ -74,7 +74,7 @@ func (m *Machine) ReadIn(tx *core.Handle, calls []quorate.Call) []quorate.Reply 
 
 // RunViewIn is RunView for a function that the code of a transaction passes. It has the time limit of that transaction.
 func (m *Machine) RunViewIn(ctx context.Context, tx *core.Handle, actor Actor, fn func(*quorate.View) error) error {
-	return tx.Lend(ctx, (*core.Service)(m.service), viewName, func(view *core.Handle) (err error) {
+	return tx.Lend(ctx, bridge.Service(m.service), viewName, func(view *core.Handle) (err error) {
 		defer func() { err = cmp.Or(err, view.End(), core.ViewEnded(ctx)) }()
 		if _, err := actor.authorize(view.At(), m.Users()); err != nil {
 			return err
@@ -82,7 +82,7 @@ func (m *Machine) RunViewIn(ctx context.Context, tx *core.Handle, actor Actor, f
 		if actor.Revision != nil {
 			*actor.Revision = revisionBefore(tx)
 		}
-		return callView((*quorate.View)(view), fn)
+		return callView(bridge.View(view), fn)
 	})
 }
 

@@ -228,7 +228,7 @@ func New(c Config) *Machine {
 		store:       c.Store,
 	}
 	m.guard = usercode.New(c.Log, m.timeout, c.Cluster)
-	m.release = bridge.Schema(c.Service)
+	m.release = bridge.Service(c.Service).Schema()
 	m.receiptSession = session.NodePrefix + rand.Text()
 	m.gate = admission.NewGate(admission.Config{
 		ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows, CallTimeout: m.timeout,

@@ -111,7 +111,7 @@ func (q *queries) answerAll() {
 		case !ok || op.Writes():
 			err := quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", q.machine.service.Name(), call.Name)
 			q.replies = append(q.replies, quorate.Reply{Err: err})
-		case q.state.run == nil && bridge.Info(op).UserCode != 0:
+		case q.state.run == nil && bridge.Operation(op).Info().UserCode != 0:
 			return
 		default:
 			q.answer(op, call)
@@ -169,14 +169,14 @@ func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.V
 	if q.state.run != nil {
 		q.at.Began = time.Now()
 	}
-	bridge.OpenView(view, cmp.Or(q.handle, view), q.machine.service, &q.state, &q.at)
+	bridge.Handle(view).OpenView(bridge.Handle(cmp.Or(q.handle, view)), bridge.Service(q.machine.service), &q.state, &q.at)
 	q.handle = view
 	run := q.state.run
 	if run == nil {
-		return bridge.Read(op, view, args)
+		return bridge.Operation(op).Run(bridge.Handle(view), args)
 	}
 	run.Enter(call)
-	value, err := bridge.Read(op, view, args)
+	value, err := bridge.Operation(op).Run(bridge.Handle(view), args)
 	run.Leave()
 	return value, err
 }
@@ -218,8 +218,8 @@ func (m *Machine) runView(state *limitedView, at core.ApplyContext, fn func(*quo
 
 // callView calls the function of DB.View, if its user may read.
 func callView(view *quorate.View, fn func(*quorate.View) error) error {
-	return core.RunView((*core.Handle)(view), func() error {
-		(*core.Handle)(view).CheckOperation(string(acl.Read), false)
+	return core.RunView(bridge.Handle(view), func() error {
+		bridge.Handle(view).CheckOperation(string(acl.Read), false)
 		return fn(view)
 	})
 }
@@ -231,7 +231,7 @@ func (m *Machine) runFunction(state *limitedView, call core.CallInfo, handle *qu
 	state.run = &inline.Run
 	var returned, failed error
 	tooSlow := m.guard.RunInline(inline, func() {
-		defer func() { failed = (*core.Handle)(handle).End() }()
+		defer func() { failed = bridge.Handle(handle).End() }()
 		returned = work()
 	})
 	m.guard.Failed(call, failed)

@@ -129,7 +129,7 @@ func (r *Rehearsal) pass(ctx context.Context, sought *storage.KeyDigest, after f
 // execute runs a step under the limits of a query.
 func (r *Rehearsal) execute(step *core.RehearsalStep) error {
 	r.last = step
-	call := bridge.LocalCall(step.Query((*core.Service)(r.machine.service)))
+	call := bridge.LocalCall(step.Query(bridge.Service(r.machine.service)))
 	err := r.machine.Read([]quorate.Call{call}, 0)[0].Err
 	if err == nil {
 		return nil
@@ -187,7 +187,7 @@ func (r *Rehearsal) nameCollision(ctx context.Context, digest *storage.KeyDigest
 }
 
 func (r *Rehearsal) describe(key []byte) string {
-	return core.DescribeKey((*core.Service)(r.machine.service), key)
+	return core.DescribeKey(bridge.Service(r.machine.service), key)
 }
 
 // fail adds a row to the failure. Its reason is the first line of an error, and always names the stored row: in a chain

@@ -7,7 +7,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/index"
 )
 
@@ -27,7 +26,7 @@ func (m *Machine) Renumber(index, revision uint64) error {
 // RunRestoreFuncs runs the functions of quorate.OnRestore on a state that has no raft group yet. Their revisions and indexes
 // follow the first ones of the new history. It returns the last of these.
 func (m *Machine) RunRestoreFuncs(first uint64) (last uint64, err error) {
-	funcs := (*core.Service)(m.service).RestoreFuncs()
+	funcs := bridge.Service(m.service).RestoreFuncs()
 	if len(funcs) == 0 {
 		return first, nil
 	}

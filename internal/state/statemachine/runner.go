@@ -362,19 +362,15 @@ func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value 
 		state = r.waiter.state // also records the keys that the waiter reads, so that a write to them can wake it
 	}
 	tx := r.handles.next(op, len(r.calls)-len(r.replies))
-	if bridge.Info(op).UserCode != 0 {
+	if bridge.Operation(op).Info().UserCode != 0 {
 		r.at.Began = time.Now()
 		r.guard.BeginTx(tx)
 	}
-	bridge.OpenTx(tx, r.handle, r.machine.service, state, &r.at)
+	bridge.Handle(&tx.View).OpenTx(tx, bridge.Handle(r.handle), bridge.Service(r.machine.service), state, &r.at)
 	r.handle = &tx.View
 	// The supervisor can abandon the call only between Enter and Leave, so the runner is not used in between.
 	r.guard.Enter(call)
-	if op.Writes() {
-		value, err = bridge.Apply(op, tx, args)
-	} else {
-		value, err = bridge.Read(op, &tx.View, args)
-	}
+	value, err = bridge.Operation(op).Run(bridge.Handle(&tx.View), args)
 	r.guard.Leave()
 	return value, err
 }

@@ -6,8 +6,8 @@ import (
 	"math"
 
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -101,7 +101,7 @@ func (p pages) keep(number uint64, record []byte) {
 	}
 	key := p.key(n)
 	before, found := p.batch.Get(storage.Sessions, key)
-	page := append((*core.Handle)(&p.scratch.memory).Alloc(len(before)+2+len(record)), before...)
+	page := append(bridge.Handle(&p.scratch.memory).Alloc(len(before)+2+len(record)), before...)
 	page = append(append(page, slot, byte(len(record))), record...)
 	if !found {
 		p.add(key, page)

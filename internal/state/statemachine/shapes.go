@@ -8,7 +8,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -163,7 +162,7 @@ func (m *Machine) omits(view *storage.View, table string) bool {
 		return !declared
 	}
 	_, recorded := m.shapesOf(view).recorded.Tables[table]
-	return recorded && !(*core.Service)(m.service).HasTable(table)
+	return recorded && !bridge.Service(m.service).HasTable(table)
 }
 
 // reconcile writes down the shapes of this release and the indexes that it maintains, in the first entry of a term,
@@ -187,13 +186,13 @@ func (r *runner) reconcile(s *shapes) {
 
 // knownIndexes returns the indexes and backfills that stay valid while this node leads.
 func (m *Machine) knownIndexes(state index.Reader, recorded *shape.Schema) []index.ID {
-	known := slices.Clone(bridge.Describe(m.service).Indexes)
+	known := slices.Clone(bridge.Service(m.service).Info().Indexes)
 	for _, id := range index.Ready(state) {
 		if schema.Holds(recorded, m.release, id.Table) {
 			known = append(known, id)
 		}
 	}
-	for _, id := range bridge.Describe(m.service).Backfills {
+	for _, id := range bridge.Service(m.service).Info().Backfills {
 		// A moved row does not pass the function. The end of the move changes the record, and the backfill begins then.
 		if !m.awaitsRows(state, id.VisitedTable()) {
 			known = append(known, id)

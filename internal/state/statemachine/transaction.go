@@ -97,7 +97,7 @@ func (m *Machine) RunTransaction(view *storage.View, clock logtime.Time, actor A
 		return nil, view.Err() // a closed state looks empty
 	}
 	m.recordWritten(shapes, r)
-	core.DeclareBackfills((*core.Handle)(&tx.View), r.DataState.Delete)
+	core.DeclareBackfills(bridge.Handle(&tx.View), r.DataState.Delete)
 	data := binary.AppendUvarint(nil, view.Meta().Revision)
 	data = binary.AppendUvarint(data, uint64(at.Time))
 	data = binary.AppendUvarint(data, uint64(len(r.keys)))
@@ -305,7 +305,7 @@ func CommitTransaction(tx *quorate.Tx, transaction []byte) error {
 	}
 	// Keys that expire keep their full TTL.
 	later := at.Time.Sub(read.time)
-	return core.ReplayIndexed((*core.Handle)(&tx.View), func(admit func([]byte) bool) error { return replay(state, r.data, later, admit) })
+	return core.ReplayIndexed(bridge.Handle(&tx.View), func(admit func([]byte) bool) error { return replay(state, r.data, later, admit) })
 }
 
 // replay makes the writes of a transaction to the keys that are admitted. Those to the expiry queue follow from

@@ -47,13 +47,13 @@ func (m *Machine) ReadStep(call *quorate.Call) (watchstep.Step, acl.Ranges, erro
 		return watchstep.Step{}, nil, err
 	}
 	op, _ := bridge.Lookup(m.service, call)
-	if err := m.watchRefusal(bridge.Info(op).WatchedTable); err != nil {
+	if err := m.watchRefusal(bridge.Operation(op).Info().WatchedTable); err != nil {
 		return watchstep.Step{}, nil, err
 	}
 	view := bridge.NewView(m.service, nil, at)
-	step, keys, err := (*core.Operation)(op).ReadStep((*core.Handle)(view), bridge.Raw(call).Args)
+	step, keys, err := bridge.Operation(op).ReadStep(bridge.Handle(view), bridge.Raw(call).Args)
 	if err == nil {
-		err = m.checkWatcher(call, bridge.Info(op).WatchedTable, &step)
+		err = m.checkWatcher(call, bridge.Operation(op).Info().WatchedTable, &step)
 	}
 	return step, keys, err
 }

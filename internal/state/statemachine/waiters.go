@@ -117,7 +117,7 @@ func (r *runner) noteBlocked(view *quorate.View, err error) bool {
 		return false
 	}
 	run.blocked, _ = errors.AsType[*core.Blocked](err)
-	run.readCaller = bridge.Context(view).ReadCaller
+	run.readCaller = bridge.Handle(view).At().ReadCaller
 	return run.blocked != nil
 }
 
@@ -232,7 +232,7 @@ func (m *Machine) hasWork(view *storage.View, clock logtime.Time, call *quorate.
 		tx := bridge.NewTx(m.service, state, at)
 		run.BeginTx(tx)
 		run.Enter(call)
-		_, err = bridge.Apply(op, tx, nil)
+		_, err = bridge.Operation(op).Run(bridge.Handle(&tx.View), nil)
 		run.Leave()
 	}
 	if m.guard.Supervise(run, try, nil) != nil {

@@ -30,12 +30,12 @@ func TestService_Call_Allocations(t *testing.T) {
 		"check": func() error { _, err := bridge.Check(service, put); return err },
 		"apply": func() error {
 			bridge.ResetTx(&tx, service, nowhere{}, core.ApplyContext{Revision: 1})
-			_, err := bridge.Apply(putting, &tx, args)
+			_, err := bridge.Operation(putting).Run(bridge.Handle(&tx.View), args)
 			return err
 		},
 		"read": func() error {
-			bridge.OpenView(&tx.View, &tx.View, service, nowhere{}, &core.ApplyContext{Revision: 1})
-			_, err := bridge.Read(looking, &tx.View, args[:1])
+			bridge.Handle(&tx.View).OpenView(bridge.Handle(&tx.View), bridge.Service(service), nowhere{}, &core.ApplyContext{Revision: 1})
+			_, err := bridge.Operation(looking).Run(bridge.Handle(&tx.View), args[:1])
 			return err
 		},
 	} {

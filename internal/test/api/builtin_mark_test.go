@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/lease"
 )
 
 func TestBuiltInOperations_SkipTheGuard(t *testing.T) {
-	service := (*core.Service)(quorate.Define("all", redis.Service, lease.Service))
+	service := bridge.Service(quorate.Define("all", redis.Service, lease.Service))
 	for _, op := range service.Operations() {
 		if op.Info().UserCode != 0 || op.BuiltIn() == (op.Name() == "TXN") {
 			t.Errorf("%s has user code %b, and is built in: %t", op.Name(), op.Info().UserCode, op.BuiltIn())
@@ -44,7 +44,7 @@ func TestBuiltInOperations_AreKnownByTheirTypes(t *testing.T) {
 		{"a type that embeds a built-in type", quorate.Read[embeddedGet]("GET", ""), false},
 		{"a type that is defined by a built-in type", quorate.Read[definedGet]("GET", ""), false},
 	} {
-		operations := (*core.Service)(quorate.Define("own", c.op)).Operations()
+		operations := bridge.Service(quorate.Define("own", c.op)).Operations()
 		if got := operations[0].BuiltIn(); got != c.builtIn {
 			t.Errorf("%s: it is built in: %t", c.name, got)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/quoratetest"
@@ -368,10 +367,10 @@ func testIndexRights(t *testing.T, unready ...string) {
 func TestIndex_StoredBytes(t *testing.T) {
 	tx := quoratetest.NewTx(t, registry)
 	residents.Put(tx, "ann", resident{City: strings.Repeat("x", 1000)})
-	if size := (*core.Handle)(&tx.View).StoredBytes(acl.Ranges{{Start: "residents\x00", End: "residents\x01"}}); size < 2000 {
+	if size := bridge.Handle(&tx.View).StoredBytes(acl.Ranges{{Start: "residents\x00", End: "residents\x01"}}); size < 2000 {
 		t.Errorf("a row of 1000 bytes and its entry have %d bytes", size)
 	}
-	if size := (*core.Handle)(&tx.View).StoredBytes(acl.Ranges{{Start: "scores\x00", End: "scores\x01"}}); size != 0 {
+	if size := bridge.Handle(&tx.View).StoredBytes(acl.Ranges{{Start: "scores\x00", End: "scores\x01"}}); size != 0 {
 		t.Errorf("another table has %d bytes", size)
 	}
 }

@@ -184,7 +184,7 @@ func TestRawKeys_LimitsAndRights(t *testing.T) {
 	} {
 		code := func(fn func(*quorate.Tx)) quorate.Code {
 			tx := bridge.NewTx(firstRelease, make(inmem.State), core.ApplyContext{User: c.user})
-			return quorate.CodeOf(core.RunView((*core.Handle)(&tx.View), func() error { fn(tx); return nil }))
+			return quorate.CodeOf(core.RunView(bridge.Handle(&tx.View), func() error { fn(tx); return nil }))
 		}
 		key := make([]byte, c.keyBytes)
 		got := []quorate.Code{
@@ -301,7 +301,7 @@ func TestDefine_WithoutTables_UsesAny(t *testing.T) {
 		t.Errorf("%v, state %v", err, on.Data)
 	}
 	view := bridge.NewView(firstRelease, on.Data, core.ApplyContext{})
-	if size := (*core.Handle)(view).StoredBytes(acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
+	if size := bridge.Handle(view).StoredBytes(acl.Ranges{{Start: "hits\x00", End: "hits\x01"}}); size == 0 {
 		t.Error("its rows do not count toward the limit of a user")
 	}
 }

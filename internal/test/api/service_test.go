@@ -72,12 +72,12 @@ func TestService_Operations(t *testing.T) {
 		t.Errorf("%s has %d operations", small.Name(), len(small.Operations()))
 	}
 	plus := sample.MustOperation(t, small, "PLUS")
-	if plus.Name() != "PLUS" || !plus.Writes() || bridge.Signature(plus).Usage() != "key (string), by (integer, optional)" {
-		t.Errorf("%s %v %q", plus.Name(), plus.Writes(), bridge.Signature(plus).Usage())
+	if plus.Name() != "PLUS" || !plus.Writes() || bridge.Operation(plus).Signature().Usage() != "key (string), by (integer, optional)" {
+		t.Errorf("%s %v %q", plus.Name(), plus.Writes(), bridge.Operation(plus).Signature().Usage())
 	}
 	sum := sample.MustOperation(t, small, "SUM")
-	if sum.Writes() || bridge.Signature(sum).Usage() != "of (integer, list)" {
-		t.Errorf("SUM %v %q", sum.Writes(), bridge.Signature(sum).Usage())
+	if sum.Writes() || bridge.Operation(sum).Signature().Usage() != "of (integer, list)" {
+		t.Errorf("SUM %v %q", sum.Writes(), bridge.Operation(sum).Signature().Usage())
 	}
 }
 
@@ -130,14 +130,14 @@ func TestService_Check(t *testing.T) {
 func TestOperation_OtherVersions(t *testing.T) {
 	plus := sample.MustOperation(t, small, "PLUS")
 	older, newer := [][]byte{[]byte("k")}, [][]byte{[]byte("k"), []byte("2"), []byte("3")}
-	value, err := bridge.Apply(plus, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), older)
-	if err != nil || value.Int() != 1 || bridge.Signature(plus).Newer(older) {
-		t.Errorf("a call with fewer arguments: %v %v, newer %v", value, err, bridge.Signature(plus).Newer(older))
+	value, err := bridge.Operation(plus).Run(bridge.Handle(&bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}).View), older)
+	if err != nil || value.Int() != 1 || bridge.Operation(plus).Signature().Newer(older) {
+		t.Errorf("a call with fewer arguments: %v %v, newer %v", value, err, bridge.Operation(plus).Signature().Newer(older))
 	}
 	if got := sample.MustCall(t, small, Add{Key: "k"}); !sample.SameArgs(got, older) {
 		t.Errorf("a call that leaves out By has the arguments %q, which an older release without By refuses", got)
 	}
-	if !bridge.Signature(plus).Newer(newer) {
+	if !bridge.Operation(plus).Signature().Newer(newer) {
 		t.Error("a call with more arguments is not newer")
 	}
 }

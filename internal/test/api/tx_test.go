@@ -282,10 +282,10 @@ func TestView_Alloc(t *testing.T) {
 	sizes := []int{0, 1, 3, 20, 255, 256, 257, 2048, 5000}
 	for i := range 2000 {
 		if i%100 == 0 {
-			bridge.OpenView(&view, &view, nil, inmem.State{}, &core.ApplyContext{})
+			bridge.Handle(&view).OpenView(bridge.Handle(&view), bridge.Service(nil), inmem.State{}, &core.ApplyContext{})
 		}
 		size := sizes[i%len(sizes)]
-		slice := (*core.Handle)(&view).Alloc(size)
+		slice := bridge.Handle(&view).Alloc(size)
 		if len(slice) != 0 || cap(slice) != size {
 			t.Fatalf("a slice for %d bytes has length %d and capacity %d", size, len(slice), cap(slice))
 		}
@@ -311,12 +311,12 @@ func TestTx_Reset(t *testing.T) {
 	var tx quorate.Tx
 	bridge.ResetTx(&tx, scripted, inmem.State{}, core.ApplyContext{Revision: 4})
 	op := sample.MustOperation(t, scripted, "SCRIPT")
-	if _, err := bridge.Apply(op, &tx, [][]byte{[]byte("goes on after a limit")}); err == nil {
+	if _, err := bridge.Operation(op).Run(bridge.Handle(&tx.View), [][]byte{[]byte("goes on after a limit")}); err == nil {
 		t.Fatal("a key that is too large was stored")
 	}
 	state := inmem.State{}
 	bridge.ResetTx(&tx, scripted, state, at)
-	if _, err := bridge.Apply(op, &tx, [][]byte{[]byte("all that a command may")}); err != nil || tx.Revision() != at.Revision {
+	if _, err := bridge.Operation(op).Run(bridge.Handle(&tx.View), [][]byte{[]byte("all that a command may")}); err != nil || tx.Revision() != at.Revision {
 		t.Errorf("after a reset, at %d: %v", tx.Revision(), err)
 	}
 	if len(state) != 16 {

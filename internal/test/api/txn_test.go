@@ -201,7 +201,7 @@ func TestTxn_JSON(t *testing.T) {
 		{`{"then":[{"find":{"key":"a"},"note":{}}]}`, `invalid: then[0]: 2 fields name an operation, not 1`},
 		{`{"then":{}}`, `invalid: field "then" is an object, not a list`},
 		{`{"each":1}`, `invalid: field "each" is the number 1, not true or false`},
-		{`{"so":1}`, `invalid: field "so" is not known: TXN takes ` + bridge.Signature(op).Usage()},
+		{`{"so":1}`, `invalid: field "so" is not known: TXN takes ` + bridge.Operation(op).Signature().Usage()},
 	} {
 		if got := run(c.body); got != c.want {
 			t.Errorf("%s\n got %s\nwant %s", c.body, got, c.want)
@@ -239,7 +239,7 @@ func FuzzTxnArgs(f *testing.F) {
 		if err != nil && reply.Err == nil || quorate.CodeOf(reply.Err) == quorate.CodePanicked && !strings.Contains(text, "panic") {
 			t.Fatalf("%q: checked %v, answered %v", text, err, reply.Err)
 		}
-		if err == nil && bridge.Signature(op).Newer(args) {
+		if err == nil && bridge.Operation(op).Signature().Newer(args) {
 			t.Fatalf("%q was accepted, but is from a newer program", text)
 		}
 	})
@@ -255,7 +255,7 @@ func TestTxn_UnknownOperations(t *testing.T) {
 		for _, word := range strings.Fields(text) {
 			args = append(args, []byte(word))
 		}
-		if got := bridge.Signature(op).Newer(args); got != want {
+		if got := bridge.Operation(op).Signature().Newer(args); got != want {
 			t.Errorf("%q: newer %v", text, got)
 		}
 	}

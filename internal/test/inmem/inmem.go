@@ -42,7 +42,7 @@ type Executor struct {
 // New returns an executor with an empty state.
 func New(service *quorate.Service) *Executor {
 	e := &Executor{service: service, Data: make(State), Now: time.Unix(1_000_000, 0)}
-	index.Reconcile(e.Data, bridge.Describe(service).Indexes)
+	index.Reconcile(e.Data, bridge.Service(service).Info().Indexes)
 	e.written = sync.NewCond(&e.mu)
 	return e
 }
@@ -80,14 +80,14 @@ func (e *Executor) run(call quorate.Call) quorate.Reply {
 	}
 	at := core.ApplyContext{Revision: e.Index, Time: logtime.Time(e.Now.UnixNano()), NextExpiry: e.Data.nextExpiry(), Caller: call.Caller}
 	if !op.Writes() {
-		value, err := bridge.Read(op, bridge.NewView(e.service, e.Data, at), bridge.Raw(&call).Args)
+		value, err := bridge.Operation(op).Run(bridge.Handle(bridge.NewView(e.service, e.Data, at)), bridge.Raw(&call).Args)
 		return held(&call, quorate.Reply{Value: value, Revision: e.Index, Err: err})
 	}
 	e.Index++
 	defer e.written.Broadcast()
 	at.Revision++
 	after := maps.Clone(e.Data)
-	value, err := bridge.Apply(op, bridge.NewTx(e.service, after, at), bridge.Raw(&call).Args)
+	value, err := bridge.Operation(op).Run(bridge.Handle(&bridge.NewTx(e.service, after, at).View), bridge.Raw(&call).Args)
 	reply := held(&call, quorate.Reply{Value: value, Revision: e.Index, Err: err})
 	if reply.Err == nil {
 		e.Data = after

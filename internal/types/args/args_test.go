@@ -51,7 +51,7 @@ func mustFill(t testing.TB, args [][]byte) All {
 	if err != nil {
 		t.Fatalf("check %q: %v", args, err)
 	}
-	value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), args)
+	value, err := bridge.Operation(op).Run(bridge.Handle(&bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}).View), args)
 	if err != nil {
 		t.Fatalf("apply %q: %v", args, err)
 	}

@@ -178,7 +178,7 @@ func FuzzBinder(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := bridge.Apply(op, bridge.NewTx(nil, state, core.ApplyContext{}), args); err != nil {
+		if _, err := bridge.Operation(op).Run(bridge.Handle(&bridge.NewTx(nil, state, core.ApplyContext{}).View), args); err != nil {
 			t.Fatalf("%q: %v", args, err)
 		}
 		if got, _ := seen.Get(bridge.NewView(nil, state, core.ApplyContext{}), "all"); got != printed(want) {
@@ -218,7 +218,7 @@ func TestBinder_ArgumentsAreNotReused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), args)
+		value, err := bridge.Operation(op).Run(bridge.Handle(&bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}).View), args)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -274,7 +274,7 @@ func TestBinder_PointerReceivers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			value, err := bridge.Apply(op, bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}), bridge.Raw(&call).Args)
+			value, err := bridge.Operation(op).Run(bridge.Handle(&bridge.NewTx(nil, inmem.State{}, core.ApplyContext{}).View), bridge.Raw(&call).Args)
 			if err != nil || value.Text() != key {
 				t.Fatalf("%s of %s returned %v, %v", name, key, value, err)
 			}

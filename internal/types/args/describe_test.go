@@ -54,19 +54,19 @@ func TestOperation_Signature(t *testing.T) {
 		{Name: "why", Type: text, Optional: true},
 		{Name: "tags", Type: value, Optional: true, List: true},
 	}
-	if got := bridge.Signature(op).Arguments(); !reflect.DeepEqual(got, want) {
+	if got := bridge.Operation(op).Signature().Arguments(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 	txn := sample.MustOperation(t, takes, "TXN")
-	if bridge.Signature(txn).Arguments() != nil || !strings.HasPrefix(txn.Doc(), "Run several calls as one transaction. If all ") {
-		t.Errorf("TXN has arguments %+v and the doc %q", bridge.Signature(txn).Arguments(), txn.Doc())
+	if bridge.Operation(txn).Signature().Arguments() != nil || !strings.HasPrefix(txn.Doc(), "Run several calls as one transaction. If all ") {
+		t.Errorf("TXN has arguments %+v and the doc %q", bridge.Operation(txn).Signature().Arguments(), txn.Doc())
 	}
 }
 
 func TestOperation_Defaults(t *testing.T) {
 	op := sample.MustOperation(t, quorate.Define("presets", quorate.Write[presets]("PRESETS", "")), "PRESETS")
 	var got []string
-	for _, a := range bridge.Signature(op).Arguments() {
+	for _, a := range bridge.Operation(op).Signature().Arguments() {
 		got = append(got, fmt.Sprintf("%s %s", a.Default.Kind(), a.Default))
 	}
 	want := "[bool true unsigned integer 3 float 0.5 string 7 integer 7 string x none ]"
@@ -114,7 +114,7 @@ func TestArgs_Default_EachType(t *testing.T) {
 
 // The API tests check that the schemas match the accepted requests. This test pins their text.
 func TestOperation_Schema_FieldOrder(t *testing.T) {
-	arguments, result := bridge.Signature(sample.MustOperation(t, takes, "TAKE")).Schemas()
+	arguments, result := bridge.Operation(sample.MustOperation(t, takes, "TAKE")).Signature().Schemas()
 	const (
 		base64 = `{"type":"object","properties":{"base64":{"type":"string","contentEncoding":"base64","pattern":"^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|[A-Za-z0-9+/][AQgw]==)?$"}},"required":["base64"],"additionalProperties":false}`
 		number = `"minimum":-9223372036854775808,"maximum":9223372036854775807`
@@ -134,7 +134,7 @@ func TestOperation_Schema_FieldOrder(t *testing.T) {
 	}
 	for _, service := range []*quorate.Service{takes, all} {
 		for _, op := range service.Operations() {
-			arguments, result := bridge.Signature(&op).Schemas()
+			arguments, result := bridge.Operation(&op).Signature().Schemas()
 			if !json.Valid(arguments) || !json.Valid(result) {
 				t.Errorf("%s: no JSON:\n%s\n%s", op.Name(), arguments, result)
 			}

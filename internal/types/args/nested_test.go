@@ -147,7 +147,7 @@ func TestArgs_Nested(t *testing.T) {
 	}
 	op := sample.MustOperation(t, nested, "ENQUEUE")
 	var words [][]byte
-	for _, a := range bridge.Signature(op).Arguments() {
+	for _, a := range bridge.Operation(op).Signature().Arguments() {
 		switch raw := fields[a.Name]; {
 		case a.Name == "tags":
 			words = append(words, []byte("x"), []byte(""))
@@ -247,8 +247,8 @@ func TestArgs_Nested_ErrorsNameTheField(t *testing.T) {
 		_, err = nested.ParseCall("ENQUEUE", body)
 		mustBe(t, err, c.field, fmt.Sprintf("field %q %s", c.field, c.want))
 
-		words := make([][]byte, len(bridge.Signature(op).Arguments()))
-		for i, a := range bridge.Signature(op).Arguments() {
+		words := make([][]byte, len(bridge.Operation(op).Signature().Arguments()))
+		for i, a := range bridge.Operation(op).Signature().Arguments() {
 			if a.Name == c.name {
 				words[i] = []byte(c.value)
 			}
@@ -354,7 +354,7 @@ func mustCarry[T any](t testing.TB, list ...T) {
 	op := sample.MustOperation(t, service, "CARRY")
 	run := func(call quorate.Call) (back T) {
 		t.Helper()
-		value, err := bridge.Apply(op, sample.OnState(inmem.State{}), bridge.Raw(&call).Args)
+		value, err := bridge.Operation(op).Run(bridge.Handle(&sample.OnState(inmem.State{}).View), bridge.Raw(&call).Args)
 		if err == nil {
 			err = value.Into(&back)
 		}

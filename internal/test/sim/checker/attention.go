@@ -58,7 +58,7 @@ func outlastsFaults(w *world.World, c node.Concern) bool {
 			if l == nil {
 				return false
 			}
-			_, declared := bridge.Schema(l.Node.Service()).Tables[table]
+			_, declared := bridge.Service(l.Node.Service()).Schema().Tables[table]
 			return !declared
 		})
 	case "member_unreached":

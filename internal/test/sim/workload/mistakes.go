@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/sim/plan"
@@ -64,7 +64,7 @@ func (q badQuery) Read(view *quorate.View) (bool, error) {
 		go maps.Collect(rows)
 		return false, errRefused
 	case mistakeBlockInScan:
-		next, stop := iter.Pull((*core.Handle)(view).ScanState(nil, nil).Each)
+		next, stop := iter.Pull(bridge.Handle(view).ScanState(nil, nil).Each)
 		defer stop()
 		next()
 	}

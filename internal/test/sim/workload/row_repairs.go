@@ -107,7 +107,7 @@ func (a rowAdmin) exportList(name string, length int) (lines []byte) {
 	source := inmem.New(redis.Service)
 	_, err := quorate.Do(a.Ctx, source, redis.Eval{Script: "redis.call('RPUSH', KEYS[1], unpack(ARGV))", Keys: []string{name}, Args: slices.Repeat([]string{"x"}, length)})
 	if err == nil {
-		err = core.ExportRows((*core.Handle)(bridge.NewView(redis.Service, source.Data, core.ApplyContext{})), func(line []byte) error {
+		err = core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, source.Data, core.ApplyContext{})), func(line []byte) error {
 			lines = append(lines, line...)
 			return nil
 		})
