@@ -39,6 +39,50 @@ var baseTypes = map[string]reflect.Type{
 	"Handle": reflect.TypeFor[core.Handle](), "Service": reflect.TypeFor[core.Service](), "Operation": reflect.TypeFor[core.Operation](),
 }
 
+// checkBridgeIsTheWay finds conversions between the root package and core that bypass package bridge.
+func checkBridgeIsTheWay(files []file) (broken []string) {
+	for _, f := range files {
+		if f.folder == "." || f.folder == "internal/bridge" {
+			continue
+		}
+		ast.Inspect(f.syntax, func(node ast.Node) bool {
+			if f.castsBaseType(node) || (!f.test && f.namesInsideOfRoot(node)) {
+				broken = append(broken, f.at(node)+": convert between the root package and core with a function of internal/bridge")
+			}
+			return true
+		})
+	}
+	return broken
+}
+
+// castsBaseType reports whether a node is a conversion to a pointer to one of baseTypes, or to a type that they define.
+func (f file) castsBaseType(node ast.Node) bool {
+	call, ok := node.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	pointer, ok := ast.Unparen(call.Fun).(*ast.StarExpr)
+	if !ok {
+		return false
+	}
+	target, ok := pointer.X.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	imported, name := f.selected(target)
+	return (imported == module || imported == module+"/internal/core") && (baseTypes[name] != nil || name == "View")
+}
+
+// namesInsideOfRoot reports whether a node is core.Hooks or core.CallOf.
+func (f file) namesInsideOfRoot(node ast.Node) bool {
+	selector, ok := node.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	imported, name := f.selected(selector)
+	return imported == module+"/internal/core" && (name == "Hooks" || name == "CallOf")
+}
+
 // checkRootShowsNoInternals finds internal packages in what go doc shows of the root package, other than in baseTypes. It
 // removes the rest from the files.
 func checkRootShowsNoInternals(files []file) (broken []string) {

@@ -28,6 +28,7 @@ var rules = []struct {
 	{"services and APIs work without a node", checkExecutorOnly},
 	{"old releases stay at the edge", checkLegacy},
 	{"the machinery has no type parameters", checkCoreIsPlain},
+	{"bridge is the way to the machinery", checkBridgeIsTheWay},
 	{"each technology has its packages", checkAlone},
 	{"libraries do not end the process", checkEndings},
 	{"exported names have comments", checkComments},
@@ -273,6 +274,24 @@ import "github.com/cockroachdb/pebble/v2"
 		name:  "a type parameter in the machinery",
 		files: map[string]string{"internal/core/a.go": "// Package core is one.\npackage core\nfunc get[K any]() {}\n"},
 		want:  "internal/core/a.go:3: internal/core has no type parameters",
+	},
+	{
+		name: "a cast to a type of the machinery",
+		files: map[string]string{"node/a.go": `// Package node is one.
+package node
+import "github.com/quorate/quorate/internal/core"
+var handle = (*core.Handle)(view)
+`},
+		want: "node/a.go:4: convert between the root package and core",
+	},
+	{
+		name: "a call of a hook",
+		files: map[string]string{"node/a.go": `// Package node is one.
+package node
+import "github.com/quorate/quorate/internal/core"
+var handle = core.Hooks.HandleOf(view)
+`},
+		want: "node/a.go:4: convert between the root package and core",
 	},
 	{
 		name: "an init function",
