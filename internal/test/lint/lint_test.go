@@ -33,6 +33,7 @@ var rules = []struct {
 	{"libraries do not end the process", checkEndings},
 	{"exported names have comments", checkComments},
 	{"packages have comments", checkPackageComments},
+	{"commands in package comments run tests", checkTestCommands},
 }
 
 // moduleFiles returns the files of the module. Tests do not change them.
