@@ -1,8 +1,11 @@
 package httpapi_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,31 +17,63 @@ import (
 	"github.com/quorate/quorate/rows"
 )
 
+// checkJSON checks the status of a response, and that its body has some fields with exactly the given values.
+func checkJSON(t *testing.T, request string, response *httptest.ResponseRecorder, status int, fields string) {
+	t.Helper()
+	var got, want any
+	if err := json.Unmarshal([]byte(fields), &want); err != nil {
+		t.Fatal(err)
+	}
+	err := json.Unmarshal(response.Body.Bytes(), &got)
+	if err != nil || response.Code != status || !hasFields(got, want) {
+		t.Errorf("%s: got %d %s, want %d with %s", request, response.Code, response.Body, status, fields)
+	}
+}
+
+// hasFields reports whether two decoded JSON values are equal, except that the objects in got may have more fields.
+func hasFields(got, want any) bool {
+	wanted, isObject := want.(map[string]any)
+	if !isObject {
+		return reflect.DeepEqual(got, want)
+	}
+	object, _ := got.(map[string]any)
+	for name, value := range wanted {
+		if field, found := object[name]; !found || !hasFields(field, value) {
+			return false
+		}
+	}
+	return true
+}
+
 func TestRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := quoratetest.NewCluster(t, kv.Service, 1).Leader().Node()
 		handler := httpapi.New(httpapi.Config{Executor: n, Rows: rows.New(n, nil)}).Handler()
 		const key = `{"table":"kv","key":"a"`
-		for _, c := range []struct{ route, body, want string }{
-			{"put", key + `,"row":{"value":1}}`, `{"previous":null}`},
-			{"put", key + `,"row":{"value":1}}`, `{"previous":null}`}, // a retry
-			{"put", key + `}`, `"outcome":"not_applied"`},
-			{"delete", key + `,"dry_run":true}`, `"code":"invalid"`},
-			{"delete?dry_run=true", key + `}`, `"code":"invalid"`},
-			{"delete", `{"table":"kv"}`, `"code":"invalid"`},
-			{"restore", key + `,"row":{"value":2}}`, `"conflicts":1`},
-			{"restore?overwrite=no", key + `,"row":{"value":2}}`, `"code":"invalid"`},
-			{"get", key + `}`, `"value":1`},
-			{"restore?overwrite=true", key + `,"row":{"value":2}}`, `"restored":1`},
-			{"delete", key + `}`, `"value":2`},
-			{"get", key + `}`, `"code":"not_found"`},
+		const invalid = `{"code":"invalid","outcome":"not_applied"}`
+		row := func(value int) string { return fmt.Sprintf(`%s,"row":{"value":%d}}`, key, value) }
+		for _, c := range []struct {
+			route, body string
+			status      int
+			fields      string
+		}{
+			{"put", row(1), 200, `{"previous":null}`},
+			{"put", row(1), 200, `{"previous":null}`}, // a retry
+			{"put", key + `}`, 400, invalid},
+			{"delete", key + `,"dry_run":true}`, 400, invalid},
+			{"delete?dry_run=true", key + `}`, 400, invalid},
+			{"delete", `{"table":"kv"}`, 400, invalid},
+			{"restore", row(2), 200, `{"restored":0,"conflicts":1}`},
+			{"restore?overwrite=no", row(2), 400, invalid},
+			{"get", key + `}`, 200, row(1)},
+			{"restore?overwrite=true", row(2), 200, `{"restored":1,"conflicts":0}`},
+			{"delete", key + `}`, 200, `{"previous":` + row(2) + `}`},
+			{"get", key + `}`, 404, `{"code":"not_found"}`},
 		} {
 			request, response := httptest.NewRequest(http.MethodPost, "/v1/rows/"+c.route, strings.NewReader(c.body)), httptest.NewRecorder()
 			request.Header.Set("Idempotency-Key", "same")
 			handler.ServeHTTP(response, request)
-			if !strings.Contains(response.Body.String(), c.want) {
-				t.Errorf("%s %s: %s, want %s", c.route, c.body, response.Body, c.want)
-			}
+			checkJSON(t, c.route+" "+c.body, response, c.status, c.fields)
 		}
 	})
 }
@@ -56,9 +91,7 @@ func TestRows_RestoreThatCanNeverFit_IsTooLarge(t *testing.T) {
 			request, response := httptest.NewRequest(http.MethodPost, "/v1/rows/restore", strings.NewReader(strings.Repeat(" ", 9<<20))), httptest.NewRecorder()
 			request.ContentLength = declared
 			handler.ServeHTTP(response, request)
-			if !strings.Contains(response.Body.String(), `"code":"too_large"`) {
-				t.Errorf("a length of %d: %s", declared, response.Body)
-			}
+			checkJSON(t, fmt.Sprint("a length of ", declared), response, 413, `{"code":"too_large"}`)
 		}
 	})
 }
