@@ -13,15 +13,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal/sys/platform"
-	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/kv"
-	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/quoratetest"
 )
 
 // shop is a node with tables and a page, whose users a test can change.
@@ -33,14 +29,9 @@ type shop struct {
 
 func withShop(t *testing.T, f func(s shop)) {
 	synctest.Test(t, func(t *testing.T) {
-		stock, notes, network := quorate.NewTable[int64, string]("stock"), quorate.NewTable[int64, string]("notes"), memnet.New()
-		config := platform.With(node.Config{Dir: "data", Peer: "n:1", Alone: true, Listen: network.Listen, Dial: network.Host("n").Dial}, platform.Platform{FS: vfs.NewMem(), SegmentBytes: 128 << 10})
-		n, err := node.Open(t.Context(), quorate.Define("shop", stock, notes, kv.Service), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Close(t.Context())
-		err = n.Update(t.Context(), func(tx *quorate.Tx) error {
+		stock, notes := quorate.NewTable[int64, string]("stock"), quorate.NewTable[int64, string]("notes")
+		n := quoratetest.NewCluster(t, quorate.Define("shop", stock, notes, kv.Service), 1).Leader().Node()
+		err := n.Update(t.Context(), func(tx *quorate.Tx) error {
 			for i := range int64(250) {
 				stock.Put(tx, i, "thing")
 			}

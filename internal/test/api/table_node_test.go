@@ -7,12 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/sys/platform"
-	"github.com/quorate/quorate/internal/test/memnet"
-	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/quoratetest"
 )
 
 // A node stores the rows of tables in order, and still has them after a restart.
@@ -71,24 +67,15 @@ func (s Stays) Read(view *quorate.View) ([]string, error) {
 func TestTable_OnANode(t *testing.T) {
 	service := quorate.Define("hotels", stays, nights, quorate.Write[Book]("BOOK", ""), quorate.Read[Stays]("STAYS", ""))
 	synctest.Test(t, func(t *testing.T) {
-		network, disk := memnet.New(), vfs.NewMem()
-		open := func() *node.Node {
-			n, err := node.Open(t.Context(), service, platform.With(node.Config{Dir: "data", Peer: "n:1", Alone: true, Listen: network.Listen, Dial: network.Host("n").Dial}, platform.Platform{
-				FS: disk, SegmentBytes: 128 << 10,
-			}))
-			if err != nil {
-				t.Fatal(err)
-			}
-			return n
-		}
-		mustFind := func(n *node.Node, want string) {
+		c := quoratetest.NewCluster(t, service, 1)
+		n := c.Leader()
+		mustFind := func(want string) {
 			t.Helper()
 			got, err := quorate.Ask(t.Context(), n, Stays{"sea", -1})
 			if err != nil || strings.Join(got, " ") != want {
 				t.Errorf("got %v, %v, want %s", got, err, want)
 			}
 		}
-		n := open()
 		for _, b := range []Book{
 			{"sea", "eve", 7, 2, false}, {"sea", "ann", -1, 1, false}, {"sea", "bob", 0, 3, true},
 			{"se", "no", 0, 1, false}, {"sea\x00", "no", 0, 1, false}, {"sea", "old", -300, 1, false},
@@ -97,16 +84,11 @@ func TestTable_OnANode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		mustFind(n, "7 ann-1 bob0 eve7")
+		mustFind("7 ann-1 bob0 eve7")
 		time.Sleep(2 * time.Minute)
-		mustFind(n, "7 ann-1 eve7")
-		if err := n.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		n = open()
-		mustFind(n, "7 ann-1 eve7")
-		if err := n.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		mustFind("7 ann-1 eve7")
+		c.Stop(n)
+		c.Start(n)
+		mustFind("7 ann-1 eve7")
 	})
 }
