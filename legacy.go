@@ -10,8 +10,8 @@ import (
 	"github.com/quorate/quorate/internal/types/args"
 )
 
-// This file has the names of release v0.1.0 that later releases replaced. They stay, so that its
-// programs compile.
+// Legacy(v0.1.0): this file has the names of that release that later releases replaced. They stay, so that its programs
+// compile. So do the deprecated fields of Call, Reply and Error.
 
 // The original names of the codes.
 //

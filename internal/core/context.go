@@ -49,7 +49,7 @@ type ApplyContext struct {
 	Scanned time.Duration
 	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
 	Optimistic bool
-	// Replay means that the command is from a log of release v0.1.0, which has accepted it.
+	// Legacy(v0.1.0): Replay means that the command is from a log of that release, which has accepted it.
 	Replay bool
 	// TimeMax is the time limit of the call, and Began its start if it runs code of the user. Both are zero without a node.
 	TimeMax time.Duration

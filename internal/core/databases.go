@@ -85,6 +85,7 @@ func (o *Operation) in(database int) *Operation {
 	}
 	op.info.Container = true // o checks the rights
 	op.run = func(h *Handle, list [][]byte) (values.Value, error) {
+		// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has only database 0.
 		if h.at.Level == level.First {
 			return values.Value{}, ErrDatabaseLevel()
 		}

@@ -32,6 +32,7 @@ func exportRange(view *Handle, within keyRange, write func(line []byte) error) e
 	t := rawTable
 	var retired *route // of t
 	form := rowjson.ForExport
+	// Legacy(v0.2.0): at level 1, that release must be able to read the export.
 	if view.at.Level <= level.First {
 		form = rowjson.ForFirstLevel
 	}

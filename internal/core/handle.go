@@ -29,7 +29,7 @@ type Handle struct {
 	// memory and context are nil until they are needed.
 	memory  *memory
 	context *callContext
-	// legacyReplay is nil unless the operation is replayed from a log of release v0.1.0.
+	// Legacy(v0.1.0): legacyReplay is nil unless the operation is replayed from a log of that release.
 	legacyReplay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.
 	migrates bool

@@ -13,7 +13,8 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// This file has the machinery of what package quorate keeps from release v0.1.0. Package legacy describes it.
+// Legacy(v0.1.0): this file has the machinery of what package quorate keeps from that release. Package legacy describes
+// it.
 
 // RawPrefix begins the state key of each raw key. Package legacy describes them.
 const RawPrefix = "\x00raw\x00"

@@ -105,6 +105,7 @@ const LevelAdvice = "; the size limit of the service needs cluster level 3 or hi
 
 // RowLimit returns the size of the largest row that a service with a size limit may store in this context, and the advice for a larger row.
 func (at *ApplyContext) RowLimit(sizeLimit int) (bytes int, advice string) {
+	// Legacy(v0.5.0): a cluster of that release is below level.LargeRows unless its size limit was raised.
 	if at.Level != 0 && at.Level < level.LargeRows && sizeLimit > level.SizeLimitUsual {
 		return level.SizeLimitUsual + RowFieldsBytes, LevelAdvice
 	}

@@ -81,6 +81,7 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 		if err != nil {
 			return values.Value{}, ArgsError(err)
 		}
+		// Legacy(v0.1.0): in a replay, a default does not replace a zero argument.
 		if h.legacyReplay != nil {
 			binder.KeepZeros(bound, list)
 		} else if err := binder.Revalidate(bound); err != nil {

@@ -246,6 +246,7 @@ func CheckRow(view *Handle, row Row) error {
 // some of its UniqueKeys.
 func RestoreRow(tx *Handle, row Row, shared []string) error {
 	t, retired := tx.repairedTable(row, toWrite)
+	// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has only database 0.
 	if t.database != 0 && tx.at.Level == level.First {
 		return ErrDatabaseLevel()
 	}

@@ -39,7 +39,7 @@ type Purpose uint8
 const (
 	// ForExport loses nothing.
 	ForExport Purpose = iota
-	// ForFirstLevel is ForExport without the form of a TextRow, which release v0.2.0 cannot read.
+	// Legacy(v0.2.0): ForFirstLevel is ForExport without the form of a TextRow, which that release cannot read.
 	ForFirstLevel
 	// ForDisplay omits what marshalers and tags hide.
 	ForDisplay

@@ -59,7 +59,7 @@ func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
 
 // checkSizeAtLevel refuses arguments that a member of an older release could not take. While the cluster forms, its level is unknown.
 //
-// Legacy(v0.3.0): later releases support level.LargeRows.
+// Legacy(v0.5.0): a cluster of that release is below level.LargeRows unless its size limit was raised.
 func (r *Replica) checkSizeAtLevel(call *quorate.Call) error {
 	if r.service.SizeLimit() == quorate.ArgsBytesMax || r.data.Machine.Level() >= level.LargeRows {
 		return nil

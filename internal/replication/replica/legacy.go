@@ -14,6 +14,9 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
+// Legacy(v0.3.0): this file talks to members that lack a method. That release lacks the methods with traces, and most of
+// the file is for v0.2.0.
+
 // Members of release v0.2.0 use MethodExecute and MethodReadIndex instead of MethodExecuteShaped and MethodReadIndexInTerm.
 
 // leaderTerm is a leader in one term, during which its release stays the same.

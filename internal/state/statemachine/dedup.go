@@ -257,8 +257,10 @@ func (r *runner) fingerprint(call *quorate.Call) fingerprint {
 	return r.fingerprintWith(call, r.hashedArgs(call))
 }
 
-// hashedArgs returns the arguments that the fingerprint of a call covers. They have the form of release v0.2.0, whose nodes
-// and clients leave out an empty map or slice: a retry may come through one of them.
+// hashedArgs returns the arguments that the fingerprint of a call covers.
+//
+// Legacy(v0.2.0): they have the form of that release, whose nodes and clients leave out an empty map or slice: a retry may
+// come through one of them. The stored fingerprints of all later releases have this form too.
 func (r *runner) hashedArgs(call *quorate.Call) [][]byte {
 	list := bridge.Raw(call).Args
 	if !args.MayHaveEmptyCollections(list) {

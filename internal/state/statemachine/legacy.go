@@ -6,6 +6,8 @@ import (
 	"github.com/quorate/quorate/internal/types/args"
 )
 
+// Legacy(v0.2.0): this file recognizes the retries of calls whose fingerprints that release or v0.1.0 has made.
+
 // migratedBelow is above the revision of every reply of release v0.1.0. A migrated state continues above it.
 const migratedBelow = 1 << 40
 
