@@ -79,12 +79,13 @@ func (f fsm) apply(logs []*raft.Log, commands []statemachine.Entry, results []an
 
 // merge merges commands into the state, and returns the outcome of each. The caller holds mergeMu.
 func (f fsm) merge(commands []statemachine.Entry) ([]statemachine.Outcome, error) {
-	if len(commands) == 0 {
-		return nil, nil
-	}
-	// A failed group may have left out an earlier entry, and these commands would follow a gap.
+	// A failed group may have left out an earlier entry, and these commands would follow a gap. The error also matters
+	// without commands: the applied index would otherwise pass that entry, and release the reads that wait for it.
 	if err := f.group.Err(); err != nil {
 		return nil, err
+	}
+	if len(commands) == 0 {
+		return nil, nil
 	}
 	// raft counts a leader towards the majority before its sync has ended. Until then the entries may be durable on too few
 	// nodes. Merging would show them to readers and acknowledge them to writers, and a power failure could still lose them.

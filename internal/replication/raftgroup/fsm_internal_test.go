@@ -1,12 +1,15 @@
 package raftgroup
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
@@ -62,4 +65,21 @@ func TestReconcileLog_FailedRead(t *testing.T) {
 		t.Errorf("reconcileLog: %v, and the log ends at %d", err, l.LastIndex())
 	}
 	mustSucceed(t, l.Close())
+}
+
+// A read that waits for an entry must not be released by later entries, if the state has not taken that entry.
+func TestFSM_AfterFailure_DoesNotAdvance(t *testing.T) {
+	for _, later := range []*raft.Log{
+		{Index: 8, Type: raft.LogCommand, Data: []byte("entry")},
+		{Index: 8, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(raft.Configuration{})},
+	} {
+		g := &Group{config: Config{Failed: func(error) {}}, mergeMu: chanmutex.New()}
+		g.Configurations.group = g
+		g.applied.Advance(6)
+		g.fail(errors.New("entry 7 could not be merged"))
+		fsm{g}.ApplyBatch([]*raft.Log{later})
+		if got := g.applied.Index(); got != 6 {
+			t.Errorf("after a %v, the applied index is %d, want 6", later.Type, got)
+		}
+	}
 }
