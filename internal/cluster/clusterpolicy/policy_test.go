@@ -202,6 +202,37 @@ func TestSeek_RememberedAddress(t *testing.T) {
 	}
 }
 
+// observerOfB returns an observer of cluster "own", whose only voter is b, with some configured addresses.
+func observerOfB(configured ...string) *clusterpolicy.Node {
+	n := voterA()
+	n.NeverVote = true
+	n.Voters = ids{"b"}
+	n.Profiles = []peerinfo.Profile{profile("b")}
+	n.Members = peerinfo.Members(n.Profiles)
+	n.Others = configured
+	return n
+}
+
+func TestSurvey_ObserverOfOneVoter_FollowsAConfiguredAddress(t *testing.T) {
+	restored := answer("b", "restored", datadir.Ancestor{Cluster: "own"})
+	alias := restored
+	alias.Addr = "alias"
+	for name, tt := range map[string]struct {
+		configured []string
+		answers    []peerinfo.Answer
+		want       clusterpolicy.Kind
+	}{
+		"the voter's address":   {[]string{"gone", "b"}, []peerinfo.Answer{restored}, clusterpolicy.Leave},
+		"another name for it":   {[]string{"gone", "alias"}, []peerinfo.Answer{restored, alias}, clusterpolicy.Leave},
+		"it is only remembered": {[]string{"gone"}, []peerinfo.Answer{restored}, clusterpolicy.Wait},
+		"the voter is silent":   {[]string{"gone", "alias"}, []peerinfo.Answer{alias}, clusterpolicy.Wait},
+	} {
+		if got := observerOfB(tt.configured...).Survey(tt.answers); got.Kind != tt.want {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
 func TestSeek_NodeWithoutALog_IsNoSecondCluster(t *testing.T) {
 	n := &clusterpolicy.Node{Info: peerinfo.Info{Profile: profile("a")}, Stored: &datadir.Identity{}}
 	withoutLog := answer("b", "restored", datadir.Ancestor{Cluster: "own"})

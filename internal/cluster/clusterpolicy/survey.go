@@ -97,10 +97,13 @@ func (n *Node) yieldToOthers(answers []peerinfo.Answer) Action {
 	displaced := len(voters) > 1 && len(elsewhere) == len(voters)
 	successors := n.successors(answers)
 	for _, s := range successors {
-		configured, hasAllVoters := countIn(s.Cluster, n.Others, answers), countIn(s.Cluster, voters, answers) == len(voters)
+		configured := countIn(s.Cluster, n.Others, answers)
+		hasAllVoters := countIn(s.Cluster, voters, answers) == len(voters)
 		// It is production, and no rehearsal, if it has most of the configured addresses or those of all voters. But one
-		// address that is only remembered proves nothing.
-		hasTakenOver := configured > len(n.Others)/2 || hasAllVoters && (displaced || len(voters) == 1 && slices.Contains(n.Others, voters[0]))
+		// address that is only remembered proves nothing, so a configured address must confirm the address of a single
+		// voter. The two may be different names of one machine.
+		votersProve := displaced || (len(voters) == 1 && configured > 0)
+		hasTakenOver := configured > len(n.Others)/2 || (hasAllVoters && votersProve)
 		switch {
 		case n.NeverVote && hasTakenOver && !remains:
 			err := fmt.Errorf("%w: its cluster continues as cluster %s at %s, as after a restore", fatal.ErrRestart, s.Cluster, s.Peer)
