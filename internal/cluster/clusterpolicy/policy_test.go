@@ -233,6 +233,17 @@ func TestSurvey_ObserverOfOneVoter_FollowsAConfiguredAddress(t *testing.T) {
 	}
 }
 
+func TestSurvey_DuringARestore_ObserverSaysThatItWillJoin(t *testing.T) {
+	for _, neverVote := range []bool{false, true} {
+		n := voterA()
+		n.NeverVote = neverVote
+		got := n.Survey([]peerinfo.Answer{answer("b", "restored", datadir.Ancestor{Cluster: "own"})})
+		if got.Kind != clusterpolicy.Wait || strings.Contains(got.Text, "joins it by itself") != neverVote {
+			t.Errorf("with NeverVote %v: got %+v", neverVote, got)
+		}
+	}
+}
+
 func TestSeek_NodeWithoutALog_IsNoSecondCluster(t *testing.T) {
 	n := &clusterpolicy.Node{Info: peerinfo.Info{Profile: profile("a")}, Stored: &datadir.Identity{}}
 	withoutLog := answer("b", "restored", datadir.Ancestor{Cluster: "own"})

@@ -113,6 +113,10 @@ func (n *Node) yieldToOthers(answers []peerinfo.Answer) Action {
 		}
 	}
 	switch {
+	case successors != nil && n.NeverVote:
+		return wait(fmt.Sprintf("the node at %s is in cluster %s, which continues this one, as after a restore: this observer joins it by itself "+
+			"once it has replaced most voters; if that is a rehearsal, stop it; if no further voter will be replaced, %s",
+			successors[0].Peer, successors[0].Cluster, moveAway(successors[0].Peer)))
 	case successors != nil:
 		return wait(fmt.Sprintf("the node at %s is in cluster %s, which continues this one, as after a restore: if that is a rehearsal, stop it; to join it, %s",
 			successors[0].Peer, successors[0].Cluster, moveAway(successors[0].Peer)))
