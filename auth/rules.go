@@ -45,7 +45,7 @@ func (u *Users) resolve(rule string, hashes []string) ([]string, error) {
 			return rules, nil
 		}
 		if table, ok := acl.TableOf(pattern); ok && !bridge.Service(u.node.Service()).HasTable(table) {
-			return nil, invalid("the service has no such table")
+			return nil, invalid("the service has no such table; if a new release adds it, send the rule to a node that runs that release")
 		} else if !ok && pattern != "*" && !bridge.Service(u.node.Service()).HasTable(acl.KeyTable) {
 			return nil, invalid("the service has tables instead of keys: write ~table(NAME)")
 		}
