@@ -17,9 +17,10 @@ import (
 
 func TestLists_TellOwnPartsFromBuiltInParts(t *testing.T) {
 	holders, taken := quorate.NewTable[leasepkg.ID, leasepkg.Entry]("holders"), quorate.NewTable[string, int]("kv.3")
+	notes := quorate.NewTable[string, string]("lease.notes")
 	take := quorate.Write[Take]("TAKE", "")
 	for service, wantTables := range map[*quorate.Service][]string{
-		quorate.Define("composed", redis.Service, leasepkg.Service, holders, taken, take):                      {"holders", "kv.3"},
+		quorate.Define("composed", redis.Service, leasepkg.Service, holders, taken, notes, take):               {"holders", "kv.3", "lease.notes"},
 		quorate.Define("alone", quorate.NewTable[int, int]("kv"), quorate.NewTable[int, int]("lease.x"), take): {"kv", "lease.x"},
 	} {
 		noView := func(context.Context, func(*quorate.View) error, ...quorate.Option) error { return nil }

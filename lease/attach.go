@@ -14,8 +14,8 @@ type attachmentKey struct {
 
 // attachments and owners have the same pairs.
 var (
-	attachments = quorate.NewTable[attachmentKey, bool]("lease.attachments")
-	owners      = quorate.NewTable[quorate.RowRef, ID]("lease.owners")
+	attachments = bridge.BuiltInTable(quorate.NewTable[attachmentKey, bool]("lease.attachments"))
+	owners      = bridge.BuiltInTable(quorate.NewTable[quorate.RowRef, ID]("lease.owners"))
 )
 
 // Attach binds the row under a key to a session: the transaction that ends the session deletes the row. A row

@@ -33,7 +33,7 @@ type eventRow struct {
 }
 
 // events is this package's part of the audit trail.
-var events = quorate.NewTable[eventKey, eventRow]("lease.events")
+var events = bridge.BuiltInTable(quorate.NewTable[eventKey, eventRow]("lease.events"))
 
 var auditSource = bridge.Extend(core.Extension{Name: "lease.events", Value: extension.AuditSource(readEvents)})
 

@@ -43,9 +43,9 @@ type deadlineKey struct {
 
 // clock and currentTick have one row each. That of currentTick expires with the tick.
 var (
-	clock       = quorate.NewTable[string, reading]("lease.clock")
-	currentTick = quorate.NewTable[string, bool]("lease.tick")
-	deadlines   = quorate.NewTable[deadlineKey, bool]("lease.deadlines")
+	clock       = bridge.BuiltInTable(quorate.NewTable[string, reading]("lease.clock"))
+	currentTick = bridge.BuiltInTable(quorate.NewTable[string, bool]("lease.tick"))
+	deadlines   = bridge.BuiltInTable(quorate.NewTable[deadlineKey, bool]("lease.deadlines"))
 )
 
 // deadlineAfter returns the first tick that begins at least a TTL from now. The current one may be about to end.

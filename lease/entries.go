@@ -7,7 +7,7 @@ import (
 
 // Entries is a table of attached rows for callers without a service of their own, such as a registry of addresses.
 // Read and watch it; write it only with Put and Delete.
-var Entries = quorate.NewTable[string, Entry]("lease.entries")
+var Entries = bridge.BuiltInTable(quorate.NewTable[string, Entry]("lease.entries"))
 
 // Entry is a row of Entries.
 type Entry struct {

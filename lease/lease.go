@@ -79,7 +79,7 @@ var Service = quorate.Define("lease",
 )
 
 // numbers has the newest result of nextNumber under the empty key, and the lost ranges of lost.go.
-var numbers = quorate.NewTable[string, uint64]("lease.numbers")
+var numbers = bridge.BuiltInTable(quorate.NewTable[string, uint64]("lease.numbers"))
 
 // nextNumber returns an id, a ticket or a token. It is the revision if it can be, since that also rises across a restore.
 func nextNumber(tx *quorate.Tx) uint64 {

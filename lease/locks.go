@@ -55,11 +55,11 @@ type queueKey struct {
 }
 
 var (
-	locks  = quorate.NewTable[string, lock]("lease.locks")
-	claims = quorate.NewTable[claimKey, claim]("lease.claims")
-	queue  = quorate.NewTable[queueKey, claimKey]("lease.queue")
+	locks  = bridge.BuiltInTable(quorate.NewTable[string, lock]("lease.locks"))
+	claims = bridge.BuiltInTable(quorate.NewTable[claimKey, claim]("lease.claims"))
+	queue  = bridge.BuiltInTable(quorate.NewTable[queueKey, claimKey]("lease.queue"))
 	// withdrawn has the claims that must not be made again. See Release.Final.
-	withdrawn = quorate.NewTable[claimKey, bool]("lease.withdrawn")
+	withdrawn = bridge.BuiltInTable(quorate.NewTable[claimKey, bool]("lease.withdrawn"))
 )
 
 // withdrawnFor is how long a row of withdrawn lives: longer than any call is retried.

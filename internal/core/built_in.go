@@ -3,7 +3,6 @@ package core
 import (
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 )
 
@@ -32,11 +31,8 @@ func (t *Table) MarkBuiltIn() { t.builtIn = true }
 
 // BuiltInTables returns the names in RowTables that belong to package kv or lease.
 func BuiltInTables(s *Service) []string {
-	isMarked := func(name string) bool { return s.tables[name] != nil && s.tables[name].builtIn }
-	// Package lease documents that all its tables have one prefix, and marks only its table of sessions.
-	hasLease := isMarked("lease.sessions")
 	return slices.DeleteFunc(RowTables(s), func(name string) bool {
-		builtIn := isMarked(name) || (hasLease && strings.HasPrefix(name, "lease."))
-		return !builtIn
+		table := s.tables[name]
+		return table == nil || !table.builtIn
 	})
 }
