@@ -11,7 +11,7 @@ import (
 )
 
 // portFailure returns the failure for an error about a port, which names its flag; nil for other errors.
-func (p *program) portFailure(err error) *failure {
+func (s *serverFlags) portFailure(err error) *failure {
 	if e, ok := errors.AsType[*ports.ExposedError](err); ok {
 		if e.Own {
 			return usage("--%s %s is not on loopback, and that port has no login, even with a secret or a password: "+
@@ -19,14 +19,18 @@ func (p *program) portFailure(err error) *failure {
 		}
 		return usage("--%s %s is not on loopback, and other machines could read and destroy all data without a login: "+
 			"run `%s secret > cluster.secret`, and start each node with `--secret-file cluster.secret`; or add --insecure if a firewall protects the ports",
-			e.Name, e.Addr, p.name)
+			e.Name, e.Addr, s.program.name)
 	}
 	e, ok := errors.AsType[*ports.ListenError](err)
 	switch {
 	case !ok:
 		return nil
 	case e.Name == ports.HTTP && nodeAnswers(e.Addr):
-		return failed("a node already runs here: it answers at http://%s; stop it, or start another with --http, --resp, --peer and --data-dir", e.Addr)
+		flags := "--http, --resp, --peer and --data-dir"
+		if s.config.Dir == "" {
+			flags = "--http and --resp" // demo has no other flags
+		}
+		return failed("a node already runs here: it answers at http://%s; stop it, or start another with %s", e.Addr, flags)
 	case e.Name == ports.HTTP:
 		return failed("open the HTTP port: %v; choose another with --http", e.Err)
 	case e.Name == ports.RESP:

@@ -218,7 +218,7 @@ func (s *serverFlags) lastLine(err error) func(*slog.Logger) {
 
 // failure returns the failure for an error of package server.
 func (s *serverFlags) failure(err error) *failure {
-	if f := s.program.portFailure(err); f != nil {
+	if f := s.portFailure(err); f != nil {
 		return f
 	}
 	f := failed("%v", err)
