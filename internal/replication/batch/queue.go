@@ -17,7 +17,8 @@ import (
 //
 // Invariants:
 //
-//   - The queue is bounded, and a caller may hold only a part of the room that is left (share.Fair).
+//   - The queue is bounded, except that an empty queue accepts any one proposal. A caller may hold three quarters of
+//     the room that the other callers leave (share.Fair), so there is always room for a new caller.
 //   - The proposals of one caller and one class leave in the order of their arrival. There is no order between the
 //     classes: calls that depend on each other are in one proposal, or their caller waits in between.
 //   - A caller is in turns[c] once if it has proposals of class c, and in callers if it has any proposal.
@@ -81,7 +82,7 @@ func (q *queue) add(caller string, p *proposal) bool {
 		own = q.newCallerQueue(caller)
 	}
 	// An empty queue accepts any proposal, or a large proposal could never run. A proposal without calls weighs
-	// nothing and is always accepted: it puts the time into the log, and keys must expire even under overload.
+	// nothing and is always accepted. Its entry advances the replicated clock, by which keys expire even under overload.
 	weight := p.weight()
 	if !q.empty() && weight > 0 && !share.Fair(int64(own.weight+weight), int64(queuedBytesMax-q.weight-weight)) {
 		return false
@@ -112,8 +113,8 @@ func (q *queue) newCallerQueue(caller string) *callerQueue {
 	return own
 }
 
-// take appends proposals of a class to batch and removes them from the queue, one of each caller in turn. It takes as
-// many as fit into bytesMax, but at least one if there is any, so that no proposal is too large to leave.
+// take appends proposals of a class to batch and removes them from the queue, one of each caller in turn. It stops
+// at the first proposal that exceeds bytesMax, but takes at least one, so that no proposal is too large to leave.
 func (q *queue) take(batch []*proposal, c class, bytesMax int) []*proposal {
 	// turns[at:] is the order of the callers. The elements before at have had their turn, and are deleted at the end.
 	turns := q.turns[c]

@@ -6,15 +6,15 @@ import (
 )
 
 // With one log entry in flight, a call waits for the rest of the previous commit and then for its own. Between distant
-// nodes that is one and a half round trips. So the worker, the goroutine that turns batches of calls into entries,
-// does not wait for an entry there. It adds the entry to the window, and continues with the next batch. This file
+// nodes that is one and a half round trips. In such a cluster the worker, the goroutine that turns batches of calls into
+// entries, does not wait for the commit. It adds the entry to the window, and continues with the next batch. This file
 // decides when the next entry may begin, and answers the callers of the entries in flight. A proposal is the calls of
 // one caller.
 //
 // Invariants:
 //
 //   - An entry begins only while fewer entries are in flight than Log.Window allows.
-//   - An entry follows another entry only once that entry is in the leader's log (Log.Accepted).
+//   - An entry follows an unanswered entry only once that entry is in the leader's log (Log.Accepted).
 //   - Entries are answered in the order of their submission. An entry counts as in flight until its replies are
 //     handed out, so an empty window means that no call of Log.Await is under way here.
 //
@@ -64,12 +64,12 @@ func (w *window) add(f flight) {
 
 func (w *window) empty() bool { return w.count.Load() == 0 }
 
-// longBytesMax returns how many bytes of long proposals, such as pipelines and large values, the next entry may take.
-// queued is the weight of the queue.
+// longBytesMax returns how many bytes of long proposals, which have many calls or large values, the next entry may take.
+// queued is the weight of the queue. The result is at least BytesMax, the usual size of a full batch.
 //
-// The entries of a window share all unanswered bytes. If one entry took them all, the processors, the links and the
-// disks would work on it one after the other, and each would be idle for the rest of the round trip. An entry may
-// take twice the mean, so that this limit does not reduce the throughput.
+// The bytes in the queue and in flight are divided among the entries that the window allows. If one entry took them
+// all, the processors, the links and the disks would work on it one after the other, and each would be idle for the
+// rest of the round trip. An entry may take twice the mean, so that this limit does not reduce the throughput.
 func (w *window) longBytesMax(log Log, queued int) int {
 	if queued <= BytesMax {
 		return BytesMax

@@ -51,7 +51,8 @@ type Group struct {
 	leaderChanges leaderpolicy.Changes
 	// contact is what this node has learned from its leader's answers, as a follower.
 	contact contact
-	// unawareLeader is a leader that this node refuses because it might give this node a vote: see Config.NeverVote.
+	// unawareLeader is a leader that this node refuses because its release knows no observers, and might promote
+	// this node to a voter: see Config.NeverVote.
 	unawareLeader unawareLeader
 	// slowCommit is an entry that stays in the log longer because its commit was slow; may be nil. Only snapshotLoop sets it.
 	slowCommit atomic.Pointer[slowCommit]
@@ -205,8 +206,8 @@ func (g *Group) fail(err error) {
 	}
 }
 
-// Changed returns a channel that is closed at the next change of role, term or leader. A caller that waits for a
-// condition must get the channel before it checks the condition, or it may miss the change.
+// Changed returns a channel that is closed at the next change of role, term or leader, and by Close. A caller that waits
+// for a condition must get the channel before it checks the condition, or it may miss the change.
 func (g *Group) Changed() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()

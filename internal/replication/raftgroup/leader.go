@@ -49,8 +49,8 @@ func (g *Group) Leader() transport.Member {
 	return g.config.member(id)
 }
 
-// LeaderTerm returns the term that this node leads, once it is ready to serve: the no-op entry of
-// the term was applied and Config.PrepareTerm has returned. It implements readindex.Quorum.
+// LeaderTerm returns the term that this node leads, once it is ready to serve. noOpLoop marks that in noOpTerm, after the no-op
+// entry of the term was applied and Config.PrepareTerm has succeeded. LeaderTerm implements readindex.Quorum.
 func (g *Group) LeaderTerm() (uint64, error) {
 	i := g.current.Load()
 	if i == nil {
@@ -110,7 +110,8 @@ func (g *Group) isPreparingTerm() bool {
 // it was called (replication.go: notifyAll), and a leader that was paused may receive those long after it was replaced. It
 // also counts members without a vote (raft.go: verifyLeader), although the voters can elect a successor without them.
 func (g *Group) Confirm(ctx context.Context, voter string, term uint64) error {
-	// The member may have been removed since the caller listed the voters.
+	// The member may have been removed since the caller listed the voters. Whether it still votes does not matter: the
+	// caller needs a majority of the voters that it listed.
 	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == voter }) {
 		return fmt.Errorf("node %s is no longer a member", voter)
 	}

@@ -26,10 +26,14 @@ import (
 //
 //  1. admit validates the call, and checks the rate limit of its user.
 //  2. A command that must take effect exactly once gets an id, if it has none. The leader stores the first reply to
-//     an id in the replicated state, and answers each retry with that cached reply.
+//     an id in the replicated state, and answers each retry with that cached reply. Only a single command on the
+//     leader itself is first tried without an id.
 //  3. executeWithRetry makes attempts until the reply is final or the deadline passes. The router makes each attempt,
 //     on this node or through the leader.
 //  4. withCachedReplies looks up the ids of refused calls, because a refused call may be the retry of an applied call.
+//
+// Two kinds of call may block for long, and leave this path at its start: the step of a watch, which returns the next
+// changes of some rows (watch.go), and a call that waits until its operation can proceed (wait.go).
 //
 // Invariants:
 //
@@ -157,7 +161,7 @@ func (r *Replica) executeWithRetry(ctx context.Context, calls []quorate.Call) []
 		pending := attempts.Pending()
 		replies := r.attempt(ctx, pending[:chunkLen(pending)], changed)
 
-		// Note makes the errors final if these calls seem to crash the nodes that receive them.
+		// crashes.Note changes the replies: it makes their errors final if these calls seem to crash the nodes that receive them.
 		crashes.Note(r.service, pending, replies)
 		if slices.ContainsFunc(replies, isLeaderLost) {
 			leadersLost++
@@ -229,8 +233,9 @@ func (r *Replica) pause(ctx context.Context, changed <-chan struct{}, wait time.
 	}
 	// A node that closes keeps retrying until r.retries ends, so that the next leader answers its calls in flight.
 	// But a node that closes before it has joined a cluster will never have a leader.
-	_, notStarted := r.running()
-	return r.closing.Err() == nil || notStarted == nil
+	_, err := r.running()
+	hasStarted := err == nil
+	return r.closing.Err() == nil || hasStarted
 }
 
 // leaderChanged returns a channel that is closed at the next change of this node's role, term or leader. It returns nil

@@ -27,11 +27,11 @@ import (
 //   - A fenced write commits in the term of its fence, or never. The state machine refuses it in any other term, the
 //     router does not forward it to another leader, and its retries end with the term.
 //   - RunOnLeader returns the function's result only if a majority has confirmed the term after the function returned.
-//     Otherwise the function runs again in the next term that this node leads.
+//     Otherwise the function runs again as soon as this node leads. That is the same term if only the confirmation failed.
 //   - The term that the function receives is higher than the term of every earlier leader, even across a restore from a
 //     backup if the clocks are right. So it can serve as a fencing token outside the cluster.
 //
-// Reads are not fenced. A function that answers requests from its own memory calls ConfirmTerm instead.
+// Calls that only read are not fenced. A function that answers requests from its own memory calls ConfirmTerm instead.
 //
 // Goroutines: the function runs on the goroutine that calls RunOnLeader. While it runs, a second goroutine watches the
 // term and cancels the function's context; runInTerm waits for that goroutine. This file keeps no shared state.

@@ -24,11 +24,11 @@ import (
 //  4. The configuration commits. From then on Replica.Configuration returns it, and each node calls Members.Removed with
 //     the members that are gone.
 //
-// So the result of Replica.Members may still be overwritten by another leader, and the result of Replica.Configuration is
-// permanent.
+// So the result of Replica.Members may still be discarded by another leader, and the result of Replica.Configuration is
+// never discarded.
 //
 // A voter is a member that votes. A standby receives the log, and may be promoted to a voter. An observer receives the
-// log, and never votes.
+// log, and never votes. Raft cannot tell those two apart, but Members.NeverVotes can.
 //
 // Goroutines: the methods of Replica in this file are safe for concurrent use, and may be called before Start. The
 // callbacks are called from raft's goroutines, from the manager and from callers, so they must be safe for concurrent use
@@ -44,7 +44,8 @@ type Members struct {
 	Locate func(transport.NodeID) string
 	// StoredIndex returns the last index that a member surely has in its log. It must not block.
 	StoredIndex func(transport.NodeID) uint64
-	// SetStoredIndex is called with such an index for each append. It must not block.
+	// SetStoredIndex is called when a member, which may be this node, has the committed log on its disk up to an index. It
+	// is called for each append, and must not block.
 	SetStoredIndex func(member transport.NodeID, index uint64)
 	// KnownCommit is an index up to which this node knew the log to be committed before a restart.
 	KnownCommit uint64
@@ -70,7 +71,7 @@ type Members struct {
 	NeverVotes func(transport.NodeID) bool
 	// KnowsObservers reports whether the release of a member supports observers. It must not block.
 	//
-	// Legacy(v0.4.0): later releases do.
+	// Legacy(v0.4.0): all later releases support observers.
 	KnowsObservers func(transport.NodeID) bool
 
 	// leaderRefusal is raftgroup.Group.LeaderRefusal. Start sets it.
@@ -112,7 +113,7 @@ func (r *Replica) Membership() (*membership.Manager, error) {
 	return run.members, nil
 }
 
-// Silent returns the result of membership.Manager.Silent; nil until Start.
+// Silent returns how long ago each other member last answered a heartbeat. It returns nil unless this node leads.
 func (r *Replica) Silent() map[transport.NodeID]time.Duration {
 	if run, err := r.running(); err == nil {
 		return run.members.Silent()

@@ -33,7 +33,7 @@ import (
 // abandonedMax is the number of abandoned commands, still running, at which a leader suggests another leader.
 const abandonedMax = 2
 
-// olderLeaderText begins the error of a leader that does not know an operation. Followers recognize the error by this
+// olderLeaderText is a part of the error of a leader that does not know an operation. Followers recognize the error by this
 // text, so it is part of the protocol, and is the same in every release since v0.2.0.
 const olderLeaderText = "the leader runs an older release of the service"
 
@@ -63,7 +63,7 @@ func (t *transferReasons) checkAbandoned() {
 	}
 	// This node has made the suggestion in an earlier term, and was elected again with those commands. They are no
 	// reason a second time: every node may have some, and leadership would circle forever. Within one term the
-	// suggestion is repeated, because the group forgets a suggestion that is not.
+	// suggestion is repeated after each entry, because it expires in the group.
 	if term != t.suggestedTerm && abandoned <= t.suggestedCount {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 //
 // Goroutines: a handles value belongs to the goroutine that runs one sequence of calls, and has no lock.
 
-// handlesMax is how many handles are allocated together. They take about 20 KiB, and user code that keeps one
+// handlesMax is the most handles that are allocated together. They take about 20 KiB, and user code that keeps one
 // handle keeps its whole block in memory.
 const handlesMax = 64
 
@@ -30,7 +30,8 @@ type handles[T any] struct {
 // next returns a zero handle for a call of an operation. calls is the number of calls that are still expected,
 // including this call, and only sets the size of a new block.
 func (h *handles[T]) next(op *quorate.Operation, calls int) *T {
-	if bridge.Operation(op).Info().UserCode == 0 {
+	runsUserCode := bridge.Operation(op).Info().UserCode != 0
+	if !runsUserCode {
 		return h.reuse()
 	}
 	if len(h.unused) == 0 {

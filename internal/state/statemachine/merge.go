@@ -25,7 +25,8 @@ import (
 //
 // Invariants:
 //
-//   - The outcome depends only on the entry and the state, never on a clock or a setting, so all nodes agree on it.
+//   - Whether an entry is merged or skipped depends only on the entry and the state, never on a clock or a setting, so
+//     all nodes agree on it.
 //   - The writes, the revision and the applied index are stored atomically. An entry never takes effect twice.
 //   - The chain, a hash over all merged entries, is equal on all nodes at one revision. A node that finds another
 //     chain in an entry has diverged, and does not merge the entry unless Config.Tolerate allows it.
@@ -139,7 +140,7 @@ func (m *Machine) apply(e *Entry, h *entry.Header, writes []byte, before, after 
 		}
 	}
 	after.Chain = nextChain(before.Chain, e.Data)
-	// If this node has not executed the entry, own is nil, and match has marked its executions in flight as skipped.
+	// If this node has not executed the entry, own is nil, and match has marked the node's executions in flight as skipped.
 	// That must also happen for a no-op entry, from which a deposed leader learns the outcome of its last entries.
 	own := m.flights.match(e)
 	if h.NoOp {
@@ -254,7 +255,7 @@ func (p *Position) Advance(e Entry) (h entry.Header, writes []byte, merged bool,
 	if err != nil || !takesEffect(&h, e.Term, p.Revision) {
 		return h, nil, false, err
 	}
-	p.Revision += max(h.Count, 1)
+	p.Revision += max(h.Count, 1) // only a no-op entry can have the count 0
 	p.Chain = nextChain(p.Chain, e.Data)
 	return h, writes, true, nil
 }
