@@ -41,6 +41,12 @@ func TestOf_AgreesWithTheTreesOfARelease(t *testing.T) {
 		bound := packed.ValueBytes + packed.Sizer(r.Type())(r)
 		same("Sizer bounds the memory", packed.Memory(result) <= bound, true)
 
+		refusal := entry.Check(quorate.Reply{Value: tree})
+		same("Check of the result", entry.Check(quorate.Reply{Value: result}), refusal)
+		if refusal != nil {
+			continue // it is nested too deeply to leave its node
+		}
+
 		wire := oldWire([]byte{0, 0}, tree)
 		replies := must(entry.ReadReplies(slices.Concat([]byte{2}, wire, wire)))
 		shared := must(entry.ReadRepliesText("\x01" + string(wire)))[0].Value
