@@ -464,10 +464,15 @@ func TestIndex_Fill_ContinuesUnderTheNextLeader(t *testing.T) {
 		c.lead(0)
 		c.populate(1500)
 		c.put(0, Relocate{ID: 1200, City: unplaceable})
+		// The count ends with the last row, because the leader then compares the index with all rows.
 		var first atomic.Int64
+		var reachedEnd atomic.Bool
 		counting := newCensus(func(id int64) {
-			if id == 0 {
+			if id == 0 && !reachedEnd.Load() {
 				first.Add(1)
+			}
+			if id == 1499 {
+				reachedEnd.Store(true)
 			}
 		}, "city")
 		c.upgrade(1, counting.service)
@@ -477,8 +482,8 @@ func TestIndex_Fill_ContinuesUnderTheNextLeader(t *testing.T) {
 		c.lead(2)
 		c.must(c.nodes[2].Update(t.Context(), func(tx *quorate.Tx) error { counting.rows.Delete(tx, 1200); return nil }))
 		c.mustShow(0, "[]")
-		if first.Load() != 1 {
-			t.Errorf("the first row was indexed %d times", first.Load())
+		if first.Load() != 1 || !reachedEnd.Load() {
+			t.Errorf("the first row was indexed %d times, and the last row: %v", first.Load(), reachedEnd.Load())
 		}
 		c.must(c.nodes[2].View(t.Context(), counting.differs))
 	})
