@@ -242,6 +242,24 @@ func TestWindow_Faults(t *testing.T) {
 	}
 }
 
+// Between distant nodes, the transaction of a follower often reaches the leader while another one is in flight.
+func TestWindow_TransactionsOverlap(t *testing.T) {
+	testkit.Long(t)
+	p := plan.Plan{
+		Seed: 1, Nodes: 3, Safety: 20 * time.Second, ElectionTimeout: time.Second, Window: statemachine.WindowMax,
+		SegmentBytes: 32 << 10, MemtableBytes: 32 << 20, CallTimeout: time.Second,
+		Load:  plan.Load{Clients: 1, Keys: 1, KeyOps: 50, Think: 200 * time.Millisecond, Timeout: 3 * time.Second, ValueBytes: 8},
+		Links: plan.Links{Delay: 50 * time.Millisecond}, Clocks: make([]plan.Clock, 3),
+	}
+	w := runPlan(t, p).sim
+	for _, finding := range w.Findings() {
+		t.Error(finding)
+	}
+	if w.Stats.Followed < 20 {
+		t.Errorf("only %d entries followed one in flight", w.Stats.Followed)
+	}
+}
+
 // While the disk is full, a compaction waits for space. That wait must not delay the next compaction.
 func TestSpace_IsFreedAfterTheDiskWasFull(t *testing.T) {
 	testkit.Long(t)
