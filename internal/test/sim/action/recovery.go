@@ -58,14 +58,30 @@ func RecoverCluster(w *world.World) {
 	newest := d.strike(a)
 	recoverOn(w, draw.Pick(a.Random, d.survivors...), old)
 	a.Activate()
-	if a.Random.IntN(2) == 0 { // otherwise the lost machines return while the survivors restart
+	switch {
+	case a.Random.IntN(2) == 0: // otherwise the lost machines return while the survivors restart
 		awaitSuccessor(w, d.survivors, old, newest)
+	case len(without(voters, slices.Concat(d.survivors, d.wiped))) > len(voters)/2:
+		// These voters can elect a leader, which rightly calls the recovery off until a survivor has continued the cluster.
+		awaitDecision(w, d.survivors, old)
 	}
 	d.bringBack(a)
 	awaitSuccessor(w, w.Survivors(), old, newest)
 	w.Insist("follow the recovery with the Go client", func() error { return writeMark(w, a.Program().Client, newest+1) })
 	awaitVoters(w)
 	awaitSuccessor(w, w.Survivors(), old, newest+1)
+}
+
+// awaitDecision waits until one of the survivors has left the old cluster.
+func awaitDecision(w *world.World, survivors []*world.Machine, old string) {
+	w.Insist("continue the cluster on a survivor", func() error {
+		for _, p := range survivors {
+			if l := p.Running(); l != nil && l.Node.Cluster() != "" && l.Node.Cluster() != old {
+				return nil
+			}
+		}
+		return errors.New("all survivors are in the old cluster")
+	})
 }
 
 // awaitVoters returns the machines of the voters, once each node has its role and knows that of the others.
