@@ -79,9 +79,14 @@ func newClient(timeout time.Duration) *http.Client {
 	}
 }
 
-// post sends one call and returns its outcome. It is safe for concurrent use.
+// post sends one call and returns its outcome. It is safe for concurrent use, unless a node is being added.
 func (c *cluster) post(ctx context.Context, client *http.Client, node int, call call) (answer, outcome) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.nodes[node].config.HTTP+call.path, strings.NewReader(call.body))
+	return c.postTo(ctx, client, c.nodes[node].config.HTTP, call)
+}
+
+// postTo is post for a node's HTTP address. It is also safe while a node is being added.
+func (c *cluster) postTo(ctx context.Context, client *http.Client, addr string, call call) (answer, outcome) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+call.path, strings.NewReader(call.body))
 	if err != nil {
 		c.t.Error(err)
 		return answer{}, notApplied

@@ -32,6 +32,11 @@ type increments struct {
 
 func (c *cluster) startIncrements() *increments {
 	l := &increments{on: c}
+	// The clients do not read c.nodes, because the test may add nodes while they run.
+	var addrs []string
+	for _, p := range c.nodes[:clusterSize] {
+		addrs = append(addrs, p.config.HTTP)
+	}
 	for i := range 4 {
 		l.clients.Go(func() {
 			client := newClient(clientTimeout)
@@ -39,7 +44,7 @@ func (c *cluster) startIncrements() *increments {
 			for number := 0; !l.stopped.Load(); number++ {
 				add := call{path: "/inc", body: keyBody("hits"), id: fmt.Sprintf("%d-%d", i, number), timeout: callTimeout}
 				for node, end := i+number, time.Now().Add(testkit.Timeout); ; node++ {
-					a, out := c.post(context.Background(), client, node%clusterSize, add)
+					a, out := c.postTo(context.Background(), client, addrs[node%clusterSize], add)
 					if out == acknowledged {
 						break
 					}
