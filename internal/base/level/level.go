@@ -30,6 +30,8 @@ const (
 	LargeRows = 3
 	// Echoes is the first level at which a stored reply may be an echo (entry.EchoEncoder).
 	Echoes = 4
+	// WrittenMin is the lowest level whose formats this release writes.
+	WrittenMin = 4
 	// Max is the highest level that this release supports.
 	Max = 4
 )

@@ -45,12 +45,14 @@ func (r *runner) raisedLevel() int {
 }
 
 // NoOp returns the first entry of a term that this node leads. Once it is merged, no entry that an earlier leader
-// proposed can take effect. The first such entry of a new cluster brings the state to the level with which
-// the cluster was formed.
+// proposed can take effect.
+//
+// The entry raises the state to the level with which the cluster was formed, and at least to level.WrittenMin. A leader
+// executes nothing before it has merged this entry, so no execution has to ask whether the level allows its formats.
 func (m *Machine) NoOp(term uint64) []byte {
 	h := entry.Header{NoOp: true, Term: term}
-	if m.levelRecord != nil && m.levelRecord.Level() > m.Meta().Level() {
-		h.Level = m.levelRecord.Level()
+	if to := max(m.Level(), m.levelMin); to > m.Meta().Level() {
+		h.Level = to
 	}
 	return h.Append(nil)
 }

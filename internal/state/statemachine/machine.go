@@ -39,6 +39,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/base/share"
@@ -82,6 +83,8 @@ type Machine struct {
 	overwritten func(key []byte, index uint64)
 	onTrigger   func(TriggerRun) (pauseMin, pauseMax time.Duration)
 	levelRecord LevelRecord
+	// levelMin is the level to which this node raises its cluster when it begins to lead.
+	levelMin int
 	// release has the shapes of the service: the properties of its types on which their encoding depends.
 	release *shape.Schema
 	// collectors note the rows that a deleted key leaves behind as garbage (collector.go).
@@ -200,6 +203,9 @@ type Config struct {
 	WallOffset func() logtime.Offset
 	// LevelRecord stores the cluster level, which selects the formats in use, outside the state. It may be nil.
 	LevelRecord LevelRecord
+	// LevelMax is platform.Platform.LevelMax. A test that sets it below level.WrittenMin gets a leader that keeps its
+	// cluster at that level, as earlier releases did. Default: level.Max.
+	LevelMax int
 	// Triggers makes executions run the triggers of the service: functions that run when what they have read changes.
 	// A machine that only builds a state leaves them out.
 	Triggers bool
@@ -224,6 +230,7 @@ func New(c Config) *Machine {
 		overwritten: c.Overwritten,
 		onTrigger:   c.OnTrigger,
 		levelRecord: c.LevelRecord,
+		levelMin:    min(level.WrittenMin, cmp.Or(c.LevelMax, level.Max)),
 		turns:       share.NewTurns(),
 		store:       c.Store,
 	}
