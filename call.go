@@ -70,7 +70,7 @@ type Reply struct {
 // invalid command with the option Once, because that may be a retry of a command that was already
 // applied; the error is reported in the reply instead.
 func (s *Service) Call(operation any, options ...Option) (Call, error) {
-	value, err := structValue(operation)
+	value, err := core.StructValue(operation)
 	if err != nil {
 		return Call{}, err
 	}
@@ -87,18 +87,6 @@ func (s *Service) Call(operation any, options ...Option) (Call, error) {
 		return refuseGuessed(op, op.Name(), nil, options, err)
 	}
 	return s.newCall(op, args, options)
-}
-
-// structValue returns the struct that a command or query is, or points to.
-func structValue(operation any) (reflect.Value, error) {
-	value := reflect.ValueOf(operation)
-	for value.Kind() == reflect.Pointer && !value.IsNil() {
-		value = value.Elem()
-	}
-	if value.Kind() != reflect.Struct {
-		return value, Errorf(CodeInvalid, "a command or query is a struct or a pointer to one, not a %T that is %[1]v", operation)
-	}
-	return value, nil
 }
 
 // ParseCall returns the call of an operation from its name, in upper or lower case, and a JSON object with

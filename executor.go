@@ -157,7 +157,7 @@ func readResult(value Value, result any) error {
 // guardedCall is Service.Call under the guard of an Executor, if that is a node.
 func guardedCall(ctx context.Context, on Executor, operation any, options []Option) (Call, error) {
 	s, guard := on.Service(), core.GuardOf(on)
-	value, err := structValue(operation)
+	value, err := core.StructValue(operation)
 	if guard != nil && err == nil {
 		if op := s.core().OperationOfType(value.Type()); op != nil && op.Info().UserCode&core.InCheck != 0 {
 			return s.watchedCall(guard, core.CallInfo{Operation: op.Name(), Caller: CallerOf(ctx)}, operation, options)

@@ -180,7 +180,7 @@ func (t *Tx) Call(call Call) (Value, error) { return t.handle().CallNested(call.
 //
 // Deprecated: Use Service.Call.
 func NewCall(operation any) (Call, error) {
-	value, err := structValue(operation)
+	value, err := core.StructValue(operation)
 	if err != nil {
 		return Call{}, err
 	}

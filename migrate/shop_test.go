@@ -6,9 +6,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/migrate/v010"
 )
-
-//lint:file-ignore SA1019 this is a service of release v0.1.0
 
 // The service shop of testdata/record/main.go, with the least changes that today's release needs.
 
@@ -40,15 +39,15 @@ type Price struct {
 }
 
 func (p Price) Apply(tx *quorate.Tx) (uint64, error) {
-	prices.PutUntil(tx, p.Item, p.Cents, tx.Now().Add(time.Duration(p.Hours)*time.Hour))
+	prices.PutWithExpiry(tx, p.Item, p.Cents, tx.Now().Add(time.Duration(p.Hours)*time.Hour))
 	return tx.Revision(), nil
 }
 
 type Draw struct{ Key []byte }
 
 func (d Draw) Apply(tx *quorate.Tx) (string, error) {
-	text := fmt.Sprint(tx.Rand().Uint64(), tx.Now().UnixNano(), tx.Revision(), tx.Index())
-	tx.SetUntil(d.Key, []byte(text), tx.Now().Add(2*time.Hour))
+	text := fmt.Sprint(v010.Rand(tx).Uint64(), tx.Now().UnixNano(), tx.Revision(), v010.Index(tx))
+	v010.SetUntil(tx, d.Key, []byte(text), tx.Now().Add(2*time.Hour))
 	return text, nil
 }
 
@@ -58,21 +57,24 @@ type Tag struct {
 }
 
 func (t Tag) Apply(tx *quorate.Tx) (int, error) {
-	tx.Set(t.Key, []byte(strings.Join(t.Tags, "+")))
+	v010.Set(tx, t.Key, []byte(strings.Join(t.Tags, "+")))
 	return len(t.Tags), nil
 }
+
+// Missing is no operation of the service.
+type Missing struct{}
 
 type Fail struct{ How string }
 
 func (f Fail) Apply(tx *quorate.Tx) (quorate.Value, error) {
-	tx.Set([]byte("failed"), []byte(f.How))
+	v010.Set(tx, []byte("failed"), []byte(f.How))
 	switch f.How {
 	case "panic":
 		panic("as asked")
 	case "unknown":
-		return tx.Call(quorate.Call{Name: "MISSING"})
+		return v010.Call(tx, Missing{})
 	case "empty":
-		tx.Set(nil, nil)
+		v010.Set(tx, nil, nil)
 	}
 	return quorate.Value{}, quorate.Errorf(quorate.Code(f.How), "as asked")
 }
@@ -80,8 +82,8 @@ func (f Fail) Apply(tx *quorate.Tx) (quorate.Value, error) {
 type Raw struct{ Key []byte }
 
 func (r Raw) Read(view *quorate.View) (string, error) {
-	value, found := view.Get(r.Key)
-	_, ends := view.End(r.Key)
+	value, found := v010.Get(view, r.Key)
+	ends := !v010.Expiry(view, r.Key).IsZero()
 	return fmt.Sprintf("%q %v %v", value, found, ends), nil
 }
 
@@ -94,7 +96,7 @@ func (List) Read(view *quorate.View) (lines []string, _ error) {
 	for item, n := range stock.Range(view) {
 		lines = append(lines, fmt.Sprint("stock ", item, " ", n))
 	}
-	for key, value := range view.Scan(nil, []byte{0xfe}) {
+	for key, value := range v010.Scan(view, nil, []byte{0xfe}) {
 		lines = append(lines, fmt.Sprintf("raw %q %q", key, value))
 	}
 	return lines, nil

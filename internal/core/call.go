@@ -29,6 +29,18 @@ type Executor interface {
 	Run(ctx context.Context, call Call, result any) error
 }
 
+// StructValue returns the struct that a command or query is, or points to.
+func StructValue(operation any) (reflect.Value, error) {
+	value := reflect.ValueOf(operation)
+	for value.Kind() == reflect.Pointer && !value.IsNil() {
+		value = value.Elem()
+	}
+	if value.Kind() != reflect.Struct {
+		return value, Errorf(CodeInvalid, "a command or query is a struct or a pointer to one, not a %T that is %[1]v", operation)
+	}
+	return value, nil
+}
+
 // Encode returns the arguments of a command or query of the operation's type.
 func (o *Operation) Encode(operation reflect.Value) ([][]byte, error) {
 	list, err := o.encode(operation)

@@ -161,6 +161,26 @@ func (h *Handle) CallNested(name string, call Call) (values.Value, error) {
 	return h.Call(h.service.Nested(name, call))
 }
 
+// CallWithZeros is v010.Call.
+func (h *Handle) CallWithZeros(operation any) (values.Value, error) {
+	value, err := StructValue(operation)
+	if err != nil {
+		return values.Value{}, err
+	}
+	call := args.Call{Name: strings.ToUpper(value.Type().Name())}
+	if call.Args, err = args.FromStructWithZeros(value); err != nil {
+		return values.Value{}, ArgsError(err)
+	}
+	if err := h.descend(call.Name, callDepthMax); err != nil {
+		return values.Value{}, err
+	}
+	defer h.ascend()
+	if op := h.service.OperationOfType(value.Type()); op != nil {
+		call.Name = op.name
+	}
+	return h.Call(call)
+}
+
 // RunNestedTxn is quorate.Txn.Apply.
 func (h *Handle) RunNestedTxn(txn args.Txn) (args.TxnResult, error) {
 	if err := h.descend(args.TxnName, callDepthMax); err != nil {
