@@ -15,8 +15,9 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// schemaFormat is the version of the file of CheckSchema. Format 1, of release v0.3.0, lacks shape.TypeSource and
-// shape.FieldSource.
+// schemaFormat is the version of the file of CheckSchema.
+//
+// Stored(v0.3.0): format 1 lacks shape.TypeSource and shape.FieldSource.
 const schemaFormat = 2
 
 // schemaFile is the file of CheckSchema, in JSON. Users commit it, so later releases must read it.

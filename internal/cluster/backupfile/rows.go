@@ -45,8 +45,6 @@ func ExportRows(h datadir.History, backup io.Reader, w io.Writer) error {
 }
 
 // rowsHeader is the first line of exported rows.
-//
-// Legacy(v0.2.0): that release requires that the line begins with the revision.
 type rowsHeader struct {
 	Revision headerRevision `json:"revision"`
 	Lineage  headerLineage  `json:"lineage,omitempty"`

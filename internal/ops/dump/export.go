@@ -27,7 +27,7 @@ const (
 
 // onlyInRows ends the reason for omitting a key that no import could store again.
 //
-// Legacy(v0.4.0): no later release stores such keys.
+// Stored(v0.4.0): no later release stores such keys.
 const onlyInRows = ", which import would refuse: backup rows includes it, and rows delete deletes it"
 
 // Export writes the keys of all databases that the user may read. It accepts replies up to the age staleMax. A failed call is a *CallError.
@@ -43,7 +43,6 @@ func (c Cluster) Export(ctx context.Context, to io.Writer, staleMax time.Duratio
 		switch {
 		case err == nil:
 			allowed = true
-		case !begun && e.database > 0 && multidb.LacksDatabases(err):
 		case !begun && quorate.CodeOf(err) == quorate.CodeForbidden:
 			forbidden = cmp.Or(forbidden, err)
 		default:

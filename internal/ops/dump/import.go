@@ -185,7 +185,7 @@ func (im *importer) callsOfPart(p part) ([]queued, error) {
 var unitNames = map[time.Duration]string{time.Second: "seconds", time.Microsecond: "microseconds", time.Nanosecond: "nanoseconds"}
 
 // checkUnits refuses an until in seconds, which would delete its key, and one in a smaller unit, which would make
-// the key permanent. The cluster would store the later lines of the batch, and release v0.2.0 this one too.
+// the key permanent. The cluster would store the later lines of the batch.
 func checkUnits(line object, text []byte) error {
 	if !bytes.Contains(text, []byte("until")) {
 		return nil

@@ -182,7 +182,6 @@ func transaction(conditions string, steps ...step) step {
 	if conditions != "" {
 		conditions = `,"if":` + conditions
 	}
-	// Legacy(v0.2.0): the conditions come last, because that release recognizes a transaction by its first field.
 	return step{"txn", `{"then":[` + strings.Join(then, ",") + "]" + conditions + "}"}
 }
 

@@ -53,7 +53,7 @@ func (o object) key() *string {
 
 // hasUnsupportedValue reports whether the field "value" is null, a boolean or a number that is no integer of 64 bits.
 //
-// Legacy(v0.4.0): an export of that release may have such lines.
+// Stored(v0.4.0): an export of that release may have such lines.
 func (o object) hasUnsupportedValue() bool {
 	_, isInteger := o.integer("value")
 	return jsonwire.IsNumber(o["value"]) && !isInteger || slices.Contains([]string{"null", "true", "false"}, string(o["value"]))

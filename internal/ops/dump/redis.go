@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
@@ -134,9 +133,6 @@ func (r *redisImport) chooseDatabases(keyspaces map[string]keyspace) (chosen []i
 func (r *redisImport) whyMissing(database int) string {
 	if count := multidb.DatabasesOf(r.Executor.Service()); database >= count {
 		return fmt.Sprintf("the last database is %d; import %s with --db or --key-prefix", count-1, r.url.ofDatabase(database))
-	}
-	if multidb.LacksDatabases(r.execute(r.ctx, multidb.DatabaseProbe(0))[0].Err) {
-		return core.ErrDatabaseLevel().Error()
 	}
 	return ""
 }
