@@ -30,7 +30,7 @@ func TestCoalescer_ConfirmFor_NeedsAMajorityWithTheWitness(t *testing.T) {
 		{"a voter", readindex.Witness{Member: "n2", Term: 7}, true},
 		{"a voter in an earlier term", readindex.Witness{Member: "n2", Term: 6}, false},
 		{"a voter in a later term", readindex.Witness{Member: "n2", Term: 8}, false},
-		{"a voter of an older release", readindex.Witness{Member: "n2"}, false},
+		{"a voter without a term", readindex.Witness{Member: "n2"}, false},
 		{"a learner or removed member", readindex.Witness{Member: "n9", Term: 7}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -62,8 +62,7 @@ const (
 // retryPauses separates the attempts at a call. A change of leader ends a pause early.
 var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.Millisecond}
 
-// Execute executes calls in their order, and returns one reply for each call. It is node.Node.Execute without the
-// conversions for older programs.
+// Execute executes calls in their order, and returns one reply for each call. It is node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	calls = bridge.RefuseWaitsAmong(calls)
 	return callreply.WithTypes(r.service, calls, r.execute(ctx, calls))

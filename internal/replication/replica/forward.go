@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -41,16 +40,16 @@ import (
 // Goroutines: the follower's side runs on the goroutine of the caller. On the leader, serveCalls runs on the goroutine
 // that reads the connection, so it starts a goroutine for each request. Requests share no state in this file.
 //
-// A request of MethodExecute is:
+// A request of MethodExecuteShaped or MethodExecuteTraced has a header (forward_shapes.go), and then:
 //
-//	┌───────────────────┬─────────┬───────────────────────┬───────────────────┬────────────────────┐
-//	│ milliseconds left │ term    │ tag of the first call │ calls             │ trace id, optional │
-//	│ uvarint           │ uvarint │ u64, little-endian    │ entry.AppendCalls │                    │
-//	└───────────────────┴─────────┴───────────────────────┴───────────────────┴────────────────────┘
+//	┌───────────────────┬─────────┬───────────────────────┬────────────────────┐
+//	│ milliseconds left │ term    │ tag of the first call │ calls              │
+//	│ uvarint           │ uvarint │ u64, little-endian    │ entry.AppendTraced │
+//	└───────────────────┴─────────┴───────────────────────┴────────────────────┘
 //
-// The term and the tag are 0 if any leader may execute the calls. The reply is entry.AppendReplies. MethodExecuteShaped
-// and MethodExecuteTraced put a header before this request (forward_shapes.go). The header names the shapes of the
-// calls: a description of the Go types with which the arguments were encoded, which can differ between releases.
+// The term and the tag are 0 if any leader may execute the calls. The reply is entry.AppendReplies. The header names the
+// shapes of the calls: a description of the Go types with which the arguments were encoded, which can differ between
+// releases.
 
 const (
 	// forwardedBytesMax bounds the replies to the calls of one request. It is less than a message between nodes holds.
@@ -108,21 +107,14 @@ const requestBytesUsual = 192
 // the first calls that have the same shapes.
 func (r *router) send(ctx context.Context, leader transport.Member, calls []quorate.Call, sent sentCalls) []quorate.Reply {
 	calls, shapes := r.shapes.leading(calls)
-	current := leaderTerm{leader.ID, r.group.Term.Index()}
-	// Legacy(v0.2.0): such a leader serves only MethodExecute.
-	if r.shapes.legacy.is(current) {
-		return r.sendLegacy(ctx, leader, calls, shapes, sent)
-	}
 	timeLeft, err := appendTimeLeft(ctx)
 	if err != nil {
 		return refuse(len(calls), err)
 	}
 	method := transport.MethodExecuteShaped
-	lacksMethod := &r.shapes.legacy
-	traced := entry.HasTrace(calls) && !r.untraced.is(current)
+	traced := entry.HasTrace(calls)
 	if traced {
 		method = transport.MethodExecuteTraced
-		lacksMethod = &r.untraced
 	}
 	body := appendShapesHeader(make([]byte, 0, requestBytesUsual), shapes)
 	body = append(body, timeLeft...)
@@ -135,12 +127,6 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 		// and has executed nothing, so it is safe to send the calls again, with the shapes in full.
 		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.stopWaiting)
 	}
-	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
-		// Legacy(v0.3.0): the leader has no handler for the method, so it has executed nothing. Remember that for the
-		// rest of its term, which makes send choose the next older method.
-		lacksMethod.Store(new(current))
-		return r.send(ctx, leader, calls, sent)
-	}
 	return r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, began, err))
 }
 
@@ -148,12 +134,7 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 func (s sentCalls) appendCalls(dst []byte, calls []quorate.Call, traced bool) []byte {
 	dst = binary.AppendUvarint(dst, s.term)
 	dst = binary.LittleEndian.AppendUint64(dst, s.tag)
-	dst = entry.AppendTraced(dst, calls, traced)
-	if !traced {
-		// Legacy(v0.3.0): such a leader accepts no traces in the calls, but one trace id after them.
-		dst = append(dst, core.TraceID(calls[0].TraceParent)...)
-	}
-	return dst
+	return entry.AppendTraced(dst, calls, traced)
 }
 
 // readReplies turns the results of callLeader into one reply for each forwarded call.
@@ -254,7 +235,7 @@ func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, body []b
 	}
 }
 
-// readForwarded decodes a request of MethodExecute. Each call gets the term and its own tag: the state machine refuses
+// readForwarded decodes a request after its header. Each call gets the term and its own tag: the state machine refuses
 // the call in any other term, and records the reply in the log entry under the tag.
 func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, err error) {
 	left, body, err = readTimeLeft(body)
@@ -266,16 +247,14 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, err e
 		return nil, 0, errors.New("truncated request")
 	}
 	firstTag := binary.LittleEndian.Uint64(body[size:])
-	// Legacy(v0.3.0): such a follower sends one trace id after the calls.
-	calls, traceID, err := entry.ReadCalls(body[size+8:])
-	if err == nil && len(traceID) > 0 && len(traceID) != core.TraceIDBytes {
-		err = fmt.Errorf("%d trailing bytes after the last call", len(traceID))
+	calls, rest, err := entry.ReadCalls(body[size+8:])
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%d trailing bytes after the last call", len(rest))
 	}
 	for i := range calls {
 		raw := bridge.Raw(&calls[i])
 		raw.Term = term
 		raw.Tag = firstTag + uint64(i)
-		calls[i].TraceParent = cmp.Or(calls[i].TraceParent, string(traceID))
 	}
 	return calls, left, err
 }
@@ -295,7 +274,7 @@ func (s *server) executeForwarded(ctx context.Context, from transport.Member, sh
 	return appendForwarded(replies, anyWrites(s.service, calls))
 }
 
-// errMessageFull refuses the calls whose replies no longer fit the message. Its code makes a follower of any release
+// errMessageFull refuses the calls whose replies no longer fit the message. Its code makes the follower
 // forward them again.
 var errMessageFull = quorate.Errorf(quorate.CodeUnavailable, "earlier replies have filled the message from the leader; try again")
 

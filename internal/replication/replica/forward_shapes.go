@@ -25,13 +25,13 @@ import (
 // A request of MethodExecuteShaped is:
 //
 //	┌──────────┬──────────────────┬──────────────────────────┐
-//	│ digest   │ shapes           │ request of MethodExecute │
+//	│ digest   │ shapes           │ the rest: see forward.go │
 //	│ 32 bytes │ uvarint len, ... │                          │
 //	└──────────┴──────────────────┴──────────────────────────┘
 //
 // The shapes are left out, with a length of 0. If the leader does not know the digest, it executes nothing and
 // its reply is empty; then the request is sent again with them. So neither node keeps anything that a restart
-// of the other one could make wrong. Any other reply is that of MethodExecute.
+// of the other one could make wrong. Any other reply has the replies to the calls.
 
 // shapesHeaderBytes is the length of a digest and of shapes that are left out.
 const shapesHeaderBytes = shape.DigestBytes + 1
@@ -45,10 +45,6 @@ type forwardedShapes struct {
 	// typed is the shapes of the service. byName lacks most results: it is for calls from HTTP and Redis, whose
 	// callers get the result as the leader has named it.
 	typed, byName *shape.Calls
-	// legacy is the last leader that did not serve MethodExecuteShaped.
-	//
-	// Legacy(v0.2.0): later releases serve it.
-	legacy legacyLeader
 
 	// mu guards the fields below.
 	mu sync.Mutex

@@ -68,10 +68,6 @@ type reader struct {
 	// acknowledged is the newest revision of a write that the leader has answered through this node. Stale reads wait
 	// for it.
 	acknowledged watermark.Mark
-	// legacy is the last leader that did not serve MethodReadIndexInTerm.
-	//
-	// Legacy(v0.2.0): later releases serve it.
-	legacy legacyLeader
 }
 
 // start creates the coalescers, which record the duration of each round in durations.
@@ -241,16 +237,8 @@ func (r *reader) askLeader(ctx context.Context) (readindex.Answer, error) {
 // the term must have been read after the round began: a term from before could hide a vote for a newer leader, and let
 // a deposed leader confirm itself.
 func (r *reader) requestReadIndex(ctx context.Context, leader transport.Member, term uint64, changed <-chan struct{}) ([]byte, error) {
-	if !r.legacy.is(leaderTerm{leader.ID, term}) {
-		request := binary.AppendUvarint(nil, term)
-		body, err := callLeader(ctx, r.port, leader, transport.Control, transport.MethodReadIndexInTerm, request, changed)
-		if !transport.IsNotServed(err, transport.Control, transport.MethodReadIndexInTerm) {
-			return body, err
-		}
-		r.legacy.Store(&leaderTerm{leader.ID, term})
-	}
-	// Legacy(v0.2.0): such a leader gets a request without the term, and always asks the voters.
-	return callLeader(ctx, r.port, leader, transport.Control, transport.MethodReadIndex, nil, changed)
+	request := binary.AppendUvarint(nil, term)
+	return callLeader(ctx, r.port, leader, transport.Control, transport.MethodReadIndexInTerm, request, changed)
 }
 
 // serveReadIndexInTerm answers askLeader of a follower, if this node leads. The follower is a witness: a member whose
@@ -261,11 +249,8 @@ func (s *server) serveReadIndexInTerm(_ context.Context, from transport.Member, 
 		reply(nil, errors.New("malformed read-index request: want a term"))
 		return
 	}
-	s.answerReadIndex(readindex.Witness{Member: string(from.ID), Term: term}, reply)
-}
-
-// answerReadIndex replies to a follower from a new goroutine, because a handler must not block its connection.
-func (s *server) answerReadIndex(witness readindex.Witness, reply func([]byte, error)) {
+	witness := readindex.Witness{Member: string(from.ID), Term: term}
+	// The reply comes from a new goroutine, because a handler must not block its connection.
 	accepted := s.calls.Run(func(context.Context) {
 		run, err := s.running()
 		if err != nil {

@@ -11,54 +11,40 @@ import (
 	"github.com/quorate/quorate/internal/test/memnet"
 )
 
-// A leader of release v0.2.0 serves only MethodReadIndex. It is offered the other method once in each term.
-func TestReader_RequestReadIndex_FromEachRelease(t *testing.T) {
-	for _, c := range []struct {
-		served []transport.Method
-		want   []string
-	}{
-		{[]transport.Method{transport.MethodReadIndex}, []string{"13 []", "13 []", "13 []"}},
-		{[]transport.Method{transport.MethodReadIndex, transport.MethodReadIndexInTerm}, []string{"29 [7]", "29 [7]", "29 [172 2]"}},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			network, cluster := memnet.New(), transport.NewClusterID()
-			leader, follower := transport.Member{ID: "0000000000000001", Addr: "a:1"}, transport.Member{ID: "0000000000000002", Addr: "b:1"}
-			listener, err := network.Listen(leader.Addr)
+func TestReader_RequestReadIndex_NamesTheTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, cluster := memnet.New(), transport.NewClusterID()
+		leader, follower := transport.Member{ID: "0000000000000001", Addr: "a:1"}, transport.Member{ID: "0000000000000002", Addr: "b:1"}
+		listener, err := network.Listen(leader.Addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := transport.New(transport.Config{
+			Listener: listener, Dial: network.Host("a").Dial, Group: 1,
+			Self: func() (transport.ClusterID, transport.Member) { return cluster, leader },
+		})
+		server.Handle(transport.Control, transport.MethodReadIndexInTerm, func(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+			reply(fmt.Appendf(nil, "%d", body), nil)
+		})
+		server.Start()
+		defer server.Close()
+		r := &reader{port: transport.New(transport.Config{
+			Dial: network.Host("b").Dial, Group: 1,
+			Self: func() (transport.ClusterID, transport.Member) { return cluster, follower },
+		})}
+		defer r.port.Close()
+		var got []string
+		for _, term := range []uint64{7, 7, 300} {
+			body, err := r.requestReadIndex(t.Context(), leader, term, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			server := transport.New(transport.Config{
-				Listener: listener, Dial: network.Host("a").Dial, Group: 1,
-				Self: func() (transport.ClusterID, transport.Member) { return cluster, leader },
-			})
-			for _, method := range c.served {
-				server.Handle(transport.Control, method, func(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-					reply(fmt.Appendf(nil, "%d %d", method, body), nil)
-				})
-			}
-			server.Start()
-			defer server.Close()
-			r := &reader{port: transport.New(transport.Config{
-				Dial: network.Host("b").Dial, Group: 1,
-				Self: func() (transport.ClusterID, transport.Member) { return cluster, follower },
-			})}
-			defer r.port.Close()
-			var got []string
-			for _, term := range []uint64{7, 7, 300} {
-				body, err := r.requestReadIndex(t.Context(), leader, term, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				got = append(got, string(body))
-			}
-			if !slices.Equal(got, c.want) {
-				t.Errorf("the leader got %q, want %q", got, c.want)
-			}
-			if older := r.legacy.Load(); (older != nil && *older == leaderTerm{leader.ID, 300}) != (len(c.served) == 1) {
-				t.Errorf("the older leader is %v", older)
-			}
-		})
-	}
+			got = append(got, string(body))
+		}
+		if want := []string{"[7]", "[7]", "[172 2]"}; !slices.Equal(got, want) {
+			t.Errorf("the leader got %q, want %q", got, want)
+		}
+	})
 }
 
 func TestReplica_ServeReadIndexInTerm_RefusesOtherBodies(t *testing.T) {

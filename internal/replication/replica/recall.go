@@ -191,10 +191,6 @@ func (r *router) settleLeader(ctx context.Context, changed <-chan struct{}) erro
 		return err
 	}
 	_, err = callLeader(ctx, r.port, leader, transport.Calls, transport.MethodSettle, body, changed)
-	if transport.IsNotServed(err, transport.Calls, transport.MethodSettle) {
-		// Legacy(v0.2.0): such a leader cannot wait for its calls, so the lookup sees only what it has committed.
-		return nil
-	}
 	return err
 }
 

@@ -36,7 +36,6 @@
 //	leadership.go              functions that run while this node leads, and the fence on their writes
 //	transfer.go, successor.go  reasons for a leadership transfer that arise from calls
 //	running.go, shutdown.go    starting and stopping
-//	legacy.go                  members that run older releases
 //
 // # Invariants
 //

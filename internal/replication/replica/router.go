@@ -62,10 +62,6 @@ type router struct {
 	// tags is the next tag: the number by which this node recognizes a call that it has forwarded (see lost.go). It
 	// starts at a random value, so that other nodes use other tags.
 	tags atomic.Uint64
-	// untraced is the last leader that did not accept calls with traces.
-	//
-	// Legacy(v0.3.0): later releases accept traces.
-	untraced legacyLeader
 	// askedVoters has the id of each voter that suggestSuccessor is asking, or has asked within askAgainAfter.
 	askedVoters sync.Map
 }

@@ -44,7 +44,4 @@ func (s *server) register(port *transport.Transport) {
 	port.Handle(transport.Calls, transport.MethodSettle, s.serveSettle)
 	port.Handle(transport.Calls, transport.MethodKnowsCall, s.serveKnowsCall)
 	port.Handle(transport.Control, transport.MethodReadIndexInTerm, s.serveReadIndexInTerm)
-	// Legacy(v0.2.0): such a follower sends these two methods instead of their successors.
-	port.Handle(transport.Calls, transport.MethodExecute, s.serveExecute)
-	port.Handle(transport.Control, transport.MethodReadIndex, s.serveReadIndex)
 }

@@ -54,7 +54,7 @@ func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
 		request := encode()
 		r.calls.RunUntilClosing(func(ctx context.Context) {
 			defer r.askedVoters.Delete(voter.ID)
-			if mayKnowCall(ctx, r.port, voter, request) {
+			if voterKnowsCall(ctx, r.port, voter, request) {
 				r.group.Suggest(leaderpolicy.ReasonUnknownOperation, voter.ID)
 			}
 			backoff.Sleep(ctx, askAgainAfter)
@@ -62,12 +62,10 @@ func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
 	}
 }
 
-// mayKnowCall reports whether a voter knows a call. The transport ends the request if the voter is silent.
-//
-// Legacy(v0.3.0): such a voter does not serve the method, and is assumed to know the call.
-func mayKnowCall(ctx context.Context, port *transport.Transport, voter transport.Member, request []byte) bool {
+// voterKnowsCall reports whether a voter knows a call. The transport ends the request if the voter is silent.
+func voterKnowsCall(ctx context.Context, port *transport.Transport, voter transport.Member, request []byte) bool {
 	_, err := port.Call(ctx, voter, transport.Calls, transport.MethodKnowsCall, request)
-	return err == nil || transport.IsNotServed(err, transport.Calls, transport.MethodKnowsCall)
+	return err == nil
 }
 
 func (s *server) serveKnowsCall(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {

@@ -14,20 +14,19 @@ type neverExecuted struct{}
 
 func (neverExecuted) Apply(*quorate.Tx) (bool, error) { panic("the call was executed") }
 
-func TestMayKnowCall(t *testing.T) {
+func TestVoterKnowsCall(t *testing.T) {
 	service := quorate.Define("asked", quorate.Write[neverExecuted]("KNOWN", ""))
 	known := entry.AppendCalls(nil, []quorate.Call{{Name: "KNOWN"}})
 	unknown := entry.AppendCalls(nil, []quorate.Call{{Name: "UNKNOWN"}})
 	for name, c := range map[string]struct {
-		request              []byte
-		legacy, silent, want bool
+		request      []byte
+		silent, want bool
 	}{
-		"known":         {request: known, want: true},
-		"unknown":       {request: unknown},
-		"no call":       {request: entry.AppendCalls(nil, nil)},
-		"truncated":     {request: known[:len(known)/2]},
-		"older Quorate": {request: unknown, legacy: true, want: true},
-		"silent voter":  {request: known, silent: true},
+		"known":        {request: known, want: true},
+		"unknown":      {request: unknown},
+		"no call":      {request: entry.AppendCalls(nil, nil)},
+		"truncated":    {request: known[:len(known)/2]},
+		"silent voter": {request: known, silent: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -40,9 +39,7 @@ func TestMayKnowCall(t *testing.T) {
 					}
 					identify := func() (transport.ClusterID, transport.Member) { return cluster, self }
 					port := transport.New(transport.Config{Listener: listener, Dial: network.Host(host).Dial, Self: identify})
-					if !c.legacy {
-						(&server{service: service, running: func() (*running, error) { return nil, notLeader() }}).register(port)
-					}
+					(&server{service: service, running: func() (*running, error) { return nil, notLeader() }}).register(port)
 					port.Start()
 					t.Cleanup(func() { port.Close() })
 					return port, self
@@ -50,10 +47,10 @@ func TestMayKnowCall(t *testing.T) {
 				leader, _ := open("leader")
 				_, voter := open("voter")
 				if c.silent {
-					mayKnowCall(t.Context(), leader, voter, c.request) // opens the connection
+					voterKnowsCall(t.Context(), leader, voter, c.request) // opens the connection
 					network.Cut("leader", "voter")
 				}
-				if got := mayKnowCall(t.Context(), leader, voter, c.request); got != c.want {
+				if got := voterKnowsCall(t.Context(), leader, voter, c.request); got != c.want {
 					t.Errorf("got %t, want %t", got, c.want)
 				}
 			})

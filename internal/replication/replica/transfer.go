@@ -34,7 +34,7 @@ import (
 const abandonedMax = 2
 
 // olderLeaderText is a part of the error of a leader that does not know an operation. Followers recognize the error by this
-// text, so it is part of the protocol, and is the same in every release since v0.2.0.
+// text, so it is part of the protocol, and never changes.
 const olderLeaderText = "the leader runs an older release of the service"
 
 // transferReasons tells the group the reasons for and against a leadership transfer that arise from calls.

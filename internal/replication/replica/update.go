@@ -94,8 +94,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 			return u.fnErr
 		default:
 			// The run was refused permanently, or its outcome is unknown and another run could apply fn twice.
-			reply := retry.Interrupted(ctx, []quorate.Reply{u.reply})[0]
-			return withLegacyOutcome(reply.Err) // Legacy(v0.1.0): its programs read the outcome from an older field
+			return retry.Interrupted(ctx, []quorate.Reply{u.reply})[0].Err
 		}
 		if r.isFencedOff(fence) || !r.pause(ctx, changed, wait) {
 			return core.WithCause(u.reply.Err, retry.ContextError(ctx))
@@ -368,12 +367,8 @@ func (u *update) send(ctx context.Context, transaction []byte) quorate.Reply {
 }
 
 // unansweredCommitError returns the error of a transaction whose request has failed with err. The error says "not
-// applied" only if the transaction has surely not reached the leader's handler.
+// applied" only if the request has surely not left this node.
 func unansweredCommitError(err error) error {
-	if transport.IsNotServed(err, transport.Calls, transport.MethodUpdateOnce) {
-		// Legacy(v0.2.0): such a leader has no handler for the method.
-		return quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release, which has no UpdateOnce: upgrade it, or transfer leadership")
-	}
 	if errors.Is(err, transport.ErrUnsent) {
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not answer: %v", err)
 	}

@@ -69,7 +69,7 @@ func (r *Replica) updateOnce(ctx context.Context, once *core.Once, fn func(tx *q
 	replies = r.withCachedReplies(ctx, calls, replies)
 	reply := retry.Interrupted(ctx, replies)[0]
 	if reply.Err != nil {
-		return withLegacyOutcome(reply.Err) // Legacy(v0.1.0): its programs read the outcome from an older field
+		return reply.Err
 	}
 	once.Result = reply.Value
 	return nil

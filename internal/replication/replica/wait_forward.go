@@ -43,8 +43,7 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Max))
 	body = binary.LittleEndian.AppendUint64(body, uint64(wait.Waited))
 	method := transport.MethodWait
-	current := leaderTerm{leader.ID, r.group.Term.Index()}
-	traced := entry.HasTrace(calls) && !r.untraced.is(current)
+	traced := entry.HasTrace(calls)
 	if traced {
 		method = transport.MethodWaitTraced
 	}
@@ -71,15 +70,6 @@ func (r *router) forwardWaiting(ctx context.Context, leader transport.Member, ca
 	hangUp()
 	if !stop() {
 		<-withdrawn
-	}
-	if err != nil && transport.IsNotServed(err, transport.Calls, method) {
-		if traced {
-			// Legacy(v0.3.0): such a leader accepts no traces.
-			r.untraced.Store(new(current))
-			return r.forwardWaiting(ctx, leader, call, wait, changed)
-		}
-		// Legacy(v0.2.0): calls cannot wait on such a leader.
-		return r.askLegacyToHandOver(ctx, leader, call.Name, changed)
 	}
 	reply := r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, began, err))[0]
 	if err != nil && !errors.Is(err, transport.ErrUnsent) {
