@@ -4,10 +4,8 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/core"
 )
 
 // check separates invalid calls from the valid ones, and returns these under the names of their
@@ -55,17 +53,4 @@ func (r *Replica) withShapeRefusals(calls []quorate.Call) []quorate.Call {
 		bridge.Raw(&calls[i]).Refusal = err
 	}
 	return calls
-}
-
-// checkSizeAtLevel refuses arguments that a member of an older release could not take. While the cluster forms, its level is unknown.
-//
-// Legacy(v0.5.0): a cluster of that release is below level.LargeRows unless its size limit was raised.
-func (r *Replica) checkSizeAtLevel(call *quorate.Call) error {
-	if r.service.SizeLimit() == quorate.ArgsBytesMax || r.data.Machine.Level() >= level.LargeRows {
-		return nil
-	}
-	if _, err := r.running(); err != nil {
-		return nil
-	}
-	return core.CheckSize(bridge.Raw(call).ArgsBytes(), quorate.ArgsBytesMax, core.LevelAdvice)
 }

@@ -125,9 +125,6 @@ func (r *Replica) admit(ctx context.Context, calls []quorate.Call) (all, valid [
 	users := r.data.Machine.Users()
 	validated := r.data.Machine.Guard().Validate(r.service, calls)
 	valid, invalid = check(r.service, validated, func(call *quorate.Call) error {
-		if err := r.checkSizeAtLevel(call); err != nil {
-			return err
-		}
 		return r.rates.AdmitCall(users, call)
 	})
 	return calls, valid, invalid

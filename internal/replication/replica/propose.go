@@ -128,6 +128,9 @@ type cachedWindow struct {
 const windowCacheTime = 50 * time.Millisecond
 
 // Window returns how many entries may be in flight, and the time between two of them.
+//
+// It need not look at the cluster level, although level 1 allows only one entry. executeEntry executes nothing before this
+// node has merged the no-op entry of its term, and that entry leaves the cluster at a level that has windows.
 func (p *proposer) Window() (entries int, spacing time.Duration) {
 	w := &p.window
 	if p.platform.Window > 0 { // a test has fixed the window
@@ -136,11 +139,6 @@ func (p *proposer) Window() (entries int, spacing time.Duration) {
 	} else if time.Since(w.at) >= windowCacheTime {
 		w.entries, w.spacing = p.group.Window()
 		w.at = time.Now()
-	}
-	// Legacy(v0.2.0): when that release recovers a cluster, it takes each entry as proof that the previous entry was
-	// committed. So only one entry is in flight while the cluster level still admits that release.
-	if w.entries > 1 && !p.machine.AllowsWindow() {
-		return 1, w.spacing
 	}
 	return w.entries, w.spacing
 }
