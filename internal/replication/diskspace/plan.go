@@ -16,7 +16,6 @@ import (
 //     majority limits the growth, and does not stand aside.
 //   - A voter without which no majority stores entries is needed. It does not stand aside either, so that
 //     deletions are committed. It refuses only committed entries that its disk cannot hold (spacegate.Gate).
-//   - A voter of release v0.2.0 cannot stand aside, so it limits the growth.
 //   - A stalled voter (raftgroup.StalledMembers) is part of no majority, like one that does not answer. It limits the
 //     growth only while nothing can be committed without it, because it will have to store what is proposed meanwhile.
 
@@ -32,8 +31,6 @@ func resumeStep(reserve int64) int64 { return max(reserve/resumeShare, spaceStep
 type memberSpace struct {
 	transport.Member
 	spaceReport
-	// Legacy(v0.2.0): legacy is true for a member of that release, which cannot stand aside.
-	legacy bool
 	// stalled is true for a voter that has reported its space, but does not help to commit entries.
 	stalled bool
 }
@@ -70,7 +67,7 @@ func planSpace(self memberSpace, members []raftgroup.Member, others []memberSpac
 	for _, m := range all {
 		margin := m.Reserve / 2
 		t := spaceTerms{
-			Needed: m.legacy || votes[m.ID] && storing(voters, m.ID) < majority, State: max(self.State, 1),
+			Needed: votes[m.ID] && storing(voters, m.ID) < majority, State: max(self.State, 1),
 			Floor: min(0, common.Total-margin), Resume: min(resumeStep(m.Reserve), common.Total-margin/2),
 		}
 		t.Aside = !t.Needed && (m.Total < t.Floor || m.Aside && m.Total <= t.Resume)

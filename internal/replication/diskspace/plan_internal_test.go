@@ -11,8 +11,8 @@ import (
 func TestPlanSpace(t *testing.T) {
 	// Sizes are in MiB, of a reserve of 32. The first member leads.
 	type member struct {
-		total                                int64
-		aside, old, learner, silent, stalled bool
+		total                           int64
+		aside, learner, silent, stalled bool
 	}
 	for name, tt := range map[string]struct {
 		members []member
@@ -28,7 +28,6 @@ func TestPlanSpace(t *testing.T) {
 		"another voter is silent":       {[]member{{total: 90}, {silent: true}, {total: -1, aside: true}}, -1, "n-n"},
 		"two have stood aside":          {[]member{{total: 90}, {total: -1, aside: true}, {total: -2, aside: true}}, -2, "nnn"},
 		"two of five are full":          {[]member{{total: 90}, {total: -1}, {total: 70}, {total: -9}, {total: 80}}, 70, "-a-a-"},
-		"release v0.2.0":                {[]member{{total: 90}, {total: 80}, {total: -1, old: true}}, -1, "--n"},
 		"a learner is full":             {[]member{{total: 90}, {total: -1, learner: true}}, 90, "na"},
 		"a learner is no majority":      {[]member{{total: 90}, {total: -1}, {total: 80, learner: true}}, -1, "nn-"},
 		"too little room to return":     {[]member{{total: 90}, {total: 80}, {total: 1, aside: true}}, 80, "nna"},
@@ -39,7 +38,6 @@ func TestPlanSpace(t *testing.T) {
 		"one of five is stalled":       {[]member{{total: 90}, {total: 80, stalled: true}, {total: 70}, {total: -1}, {total: -30, aside: true}}, -1, "n-nna"},
 		"stalled, with more room":      {[]member{{total: 90}, {total: 80, stalled: true}, {total: 5}}, 5, "n-n"},
 		"stalled, with less room":      {[]member{{total: 9}, {total: 4}, {total: -3, stalled: true}}, 4, "nn-"},
-		"stalled, of release v0.2.0":   {[]member{{total: 90}, {total: 80}, {total: -1, old: true, stalled: true}}, 80, "nnn"},
 		"stalled, and another is down": {[]member{{total: 90}, {silent: true}, {total: -1, stalled: true}}, -1, "n-n"},
 	} {
 		var members []raftgroup.Member
@@ -48,7 +46,7 @@ func TestPlanSpace(t *testing.T) {
 			id := transport.Member{ID: transport.NodeID(fmt.Sprint(i))}
 			members = append(members, raftgroup.Member{Member: id, Voter: !m.learner})
 			if !m.silent {
-				answers = append(answers, memberSpace{id, spaceReport{Total: m.total << 20, Reserve: 32 << 20, Aside: m.aside}, m.old, m.stalled})
+				answers = append(answers, memberSpace{id, spaceReport{Total: m.total << 20, Reserve: 32 << 20, Aside: m.aside}, m.stalled})
 			}
 		}
 		plan, got := planSpace(answers[0], members, answers[1:]), ""

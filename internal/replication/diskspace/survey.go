@@ -131,11 +131,7 @@ func (s *survey) askOne(ctx context.Context, member transport.Member, plan *spac
 	if err == nil {
 		err = json.Unmarshal(answer, &m.spaceReport)
 	}
-	// Legacy(v0.2.0): that release serves MethodHeadroom instead.
-	if !transport.IsNotServed(err, transport.Control, transport.MethodSpace) {
-		return m, err
-	}
-	return s.askLegacy(ctx, member)
+	return m, err
 }
 
 // spaceServer answers the survey of a leader.
@@ -144,25 +140,19 @@ type spaceServer struct {
 	monitor func() (*Monitor, error)
 }
 
-// Serve registers the handlers of the survey. monitor returns an error until the node is in a cluster.
+// Serve registers the handler of the survey. monitor returns an error until the node is in a cluster.
 func Serve(port *transport.Transport, calls *inflight.Calls, monitor func() (*Monitor, error)) {
 	r := spaceServer{calls, monitor}
 	port.Handle(transport.Control, transport.MethodSpace, r.serveSpace)
-	port.Handle(transport.Control, transport.MethodHeadroom, r.serveHeadroom)
 }
 
-// serveSpace takes the terms of this node, and replies with its report.
+// serveSpace takes the terms of this node, which may be null, and replies with its report. This node then looks at its disk too.
 func (r spaceServer) serveSpace(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	var terms *spaceTerms
 	if err := json.Unmarshal(body, &terms); err != nil {
 		reply(nil, err)
 		return
 	}
-	r.reportSpace(terms, reply, func(report spaceReport) ([]byte, error) { return json.Marshal(report) })
-}
-
-// reportSpace takes terms, which may be nil, and replies with the encoded report. This node then looks at its disk too.
-func (r spaceServer) reportSpace(terms *spaceTerms, reply func([]byte, error), encode func(spaceReport) ([]byte, error)) {
 	s, err := r.monitor()
 	if err != nil {
 		reply(nil, err)
@@ -177,12 +167,12 @@ func (r spaceServer) reportSpace(terms *spaceTerms, reply func([]byte, error), e
 		own, err := s.config.Machine.DiskHeadroom()
 		switch {
 		case errors.Is(err, errors.ErrUnsupported):
-			reply(encode(spaceReport{Total: unlimitedSpace, Reserve: unlimitedSpace}))
+			reply(json.Marshal(spaceReport{Total: unlimitedSpace, Reserve: unlimitedSpace}))
 		case err != nil:
 			reply(nil, err)
 		default:
 			s.reportedState.Store(own.State)
-			reply(encode(s.report(own)))
+			reply(json.Marshal(s.report(own)))
 		}
 	})
 	if !accepted {
