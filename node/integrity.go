@@ -40,7 +40,7 @@ type Comparison struct {
 	Ended time.Time `json:"ended"`
 	// Index is the log entry at which the last part was compared.
 	Index uint64 `json:"index"`
-	// Members has the names of the members that took part throughout. Release v0.3.0 and older ones take no part.
+	// Members has the names of the members that took part throughout.
 	Members []string `json:"members"`
 	// Differences has up to eight tables that differ. It is empty if the members had equal contents. A difference without a
 	// majority is listed until it has ended, whichever comparison has found it.
@@ -224,9 +224,6 @@ func (n *Node) Verify(ctx context.Context) (Verification, error) {
 		}
 		m := VerifiedMember{ID: member.ID, Name: member.Name, Found: damage}
 		switch err := found.Errors[id]; {
-		case err != nil && integrity.IsOlderRelease(err):
-			// Legacy(v0.3.0): that release cannot verify its files.
-			m.Error = "it runs release v0.3.0 or an older one"
 		case err != nil:
 			m.Error = peerinfo.Cause(err).Error()
 		case !verified:

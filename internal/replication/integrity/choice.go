@@ -65,14 +65,9 @@ func (m *Monitor) prepareChoice(ctx context.Context, source transport.NodeID) (c
 			return c, quorate.Errorf(quorate.CodeInvalid, "%s differs from an independent majority in table %s: choose one of %s", name, result.table, m.names(result.agreeing))
 		}
 		for id, d := range result.digests {
-			if d.equal(chosen) {
-				continue
+			if !d.equal(chosen) {
+				c.Differing[id] = d.Generation
 			}
-			// Legacy(v0.4.0): that release sends no generation.
-			if d.Generation == 0 {
-				return c, quorate.Errorf(quorate.CodeInvalid, "%s differs, but runs release v0.4.0: upgrade it, or write the right rows", m.parts.Name(id))
-			}
-			c.Differing[id] = d.Generation
 		}
 		c.Equal = slices.DeleteFunc(intersection(c.Equal, result.answered()), func(id transport.NodeID) bool { return c.Differing[id] > 0 })
 		if request.Slice.From = chosen.Next; chosen.Next == nil {

@@ -40,7 +40,9 @@ type Comparison struct {
 	Differences []Difference       `json:"differences,omitempty"`
 	Next        []byte             `json:"next,omitempty"`
 	// Generations has the generation of each member's state at the first slice. Decided is true if each slice was either
-	// proven or contested, and Intact if each was verdict.intact. Release v0.4.0 drops all three, and so ends no dispute.
+	// proven or contested, and Intact if each was verdict.intact.
+	//
+	// Stored(v0.4.0): a comparison that that release has begun lacks all three, and so ends no dispute.
 	Generations map[transport.NodeID]uint64 `json:"generations,omitempty"`
 	Decided     bool                        `json:"decided,omitempty"`
 	Intact      bool                        `json:"intact,omitempty"`
@@ -117,7 +119,7 @@ func (m *Monitor) compareIfDue(running time.Duration) {
 
 var (
 	errNotLeading    = errors.New("this node no longer leads")
-	errTooFewMembers = errors.New("fewer than two members can compare their contents: the others are down, behind, damaged, or run release v0.3.0 or older")
+	errTooFewMembers = errors.New("fewer than two members can compare their contents: the others are down, behind or damaged")
 )
 
 // compareAll compares the slices that a comparison lacks, and reports the result to all members.

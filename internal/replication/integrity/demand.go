@@ -135,10 +135,3 @@ func (m *Monitor) Copies(ctx context.Context, key []byte) (map[transport.NodeID]
 	})
 	return copies, err
 }
-
-// IsOlderRelease reports whether an error in Verification.Errors is from a release that cannot verify its files.
-//
-// Legacy(v0.3.0): every later release serves MethodVerify.
-func IsOlderRelease(err error) bool {
-	return transport.IsNotServed(err, transport.Control, transport.MethodVerify)
-}

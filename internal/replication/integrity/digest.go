@@ -75,7 +75,7 @@ type report struct {
 	Differs *slice `json:"differs,omitempty"`
 	// Result is a complete comparison.
 	Result *Comparison `json:"result,omitempty"`
-	// Dispute is a difference without a majority, and Choice the end of all disputes. Release v0.4.0 ignores both.
+	// Dispute is a difference without a majority, and Choice the end of all disputes.
 	Dispute *Difference `json:"dispute,omitempty"`
 	Choice  *choice     `json:"choice,omitempty"`
 }

@@ -86,7 +86,7 @@ func (m *Monitor) dispute(ctx context.Context, contested sliceResult, size int, 
 	return d
 }
 
-// findKeys returns up to some keys that differ in a slice. It compares ever smaller slices, which release v0.4.0 answers too.
+// findKeys returns up to some keys that differ in a slice. It compares ever smaller slices.
 func (m *Monitor) findKeys(ctx context.Context, within sliceResult, size, most int) (keys [][]byte) {
 	const narrowing = 4
 	for from, step := within.first, size; len(keys) < most && from != nil && bytes.Compare(from, within.next) <= 0; {
@@ -138,7 +138,7 @@ func (r *Record) addComparison(c *Comparison, self transport.NodeID, generation 
 	r.Displaced = r.Displaced && len(r.Disputes) > 0
 	for _, d := range c.Differences {
 		if d.IsDispute() {
-			// Legacy(v0.4.0): that release names no parties.
+			// Stored(v0.4.0): a leader continues the comparison in its journal, in which that release has named no parties.
 			if len(d.Parties) == 0 {
 				d.Parties, d.Index = c.Members, c.Index
 			}

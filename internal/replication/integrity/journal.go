@@ -18,7 +18,7 @@ import (
 //
 //	{"checksum":2745614147,"record":{}}
 //
-// Older releases ignore it, and fields may be added. A node that loses it finds the same damage again, and takes a state that
+// Fields may be added. A node that loses it finds the same damage again, and takes a state that
 // it has received for an unconfirmed copy.
 
 // Kind is a kind of damage. Its value is in the status, and never changes.

@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 )
 
-// standing says what the digest of a member is worth. Release v0.4.0 sends none, and counts as independent.
+// standing says what the digest of a member is worth.
 type standing struct {
 	// Generation is that of the state. It is never 0.
 	Generation uint64 `json:"generation,omitempty"`

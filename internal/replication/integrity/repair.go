@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
-	"github.com/quorate/quorate/internal/storage"
 )
 
 // A node that has needed another member for repairsMax repairs within repairsPeriod is not repaired again: its machine
@@ -67,19 +66,12 @@ type condition struct {
 	// Generation is that of the state, and Disputes is Record.Disputes.
 	Generation uint64       `json:"generation,omitempty"`
 	Disputes   []Difference `json:"disputes,omitempty"`
-	// Legacy(v0.4.0): only that release reads the other fields. Damaged is true for known damage, and false for a
-	// suspicion. Index is the last committed entry in the state or the log, and FirstEntry the oldest entry in the log.
-	Damaged    bool   `json:"damaged,omitempty"`
-	Index      uint64 `json:"index"`
-	FirstEntry uint64 `json:"first_entry"`
 }
 
 var conditionMethod = method[struct{}, condition]{transport.MethodCondition, func(m *Monitor, _ context.Context, _ transport.NodeID, _ struct{}) (condition, error) {
 	machine := m.parts.Machine
-	damage, index := machine.Store().Damage(), machine.Meta().Index
 	return condition{
-		Sound: damage == nil && index > 0, Damaged: errors.Is(damage, storage.ErrDamaged),
-		StateBytes: machine.DiskBytes(), Index: max(index, m.parts.Group.Committed()), FirstEntry: m.parts.WAL.FirstIndex(),
+		Sound: machine.Store().Damage() == nil && machine.Meta().Index > 0, StateBytes: machine.DiskBytes(),
 		Generation: m.parts.Snapshots.Generation(), Disputes: m.config.Journal.Record().Disputes,
 	}, nil
 }}
@@ -113,7 +105,7 @@ func (m *Monitor) repair(known knownDamage) bool {
 		m.setNext(kind, othersDiffer)
 		return false
 	case len(sound) == 0:
-		m.setNext(kind, "no sound member answers that runs this release: start or upgrade the other members, and keep this data directory; "+
+		m.setNext(kind, "no sound member answers: start the other members, and keep this data directory; "+
 			"if all copies are damaged, restore a backup")
 		return false
 	case slices.Equal(idsOf(withoutObservers(members)), []transport.NodeID{m.parts.Self}):
