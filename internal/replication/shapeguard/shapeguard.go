@@ -131,7 +131,7 @@ func LogWarnings(log *slog.Logger, warnings ...error) {
 // The request of MethodRecord is a uvarint of an offset. The reply is a sentRecord as JSON, from
 // that offset on and at most recordPageBytes of it.
 
-// sentRecord is the recorded tables and indexes. Release v0.3.0 sends and reads no contents.
+// sentRecord is the recorded tables and indexes.
 type sentRecord struct {
 	shape.Schema
 	shape.Contents
@@ -162,10 +162,6 @@ func (g *Guard) CheckLeader(ctx context.Context, port *transport.Transport, lead
 	var text []byte
 	for range recordPagesMax {
 		page, err := port.Call(ctx, leader, transport.Probe, transport.MethodRecord, binary.AppendUvarint(nil, uint64(len(text))))
-		if _, answered := errors.AsType[*transport.RemoteError](err); answered {
-			// Legacy(v0.2.0): that release has no record, and refuses the method.
-			return nil
-		}
 		if err != nil {
 			return err
 		}
