@@ -16,6 +16,7 @@ package clocksync
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -87,7 +88,8 @@ func (c *Clock) Update(r logtime.Reading) bool {
 //	reply    estimate | note | wall clock i64
 //
 // The reading, the estimate and the note are each a logtime.Reading. The reading has the term 0 if the sender only
-// asks. The target is the offset from log time to the time of day, by the median of the voters' wall clocks.
+// asks. The target is the offset from log time to the time of day, by the median of the voters' wall clocks; 0 if
+// it is unknown.
 
 // Serve registers the handler of the clock.
 func (c *Clock) Serve(port *transport.Transport) {
@@ -97,18 +99,16 @@ func (c *Clock) Serve(port *transport.Transport) {
 // serve takes the log time from a request, if it has one, and replies with what this node knows.
 func (c *Clock) serve(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
 	reading, rest, err := logtime.ReadReading(body)
+	if err == nil && len(rest) < 8 {
+		err = errors.New("the log time request lacks the target")
+	}
 	if err != nil {
 		reply(nil, err)
 		return
 	}
 	termIsKnown := c.Update(reading)
 	if termIsKnown && reading.Term != 0 { // only the target of a leader counts
-		// Legacy(v0.4.0): that release sends no target, and ignores it in a request. 0 means unknown.
-		var target logtime.Offset
-		if len(rest) >= 8 {
-			target = logtime.Offset(binary.LittleEndian.Uint64(rest))
-		}
-		c.UpdateTarget(reading.Term, target)
+		c.UpdateTarget(reading.Term, logtime.Offset(binary.LittleEndian.Uint64(rest)))
 	}
 	answer := c.Answer()
 	data := answer.Estimate.Append(nil)

@@ -25,6 +25,18 @@ func TestClock_Update_ReportsAnUnknownTerm(t *testing.T) {
 	}
 }
 
+func TestClock_Serve_RefusesATruncatedRequest(t *testing.T) {
+	request := append(logtime.Reading{Stamp: 1, Time: 100, Term: 1}.Append(nil), make([]byte, 8)...)
+	for length := range len(request) + 1 {
+		c := New(logtime.NewClock(func() time.Duration { return time.Minute }, time.Now, logtime.Note{}), nil, func() uint64 { return 1 }, nil)
+		c.serve(t.Context(), transport.Member{}, request[:length], func(_ []byte, err error) {
+			if isWhole := length == len(request); (err == nil) != isWhole || (c.Reading().Term == 1) != isWhole {
+				t.Errorf("%d of %d bytes: error %v, estimate of term %d", length, len(request), err, c.Reading().Term)
+			}
+		})
+	}
+}
+
 // A new leader needs the answers of a majority. Its only other voter restarts at another address meanwhile.
 func TestClock_Collect_FindsAMovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
