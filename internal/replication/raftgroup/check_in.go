@@ -2,7 +2,6 @@ package raftgroup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -207,12 +206,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.Body)
 	var commit uint64
 	var serves bool
-	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
-		// Legacy(v0.2.0): that release does not know the method. Its appends tell the commit index.
-		commit = g.Committed()
-		serves = true
-		err = nil
-	} else if err == nil {
+	if err == nil {
 		d := wire.Decode(answer)
 		commit = d.U64()
 		serves = wire.Flag(d.U8(), 0)
@@ -225,7 +219,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	g.contact.note(leader.ID, serves, time.Since(sent), err)
 }
 
-// handleCheckIn answers a follower. It returns no error, because the follower would conclude that its leader runs v0.2.0.
+// handleCheckIn answers a follower. It must return no error: a follower of v0.6.0 takes any error to mean that its leader serves.
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := wire.Decode(body)
 	priority := d.U64()

@@ -111,9 +111,7 @@ func (r *RPC) handleCommit(from transport.Member, body []byte) {
 }
 
 // AdvanceCommit passes a commit index to raft on a follower, as soon as the entries have arrived. A reader calls it with the
-// index that the leader has returned for its read.
-//
-// Legacy(v0.3.0): a leader of that release announces no commits, so the read would wait for its next append.
+// index that the leader has returned for its read. The leader's own notice of that commit may be late or lost.
 func (g *Group) AdvanceCommit(leader transport.Member, commit Commit) {
 	if i := g.current.Load(); i != nil {
 		i.transport.addCommitHint(&commitHint{leader, commit})

@@ -25,7 +25,7 @@ import (
 // for that reason, including this one, because a member that was away has missed some.
 //
 // Safety does not depend on the notice, and it is never sent again. A member without a notice records that the leader has
-// failed. Releases up to v0.3.0 refuse the notice, and send none.
+// failed.
 //
 // The goroutine of placement.run sends the notice, and the goroutine that reads the connection receives it. Group.leaderChanges
 // has its own lock.
@@ -87,7 +87,7 @@ func (g *Group) expectHandover(leader transport.NodeID, term uint64, reason lead
 
 // reportedPriority returns the priority that this node reports to its leader, which hands over to a voter with a higher priority
 // than its own. During this node's cooldown that is the lowest priority. The leader would normally observe the cooldown by
-// itself, but it has no history if it has restarted or runs v0.3.0.
+// itself, but it has no history if it has restarted.
 func (g *Group) reportedPriority() int64 {
 	if g.leaderChanges.History().PassesOver(g.config.Self, time.Now(), g.config.ElectionTimeout) {
 		return math.MinInt64

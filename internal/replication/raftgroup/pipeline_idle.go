@@ -23,8 +23,6 @@ import (
 // raft's sending goroutine waits in holdIfIdle. Any goroutine may wake it.
 
 // holdMax bounds the delay without a check-in. It is below the default election timeout.
-//
-// Legacy(v0.2.0): a follower of that release never checks in.
 const holdMax = 750 * time.Millisecond
 
 // holdIfIdle delays an append that has no news for the follower, and reports whether the append is still to be sent.

@@ -129,7 +129,7 @@ func TestPlacement_AilingLeaderHandsOver(t *testing.T) {
 		"an entry is refused": {3, (*ailing).damageNextEntry, 3500 * time.Millisecond},
 		"it hangs, and the others refuse trials": {3, func(a *ailing) {
 			for _, n := range a.nodes[1:] {
-				n.group.Aside.Set(errors.New("as an older release"))
+				n.group.Aside.Set(errors.New("no space"))
 			}
 			disk(15 * time.Second)(a)
 			time.AfterFunc(time.Second, func() { disk(0)(a) })

@@ -17,7 +17,7 @@ import (
 //	probe   u8 1 | index u64 | flags u8 (1 ask the other voters, 2 the sender is one of them)
 //	timed   u8 1 | nanoseconds u64
 //
-// A member refuses if it is unfit or lacks the entry at the index, and so does release v0.2.0.
+// A member refuses if it is unfit or lacks the entry at the index.
 
 // probeTimeouts bounds a probe, in election timeouts. It includes the way from a leader with slow links and back.
 const probeTimeouts = 3

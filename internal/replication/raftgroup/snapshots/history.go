@@ -19,8 +19,8 @@ import (
 //
 //	index, revision  Unix time in microseconds. A cluster commits less than one transaction a microsecond, so
 //	                 it stays behind the clock. That is below 2^53, and exact in JSON, until the year 2255
-//	term             Unix time in seconds. A node with an empty log refuses a term above TermMax, also in
-//	                 release v0.2.0, so the unit cannot be finer. Elections can be faster for a while: see TermWait
+//	term             Unix time in seconds. A node with an empty log refuses a term above TermMax,
+//	                 so the unit cannot be finer. Elections can be faster for a while: see TermWait
 //
 // docs/internals/decisions/backups.md has the reasons.
 

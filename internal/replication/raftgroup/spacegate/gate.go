@@ -17,7 +17,7 @@ import (
 // heartbeats. Its leader then asks it regularly what it can take, and sends nothing meanwhile (raftgroup/space_wait.go).
 
 // snapshotRetry is when a snapshot that brought no room is tried again although nothing seems to have changed.
-// The size of a snapshot is only an estimate, and a leader of release v0.2.0 does not tell it.
+// The size of a snapshot is only an estimate.
 const snapshotRetry = 15 * time.Minute
 
 // ErrNoSpace refuses an append or a snapshot. Its text is part of the protocol.
