@@ -5,7 +5,7 @@ import (
 	"github.com/quorate/quorate/internal/storage/wal"
 )
 
-// Legacy(v0.1.0): this file adopts a state that package migrate has built from the data of that release.
+// Stored(v0.1.0): this file adopts a state that package migrate has built from the data of that release.
 
 // AdoptState makes the state, which was built outside a group, that of a new group with some voters. Without
 // voters it stays provisional: see snapshots.Store.Adopt. It is called before raft starts.

@@ -137,7 +137,7 @@ func (r *reader) completeAsOf() time.Time {
 	// newest entry, so they were acknowledged after that entry was written.
 	state := r.machine.Meta()
 	if state.Index == snapshots.ProvisionalIndex {
-		// Legacy(v0.1.0): a state that was converted from that release may have writes that were never committed.
+		// Stored(v0.1.0): a state that was converted from that release may have writes that were never committed.
 		return time.Time{}
 	}
 	written := state.Clock.Time.Date(state.Clock.Offset)

@@ -135,7 +135,7 @@ func (s *Store) BeginHistory(log *wal.Log, machine *statemachine.Machine, self t
 //
 // BeginHistory leaves a snapshot after since.
 //
-// Legacy(v0.2.0): that release writes a configuration at since, and continues the log.
+// Stored(v0.2.0): that release has written a configuration at since, and continued the log.
 // Its history has begun once a command takes effect or the members change. Its commands have no effect while the
 // state of the old cluster is ahead of the log.
 func (s *Store) HasBegun(log *wal.Log, state storage.Meta, since uint64) (bool, error) {

@@ -5,7 +5,7 @@ import (
 	"github.com/quorate/quorate/internal/state/statemachine"
 )
 
-// Legacy(v0.1.0): this file makes a state that was converted from that release the first snapshot of a group.
+// Stored(v0.1.0): this file makes a state that was converted from that release the first snapshot of a group.
 
 // The indexes of snapshots of a state that was built outside a group. Data directories depend on both values.
 const (
