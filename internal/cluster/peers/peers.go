@@ -109,7 +109,7 @@ func (p *Protocols) forReplica() replica.Members {
 		StoredIndex: p.records.StoredIndex, SetStoredIndex: p.records.setStoredIndex, KnownCommit: p.records.knownCommit(),
 		Missing: p.presence.describeMissing, Unheard: p.presence.describeUnheard, Removed: p.removal.noteRemoved, NotReady: p.config.NotReady,
 		Name:       func(id transport.NodeID) string { return p.Profile(id).Title() },
-		NeverVotes: p.neverVotes, KnowsObservers: func(id transport.NodeID) bool { return p.Profile(id).KnowsObservers },
+		NeverVotes: p.neverVotes, HasProfile: func(id transport.NodeID) bool { return p.Profile(id).Start > 0 },
 	}
 	for _, m := range id.InitialMembers {
 		members.Initial = append(members.Initial, m.Node)

@@ -68,8 +68,8 @@ type Config struct {
 	NotReady func(context.Context) map[transport.NodeID]string
 	// NeverVotes reports whether a member has announced that it is configured never to vote.
 	NeverVotes func(transport.NodeID) bool
-	// KnowsObservers reports whether a member is known to run a release that has that setting.
-	KnowsObservers func(transport.NodeID) bool
+	// HasProfile reports whether this node has the profile of a member. Without it, NeverVotes is false and proves nothing.
+	HasProfile func(transport.NodeID) bool
 	// HasSpace reports whether the disk of a member can hold the state.
 	HasSpace func(transport.NodeID) bool
 	// ProposeEntry commits an entry, with or without calls.
@@ -220,7 +220,7 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 			answers:        m.answers(member.ID, now),
 			notReady:       notReady[member.ID],
 			neverVotes:     m.config.NeverVotes(member.ID),
-			settingUnknown: !m.config.KnowsObservers(member.ID),
+			settingUnknown: !m.config.HasProfile(member.ID),
 		}
 		if s.notReady == Damaged {
 			// A damaged member still votes and stores the log, so it counts towards a majority. Otherwise it

@@ -19,7 +19,7 @@ import (
 //	r  another member has taken its place
 //	R  the same, and that one votes
 //	n  never votes
-//	o  runs a release that does not know that setting
+//	o  has no profile, so that setting is unknown
 //	!  is damaged
 //
 // The first one is the leader.
@@ -120,7 +120,7 @@ func TestMembership_Next(t *testing.T) {
 		{"another voter is silent", "av bv cv dv? evn", never, change{}},
 		{"cannot serve", "av bv cv dv~ evn", never, change{}},
 		{"is damaged", "av bv cv dv! evn", never, change{}},
-		{"or would give the vote back", "av bv cv dvo evn", never, change{}},
+		{"the setting of another voter does not matter", "av bv cv dvo evn", never, change{demote: "e"}},
 	} {
 		m := &Manager{config: Config{Self: "a", ElectionTimeout: time.Second, ReplaceAfter: tt.replaceAfter}}
 		if got := m.nextChange(seatsOf(tt.members)); got != tt.want {

@@ -66,7 +66,7 @@ type memberState struct {
 	hasSuccessor, successorVotes bool
 	// neverVotes is true if the member is configured never to vote. It may still have a vote from before.
 	neverVotes bool
-	// settingUnknown is true if the member is not known to run a release that has the setting neverVotes.
+	// settingUnknown is true if the leader lacks the member's profile, which has the setting neverVotes.
 	settingUnknown bool
 }
 
@@ -117,7 +117,7 @@ func (m *Manager) nextChange(states []memberState) change {
 	}
 	for _, s := range states {
 		// A learner whose setting is unknown may be an observer, which would otherwise stay forever. Its setting
-		// may have been lost with the previous leader, or dropped by an older release that stored it.
+		// may have been lost with the previous leader.
 		mayBeObserver := !s.voter && (s.neverVotes || s.settingUnknown)
 		if mayBeObserver && m.isLost(s) {
 			return change{forget: s.id}
@@ -263,10 +263,6 @@ func canDemote(states []memberState, id transport.NodeID) bool {
 		}
 		if !s.answers || s.notReady != "" || s.damaged {
 			// A demotion is never urgent, and must not use up the failure that the cluster still tolerates.
-			return false
-		}
-		if s.settingUnknown {
-			// Legacy(v0.4.0): that release has no observers. As the leader, it would give the vote back.
 			return false
 		}
 		others++

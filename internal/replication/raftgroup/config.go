@@ -43,10 +43,9 @@ type Config struct {
 	// block. May be nil.
 	Removed func([]transport.NodeID)
 	// NeverVote is true if this node wants no vote: see observer.go. NeverVotes reports the same of any member, as far as
-	// this node has heard. KnowsObservers reports whether the member's release has that setting. Both must not block, and may
-	// be nil together.
-	NeverVote                  bool
-	NeverVotes, KnowsObservers func(transport.NodeID) bool
+	// this node has heard. It must not block, and may be nil.
+	NeverVote  bool
+	NeverVotes func(transport.NodeID) bool
 	// ElectionTimeout is how long a follower waits for its leader.
 	ElectionTimeout time.Duration
 	// Priority makes leadership move to this node from one with a lower priority.

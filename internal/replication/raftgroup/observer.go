@@ -11,17 +11,17 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// To raft, an observer is a learner. What keeps a leader from promoting it is in the observer's profile, which an older release
-// cannot read and a new leader may not have received yet. So the observer enforces the rule itself:
+// To raft, an observer is a learner. What keeps a leader from promoting it is in the observer's profile, which a new leader
+// may not have received yet. So the observer enforces the rule itself:
 //
 //   - A leader that knows of the setting sends its heartbeats as MethodObserverHeartbeat.
 //   - An observer refuses all other heartbeats, and then the entries of that leader too.
-//   - No release promotes a member that accepts no heartbeats.
+//   - No leader promotes a member that accepts no heartbeats.
 //
-// Without a leader the observer tells all members its profile every second, so only an older release stays refused.
+// Without a leader the observer tells all members its profile every second, so no leader stays refused.
 
 var errUnawareLeader = errors.New("this node is an observer, and refuses a leader that might give it a vote: " +
-	"upgrade all voters to a release with --never-vote, or restart this node without that setting")
+	"the leader has not yet learned that this node has --never-vote")
 
 // unawareLeader remembers a leader whose last heartbeat this node has refused. The zero value has none.
 type unawareLeader struct {
@@ -66,7 +66,7 @@ func (g *Group) admitHeartbeat(term uint64, aware bool) error {
 
 // heartbeatMethod returns the method for the heartbeats to a member.
 func (c *Config) heartbeatMethod(to raft.ServerID) transport.Method {
-	if c.NeverVotes(transport.NodeID(to)) && c.KnowsObservers(transport.NodeID(to)) {
+	if c.NeverVotes(transport.NodeID(to)) {
 		return transport.MethodObserverHeartbeat
 	}
 	return transport.MethodHeartbeat

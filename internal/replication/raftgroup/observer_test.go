@@ -20,7 +20,6 @@ func TestObserver_RefusesALeaderThatDoesNotKnowItsSetting(t *testing.T) {
 	change := func(i int, config *raftgroup.Config, _ *wal.Options) {
 		config.NeverVote = i == 3
 		config.NeverVotes = func(id transport.NodeID) bool { return id == observer && known.Load() }
-		config.KnowsObservers = config.NeverVotes
 	}
 	inClusterOf(t, 4, change, func(t *testing.T, c *cluster) {
 		leader := c.leader()
@@ -30,7 +29,7 @@ func TestObserver_RefusesALeaderThatDoesNotKnowItsSetting(t *testing.T) {
 		if last := c.nodes[leader].group.Configurations.LastContact(observer); !last.IsZero() {
 			t.Errorf("the observer has accepted a heartbeat at %v", last)
 		}
-		if err := c.nodes[3].group.Health(); err == nil || !strings.Contains(err.Error(), "upgrade all voters") || total(t, c.nodes[3].machine) == sum {
+		if err := c.nodes[3].group.Health(); err == nil || !strings.Contains(err.Error(), "has not yet learned") || total(t, c.nodes[3].machine) == sum {
 			t.Errorf("the observer follows the leader, and its health is %v", err)
 		}
 		known.Store(true)
@@ -39,7 +38,7 @@ func TestObserver_RefusesALeaderThatDoesNotKnowItsSetting(t *testing.T) {
 	})
 }
 
-// The majority may need a voter that has restarted with the setting, whatever the release of the leader.
+// The majority may need a voter that has restarted with the setting, whether or not the leader knows of it.
 func TestObserver_WithAVote_FollowsAnyLeader(t *testing.T) {
 	change := func(i int, config *raftgroup.Config, _ *wal.Options) { config.NeverVote = i == 2 }
 	inClusterOf(t, 3, change, func(t *testing.T, c *cluster) {

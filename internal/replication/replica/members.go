@@ -69,10 +69,8 @@ type Members struct {
 	ReplaceAfter time.Duration
 	// NeverVotes reports whether a member, which may be this node, has said that it never votes. It must not block.
 	NeverVotes func(transport.NodeID) bool
-	// KnowsObservers reports whether the release of a member supports observers. It must not block.
-	//
-	// Legacy(v0.4.0): all later releases support observers.
-	KnowsObservers func(transport.NodeID) bool
+	// HasProfile reports whether the profile of a member, from which NeverVotes answers, is known. It must not block.
+	HasProfile func(transport.NodeID) bool
 
 	// leaderRefusal is raftgroup.Group.LeaderRefusal. Start sets it.
 	leaderRefusal func() error

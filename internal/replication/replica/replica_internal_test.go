@@ -49,7 +49,7 @@ func startAlone(t *testing.T) (r *Replica, stop func()) {
 		StoredIndex: func(transport.NodeID) uint64 { return 0 }, SetStoredIndex: func(transport.NodeID, uint64) {},
 		Missing: func() string { return "" }, Name: func(id transport.NodeID) string { return string(id) }, Successors: func(transport.NodeID) []transport.NodeID { return nil },
 		Unheard: func() string { return "" }, NotReady: func(context.Context) map[transport.NodeID]string { return nil },
-		NeverVotes: func(transport.NodeID) bool { return false }, KnowsObservers: func(transport.NodeID) bool { return true },
+		NeverVotes: func(transport.NodeID) bool { return false }, HasProfile: func(transport.NodeID) bool { return true },
 	})
 	if err != nil {
 		t.Fatal(err)

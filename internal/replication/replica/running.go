@@ -75,7 +75,7 @@ func (r *Replica) groupConfig(members Members, clocks clocksync.Syncer, disk *di
 	return raftgroup.Config{
 		Self: members.Self, InitialMembers: members.Initial, Locate: members.Locate,
 		SetStoredIndex: members.SetStoredIndex, KnownCommit: members.KnownCommit, Removed: members.Removed,
-		NeverVote: members.NeverVotes(members.Self), NeverVotes: members.NeverVotes, KnowsObservers: members.KnowsObservers,
+		NeverVote: members.NeverVotes(members.Self), NeverVotes: members.NeverVotes,
 		RPC: r.rpc, WAL: d.WAL, Snapshots: d.Snapshots, Machine: d.Machine, Log: c.Data.Log, Failed: c.Data.Failed, Counters: r.counters.Counters,
 		PrepareTerm: func(ctx context.Context, term uint64, others []transport.Member) error {
 			err := clocks.OpenTerm(ctx, term, d.Machine.Meta().Clock, others)
@@ -122,7 +122,7 @@ func (r *Replica) assemble(members Members, paths *router) *running {
 		members: membership.New(paths.group, membership.Config{
 			Self: members.Self, Machine: d.Machine, Log: log, ElectionTimeout: r.config.ElectionTimeout, ReplaceAfter: members.ReplaceAfter,
 			StoredIndex: members.StoredIndex, Successors: members.Successors, Name: members.Name, NotReady: members.NotReady,
-			NeverVotes: members.NeverVotes, KnowsObservers: members.KnowsObservers,
+			NeverVotes: members.NeverVotes, HasProfile: members.HasProfile,
 			HasSpace: p.space.HasSpace, ProposeEntry: p.batch.ProposeTime,
 		}),
 	}
