@@ -137,8 +137,8 @@ func (d *Data) Open() (err error) {
 	d.Clock = clocksync.New(logtime.NewClock(d.Platform.SinceBoot, d.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
 	d.Machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: d.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log, WallOffset: d.Clock.Target,
-		Timeout: c.CallTimeout, OnMerge: d.merged, LevelRecord: c.LevelRecord, Triggers: true, OnTrigger: c.OnTrigger, Cluster: c.Cluster,
-		Tolerate: d.tolerate, Overwritten: d.overwritten,
+		Timeout: c.CallTimeout, OnMerge: d.merged, LevelRecord: c.LevelRecord, LevelMax: c.Platform.LevelMax, Triggers: true,
+		OnTrigger: c.OnTrigger, Cluster: c.Cluster, Tolerate: d.tolerate, Overwritten: d.overwritten,
 	})
 	if d.config.Integrity != nil {
 		d.config.Integrity.Restore(d.Machine.Store(), d.Snapshots.Generation())

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
@@ -26,8 +25,8 @@ func (d *Data) Load(revision, term uint64, next func() (store func(*quorate.Tx) 
 		return err
 	}
 	err := merge(1, statemachine.NoOpAfterGap(term, revision))
-	if err == nil && d.Machine.Level() >= level.LargeRows {
-		err = merge(2, d.Machine.NoOp(term)) // raises the state to that level
+	if err == nil {
+		err = merge(2, d.Machine.NoOp(term)) // raises the state to the level that this release writes
 	}
 	for at, more := logtime.Time(2), true; err == nil && more; at++ {
 		var store func(*quorate.Tx) error

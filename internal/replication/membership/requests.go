@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -44,7 +43,7 @@ func (m *Manager) AddLearner(ctx context.Context, id transport.NodeID, levelMax 
 	// The member could not read the log of a higher level. RaiseLevel holds the same lock, so it cannot begin
 	// between this check and the change.
 	if reached := m.config.Machine.Meta().Level(); reached > levelMax {
-		return 0, fmt.Errorf("the cluster is at level %d: run %s", reached, level.Needs(reached, ""))
+		return 0, fmt.Errorf("the cluster is at level %d: run a newer version", reached)
 	}
 	if m.config.NeverVotes(id) && !m.group.Configurations.Committed().Has(id) {
 		if err := m.makeRoomForObserver(ctx); err != nil {
