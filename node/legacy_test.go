@@ -1,5 +1,3 @@
-//lint:file-ignore SA1019 these tests are about the deprecated names
-
 package node_test
 
 import (
@@ -12,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/migrate/v010"
 	"github.com/quorate/quorate/node"
 )
 
@@ -21,7 +20,7 @@ var oldCounts = quorate.NewCounters[string]("old counts")
 type oldSet struct{ Key, Value []byte }
 
 func (s oldSet) Apply(tx *quorate.Tx) (int64, error) {
-	tx.SetUntil(s.Key, s.Value, tx.Now().Add(time.Hour))
+	v010.SetUntil(tx, s.Key, s.Value, tx.Now().Add(time.Hour))
 	quorate.NewCounters[string]("ambiguous").Add(tx, "k", 1)
 	quorate.NewCounters[time.Time]("ambiguous")
 	return oldCounts.Add(tx, "sets", 1), nil
@@ -30,39 +29,12 @@ func (s oldSet) Apply(tx *quorate.Tx) (int64, error) {
 type oldGet struct{ Key []byte }
 
 func (g oldGet) Read(view *quorate.View) ([]byte, error) {
-	value, _ := view.Get(g.Key)
+	value, _ := v010.Get(view, g.Key)
 	return value, nil
 }
 
 // oldService is a service as release v0.1.0 had them: it lists no tables.
 var oldService = quorate.Define("old", quorate.Write[oldSet]("SET", ""), quorate.Read[oldGet]("GET", ""))
-
-func TestExecute_DeprecatedFields(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		defer c.close()
-		c.service = oldService
-		for i := range c.nodes {
-			c.start(i)
-		}
-		c.ready()
-		set, _ := quorate.NewCall(oldSet{[]byte("k"), []byte("v")})
-		get, _ := quorate.NewCall(oldGet{[]byte("k")})
-		for i, n := range c.nodes {
-			replies := n.Execute(t.Context(), []quorate.Call{set, get})
-			if r := replies[0]; r.Value.Int() != int64(i+1) || r.Index == 0 || r.Index != r.Revision || replies[1].Value.Text() != "v" {
-				t.Errorf("through node %d: %+v", i, replies)
-			}
-		}
-		time.Sleep(time.Second)
-		c.stop(1)
-		c.stop(2)
-		get.Read = time.Minute
-		if r := c.nodes[0].Execute(t.Context(), []quorate.Call{get})[0]; r.Value.Text() != "v" {
-			t.Errorf("a stale read without a majority: %+v", r)
-		}
-	})
-}
 
 // The longest raw key and the rows of unlisted tables survive a backup and an export.
 func TestRestore_RawKeysAndUnlistedTables(t *testing.T) {

@@ -32,7 +32,6 @@ import (
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/replication/localdata"
 	"github.com/quorate/quorate/internal/replication/replica"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
@@ -245,9 +244,9 @@ func (n *Node) Service() *quorate.Service { return n.service }
 // takes at most about 5 s if ctx has no deadline, and at most 30 minutes if it has one.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	if err := n.peers.Foreign.Refusal(); err != nil {
-		return legacy.Replies(slices.Repeat([]quorate.Reply{{Err: n.withStopCause(err)}}, len(calls)))
+		return slices.Repeat([]quorate.Reply{{Err: n.withStopCause(err)}}, len(calls))
 	}
-	replies := legacy.Replies(n.replica.Execute(ctx, legacy.Calls(n.service, calls)))
+	replies := n.replica.Execute(ctx, calls)
 	for i := range replies {
 		if replies[i].Revision == 0 { // otherwise it is the error of the operation
 			replies[i].Err = n.withStopCause(replies[i].Err)

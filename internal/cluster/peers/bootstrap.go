@@ -126,10 +126,6 @@ func (b *bootstrap) askToJoin(ctx context.Context, in *peerinfo.Info) (admitted 
 		method = transport.MethodJoinObserver
 	}
 	answer, err := b.port.Call(ctx, leader, transport.Probe, method, body)
-	// Legacy(v0.4.0): a leader of that release does not know observers.
-	if transport.IsNotServed(err, transport.Probe, transport.MethodJoinObserver) {
-		return admitted, errOlderMember(profile.Title())
-	}
 	if err == nil {
 		err = json.Unmarshal(answer, &admitted)
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -132,12 +131,7 @@ func (c *Changes) askLeader(ctx context.Context, change memberChange) error {
 	if leader.ID == "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
 	}
-	err := c.forward(ctx, leader, transport.MethodChangeMembers, change)
-	// Legacy(v0.2.0): a leader of that release calls each error of raft not_applied, also if the change is in its log.
-	if err != nil && strings.HasPrefix(err.Error(), "the members could not be changed: ") {
-		return retry.Unknown(err.Error())
-	}
-	return err
+	return c.forward(ctx, leader, transport.MethodChangeMembers, change)
 }
 
 // forward sends a request for a change to the leader. The error has the outcome.
@@ -147,8 +141,7 @@ func (c *Changes) forward(ctx context.Context, leader transport.Member, method t
 		return quorate.Errorf(quorate.CodeInternal, "encode a request to the leader: %v", err)
 	}
 	answer, err := c.port.Call(ctx, leader, transport.Calls, method, body)
-	// Legacy(v0.2.0): a leader of that release does not serve MethodRaiseLevel.
-	if errors.Is(err, transport.ErrUnsent) || transport.IsNotServed(err, transport.Calls, method) {
+	if errors.Is(err, transport.ErrUnsent) {
 		return quorate.Errorf(quorate.CodeUnavailable, "the leader did not receive the request: %v", err)
 	}
 	if err != nil {
