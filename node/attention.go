@@ -93,10 +93,9 @@ func ConcernKinds() map[string]Severity {
 	return kinds
 }
 
-// Concerns computes Attention from the other fields. Use it for a status of release v0.3.0 or older, which has no such list.
+// Concerns computes Attention from the other fields.
 func (s Status) Concerns() (all []Concern) {
-	// Legacy(v0.3.0): the status of that release has no time.
-	if s.Time.IsZero() {
+	if s.Time.IsZero() { // in a status that a program has built; otherwise nothing would ever be late
 		s.Time = time.Now()
 	}
 	s.Members = slices.Clone(s.Members)

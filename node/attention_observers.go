@@ -39,21 +39,14 @@ func voteKept(s *Status, m *Member) []Concern {
 		return nil
 	}
 	const votersWanted = 3
-	var failing, older []string
+	var failing []string
 	for _, other := range s.Members {
-		switch {
-		case !other.Voter || other.ID == m.ID:
-		case !other.Reached || other.NotReady != "":
+		if other.Voter && other.ID != m.ID && (!other.Reached || other.NotReady != "") {
 			failing = append(failing, other.Name)
-		case other.ElectionTimeoutMS == 0:
-			// Legacy(v0.4.0): that release, which does not know observers, reports no election timeout.
-			older = append(older, other.Name)
 		}
 	}
 	reason, next := "the change is under way", "Wait a few seconds. A leader first hands over, after ten election timeouts."
 	switch voters, _ := s.countVoters(); {
-	case older != nil:
-		reason, next = "the release of "+peerinfo.JoinNames(older)+" does not know that setting", "Upgrade all voters."
 	case failing != nil:
 		reason, next = peerinfo.JoinNames(failing)+" cannot serve", "Start, repair or remove "+peerinfo.JoinNames(failing)+"."
 	case voters <= votersWanted:

@@ -20,6 +20,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/sys/platform"
@@ -414,9 +415,9 @@ var conditions = map[string]func(*watched){
 		w.stop(3)
 	},
 	"upgrade_due": func(w *watched) {
-		supported := 1
+		supported := level.Max
 		w.startWith(func(_ int, config *node.Config) { platform.Of(config).LevelMax = supported })
-		supported = 2
+		supported = level.PretendNext()
 		w.startAgain(1)
 		w.shows("", "needs a newer release on n0, n2")
 		w.startAgain(0)

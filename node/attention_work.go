@@ -53,9 +53,6 @@ func migrationWaiting(s *Status, table string) Concern {
 	switch {
 	case slices.ContainsFunc(s.Migrations, MigrationStatus.isBlocked):
 		c.Next = "Repair the blocked migration: all migrations begin together."
-	case s.Level == 1:
-		// Legacy(v0.2.0): no migration begins while the cluster may go back to that release.
-		c.Next = "Deploy the new release on every member, and run `quorate upgrade finish`."
 	case voters != nil:
 		c.Next = "The migration begins when the last of them stops or fails, and then you cannot roll back. Take a backup, and deploy the new release on each."
 	default:
@@ -152,7 +149,7 @@ func backupFailing(s *Status, b *BackupStatus) []Concern {
 }
 
 func backupLate(s *Status, b *BackupStatus) []Concern {
-	// Legacy(v0.3.0): that release does not report the interval.
+	// A program's own Config.Backups need not report an interval.
 	every := cmp.Or(time.Duration(b.EveryMS)*time.Millisecond, time.Hour)
 	limit := every + max(every, backupSlack)
 	switch {

@@ -191,7 +191,7 @@ func TestConfirmTerm_OnlyWhileNoLaterLeaderExists(t *testing.T) {
 		expect("in its next term", 0, old.term, quorate.CodeUnavailable)
 		expect("its next term", 0, again.term, "")
 
-		// Programs of v0.2.0 may read with the context of a past term.
+		// A program may read with the context of a past term.
 		if err := c.nodes[0].View(context.WithoutCancel(old.ctx), func(*quorate.View) error { return nil }); err != nil {
 			t.Errorf("a view with the context of a past term: %v", err)
 		}

@@ -33,7 +33,7 @@ func (g oldGet) Read(view *quorate.View) ([]byte, error) {
 	return value, nil
 }
 
-// oldService is a service as release v0.1.0 had them: it lists no tables.
+// oldService is a service that was converted from release v0.1.0: it has raw keys, and lists no tables.
 var oldService = quorate.Define("old", quorate.Write[oldSet]("SET", ""), quorate.Read[oldGet]("GET", ""))
 
 // The longest raw key and the rows of unlisted tables survive a backup and an export.

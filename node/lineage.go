@@ -16,7 +16,7 @@ type Ancestor struct {
 	Index uint64 `json:"index"`
 	// When is the time at which the restored backup was made, or the time of the recovery.
 	When time.Time `json:"when"`
-	// Forked is the time of the recovery, or of the first start after the restore. Release v0.2.0 does not record it.
+	// Forked is the time of the recovery, or of the first start after the restore. It is zero in data of release v0.2.0.
 	Forked time.Time `json:"forked,omitzero"`
 	// Recovered is true if the cluster had lost its majority and has ended with that entry. Its other nodes stop when
 	// they learn of the recovery. A cluster whose backup was restored may still be running.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv"
@@ -263,15 +264,15 @@ func TestObserver_WithANewOperation_TellsToUpgradeTheVoters(t *testing.T) {
 }
 
 func TestObserver_ThatIsAway_DelaysNoUpgrade(t *testing.T) {
-	levels := []int{1, 1, 1, 1, 1}
+	levels, next := slices.Repeat([]int{level.Max}, 5), level.PretendNext()
 	inObserved(t, 3, 2, func(i int, config *node.Config) { platform.Of(config).LevelMax = levels[i] }, func(c *observed) {
 		c.stop(4)
 		for i := range 3 {
-			levels[i] = 2
+			levels[i] = next
 			c.startAgain(i)
 		}
-		c.mustSayOfUpgrade(0, "level 1; level 2 needs a newer release on n3")
-		levels[3], levels[4] = 2, 2
+		c.mustSayOfUpgrade(0, fmt.Sprintf("level %d; level %d needs a newer release on n3", level.Max, next))
+		levels[3], levels[4] = next, next
 		c.startAgain(3)
 		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 		defer cancel()
@@ -280,7 +281,7 @@ func TestObserver_ThatIsAway_DelaysNoUpgrade(t *testing.T) {
 		}
 		c.start(4)
 		c.ready()
-		if members := c.nodes[4].Status(c.t.Context()).Members; slices.ContainsFunc(members, func(m node.Member) bool { return m.Level != 2 }) {
+		if members := c.nodes[4].Status(c.t.Context()).Members; slices.ContainsFunc(members, func(m node.Member) bool { return m.Level != next }) {
 			c.t.Errorf("the members are %+v", members)
 		}
 	})

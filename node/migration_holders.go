@@ -38,15 +38,14 @@ func declarationsOf(service *quorate.Service) declarations {
 // markLackedMigrations sets Member.LacksMigrations. replies has the reply of each member.
 func (s *Status) markLackedMigrations(replies []statusReply) {
 	for _, table := range s.waitingTables() {
-		// Legacy(v0.5.0): any declaration is higher than 1, also one that a member of that release does not report.
+		// Any declaration is higher than 1, also one that a member does not report.
 		newest := 1
 		for _, reply := range replies {
 			newest = max(newest, reply.Declarations[table])
 		}
 		for i, reply := range replies {
 			lacks := reply.Declarations[table] < newest
-			// Legacy(v0.5.0): that release reports no declarations.
-			if reply.Declarations == nil {
+			if reply.Declarations == nil { // it has too many to report
 				lacks = !slices.Contains(reply.WaitingTables, table)
 			}
 			if m := &s.Members[i]; m.Reached && lacks {

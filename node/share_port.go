@@ -28,6 +28,4 @@ func SharePort(port net.Listener) (own net.Listener, listen func(addr string) (n
 // A node begins with the four bytes "QRT1", or with a TLS ClientHello that offers the protocol "quorate" (ALPN). IsPeer
 // stops at the first byte that rules out both. It does not authenticate the peer: the node does that, with
 // Config.PeerTLS.
-//
-// A node of release v0.2.0 with TLS offers no protocol, and is not recognized.
 func IsPeer(first io.Reader) bool { return transport.IsPeer(first) }

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -108,11 +107,10 @@ type Status struct {
 	Backfills []BackfillStatus `json:"backfills,omitempty"`
 	// Migrations lists the migrations that are unfinished in the state of this node.
 	Migrations []MigrationStatus `json:"migrations,omitempty"`
-	// Jobs lists the background jobs of the leader that have work or are failing. It is empty if no leader answers, or if
-	// the leader runs release v0.3.0 or older.
+	// Jobs lists the background jobs of the leader that have work or are failing. It is empty if no leader answers.
 	Jobs []JobStatus `json:"jobs,omitempty"`
 	// Findings lists the first 32 findings of the leader, which inspects the data after its election. It is empty if no leader
-	// answers, or if the leader runs release v0.4.0 or older.
+	// answers.
 	Findings []Finding `json:"findings,omitempty"`
 	// Integrity is the result of Node.Integrity.
 	Integrity Integrity `json:"integrity,omitzero"`
@@ -153,7 +151,7 @@ type Member struct {
 	Voter bool `json:"voter"`
 	// NeverVote is Config.NeverVote of the member. It is an observer unless it still has a vote.
 	NeverVote bool `json:"never_vote,omitempty"`
-	// Backups is true if the member has Config.Backups. A member of release v0.2.0 reports that only while it leads.
+	// Backups is true if the member has Config.Backups.
 	Backups bool `json:"backups,omitempty"`
 	// SilentMS is, for a member that was not reached, the number of milliseconds since it last
 	// responded to the leader; 0 if it has not responded since the leader was elected.
@@ -164,24 +162,23 @@ type Member struct {
 	Role         Role   `json:"role,omitempty"`
 	Term         uint64 `json:"term,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
-	// NotReady says why a member that was reached cannot serve; empty if it can. A member of release v0.2.0
-	// does not report that, and is judged by its role and term.
+	// NotReady says why a member that was reached cannot serve; empty if it can.
 	NotReady string `json:"not_ready,omitempty"`
-	// Stopping is true while the member has the mark of Node.MarkStopping. It is false for release v0.5.0 and older ones.
+	// Stopping is true while the member has the mark of Node.MarkStopping.
 	Stopping bool `json:"stopping,omitempty"`
 	// LeaderPriority is Config.LeaderPriority of the member.
 	LeaderPriority int `json:"leader_priority,omitempty"`
-	// ElectionTimeoutMS is Config.ElectionTimeout of the member, in milliseconds. It is 0 for release v0.4.0 and older ones.
+	// ElectionTimeoutMS is Config.ElectionTimeout of the member, in milliseconds.
 	ElectionTimeoutMS int64 `json:"election_timeout_ms,omitempty"`
 	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
-	// from the member, because it has no data yet or runs release v0.2.0.
+	// from the member, because it has no data yet.
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Lag is the number of entries by which the member's state trails the most up-to-date member.
 	Lag uint64 `json:"lag"`
 	// StateHash is the hash of the state at AppliedIndex.
 	StateHash string `json:"state_hash,omitempty"`
 	// Level is the level of the cluster that the member has recorded, and LevelMax the highest level that its
-	// release supports. A member of v0.4.0 or v0.5.0 offers level 3 only if it has a raised size limit, or is at that level.
+	// release supports.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
 	// ClockOffsetMS is a lower bound, in milliseconds, on how far the member's wall clock is ahead of this node's,
@@ -189,11 +186,11 @@ type Member struct {
 	ClockOffsetMS int64 `json:"clock_offset_ms,omitempty"`
 	// Calls counts the calls that clients have made through the member.
 	Calls Calls `json:"calls,omitzero"`
-	// Integrity is what the member knows about the soundness of its data. It is empty for release v0.3.0 and older ones.
+	// Integrity is what the member knows about the soundness of its data.
 	Integrity Integrity `json:"integrity,omitzero"`
-	// SizeLimit is the member's limit on arguments and rows, in bytes. It is 0 for release v0.4.0 and older ones.
+	// SizeLimit is the member's limit on arguments and rows, in bytes.
 	SizeLimit int `json:"size_limit,omitempty"`
-	// Usage is empty for release v0.3.0 and older ones.
+	// Usage says how much the member stores, and how many clients wait on it.
 	Usage Usage `json:"usage,omitzero"`
 	// WaitingTables names tables whose migration waits on the member. A node with an older release of the service does not
 	// know them.
@@ -203,11 +200,11 @@ type Member struct {
 	LacksMigrations []string `json:"lacks_migrations,omitempty"`
 	// Certificates has the results of Config.Certificates, and the earliest end in each of CertificateChains.
 	Certificates map[string]time.Time `json:"certificates,omitempty"`
-	// CertificateChains has the results of Config.CertificateChains. It is empty for release v0.4.0 and older ones.
+	// CertificateChains has the results of Config.CertificateChains.
 	CertificateChains map[string][]Certificate `json:"certificate_chains,omitempty"`
 	// Error says why the member was not reached, for example because a node of another cluster has its address.
 	Error string `json:"error,omitempty"`
-	// Failure is the class of Error. It is empty in a status of release v0.4.0 or older.
+	// Failure is the class of Error.
 	Failure Failure `json:"failure,omitempty"`
 	// Unstartable is true for a member that was not reached although it runs: its data is damaged, and it waits for a sound
 	// majority of the others.
@@ -384,14 +381,9 @@ func (n *Node) fetchStatus(ctx context.Context, m *Member) statusReply {
 	m.Calls, m.NotReady, m.LeaderPriority, m.Integrity = status.Calls, status.NotReady, status.LeaderPriority, status.Integrity
 	m.Usage, m.Certificates, m.WaitingTables = status.Usage, status.Certificates, status.WaitingTables
 	m.SizeLimit, m.CertificateChains, m.ElectionTimeoutMS = status.SizeLimit, status.Chains, status.ElectionTimeoutMS
-	m.Stopping = status.Stopping
-	// Legacy(v0.2.0): that release, which sends no LevelMax, serves no entries of its log.
-	if status.LevelMax > 0 {
-		m.FirstIndex = status.FirstIndex
-	}
+	m.Stopping, m.FirstIndex = status.Stopping, status.FirstIndex
 	m.Backups = status.Backups != nil || status.IdleBackups != nil
-	// Legacy(v0.2.0): that release sends neither level.
-	m.Level, m.LevelMax = max(status.Level, level.First), max(status.LevelMax, level.First)
+	m.Level, m.LevelMax = status.Level, status.LevelMax
 	return status
 }
 
@@ -428,7 +420,7 @@ type statusReply struct {
 	Usage         Usage                `json:"usage,omitzero"`
 	Certificates  map[string]time.Time `json:"certificates,omitempty"`
 	WaitingTables []string             `json:"waiting_tables,omitempty"`
-	// Declarations is nil for release v0.5.0 and older ones.
+	// Declarations is nil if there are more than declarationsMax.
 	Declarations declarations `json:"declarations"`
 	// NowMS is its wall clock, in milliseconds since 1970.
 	NowMS    int64 `json:"now_ms"`
@@ -441,7 +433,7 @@ type statusReply struct {
 	// Chains is Member.CertificateChains.
 	Chains map[string][]Certificate `json:"certificate_chains,omitempty"`
 	// IdleBackups is the result of Config.Backups on a member that neither leads nor makes the backups.
-	// Legacy(v0.2.0): it is not in Status.Backups, which that release takes for the status of the cluster's backups.
+	// It is not in Status.Backups, which is the status of the cluster's backups.
 	IdleBackups *BackupStatus `json:"idle_backups,omitempty"`
 }
 

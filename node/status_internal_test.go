@@ -22,7 +22,7 @@ func TestMember_DescribeFailure_OfAMemberThatAnswers(t *testing.T) {
 	}
 }
 
-// A member of release v0.2.0 reports only its role and term.
+// A member may report no problem although it does not follow the leader.
 func TestStatus_MarkNonFollowers(t *testing.T) {
 	for _, c := range []struct {
 		other Member

@@ -13,7 +13,7 @@ import (
 //	:revision=N
 //	:rows=ID       once for each of Rows
 //
-// A client of release v0.2.0 takes them for addresses without a host, and ignores them.
+// Each begins with a colon, so that a client can tell them from addresses, and ignore those that it does not know.
 type Descent struct {
 	Ancestors []string
 	// Revision is one that the cluster has reached. It is below all revisions of a history that began later.

@@ -8,7 +8,7 @@ type LeaderFunc func() string
 
 func (f LeaderFunc) leaderRESP() string { return f() }
 
-// leaderField is in the answer to QUORATE CLUSTER if the node knows the leader's address. Older clients ignore it, like the
+// leaderField is in the answer to QUORATE CLUSTER if the node knows the leader's address. It has the form of the
 // fields of a Descent.
 const leaderField = ":leader="
 

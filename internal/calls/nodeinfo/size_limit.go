@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate"
 )
 
-// sizeLimitField is in the answer to QUORATE CLUSTER if the node has a raised size limit. Older clients ignore it, like the
+// sizeLimitField is in the answer to QUORATE CLUSTER if the node has a raised size limit. It has the form of the
 // fields of a Descent.
 const sizeLimitField = ":size="
 

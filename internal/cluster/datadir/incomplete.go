@@ -10,7 +10,7 @@ import (
 
 // The file INCOMPLETE marks a directory that the next start empties, unless its node is in a cluster by then. The file
 // is empty during a first start, which any start may repeat. It has text from the beginning of a restore until the node is in
-// a cluster, and then only a restore may take over the directory. Releases up to v0.4.0 ignore the text.
+// a cluster, and then only a restore may take over the directory.
 const restoreMark = "a restore has begun here\n"
 
 // Intent says whether the owner of a new directory fills it from a backup.

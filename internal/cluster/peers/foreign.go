@@ -21,8 +21,7 @@ const (
 	// aloneWaitDefault is the default of Config.AloneWait: knockAfter, which exceeds each interval, and three round trips of
 	// 600 ms for a connection with TLS. None of these depends on the election timeout.
 	aloneWaitDefault = 3 * time.Second
-	// loopbackWaitMax replaces aloneWaitDefault for tests and trials on one machine. Releases up to v0.3.0 use it at
-	// all addresses.
+	// loopbackWaitMax replaces aloneWaitDefault for tests and trials on one machine.
 	loopbackWaitMax = 250 * time.Millisecond
 	// newClusterAge is how long after its start a new cluster also yields to a rival without a leader. A cluster of
 	// two has none after the loss of its founder, and its other member dials only every searchInterval at first.

@@ -10,8 +10,6 @@ const inodesWanted = 10_000
 func (i Inodes) Wanted() int64 { return min(inodesWanted, i.Total/10) }
 
 // Low reports whether fewer than Wanted are free.
-//
-// Legacy(v0.5.0): a member of that release may report a count that is not valid.
 func (i Inodes) Low() bool { return i.isValid() && i.Free < i.Wanted() }
 
 // isValid reports whether the numbers are a count. For "unknown", btrfs has a total of 0, and CephFS has -1 free.

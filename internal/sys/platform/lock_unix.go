@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Pebble takes a POSIX record lock, and so did releases up to v0.4.0. That lock belongs to the process: it ends when the
+// Pebble takes a POSIX record lock. That lock belongs to the process: it ends when the
 // process closes any descriptor of the file, and it does not keep the same process out. A library shares its process with
 // other code, so unixFS takes a lock that belongs to the open file. It also conflicts with a record lock.
 
