@@ -3,11 +3,9 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 )
 
 const backupPath = "/v1/backup"
@@ -19,12 +17,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, "%s has no query parameters", backupPath))
 		return
 	}
-	reader, err := readerLevel(r)
-	if err != nil {
-		s.fail(w, nil, err)
-		return
-	}
-	ctx, cancel := context.WithCancel(level.WithReader(r.Context(), reader))
+	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.closing, cancel)()
 	if err := s.users.Administer(ctx, "backup"); err != nil {
@@ -44,19 +37,6 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// readerLevel returns the highest cluster level whose backups the caller reads, or level.Undeclared.
-func readerLevel(r *http.Request) (int, error) {
-	text := r.Header.Get(level.Header)
-	if text == "" {
-		return level.Undeclared, nil
-	}
-	declared, err := strconv.Atoi(text)
-	if err != nil || declared < level.First {
-		return 0, quorate.Errorf(quorate.CodeInvalid, "the header %s must be a cluster level, such as %d", level.Header, level.Max)
-	}
-	return declared, nil
-}
-
 // backupWriter writes a response that may take hours. Its client must read each piece within
 // responseTimeout.
 type backupWriter struct {
@@ -74,7 +54,7 @@ func (b *backupWriter) Write(p []byte) (int, error) {
 	b.begun = true
 	b.Header().Set("Content-Type", "application/octet-stream")
 	n, err := body.Write(p)
-	// The second piece may take long: the node first chooses a format.
+	// A caller gives up unless the response begins within its timeout, and the second piece may take long.
 	_ = b.control.Flush() // a server of the user's own may not flush
 	_ = b.control.SetWriteDeadline(time.Time{})
 	return n, err

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -56,7 +54,7 @@ func TestBackup_Slow(t *testing.T) {
 	})
 }
 
-// Released commands give up unless the response begins within their timeout.
+// The command line gives up unless the response begins within its timeout.
 func TestBackup_BeginsWithTheFirstWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -75,15 +73,16 @@ func TestBackup_BeginsWithTheFirstWrite(t *testing.T) {
 	})
 }
 
-func TestBackup_LevelOfTheCaller(t *testing.T) {
-	for value, want := range map[string]string{"": "reads 0", "1": "reads 1", "7": "reads 7", "0": `"invalid"`, "-1": `"invalid"`, "two": `"invalid"`} {
+// The command line sends the header Quorate-Level-Max, which has no effect.
+func TestBackup_IgnoresLevelOfTheCaller(t *testing.T) {
+	for _, value := range []string{"", "1", "7", "0", "two"} {
 		synctest.Test(t, func(t *testing.T) {
-			_, _, response := getBackup(t, func(ctx context.Context, w io.Writer) error {
-				_, err := fmt.Fprint(w, "reads ", level.OfReader(ctx))
+			_, _, response := getBackup(t, func(_ context.Context, w io.Writer) error {
+				_, err := io.WriteString(w, "backup")
 				return err
 			}, "Quorate-Level-Max: "+value+"\r\n")
-			if content, err := io.ReadAll(response.Body); !strings.Contains(string(content), want) || err != nil {
-				t.Errorf("%q: got %s and %v, want %s", value, content, err, want)
+			if content, err := io.ReadAll(response.Body); string(content) != "backup" || err != nil {
+				t.Errorf("%q: got %s and %v", value, content, err)
 			}
 		})
 	}
