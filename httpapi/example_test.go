@@ -29,7 +29,7 @@ func ExampleNew() {
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(response.Body)
 	fmt.Println(response.StatusCode, strings.TrimSpace(string(body)), err)
-	// Output: 200 {"value":1,"revision":1,"index":1} <nil>
+	// Output: 200 {"value":1,"revision":1} <nil>
 }
 
 // Your own HTTP API can have its own paths and the same replies as the built-in API.

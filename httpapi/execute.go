@@ -18,7 +18,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/types/args"
@@ -77,7 +76,6 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, op *quorate.Ope
 		if call.ID != "" {
 			f = f.repeatable()
 		}
-		f.leader = legacy.Leader(s.member, reply)
 		sendFailure(w, f)
 		return
 	}

@@ -200,7 +200,7 @@ func TestHandler_HeadersAndParameters(t *testing.T) {
 			}
 			response := httptest.NewRecorder()
 			api.ServeHTTP(response, request)
-			want := `{"value":null,"revision":0,"index":0` + c.age + "}\n"
+			want := `{"value":null,"revision":0` + c.age + "}\n"
 			if response.Code != 200 || response.Body.String() != want {
 				t.Errorf("%s: %d %s", c.path, response.Code, response.Body)
 			}
@@ -432,12 +432,12 @@ func TestHandler_AnyService(t *testing.T) {
 		code       int
 		want       string
 	}{
-		{"/next.ticket", `{"queue":"a"}`, 200, `{"value":{"next":1,"revision":1},"revision":1,"index":1}`},
-		{"/v1/next.ticket", `{"queue":"a","count":2}`, 200, `{"value":{"next":2,"revision":2},"revision":2,"index":2}`},
+		{"/next.ticket", `{"queue":"a"}`, 200, `{"value":{"next":1,"revision":1},"revision":1}`},
+		{"/v1/next.ticket", `{"queue":"a","count":2}`, 200, `{"value":{"next":2,"revision":2},"revision":2}`},
 		{"/v1/NEXT.TICKET", `{"queue":"closed"}`, 409, `{"error":"no tickets for closed","code":"sold_out","outcome":"not_applied"}`},
 		{"/next.ticket", `{"queue":"broken"}`, 500, `{"error":"operation NEXT.TICKET panicked","code":"panicked","outcome":"not_applied"}`},
 		{"/next.ticket", `{}`, 400, `{"error":"field \"queue\" is missing: NEXT.TICKET takes queue (string), count (integer, optional)","code":"invalid","field":"queue","outcome":"not_applied"}`},
-		{"/v1/status", `{}`, 200, `{"value":null,"revision":4,"index":4}`},
+		{"/v1/status", `{}`, 200, `{"value":null,"revision":4}`},
 		{"/status", ``, 400, `{"error":"the body is empty: send a JSON object","code":"invalid"}`},
 		{"/status", `{"a":1}`, 400, `{"error":"field \"a\" is not known: STATUS takes no fields","code":"invalid","field":"a"}`},
 	} {

@@ -75,9 +75,6 @@ type failure struct {
 	// effect is true if the request could have had an effect. The response then has the
 	// outcome.
 	effect bool
-	// leader is for appendLegacyLeader.
-	// Legacy(v0.1.0): only the clients of that release read it.
-	leader string
 }
 
 // internalError replaces errors without a code.
@@ -134,7 +131,7 @@ func (f *failure) append(dst []byte) []byte {
 			panic(fmt.Errorf("write an error as JSON: %w", err))
 		}
 	}
-	return append(appendLegacyLeader(dst, f.leader), "}\n"...)
+	return append(dst, "}\n"...)
 }
 
 // appendString appends text as a JSON string.
@@ -161,7 +158,6 @@ const valueField = `{"value":`
 // appendRest appends what follows the value.
 func appendRest(dst []byte, reply quorate.Reply, aged bool) []byte {
 	dst = strconv.AppendUint(append(dst, `,"revision":`...), reply.Revision, 10)
-	dst = appendLegacyIndex(dst, reply.Revision)
 	if aged {
 		dst = appendString(append(dst, `,"age":`...), reply.Age.Round(ageUnit).String())
 	}

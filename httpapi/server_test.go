@@ -331,7 +331,7 @@ func TestServer_LargeResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	response := post(answering(quorate.Reply{Value: value, Revision: 7}), "/get", `{"key":1}`)
-	if got := response.Body.String(); response.Code != 200 || got != `{"value":`+string(want)+`,"revision":7,"index":7}`+"\n" {
+	if got := response.Body.String(); response.Code != 200 || got != `{"value":`+string(want)+`,"revision":7}`+"\n" {
 		t.Errorf("the response is %d %.100s", response.Code, got)
 	}
 }

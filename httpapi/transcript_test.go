@@ -25,7 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "write the answers in testdata anew; r
 //	POST /put {"key":1,"value":2}
 //	Quorate-Timeout: 1s
 //	----
-//	200 {"value":2,"revision":1,"index":1}
+//	200 {"value":2,"revision":1}
 //
 // Method, path and body; headers; then what came back: the status, the body,
 // and those headers that the conversation depends on.
