@@ -115,19 +115,19 @@ type attempt struct {
 const bodyBytesKept = 4 << 10
 
 // newAttempt returns an attempt at calls that begins now.
-func (c *Client) newAttempt(calls []quorate.Call, traced bool) *attempt {
+func (c *Client) newAttempt(calls []quorate.Call) *attempt {
 	a, reused := c.attempts.Get().(*attempt)
 	if !reused {
 		a = &attempt{result: make(chan result, 1), timer: time.NewTimer(0)}
 		a.timer.Stop()
 	}
-	*a = attempt{calls: len(calls), body: entry.AppendTraced(a.body[:0], calls, traced), started: time.Now(), result: a.result, timer: a.timer}
+	*a = attempt{calls: len(calls), body: entry.AppendTraced(a.body[:0], calls, true), started: time.Now(), result: a.result, timer: a.timer}
 	return a
 }
 
 // newQuestion returns an attempt that sends a command instead of calls.
 func (c *Client) newQuestion(command []byte) *attempt {
-	a := c.newAttempt(nil, false)
+	a := c.newAttempt(nil)
 	a.body = command
 	return a
 }
@@ -192,8 +192,7 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 	}
 	h.node, h.cluster = cn.node, cn.cluster.id
 	deadline, _ := ctx.Deadline()
-	traced := entry.HasTrace(calls) && !cn.node.untraced.Load()
-	a := c.newAttempt(calls, traced)
+	a := c.newAttempt(calls)
 	left := deadline.Sub(a.started)
 	a.timeout = max(attemptTimeout(left, h.attempts), transferTimeout(left, len(a.body)))
 	a.spare = left - a.timeout
@@ -208,12 +207,6 @@ func (c *Client) try(ctx context.Context, calls []quorate.Call, h *history) []qu
 		a.userCode = c.runsUserCode(calls)
 		a.upkeep = bridge.AllUpkeep(c.service, calls)
 		replies, err = cn.run(ctx, a)
-	}
-	// Legacy(v0.3.0): that release refuses a call with a trace, so the call is sent again without it.
-	if traced && refusesTraces(err) {
-		h.node.untraced.Store(true)
-		h.node = nil
-		return c.try(ctx, calls, h)
 	}
 	addr := h.node.addr
 	if errors.Is(err, errDeadline) {
@@ -337,20 +330,12 @@ type canceled struct{ error }
 // Is makes it errDeadline.
 func (canceled) Is(target error) bool { return target == errDeadline }
 
-// frameRefusal is the error with which a node has answered a frame.
-type frameRefusal string
-
-// Error implements error.
-func (r frameRefusal) Error() string {
-	return fmt.Sprintf("the node refused the calls: %.200s", string(r))
-}
-
 // decode returns the replies in an answer. Its error wraps errUnsent if the node refused the frame,
 // and so ran none of its calls.
 func (a *attempt) decode(v resp.Value) ([]quorate.Reply, error) {
 	switch {
 	case v.IsError():
-		return nil, unsent(frameRefusal(v.Text()))
+		return nil, unsent(fmt.Errorf("the node refused the calls: %.200s", v.Text()))
 	case v.Kind() != resp.Bulk:
 		return nil, fmt.Errorf("the answer is a value of kind %s", v.Kind())
 	}

@@ -198,11 +198,10 @@ func (c *Client) rivalIsBetter(k *check, round comparison) bool {
 	asking, cancel := context.WithTimeout(k.ctx, rivalTimeout)
 	defer cancel()
 	theirs, err := c.askProgress(asking, k.rival, round.cluster)
-	known := theirs.server != ""
-	isOther := err == nil && !(known && theirs.server == k.last.server) // two addresses may lead to one node
+	isOther := err == nil && theirs.server != k.last.server // two addresses may lead to one node
 	c.reportRival(k.rival, isOther)
 	k.rivalServes = isOther && theirs.serves
-	if !k.rivalServes || !round.stalled && known && theirs.revision <= k.last.revision {
+	if !k.rivalServes || !round.stalled && theirs.revision <= k.last.revision {
 		return false // there is no better node, or the watches miss nothing
 	}
 
@@ -216,7 +215,7 @@ func (c *Client) rivalIsBetter(k *check, round comparison) bool {
 			return k.ctx.Err() == nil && (gone || waiting.Err() != nil || errors.Is(err, errNoAnswer))
 		}
 		k.last = own
-		behind := own.server != "" && own.revision < theirs.revision
+		behind := own.revision < theirs.revision
 		if round.stalled && own.serves && !behind || !round.stalled && (round.listing || !behind) {
 			return false
 		}

@@ -305,8 +305,8 @@ func TestClient_SlowEverywhere_MovesOnceAtMost(t *testing.T) {
 	}
 }
 
-// A node of release v0.2.0 refuses the question. That is an answer, so the client stays until the node is silent.
-func TestClient_NodesWithoutHealth_AreLeftOnlyIfSilent(t *testing.T) {
+// All nodes report the same progress, so the client stays until its node is silent.
+func TestClient_NodeAtTheSameRevision_IsLeftOnlyIfSilent(t *testing.T) {
 	withWatch(t, func(t *testing.T, w *watched) {
 		first := w.serving()
 		var frozen time.Time

@@ -18,9 +18,9 @@
 //   - The outcome of an error covers all attempts: it is not_applied only if none of them can have
 //     had an effect.
 //   - A call is refused, with CodeInvalid, if the release of the nodes would misread its arguments, or the client
-//     would misread its result. Fields may be appended or renamed, and integers widened. A node of release v0.2.0
-//     checks nothing. If a call was built by another service, for an operation that the client's service lacks,
-//     its arguments are assumed to have the shape that the cluster has recorded.
+//     would misread its result. Fields may be appended or renamed, and integers widened. If a call was built by
+//     another service, for an operation that the client's service lacks, its arguments are assumed to have the
+//     shape that the cluster has recorded.
 //   - All calls go to the cluster of the first node that answers. If the addresses turn out to
 //     belong to two clusters before the first call, every call fails with an error that names both.
 //   - The client follows that cluster through recoveries and restores, once no node of the old cluster

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 )
 
 const (
@@ -32,7 +31,7 @@ const (
 // The nodes look operations up by name. A query's error may also report an unknown outcome, which
 // is meaningless for a query.
 func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = bridge.RefuseWaitsAmong(legacy.Calls(c.service, calls))
+	calls = bridge.RefuseWaitsAmong(calls)
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
 	var invalid retry.Refused
 	for i := range calls {
@@ -61,7 +60,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	if c.ctx.Err() != nil {
 		retry.Closed(replies, core.ErrClientClosed)
 	}
-	return legacy.Replies(callreply.WithTypes(c.service, calls, replies))
+	return callreply.WithTypes(c.service, calls, replies)
 }
 
 // execute executes valid calls, which it changes.

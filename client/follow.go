@@ -100,7 +100,7 @@ func (c *Client) redial(n *node) {
 
 // learn keeps what a node says about the cluster of the client. c.mu must be held.
 func (c *Client) learn(named *cluster) {
-	// Legacy(v0.2.0): a node of that release names no descent, and must not replace the descent that is known.
+	// A node that names no descent must not replace the descent that is known.
 	if named.Revision >= c.cluster.Revision {
 		c.cluster = named
 	}

@@ -76,7 +76,7 @@ func TestClient_FollowsOnlyASuccessor(t *testing.T) {
 		"a later rehearsal":      {{[3]string{b}, 0}, {[3]string{"", c, b}, 2}},
 		"the newest of two":      {{[3]string{a}, 0}, {[3]string{b, c}, 1}},
 		"rehearsal and recovery": {{[3]string{a}, 0}, {[3]string{rehearsal, recovered}, 1}},
-		"a node of v0.2.0":       {{[3]string{b}, 0}, {[3]string{"b"}, 0}, {[3]string{c}, 0}},
+		"no descent is named":    {{[3]string{b}, 0}, {[3]string{"b"}, 0}, {[3]string{c}, 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range testkit.Size(1, 4) { // the first address is drawn

@@ -35,9 +35,7 @@ type smallNode struct {
 	t       *testing.T
 	network *memnet.Network
 	tls     *tls.Config
-	// older makes the node answer QUORATE POLL as release v0.3.0 does.
-	older bool
-	// polls counts those frames, and closed the connections that the client has closed after one.
+	// polls counts the frames of QUORATE POLL, and closed the connections that the client has closed after one.
 	polls, closed atomic.Int64
 }
 
@@ -63,7 +61,7 @@ func (s *smallNode) must(err error) {
 	}
 }
 
-// pollConn counts and rewrites the polls of a client.
+// pollConn counts the polls of a client.
 type pollConn struct {
 	net.Conn
 	node   *smallNode
@@ -81,9 +79,6 @@ func (c *pollConn) Write(b []byte) (int, error) {
 	if n := bytes.Count(b, []byte("\r\nPOLL\r\n")); n > 0 {
 		c.node.polls.Add(int64(n))
 		c.polled.Store(true)
-	}
-	if c.node.older {
-		b = bytes.ReplaceAll(b, []byte("\r\nPOLL\r\n"), []byte("\r\nPOLZ\r\n"))
 	}
 	return c.Conn.Write(b)
 }
@@ -150,26 +145,23 @@ func (s *smallNode) lockInTurn(sessions []*lease.Session, queued func()) time.Du
 }
 
 func TestFullNode_QueueOfALockMoves(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		onSmallNode(t, false, func(t *testing.T, s *smallNode) {
-			s.older = older
-			session := s.keep(s.dial())
-			var sessions []*lease.Session
-			for range 100 {
-				sessions = append(sessions, session)
-			}
-			took := s.lockInTurn(sessions, func() {
-				s.polls.Store(0)
-				time.Sleep(time.Second)
-				if n := s.polls.Load(); n == 0 || n > 500 {
-					t.Errorf("%d polls in a second without progress", n)
-				}
-			})
-			if took > 5*time.Second {
-				t.Errorf("100 handovers took %v", took)
+	onSmallNode(t, false, func(t *testing.T, s *smallNode) {
+		session := s.keep(s.dial())
+		var sessions []*lease.Session
+		for range 100 {
+			sessions = append(sessions, session)
+		}
+		took := s.lockInTurn(sessions, func() {
+			s.polls.Store(0)
+			time.Sleep(time.Second)
+			if n := s.polls.Load(); n == 0 || n > 500 {
+				t.Errorf("%d polls in a second without progress", n)
 			}
 		})
-	}
+		if took > 5*time.Second {
+			t.Errorf("100 handovers took %v", took)
+		}
+	})
 }
 
 func TestFullNode_BlockedCallsPoll(t *testing.T) {

@@ -214,6 +214,14 @@ func (d *fakeNode) answer(nc net.Conn, call resp.Call) bool {
 		_, err := nc.Write(answer)
 		return err == nil
 	}
+	if string(call[1]) == "HEALTH" { // all nodes serve, at the same revision
+		answer := resp.AppendArray(nil, 3)
+		for _, field := range []string{"OK", fmt.Sprintf("%p", d), "0"} {
+			answer = resp.AppendBulk(answer, field)
+		}
+		_, err := nc.Write(answer)
+		return err == nil
+	}
 	var ms int
 	if _, err := fmt.Sscan(string(call[2]), &ms); err != nil || string(call[0])+string(call[1]) != "QUORATEEXECUTE" || ms < 1 {
 		_, _ = nc.Write(resp.AppendError(nil, "ERR", "unknown command"))

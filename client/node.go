@@ -34,9 +34,6 @@ type node struct {
 	learned bool
 	// backingOff is set while backoffUntil is.
 	backingOff atomic.Bool
-	// untraced is set if the node has refused a trace since it was last without a connection.
-	// Legacy(v0.3.0): only that release and earlier ones refuse traces.
-	untraced atomic.Bool
 	// leader is the other configured node that this node has last named as the leader, or nil.
 	leader atomic.Pointer[node]
 
@@ -284,7 +281,6 @@ func (c *Client) connected(cn *conn) error {
 	n.lastErr, n.rejected, n.cluster = nil, false, cn.cluster
 	if len(n.conns) == 0 {
 		n.refusals, n.silent = nil, false
-		n.untraced.Store(false)
 	}
 	n.conns = append(n.conns, cn)
 	c.noteLeader(n, cn.cluster.leader)

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/calls/retry"
 )
 
 // A blocked call that gets no connection of its own polls over the shared one. Otherwise a lock could pass to a claim
@@ -89,10 +87,6 @@ func (c *Client) poll(ctx context.Context, cn *conn, call *quorate.Call, h *hist
 	a.userCode = c.runsUserCode([]quorate.Call{*call})
 	a.upkeep = bridge.IsUpkeep(c.service, call)
 	replies, err = cn.run(polling, a)
-	// Legacy(v0.3.0): that release does not know the command for a poll.
-	if refused, ok := errors.AsType[frameRefusal](err); ok && strings.HasPrefix(string(refused), "ERR unknown ") && !writes {
-		replies, err = pollOlder(polling, cn, a)
-	}
 	switch {
 	case err != nil:
 	case cn.reserved:
@@ -101,19 +95,6 @@ func (c *Client) poll(ctx context.Context, cn *conn, call *quorate.Call, h *hist
 		h.polled = polledCommand
 	default:
 		h.polled = polledQuery
-	}
-	return replies, err
-}
-
-// pollOlder polls a node with an ordinary query. Its reply does not say whether the query is blocked, so an error of the
-// operation is not final until the call has a connection, or its wait ends.
-//
-// Legacy(v0.3.0): later releases have a command for polls.
-func pollOlder(ctx context.Context, cn *conn, a *attempt) ([]quorate.Reply, error) {
-	a.wait, a.polls = nil, false
-	replies, err := cn.run(ctx, a)
-	if err == nil && replies[0].Err != nil && retry.Decided(replies[0]) {
-		replies[0] = quorate.Reply{Err: quorate.Errorf(quorate.CodeUnavailable, "%v: %v", errNoOwnConn, replies[0].Err)}
 	}
 	return replies, err
 }

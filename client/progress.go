@@ -10,8 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// progress is what a node says about itself, from memory. A node of release v0.2.0 says nothing: it is taken to
-// serve, and has no server and no revision.
+// progress is what a node says about itself, from memory.
 type progress struct {
 	// server is the same at all addresses of a node.
 	server string
@@ -58,12 +57,8 @@ func (c *Client) idleConn(n *node, cluster string) *conn {
 }
 
 // readProgress reads the answer to QUORATE HEALTH PROGRESS: OK or why the node cannot serve, the id of its server,
-// its revision, and after release v0.3.0 its call timeout in milliseconds. Later releases may append more.
+// its revision, and its call timeout in milliseconds. Later releases may append more.
 func readProgress(answer resp.Value) (progress, error) {
-	// Legacy(v0.2.0): that release does not know PROGRESS.
-	if answer.IsError() && answer.Prefix() == "ERR" {
-		return progress{serves: true, callTimeout: quorate.TxTimeMax}, nil
-	}
 	if list := answer.List(); len(list) >= 3 {
 		revision, err := strconv.ParseUint(list[2].Text(), 10, 64)
 		return progress{server: list[1].Text(), revision: revision, serves: list[0].Text() == "OK", callTimeout: readCallTimeout(list[3:])}, err
@@ -71,8 +66,8 @@ func readProgress(answer resp.Value) (progress, error) {
 	return progress{}, fmt.Errorf("the answer to QUORATE HEALTH is %.40q", answer.Text())
 }
 
+// readCallTimeout returns the call timeout in the first field, or the default if there is none.
 func readCallTimeout(fields []resp.Value) time.Duration {
-	// Legacy(v0.3.0): that release sends no call timeout.
 	if len(fields) > 0 {
 		if ms, err := strconv.ParseUint(fields[0].Text(), 10, 32); err == nil {
 			return time.Duration(ms) * time.Millisecond

@@ -1,15 +1,9 @@
 package client_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
-	"net"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,7 +14,6 @@ import (
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
-	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
@@ -33,10 +26,6 @@ type releases struct {
 	nodes   []*node.Node
 	servers []*respapi.Server
 	serving sync.WaitGroup
-	// older is the host that forwards and serves calls as a node of v0.2.0 does, or nil.
-	older atomic.Pointer[string]
-	// untold counts the forwarded requests without shapes.
-	untold atomic.Int64
 }
 
 func hostOf(i int) string { return fmt.Sprintf("n%d", i) }
@@ -96,14 +85,7 @@ func (r *releases) start(i int, service *quorate.Service) {
 	}
 	host := r.net.Host(hostOf(i))
 	config.Listen = host.Listen
-	config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := host.Dial(ctx, addr)
-		if err != nil {
-			return nil, err
-		}
-		to, _, _ := net.SplitHostPort(addr)
-		return &peerConn{Conn: conn, releases: r, from: hostOf(i), to: to}, nil
-	}
+	config.Dial = host.Dial
 	n, err := node.Open(r.t.Context(), service, platform.With(config, platform.Platform{FS: r.disks[i], SegmentBytes: 128 << 10}))
 	r.must(err)
 	l, err := r.net.Listen(address(i))
@@ -135,92 +117,13 @@ func (r *releases) lead(i int) {
 
 // client returns a client that reaches one node only.
 func (r *releases) client(service *quorate.Service, i int) *client.Client {
-	return r.dial(service, i, func(conn net.Conn) net.Conn { return conn })
-}
-
-// olderClient returns a client that tells no shapes. It gets the answer of a node of v0.2.0 when it tries.
-func (r *releases) olderClient(service *quorate.Service, i int) *client.Client {
-	return r.dial(service, i, func(conn net.Conn) net.Conn { return withoutShapes{conn} })
-}
-
-func (r *releases) dial(service *quorate.Service, i int, wrap func(net.Conn) net.Conn) *client.Client {
-	c, err := client.Open(service, client.Config{Addrs: []string{address(i)}, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := r.net.Host("c").Dial(ctx, addr)
-		if err != nil {
-			return nil, err
-		}
-		return wrap(conn), nil
-	}})
+	c, err := client.Open(service, client.Config{Addrs: []string{address(i)}, Dial: r.net.Host("c").Dial})
 	r.must(err)
 	r.t.Cleanup(func() { mustClose(r.t, c) })
 	return c
 }
 
-// withoutShapes replaces QUORATE SHAPES by a subcommand that no node has.
-type withoutShapes struct{ net.Conn }
-
-func (c withoutShapes) Write(b []byte) (int, error) {
-	return c.Conn.Write(bytes.Replace(b, []byte("\r\nSHAPES\r\n"), []byte("\r\nSHAPEZ\r\n"), 1))
-}
-
-// The methods between nodes that forward calls, and one that no node has.
-const (
-	methodExecute       = 11
-	methodExecuteShaped = 21
-	methodUnknown       = 99
-)
-
-// peerConn is a connection between nodes that makes releases.older look like a node of v0.2.0. It relies on each
-// read and write having whole frames.
-type peerConn struct {
-	net.Conn
-	releases *releases
-	from, to string
-}
-
-func (c *peerConn) Write(b []byte) (int, error) {
-	older := c.releases.older.Load()
-	if older == nil {
-		return c.Conn.Write(b)
-	}
-	_, err := c.Conn.Write(rewriteFrames(b, func(method byte, body []byte) (byte, []byte) {
-		if method == methodExecuteShaped && c.from == *older {
-			method, body = methodExecute, body[shape.DigestBytes+1:]
-		}
-		if method == methodExecuteShaped && c.to == *older {
-			method = methodUnknown
-		}
-		if method == methodExecute {
-			c.releases.untold.Add(1)
-		}
-		return method, body
-	}))
-	return len(b), err
-}
-
-func (c *peerConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if bytes.Contains(b[:n], []byte("method 99 ")) {
-		copy(b, rewriteFrames(b[:n], func(method byte, body []byte) (byte, []byte) {
-			return method, bytes.Replace(body, []byte("method 99 "), []byte("method 21 "), 1)
-		}))
-	}
-	return n, err
-}
-
-// rewriteFrames returns a copy of frames with other methods and bodies. It keeps what is no frame, such as a handshake.
-func rewriteFrames(frames []byte, change func(method byte, body []byte) (byte, []byte)) (changed []byte) {
-	const headBytes = 18 // length, checksum, id, method, form
-	for len(frames) >= headBytes {
-		end := 8 + int64(binary.LittleEndian.Uint32(frames))
-		if end > int64(len(frames)) {
-			break
-		}
-		method, body := change(frames[16], frames[headBytes:end])
-		checked := slices.Concat(frames[8:16], []byte{method, frames[17]}, body)
-		changed = binary.LittleEndian.AppendUint32(changed, uint32(len(checked)))
-		changed = binary.LittleEndian.AppendUint32(changed, crc32.Checksum(checked, crc32.MakeTable(crc32.Castagnoli)))
-		changed, frames = append(changed, checked...), frames[end:]
-	}
-	return append(changed, frames...)
+// borrowingClient returns a client that tells no shapes for the calls of a service, because its own service lacks them.
+func (r *releases) borrowingClient(service *quorate.Service, i int) quorate.Executor {
+	return foreign{r.client(quorate.Define("other"), i), service}
 }

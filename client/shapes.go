@@ -2,7 +2,6 @@ package client
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/types/shape"
@@ -32,10 +31,6 @@ func (g *greeted) confirmShapes(shapes *shape.Calls) error {
 		if _, err = g.Write(appendShapesCall(nil, shapes, len(shapes.Encoded()))); err == nil {
 			answer, err = g.replies.Read()
 		}
-	}
-	if err == nil && strings.HasPrefix(answer.Text(), "ERR unknown ") {
-		// Legacy(v0.2.0): that release does not know the command, and checks no shapes.
-		return nil
 	}
 	if err := handshakeError(answer, err); err != nil {
 		return err

@@ -190,17 +190,17 @@ func TestShapes_Client_AgainstOneNode(t *testing.T) {
 func TestShapes_ClientThatTellsNone_HasTheRecordedOnes(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		r := startReleases(t, firstBank)
-		older := r.olderClient(firstBank, 0)
-		mustTransfer(t, older, quorate.Once("before"))
+		borrowing := r.borrowingClient(firstBank, 0)
+		mustTransfer(t, borrowing, quorate.Once("before"))
 		r.restart(0, appendedBank)
-		mustTransfer(t, older)
+		mustTransfer(t, borrowing)
 		r.restart(0, insertedBank)
-		mustRefuseTransfer(t, older, "field Memo")
+		mustRefuseTransfer(t, borrowing, "field Memo")
 		r.restart(0, swappedBank)
-		mustRefuseTransfer(t, older, "field To")
-		route, err := quorate.Ask(t.Context(), older, quote{From: "ann", To: "bob"})
+		mustRefuseTransfer(t, borrowing, "field To")
+		route, err := quorate.Ask(t.Context(), borrowing, quote{From: "ann", To: "bob"})
 		mustBeRefused(t, route, err, "operation QUOTE")
-		mustTransfer(t, older, quorate.Once("before"))
+		mustTransfer(t, borrowing, quorate.Once("before"))
 		r.mustCount(0, 2)
 	})
 }
@@ -221,7 +221,7 @@ func TestShapes_Follower_AgainstTheLeader(t *testing.T) {
 		mustRefuseTransfer(t, r.nodes[0], "field To")
 		mustTransfer(t, r.nodes[0], quorate.Once("before"))
 		mustTransfer(t, r.client(swappedBank, 2))
-		mustRefuseTransfer(t, r.olderClient(firstBank, 2), "field To")
+		mustRefuseTransfer(t, r.borrowingClient(firstBank, 2), "field To")
 		r.mustCount(1, 4)
 
 		// A call by name accepts the result of any leader.
@@ -233,23 +233,6 @@ func TestShapes_Follower_AgainstTheLeader(t *testing.T) {
 			t.Errorf("a call by name: %v", reply.Err)
 		}
 		r.mustCount(2, 5)
-	})
-}
-
-func TestShapes_NodeThatTellsNone_HasTheRecordedOnes(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		r := startReleases(t, firstBank, swappedBank, appendedBank)
-		r.older.Store(new(hostOf(0)))
-		mustRefuseTransfer(t, r.nodes[1], "field From")
-		mustTransfer(t, r.nodes[2])
-		r.lead(2)
-		mustTransfer(t, r.nodes[0])
-		r.lead(1)
-		mustRefuseTransfer(t, r.nodes[0], "field To")
-		r.mustCount(1, 2)
-		if got := r.untold.Load(); got != 3 {
-			t.Errorf("%d requests had no shapes, want 3", got)
-		}
 	})
 }
 
@@ -288,7 +271,7 @@ func TestShapes_Watch(t *testing.T) {
 				t.Errorf("the watch yields %+v, %v; want %+v", row, err, want)
 			}
 		}
-		row, err := firstRow(t, accounts, r.olderClient(first, 0))
+		row, err := firstRow(t, accounts, r.client(first, 0))
 		mustWatch(row, err, account{Balance: 100, Limit: 5000})
 		row, err = firstRow(t, migrated, r.client(next, 0))
 		mustWatch(row, err, swappedAccount{Balance: 100, Limit: 5000})
@@ -296,17 +279,15 @@ func TestShapes_Watch(t *testing.T) {
 			row, err = firstRow(t, swappedAccounts, on)
 			mustBeRefused(t, row, err, "operation ACCOUNTS", `"accounts"`, "field Limit")
 		}
-		row, err = firstRow(t, ledger, r.olderClient(moved, 0))
+		row, err = firstRow(t, ledger, r.client(moved, 0))
 		mustBeRefused(t, row, err, "operation ACCOUNTS", `"ledger"`)
 
 		r.restart(0, next)
 		r.awaitMigrations(0)
 		row, err = firstRow(t, migrated, r.client(next, 0))
 		mustWatch(row, err, swappedAccount{Balance: 100, Limit: 5000})
-		for _, on := range []quorate.Executor{r.client(first, 0), r.olderClient(first, 0)} {
-			row, err = firstRow(t, accounts, on)
-			mustBeRefused(t, row, err, "operation ACCOUNTS", "version 2")
-		}
+		row, err = firstRow(t, accounts, r.client(first, 0))
+		mustBeRefused(t, row, err, "operation ACCOUNTS", "version 2")
 
 		// The log has a row of version 1. Only a watcher that cannot convert it begins again.
 		if changes, err := firstChanges(t, migrated, r.client(next, 0), empty.Revision); changes.Reset || err != nil {
