@@ -45,7 +45,6 @@ type conn struct {
 	usersUnavailable error
 	// database is the selected one, or noDatabase.
 	database  int
-	dialect   dialect // Legacy(v0.1.0): see legacy_client.go
 	replyMode replyMode
 	queue     *queue  // of the transaction between MULTI and EXEC, nil outside
 	watched   []watch // of WATCH

@@ -5,8 +5,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/redis/multidb"
 )
 
 // noDatabase is the database of a connection after SELECT has refused a number. Some clients ignore the error, and
@@ -41,35 +39,8 @@ func (c *conn) selection(arg []byte, current int) (int, error) {
 		return current, errorf("value is out of range, value must between %d and %d", math.MinInt32, math.MaxInt32)
 	case n < 0 || n >= int64(c.server.databases):
 		return noDatabase, errorf("DB index is out of range")
-	case n == 0:
-		return 0, nil
-	}
-	if err := c.checkLevel(); err != nil {
-		return noDatabase, err
 	}
 	return int(n), nil
-}
-
-// checkLevel returns an error if the cluster is known to have only database 0. Without an answer it returns nil, so
-// that clients can connect during an outage: each call is checked again.
-//
-// Legacy(v0.2.0): every later level has all databases.
-func (c *conn) checkLevel() error {
-	if c.server.hasLevel.Load() {
-		return nil
-	}
-	probe := func(call quorate.Call) error { return c.execute([]quorate.Call{call})[0].Err }
-	err := probe(multidb.DatabaseProbe(localStaleMax))
-	if multidb.LacksDatabases(err) { // this node may be behind
-		err = probe(multidb.DatabaseProbe(0))
-	}
-	if multidb.LacksDatabases(err) {
-		return core.ErrDatabaseLevel()
-	}
-	if err == nil || quorate.CodeOf(err) == quorate.CodeForbidden {
-		c.server.hasLevel.Store(true)
-	}
-	return nil
 }
 
 // nextDatabase returns the database of the next command, which may be queued.

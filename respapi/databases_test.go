@@ -3,16 +3,10 @@
 package respapi_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
 
-	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -81,34 +75,6 @@ func TestDatabases_Rights(t *testing.T) {
 		ann.mustRead(invalidate("ashown"))
 		bob.mustTalk("FLUSHALL", "DBSIZE -> :0")
 		admin.mustTalk("KEYS * -> *1 $6 ashown")
-	})
-}
-
-// firstLevel runs calls as a cluster does that has not finished its upgrade.
-type firstLevel struct{ state inmem.State }
-
-func (firstLevel) Service() *quorate.Service { return redis.Service }
-
-func (f firstLevel) Execute(_ context.Context, calls []quorate.Call) []quorate.Reply {
-	replies := make([]quorate.Reply, len(calls))
-	for i, call := range calls {
-		tx := bridge.NewTx(redis.Service, f.state, core.ApplyContext{Revision: 1, Level: level.First})
-		replies[i].Value, replies[i].Err = bridge.CallInTx(tx, call)
-	}
-	return replies
-}
-
-func TestDatabases_NeedLevel2(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const refused = " -> -ERR databases other than 0 need cluster level 2"
-		on := firstLevel{make(inmem.State)}
-		c := newRig(t, on).dial("c")
-		c.mustTalk("SET a 1", "MOVE a 1"+refused, "COPY a b DB 1"+refused, `EVAL "return redis.call('SELECT',1)" 0`+refused, "COPY a b DB 0 -> :1")
-		c.mustTalk("SELECT 1"+refused, "FLUSHDB -> -ERR", "SELECT 0", "MULTI", "SELECT 1", "DEL a -> -ERR", "EXEC -> -EXECABORT", "DBSIZE -> :2")
-		if _, err := quorate.Do(t.Context(), on, kv.Delete{Key: "a"}, kv.InDatabase(1)); err == nil || len(on.state) != 2 {
-			t.Errorf("a call in database 1: %v, and %d rows", err, len(on.state))
-		}
-		c.mustTalk("FLUSHALL", "MULTI", "FLUSHALL", "EXEC -> *1 +OK", "DBSIZE -> :0")
 	})
 }
 

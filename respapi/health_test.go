@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -259,7 +260,8 @@ func TestOutage_ProbesRedisPorts(t *testing.T) {
 		_, address := mustServe(t, respapi.Config{Executor: other})
 		return address
 	}
-	_, locked := mustServe(t, respapi.Config{Password: "secret"})
+	guarded := inmem.New(notes)
+	_, locked := mustServe(t, respapi.Config{Executor: guarded, Users: auth.New(guarded, auth.Config{Password: "secret"})})
 	serving, failing, dead := answering(false), answering(true), testkit.FreeAddr(t)
 	cases := [][3]string{{locked, serving, serving}, {dead, serving, serving}, {dead, locked, "n1:7301"}, {locked, failing, "n1:7301"}}
 	silent := func() string { return testkit.Listen(t).Addr().String() }

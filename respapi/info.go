@@ -273,8 +273,6 @@ func (s *Server) infoKeyspace(text *bytes.Buffer) {
 	for database := range s.databases {
 		keys, expiring, err := s.config.Table.Keys(ctx, multidb.OnDatabase(s.config.Executor, database))
 		switch {
-		case database > 0 && multidb.LacksDatabases(err):
-			return
 		case err != nil:
 			field(text, "error", oneLine(err.Error()))
 			return

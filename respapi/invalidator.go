@@ -161,10 +161,6 @@ func (inv *invalidator) await(revision uint64) bool {
 	}
 	ctx, cancel := context.WithTimeout(inv.server.base, inv.lagMax)
 	defer cancel()
-	if inv.revision(localStaleMax) < revision {
-		// Legacy(v0.3.0): a leader of that release does not announce its commits.
-		inv.revision(0)
-	}
 	return inv.passed.Wait(ctx, revision) == nil
 }
 

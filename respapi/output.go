@@ -144,11 +144,6 @@ func (o *output) appendFrame(replies []quorate.Reply, size int) {
 	o.bytes = o.spill(resp.EndBulk(body), "")
 }
 
-// appendBulk is appendFrame for replies that are encoded already.
-func (o *output) appendBulk(body []byte) {
-	o.bytes = o.spill(resp.AppendBulkPieces(o.pending(), body, outputBytesMax, o.writePiece), "")
-}
-
 // beginExec begins the reply to EXEC, inside respond. The replies until endExec are its elements. If the client
 // has muted replies, the array has no header.
 func (o *output) beginExec(elements int, muted bool) {

@@ -85,7 +85,6 @@ func quorateCommands() map[string]*command {
 // quorateCluster answers QUORATE CLUSTER. Clients of Quorate use it on each connection, so that
 // they send no calls to a node of another cluster, and to learn the addresses of the others.
 func quorateCluster(c *conn, _ [][]byte) {
-	c.dialect.decide(current)
 	member := c.server.member
 	id := member.Cluster()
 	if id == "" && member.Clustered {

@@ -10,7 +10,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
 )
@@ -31,8 +30,6 @@ type frame struct {
 	muted   bool
 	replies []quorate.Reply
 	budget  core.ReplyBudget
-	// Legacy(v0.1.0): legacy is nil unless the client is of that release.
-	legacy *legacyFrame
 }
 
 // compatible reports whether two frames may run as one Execute. A node takes the smallest age for
@@ -73,6 +70,10 @@ const _ = uint(frameReplyBytesMax - (entry.CallsMax+1)*droppedBytesMax - core.Re
 
 // errFrameFull is retried by the client, in another frame, and not by the node.
 var errFrameFull = quorate.Errorf(quorate.CodeOverloaded, "earlier replies have filled the message to the client; try again")
+
+// errNoCalls refuses a frame without calls. Only the client of v0.1.0 sends one, as its greeting. It encodes
+// arguments and replies differently, so its calls would be misread.
+var errNoCalls = errorf("a frame without calls is the greeting of Quorate v0.1.0, which is not supported: upgrade the client")
 
 // fits reports whether a frame may run together with the others.
 func (fs *frames) fits(f *frame) bool {
@@ -115,13 +116,15 @@ func (fs *frames) add(f *frame) {
 func addFrame(c *conn, args [][]byte) { c.addFrame(c.server.readFrame(args)) }
 
 func (c *conn) addFrame(f *frame) {
-	if c.upkeepOnly && !c.server.isUpkeep(f) {
+	if len(f.calls) == 0 && f.refused == nil {
+		// The connection ends, so that no later frame of the client runs.
+		f.refused, c.closing = errNoCalls, true
+	} else if c.upkeepOnly && !c.server.isUpkeep(f) {
 		f = &frame{refused: errFull}
 	}
-	c.translateFrame(f)
 	for i := range f.calls {
 		bridge.Raw(&f.calls[i]).Shapes = c.shapes
-		bridge.Raw(&f.calls[i]).Packed = f.legacy == nil
+		bridge.Raw(&f.calls[i]).Packed = true
 	}
 	f.muted = c.replyMode.muted()
 	if len(c.pipeline.calls) > 0 || !c.pipeline.frames.fits(f) {
@@ -279,10 +282,6 @@ func (c *conn) replyFrame(f *frame) int {
 		c.appendReply(ErrorReply(f.refused))
 		return 0
 	}
-	if f.legacy != nil {
-		c.server.translateResults(f)
-	}
-	f.refuseLegacyStreams()
 	for i := range f.replies {
 		if err := entry.Check(f.replies[i]); err != nil {
 			e := quorate.Errorf(quorate.CodeInternal, "encode the result: %v", err)
@@ -290,33 +289,27 @@ func (c *conn) replyFrame(f *frame) int {
 			f.replies[i] = quorate.Reply{Revision: f.replies[i].Revision, Err: e}
 		}
 	}
-	if f.legacy != nil {
-		return c.replyLegacyFrame(f)
-	}
-	size := f.fit(true)
+	size := f.fit()
 	c.out.appendFrame(f.replies, size)
 	return size
 }
 
 // fit makes the replies of a frame fit, and returns their encoded size. Replies that do not fit are replaced by an error; their
 // calls may have taken effect. Replies as small as that error are kept, such as that a call was not
-// applied. Without memory no others are.
-func (f *frame) fit(memory bool) int {
-	if size := entry.RepliesSize(f.replies); memory && size <= frameReplyBytesMax {
+// applied.
+func (f *frame) fit() int {
+	if size := entry.RepliesSize(f.replies); size <= frameReplyBytesMax {
 		return size
 	}
-	lost, left := *callreply.ErrNoMemory, 0
-	if memory {
-		lost = *quorate.Errorf(quorate.CodeTooLarge, "the replies exceed the limit of %d bytes", frameReplyBytesMax)
-		left = frameReplyBytesMax - droppedBytesMax*(len(f.replies)+1) // one more for the count
-	}
+	lost := quorate.Errorf(quorate.CodeTooLarge, "the replies exceed the limit of %d bytes", frameReplyBytesMax)
+	left := frameReplyBytesMax - droppedBytesMax*(len(f.replies)+1) // one more for the count
 	lost.OutcomeUnknown = f.writes
 	for i, reply := range f.replies {
 		switch more := max(0, entry.ReplySize(reply)-droppedBytesMax); {
 		case more <= left:
 			left -= more
 		default:
-			f.replies[i] = quorate.Reply{Revision: reply.Revision, Err: &lost}
+			f.replies[i] = quorate.Reply{Revision: reply.Revision, Err: lost}
 		}
 	}
 	return entry.RepliesSize(f.replies)

@@ -40,14 +40,14 @@ func TestQuorateExecute_RunsTogetherRepliesInOrder(t *testing.T) {
 	inc := bridge.Wire{Name: "INC", Args: args("n"), ID: "i"}.Call()
 	var packet []byte
 	for _, frame := range [][]byte{
-		frameOf(inc, inc), frameOf(), frameOf(inc, get), callBytes("QUORATE", "EXECUTE", "1", "\xff"), frameOf(inc), callBytes("PING"), frameOf(get),
+		frameOf(inc, inc), frameOf(inc, get), callBytes("QUORATE", "EXECUTE", "1", "\xff"), frameOf(inc), callBytes("PING"), frameOf(get),
 	} {
 		packet = append(packet, frame...)
 	}
 	if _, err := c.Write(packet); err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []string{"1 2", "", "3 3", "-ERR invalid calls: the data is truncated", "4", "+PONG", "4"} {
+	for i, want := range []string{"1 2", "3 3", "-ERR invalid calls: the data is truncated", "4", "+PONG", "4"} {
 		v := c.read()
 		if v.Kind() != resp.Bulk {
 			if show(v) != want {
@@ -94,6 +94,23 @@ func TestQuorateExecute_Invalid(t *testing.T) {
 		t.Errorf("%d calls were run", len(on.Calls))
 	}
 	c.mustAnswer("QUORATE FOO", "-ERR unknown subcommand 'FOO'. Try QUORATE HELP.")
+}
+
+// The client of v0.1.0 begins with a frame without calls. None of its calls may run, even if it sends them at once.
+func TestQuorateExecute_NoCalls_EndsTheConnection(t *testing.T) {
+	on := inmem.New(notes)
+	_, address := mustServe(t, respapi.Config{Executor: on})
+	c := mustDial(t, address)
+	if _, err := c.Write(append(frameOf(), frameOf(bridge.Wire{Name: "INC", Args: args("n")}.Call())...)); err != nil {
+		t.Fatal(err)
+	}
+	if got := show(c.read()); !strings.HasPrefix(got, "-ERR ") || !strings.HasSuffix(got, "upgrade the client") {
+		t.Errorf("the answer is %s", got)
+	}
+	c.mustEnd()
+	if len(on.Calls) != 0 {
+		t.Errorf("%d calls were run", len(on.Calls))
+	}
 }
 
 func TestQuorateExecute_LargestCall(t *testing.T) {

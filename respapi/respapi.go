@@ -109,12 +109,6 @@ type Config struct {
 	Version string
 	// Log receives internal errors, and reports of misbehaving clients at debug level. Default: no log.
 	Log *slog.Logger
-
-	// Password is an additional password for the default user. If it is set, clients must log in.
-	// Serve fails if Users is set too.
-	//
-	// Deprecated: Set Users, with auth.Config.Password.
-	Password string
 }
 
 // Limits of one connection, and of all. Package resp bounds what a client may send at once.
@@ -163,9 +157,7 @@ func (config Config) withDefaults() Config {
 		config.Voters = func() int { return 1 }
 	}
 	if config.Users == nil {
-		// Legacy(v0.1.0): Config.Password is for the programs of that release.
-		config.Users = auth.New(config.Executor, auth.Config{Password: config.Password, Aliases: config.Table.Aliases, Log: config.Log})
-		config.Password = "" // Serve refuses one that is not in effect
+		config.Users = auth.New(config.Executor, auth.Config{Aliases: config.Table.Aliases, Log: config.Log})
 	}
 	return config
 }

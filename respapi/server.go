@@ -33,9 +33,8 @@ type Server struct {
 	guard    *usercode.Guard // nil without a node
 	logQueue *logqueue.Queue // of Config.Log; nil if the caller has one
 	commands map[string]*command
-	// databases is how many the service has. hasLevel is set once the cluster is known to allow them all.
+	// databases is how many the service has.
 	databases int
-	hasLevel  atomic.Bool
 	// limitsBeforeAuth and limitsAfterAuth bound what a client may send.
 	limitsBeforeAuth, limitsAfterAuth resp.Limits
 	// runID identifies this run of the server in INFO.
@@ -155,10 +154,6 @@ const acceptPause = 50 * time.Millisecond
 // Serve accepts connections until Shutdown, and then returns nil. It closes listener.
 func (s *Server) Serve(listener net.Listener) error {
 	defer listener.Close()
-	// Legacy(v0.1.0): Config.Password is for the programs of that release.
-	if s.config.Password != "" {
-		return errors.New("serve Redis: Config has both Users and Password: move the password to auth.Config")
-	}
 	if !s.listen(listener) {
 		return nil
 	}

@@ -57,8 +57,8 @@ func (w cyclic) Unwrap() quorate.Executor { return w }
 func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
 	node := wholeMember{users: acl.Load(nil), DescentFunc: func() nodeinfo.Descent { return nodeinfo.Descent{Ancestors: []string{"d"}} }}
 	const (
-		all  = `true "c1" [c0] [d] [n1:7301] "n2:7302" 7 true true`
-		none = `false "" [] [] [] "" 0 false false`
+		all  = `true "c1" [c0] [d] [n1:7301] 7 true true`
+		none = `false "" [] [] [] 0 false false`
 	)
 	for name, tt := range map[string]struct {
 		on   quorate.Executor
@@ -67,8 +67,8 @@ func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
 		"node":             {node, all},
 		"wrapper":          {transparent{node}, all},
 		"two wrappers":     {transparent{transparent{node}}, all},
-		"own method wins":  {transparent{translating{transparent{node}}}, `true "c1" [c0] [d] [proxy:6379] "n2:7302" 7 true true`},
-		"some methods":     {partial{node}, `true "own" [] [] [] "" 0 false false`},
+		"own method wins":  {transparent{translating{transparent{node}}}, `true "c1" [c0] [d] [proxy:6379] 7 true true`},
+		"some methods":     {partial{node}, `true "own" [] [] [] 0 false false`},
 		"no Unwrap":        {transparent{opaque{node}}, none},
 		"nil is unwrapped": {transparent{}, none},
 		"cycle":            {cyclic{node}, none},
@@ -76,8 +76,8 @@ func TestWrapper_KeepsTheMethodsOfANode(t *testing.T) {
 	} {
 		m := nodeinfo.FindMember(tt.on)
 		reached, _ := m.AwaitRevision(t.Context(), 7)
-		got := fmt.Sprintf("%t %q %v %v %v %q %d %t %t",
-			m.Clustered, m.Cluster(), m.Ended(), m.Descent().Ancestors, m.RESPAddrs(), m.OtherLeader(), reached, m.ACL() == node.users, m.DB != nil)
+		got := fmt.Sprintf("%t %q %v %v %v %d %t %t",
+			m.Clustered, m.Cluster(), m.Ended(), m.Descent().Ancestors, m.RESPAddrs(), reached, m.ACL() == node.users, m.DB != nil)
 		if got != tt.want {
 			t.Errorf("%s: found %s, want %s", name, got, tt.want)
 		}

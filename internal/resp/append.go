@@ -45,7 +45,7 @@ func AppendPieces(dst []byte, version Version, v Value, size int, flush func([]b
 	case Int:
 		return AppendInt(dst, v.Int())
 	case Bulk:
-		return AppendBulkPieces(dst, v.text, size, flush)
+		return appendBulkPieces(dst, v.text, size, flush)
 	case Array:
 		return list(AppendArray(dst, len(v.list)))
 	case Map:
@@ -108,11 +108,11 @@ func AppendInt(dst []byte, n int64) []byte {
 
 // AppendBulk appends a bulk string.
 func AppendBulk[T string | []byte](dst []byte, text T) []byte {
-	return AppendBulkPieces(dst, text, 0, nil)
+	return appendBulkPieces(dst, text, 0, nil)
 }
 
-// AppendBulkPieces appends a bulk string as AppendPieces does.
-func AppendBulkPieces[T string | []byte](dst []byte, text T, size int, flush func([]byte) []byte) []byte {
+// appendBulkPieces appends a bulk string as AppendPieces does.
+func appendBulkPieces[T string | []byte](dst []byte, text T, size int, flush func([]byte) []byte) []byte {
 	dst = appendHeader(dst, '$', len(text))
 	for ; flush != nil && len(text) > size; text = text[size:] {
 		dst = flush(append(dst, text[:size]...))
