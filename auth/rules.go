@@ -73,7 +73,7 @@ func (u *Users) resolveOperation(sign, name string) (rules []string, err error) 
 		return []string{sign + name}, nil
 	}
 	op, ok := bridge.Lookup(u.node.Service(), &quorate.Call{Name: strings.ToUpper(name)})
-	// Legacy(v0.2.0): that release has no alias move, so its programs may mean an operation of their own.
+	// An operation of the service named MOVE hides the Redis command, and so its alias.
 	if operations, isAlias := u.config.Aliases[name]; isAlias && (name != "move" || !ok) {
 		for _, operation := range operations {
 			rules = append(rules, sign+operation)

@@ -52,7 +52,7 @@ func (s scrape) checks(status node.Status, now time.Time, limit time.Duration, w
 // leadsComparisons reports whether a node leads, and has another member with which it can compare its contents.
 func leadsComparisons(status node.Status) bool {
 	return status.Role == node.Leader && slices.ContainsFunc(status.Members, func(m node.Member) bool {
-		// Legacy(v0.3.0): a member of that release has never verified or compared anything.
+		// A member that has never verified or compared anything starts no wait.
 		return m.ID != status.ID && m.Reached && (!m.Integrity.Verified.IsZero() || m.Integrity.Comparison != nil)
 	})
 }

@@ -241,7 +241,6 @@ func databasesToFlush(ctx context.Context, on quorate.Executor) ([]int, error) {
 	databases := []int{0}
 	for i, reply := range on.Execute(ctx, calls) {
 		switch {
-		case multidb.LacksDatabases(reply.Err):
 		case reply.Err != nil && quorate.CodeOf(reply.Err) != quorate.CodeForbidden:
 			return nil, reply.Err
 		case reply.Err != nil || reply.Value.Field("keys").Int() > 0:

@@ -49,7 +49,7 @@ func Table() respapi.Table {
 		d, found := docs[commands[i].Name]
 		invariant.Must(found, "docs.resp3 has %s", commands[i].Name)
 		commands[i].Docs = d
-		// Legacy(v0.2.0): that release lacks these commands, so its programs may have operations with their names.
+		// An operation of the service with one of these names hides the command.
 		_, isStream := streams[commands[i].Name]
 		commands[i].Fallback = isStream || commands[i].Name == "MOVE"
 		acceptEmptyKey(&commands[i])
@@ -167,7 +167,7 @@ func replyWith(of func(quorate.Value) respapi.Value, errors ...errorReply) func(
 				return e.answer
 			}
 		}
-		return respapi.ErrorReply(explainOldLeader(reply.Err))
+		return respapi.ErrorReply(reply.Err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package redis_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
@@ -19,9 +21,9 @@ import (
 	"github.com/quorate/quorate/kv/redis"
 )
 
-func rowsAt(t *testing.T, state inmem.State, clusterLevel int) (rows string) {
+func rowsOf(t *testing.T, state inmem.State) (rows string) {
 	t.Helper()
-	err := core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, state, core.ApplyContext{Level: clusterLevel})), func(line []byte) error {
+	err := core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, state, core.ApplyContext{Level: level.Max})), func(line []byte) error {
 		rows += string(line)
 		return nil
 	})
@@ -41,7 +43,7 @@ func stateOfRows(rows string) (inmem.State, error) {
 	return state, nil
 }
 
-// Each small collection that the commands store is readable in rows from level 2 on, and comes back exactly.
+// Each small collection that the commands store is readable in rows, and comes back exactly.
 func TestRows_RoundTrip(t *testing.T) {
 	r, on := seeds.Random(t), inmem.New(redis.Service)
 	texts := []string{"", "a", "7", "007", "-0", "\xff", "é\"\n", "9223372036854775808"}
@@ -59,11 +61,18 @@ func TestRows_RoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for clusterLevel, absent := range map[int]string{level.First: `"row"`, level.Max: `"stored_row"`} {
-		rows := rowsAt(t, on.Data, clusterLevel)
-		if state, err := stateOfRows(rows); err != nil || !maps.Equal(state, on.Data) || strings.Contains(rows, absent) {
-			t.Errorf("level %d: %v\n%s", clusterLevel, err, rows)
-		}
+	rows := rowsOf(t, on.Data)
+	if state, err := stateOfRows(rows); err != nil || !maps.Equal(state, on.Data) || strings.Contains(rows, `"stored_row"`) {
+		t.Errorf("%v\n%s", err, rows)
+	}
+	// An export of a cluster at level 1 has these rows in their stored form.
+	var stored string
+	for key, row := range on.Data {
+		_, name, _ := acl.CutStateKey([]byte(key))
+		stored += fmt.Sprintf(`{"table":"kv","key":%q,"stored_row":%q}`+"\n", name, base64.StdEncoding.EncodeToString([]byte(row.Value)))
+	}
+	if state, err := stateOfRows(stored); err != nil || !maps.Equal(state, on.Data) {
+		t.Errorf("%v\n%s", err, stored)
 	}
 }
 
@@ -91,7 +100,7 @@ func TestRows_Edited(t *testing.T) {
 		state, err := stateOfRows(`{"table":"kv","key":"k","row":` + row + "}")
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = rowsAt(t, state, level.Max)
+			got = rowsOf(t, state)
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s gives %s, want %s", row, got, want)
@@ -121,7 +130,7 @@ func TestEmptyKey_FromAnEarlierRelease(t *testing.T) {
 			t.Errorf("the keys are %q, and the first count is %+v, %v", keys, count, err)
 		}
 		synctest.Test(t, func(t *testing.T) { dial(t, on).must(flush, "OK") })
-		if rows := rowsAt(t, on.Data, level.Max); rows != "" {
+		if rows := rowsOf(t, on.Data); rows != "" {
 			t.Errorf("%s leaves %s", flush, rows)
 		}
 	}

@@ -1,13 +1,9 @@
 package redis
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
@@ -37,31 +33,6 @@ func loadStream(from quorate.Reader, key []byte) (s *collection.Large, exists bo
 		return collection.New(from, collection.Stream), false, nil
 	}
 	return e.large, true, nil
-}
-
-// checkStreamLevel refuses a new stream in a cluster that may go back to a release without streams.
-//
-// Legacy(v0.2.0): only that release has level 1 and no streams.
-func checkStreamLevel(tx *quorate.Tx) error {
-	if _, at := bridge.StateOf(tx); at.Level == level.First {
-		return errStreamLevel()
-	}
-	return nil
-}
-
-func errStreamLevel() error {
-	return quorate.Errorf(quorate.CodeConflict, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
-}
-
-// explainOldLeader replaces the error with which a leader without streams refuses a stream command.
-//
-// Legacy(v0.2.0): every later release knows the stream commands.
-func explainOldLeader(err error) error {
-	const text = " is not a command for hashes, lists, sets or sorted sets"
-	if quorate.CodeOf(err) == quorate.CodeInvalid && strings.HasSuffix(err.Error(), text) {
-		return errStreamLevel()
-	}
-	return err
 }
 
 // streamOptions are those of XADD and XTRIM.
@@ -188,7 +159,7 @@ func xadd(tx *quorate.Tx, args [][]byte) (quorate.Value, error) {
 		return quorate.Value{}, err
 	}
 	defer s.Release()
-	if err := cmp.Or(checkKey(args[0]), checkStreamLevel(tx)); err != nil {
+	if err := checkKey(args[0]); err != nil {
 		return quorate.Value{}, err
 	}
 	id, err := wanted.after(s.State.Last, uint64(max(tx.Now().Add(-tx.ClockAhead()).UnixMilli(), 0)))

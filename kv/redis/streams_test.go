@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
@@ -108,24 +107,6 @@ func TestStreams_Get(t *testing.T) {
 		if got, _ := value.MarshalJSON(); err != nil || string(got) != c[1] || kv.TypeOf(value) != "stream" {
 			t.Errorf("after %s: %s, %v", c[0], got, err)
 		}
-	}
-}
-
-func TestStreams_NeedLevel2(t *testing.T) {
-	for clusterLevel, refused := range map[int]bool{level.First: true, level.Max: false} {
-		state := make(inmem.State)
-		tx := bridge.NewTx(redis.Service, state, core.ApplyContext{Revision: 1, Level: clusterLevel})
-		_, err := redis.Write{Args: [][]byte{[]byte("XADD"), []byte("s"), []byte("*"), []byte("a"), []byte("1")}}.Apply(tx)
-		if strings.Contains(fmt.Sprint(err), "upgrade finish") != refused || (len(state) == 0) != refused {
-			t.Errorf("level %d: %v, and %d rows", clusterLevel, err, len(state))
-		}
-	}
-}
-
-func TestStreams_LeaderOfOlderRelease(t *testing.T) {
-	refusal := quorate.Errorf(quorate.CodeInvalid, "XADD is not a command for hashes, lists, sets or sorted sets")
-	if got := shown(newOurs(t).commands["XADD"].Reply(nil, quorate.Reply{Err: refusal})); !strings.Contains(got, "upgrade finish") {
-		t.Error(got)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
@@ -142,18 +141,10 @@ func (r *restored) Steps() (steps []func(*quorate.Tx) error) {
 			for _, node := range nodes {
 				encodedRows.ReplaceEncoded(bridge.Handle(&tx.View), stateKey(r.number, node)[len(tablePrefix):], r.nodes[node])
 			}
-			return r.checkLevel(tx)
+			return nil
 		})
 	}
 	return steps
-}
-
-// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has no streams.
-func (r *restored) checkLevel(tx *quorate.Tx) error {
-	if TypeOf(r.value) == Stream && bridge.Handle(&tx.View).At().Level == level.First {
-		return quorate.Errorf(quorate.CodeFailed, "streams need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
-	}
-	return nil
 }
 
 // Commit implements extension.Record.
@@ -168,7 +159,7 @@ func (r *restored) Commit(tx *quorate.Tx) ([]byte, error) {
 		multidb.InDatabase(&tx.View, database, func() { setOwner(tx, r.number, string(key)) })
 	}
 	// With its old revision, the key would pass a comparison with a version from before it was lost.
-	return codec.AppendElements([]byte{codec.RowVersion}, values.Uint(tx.Revision()), r.valueAs(r.number)), r.checkLevel(tx)
+	return codec.AppendElements([]byte{codec.RowVersion}, values.Uint(tx.Revision()), r.valueAs(r.number)), nil
 }
 
 // Release implements extension.Record.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/core/watchstep"
@@ -49,15 +48,10 @@ func InDatabase(view *quorate.View, database int, fn func()) {
 	fn()
 }
 
-// CheckDatabase returns an error if the service or the cluster level does not allow a database.
+// CheckDatabase returns an error if the service does not have a database.
 func CheckDatabase(view *quorate.View, database int) error {
-	switch s := bridge.ServiceOf(view); {
-	case database == 0:
-	case s != nil && DatabasesOf(s) == 1:
+	if s := bridge.ServiceOf(view); database != 0 && s != nil && DatabasesOf(s) == 1 {
 		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
-	case bridge.Handle(view).At().Level == level.First:
-		// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has only database 0.
-		return core.ErrDatabaseLevel()
 	}
 	return nil
 }
