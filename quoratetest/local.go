@@ -18,7 +18,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/state/feed"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
@@ -66,7 +65,7 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 
 // Execute implements quorate.Executor.
 func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	calls = bridge.RefuseWaitsAmong(legacy.Calls(c.service, calls))
+	calls = bridge.RefuseWaitsAmong(calls)
 	replies := make([]quorate.Reply, len(calls))
 	write := anyWrites(c.service, calls)
 	tx, err := c.machine.EnclosingTx(calls)
@@ -97,7 +96,7 @@ func (c *Local) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 			c.noteOwnTypes(call.Name, replies[i].Err)
 		}
 	}
-	return legacy.Replies(callreply.WithTypes(c.service, calls, replies))
+	return callreply.WithTypes(c.service, calls, replies)
 }
 
 // recall returns the cached reply of a refused call, or else its error.

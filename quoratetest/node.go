@@ -17,7 +17,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/node"
@@ -94,7 +93,7 @@ func (n *Node) exclusive(do func()) {
 // Execute implements quorate.Executor.
 func (n *Node) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	c := n.cluster
-	calls = bridge.RefuseWaitsAmong(legacy.Calls(n.Service(), calls))
+	calls = bridge.RefuseWaitsAmong(calls)
 	l, err := n.serving(ctx)
 	if err != nil {
 		return retry.Interrupted(ctx, refused(calls, false, "%v", err))
@@ -137,7 +136,7 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 	if silent := n.unheard(ctx, l); silent != nil {
 		lost := quorate.Errorf(quorate.CodeUnavailable, "%w", silent)
 		lost.OutcomeUnknown = true
-		return legacy.WithOutcome(lost)
+		return lost
 	}
 	return err
 }
@@ -172,7 +171,7 @@ func refused(calls []quorate.Call, unknown bool, format string, args ...any) []q
 	for i := range replies {
 		replies[i].Err = &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: unknown, Message: fmt.Sprintf(format, args...)}
 	}
-	return legacy.Replies(replies)
+	return replies
 }
 
 // start starts the node unless it runs, with the newest release if its own is outdated. n.lock must

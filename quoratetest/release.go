@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/node"
 )
 
@@ -184,7 +183,7 @@ func (db releaseDB) Execute(ctx context.Context, calls []quorate.Call) []quorate
 	if n == nil || !c.serves(n) {
 		n = c.next(c.all())
 	}
-	return n.Execute(ctx, bridge.RefuseWaitsAmong(legacy.Calls(db.release, calls)))
+	return n.Execute(ctx, bridge.RefuseWaitsAmong(calls))
 }
 
 // Update implements quorate.DB.
