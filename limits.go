@@ -31,8 +31,7 @@ var _ = [...][0]int{
 // SizeLimit returns a part of a service that raises the limit on the arguments of a call, from ArgsBytesMax up to SizeLimitMax.
 // A row, and a result that Once keeps, may be 1 KiB larger. If the parts of a service have several limits, the highest applies.
 //
-// A raised limit needs cluster level 3 or higher, which a new cluster has. In a cluster of an older release, finish the upgrade
-// first. If a later release lowers the limit, it can still read and delete the larger rows, but not migrate them.
+// If a later release lowers the limit, it can still read and delete the larger rows, but not migrate them.
 func SizeLimit(bytes int) Part { return part{core.SizeLimit(bytes)} }
 
 // SizeLimit returns the limit on the arguments of a call: ArgsBytesMax, unless a part has raised it.

@@ -11,7 +11,7 @@ import (
 const Databases = acl.Databases
 
 // InDatabase runs a call in a database; the default is 0. In an operation of another package, it selects the database
-// for the kv operations that the operation applies. The other databases need cluster level 2.
+// for the kv operations that the operation applies.
 func InDatabase(database int) quorate.Option {
 	return func(call *quorate.Call) { bridge.Raw(call).Database = database }
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/values"
 )
@@ -85,10 +84,6 @@ func (o *Operation) in(database int) *Operation {
 	}
 	op.info.Container = true // o checks the rights
 	op.run = func(h *Handle, list [][]byte) (values.Value, error) {
-		// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has only database 0.
-		if h.at.Level == level.First {
-			return values.Value{}, ErrDatabaseLevel()
-		}
 		defer func(outer int) { h.at.Database = outer }(h.at.Database)
 		h.at.Database = database
 		return o.Run(h, list)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/schema"
@@ -31,11 +30,6 @@ func exportRange(view *Handle, within keyRange, write func(line []byte) error) e
 	var line []byte
 	t := rawTable
 	var retired *route // of t
-	form := rowjson.ForExport
-	// Legacy(v0.2.0): at level 1, that release must be able to read the export.
-	if view.at.Level <= level.First {
-		form = rowjson.ForFirstLevel
-	}
 	for stateKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
 		if !bytes.HasPrefix(stateKey, []byte(t.prefix)) {
 			name, _, _ := strings.Cut(string(stateKey), "\x00")
@@ -46,11 +40,11 @@ func exportRange(view *Handle, within keyRange, write func(line []byte) error) e
 		}
 		var err error
 		if retired == nil || retired.chain.table != nil {
-			line, err = t.appendExported(line[:0], view, retired, stateKey, stored, form)
+			line, err = t.appendExported(line[:0], view, retired, stateKey, stored, rowjson.ForExport)
 		} else if stage, _ := schema.StageOf(view.state, t.recordKey); stage == schema.Retiring {
 			continue // a part of the table is deleted already
 		} else {
-			line, err = untypedTable(t.name).appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), form)
+			line, err = untypedTable(t.name).appendRow(line[:0], view, stateKey, stored, view.expiry(stateKey), rowjson.ForExport)
 		}
 		if err != nil {
 			return err

@@ -3,14 +3,12 @@ package core
 import (
 	"fmt"
 	"time"
-
-	"github.com/quorate/quorate/internal/base/level"
 )
 
 // Limits that package quorate publishes and documents.
 const (
 	TxBytesMax     = 16 << 20
-	ArgsBytesMax   = level.SizeLimitUsual
+	ArgsBytesMax   = 1 << 20
 	CallIDBytesMax = 96
 	KeyBytesMax    = 4 << 10
 	RowBytesMax    = ArgsBytesMax + RowFieldsBytes
@@ -105,9 +103,5 @@ const LevelAdvice = "; the size limit of the service needs cluster level 3 or hi
 
 // RowLimit returns the size of the largest row that a service with a size limit may store in this context, and the advice for a larger row.
 func (at *ApplyContext) RowLimit(sizeLimit int) (bytes int, advice string) {
-	// Legacy(v0.5.0): a cluster of that release is below level.LargeRows unless its size limit was raised.
-	if at.Level != 0 && at.Level < level.LargeRows && sizeLimit > level.SizeLimitUsual {
-		return level.SizeLimitUsual + RowFieldsBytes, LevelAdvice
-	}
 	return sizeLimit + RowFieldsBytes, SizeAdviceFor(sizeLimit)
 }

@@ -179,7 +179,7 @@ func (c *chain) waits(view *Handle) bool {
 // await ends a transaction or query that has to wait for the migrations of the chain. what says which access waits.
 func (c *chain) await(view *Handle, what string) {
 	view.await(schema.NotReady{
-		What: what, Table: c.migratedTable(view), Begun: !c.waits(view), Failed: view.failedRehearsal() != nil, Level: view.at.Level,
+		What: what, Table: c.migratedTable(view), Begun: !c.waits(view), Failed: view.failedRehearsal() != nil,
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
@@ -246,10 +245,6 @@ func CheckRow(view *Handle, row Row) error {
 // some of its UniqueKeys.
 func RestoreRow(tx *Handle, row Row, shared []string) error {
 	t, retired := tx.repairedTable(row, toWrite)
-	// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which has only database 0.
-	if t.database != 0 && tx.at.Level == level.First {
-		return ErrDatabaseLevel()
-	}
 	tx.repairs = true
 	tx.bypassService()
 	switch c := tx.chainOf(t); {

@@ -9,7 +9,7 @@
 // A table whose version is above 1 has "version" too. Rows are exported as the service reads them, after all
 // its migrations, and a row of an older version or of a table that is moved is converted when it is imported.
 //
-// From cluster level 2 on, a row that is a TextRow has a form of its own.
+// A row that is a TextRow has a form of its own. An export from cluster level 1 has its plain form, which is still read.
 //
 // A line has "own_json":true if its types are written by their marshaling methods. Release v0.2.0 wrote their plain form,
 // which may look the same and mean something else. So in a line without it, the plain form comes first.
@@ -39,8 +39,6 @@ type Purpose uint8
 const (
 	// ForExport loses nothing.
 	ForExport Purpose = iota
-	// Legacy(v0.2.0): ForFirstLevel is ForExport without the form of a TextRow, which that release cannot read.
-	ForFirstLevel
 	// ForDisplay omits what marshalers and tags hide.
 	ForDisplay
 )

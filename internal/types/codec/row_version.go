@@ -13,7 +13,7 @@ import (
 //	│    the version of the table, a uvarint from 2
 //	VersionedRow
 
-// VersionedRow is the first byte of a row of a table whose version is above 1. It needs cluster level 2.
+// VersionedRow is the first byte of a row of a table whose version is above 1.
 const VersionedRow = 2
 
 // AppendVersion appends what precedes each row of a table with a version.

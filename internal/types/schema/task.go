@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/types/index"
 	"github.com/quorate/quorate/internal/types/shape"
 )
@@ -197,9 +196,6 @@ func (e NotReady) Error() string {
 		state = "is still moving rows; the status shows the progress, and the leader's log shows whether the move is stuck"
 	case e.Failed:
 		state = "has not begun, because the rehearsal has failed: repair the rows that the status names (rows put, in the type that rows get shows, or rows delete), deploy a corrected release, or roll back"
-	case e.Level == level.First:
-		// Legacy(v0.2.0): no migration begins while the cluster may go back to that release.
-		state = "has not begun: that needs this release on every member, and then cluster level 2 (upgrade finish)"
 	default:
 		state = "has not begun: it begins when the voters with the older release, which the status names, have stopped and its rehearsal has succeeded"
 	}
