@@ -76,9 +76,6 @@ func (t *Transport) explainHangUp(ctx context.Context, addr string, err error) e
 		return credentialsError{errors.New("it does not use TLS, and this node does; does it have the secret?")}
 	case t.config.TLS == nil && t.sideCheck(ctx, addr, greetTLS):
 		return credentialsError{errors.New("it requires TLS; does it have a secret that this node lacks?")}
-	case t.sideCheck(ctx, addr, greetLegacy):
-		// Legacy(v0.1.0): a node of that release hangs up without an explanation.
-		return fmt.Errorf("handshake with %s: %w", addr, errLegacy)
 	}
 	return err
 }

@@ -150,19 +150,12 @@ func (w *frameWriter) flush() error {
 
 // writeBatch writes a batch in pieces.
 func (w *frameWriter) writeBatch(batch []byte) error {
-	began := time.Now()
 	for piece := range slices.Chunk(batch, writeBytesMax) {
 		w.extendWriteDeadline()
 		n, err := w.conn.Write(piece)
 		w.counters.bytesOut.Add(uint64(n))
 		if err != nil {
 			return err
-		}
-		// Legacy(v0.3.0): that release sends no reports of progress; see progress.go.
-		if n == writeBytesMax && time.Since(began) >= progressInterval {
-			// The buffers were full, so they accepted this piece because earlier bytes have arrived.
-			w.markRead()
-			w.markProgress()
 		}
 	}
 	return nil

@@ -4,7 +4,12 @@ package transport
 // and documents its body.
 //
 // The number is the version of the request and the reply, and never changes. JSON may gain fields. Any other new form gets
-// a number above all these, which an older release refuses: see IsNotServed.
+// a number above all these. The numbers 11, 13 and 18 belonged to methods that are gone, and are never used again.
+//
+// A node registers all its handlers before it accepts a connection, so it serves every method of its release even while it
+// starts or stops. Release v0.6.0 depends on that: if its leader answers that a method is not served, it falls back to one of
+// the methods that are gone, for the rest of the term. A new method may be sent only if the sender can do without it, or if
+// the cluster level shows that every member serves it.
 type Method uint8
 
 // The methods of package raftgroup.
@@ -33,8 +38,6 @@ const (
 
 // The methods of package replica.
 const (
-	MethodExecute         Method = 11 // Legacy(v0.2.0): replaced by MethodExecuteShaped
-	MethodReadIndex       Method = 13 // Legacy(v0.2.0): replaced by MethodReadIndexInTerm
 	MethodUpdate          Method = 15
 	MethodExecuteShaped   Method = 21
 	MethodSettle          Method = 22
@@ -49,15 +52,14 @@ const (
 
 // The methods of the other parts of a replica.
 const (
-	MethodTime     Method = 14 // package clocksync
-	MethodHeadroom Method = 18 // Legacy(v0.2.0): package diskspace; replaced by MethodSpace
-	MethodRecord   Method = 23 // package shapeguard
-	MethodCanRun   Method = 24 // package shapeguard
-	MethodLog      Method = 25 // package logarchive
-	MethodSpace    Method = 31 // package diskspace
+	MethodTime   Method = 14 // package clocksync
+	MethodRecord Method = 23 // package shapeguard
+	MethodCanRun Method = 24 // package shapeguard
+	MethodLog    Method = 25 // package logarchive
+	MethodSpace  Method = 31 // package diskspace
 )
 
-// The methods of package integrity. Requests and replies are JSON. An older release refuses them, and counts as silent.
+// The methods of package integrity. Requests and replies are JSON.
 const (
 	MethodPrepare   Method = 50
 	MethodDigest    Method = 51

@@ -8,8 +8,7 @@ import (
 
 // A large frame can take minutes on a slow link, and pings wait behind it. Its sender cannot tell that from a dead
 // link, because the buffers of the system and of proxies accept megabytes. So the receiver of a slow frame reports
-// that bytes arrive, and each report extends the sender's deadlines. Releases up to v0.3.0 send no reports, and treat
-// them as ordinary pings and pongs. Towards those releases, a write that had to wait for buffer space shows progress.
+// that bytes arrive, and each report extends the sender's deadlines.
 
 const (
 	// progressInterval is the time in transit from which a frame is slow, and the least time between two reports.

@@ -13,7 +13,7 @@ import (
 
 const (
 	// protocolName is what a dialer with TLS offers (ALPN). It only marks the connection: no acceptor selects or
-	// requires it, since release v0.2.0 does not offer it.
+	// requires it.
 	protocolName = "quorate"
 	// clientHelloBytesMax bounds what IsPeer reads. The ClientHello of a node has about 1.5 KiB.
 	clientHelloBytesMax = 16 << 10

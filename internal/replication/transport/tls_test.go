@@ -144,3 +144,24 @@ func TestTLS_Rotation(t *testing.T) {
 		})
 	}
 }
+
+func TestTransport_Call_OnlyOneSideHasTLS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		plain := w.mustStart(t, "plain")
+		w.tls, _ = openSecret(t, pki.NewSecret())
+		secure := w.mustStart(t, "secure")
+		for _, c := range []struct {
+			from     *node
+			to, want string
+		}{
+			{plain, "secure", "does it have a secret"},
+			{secure, "plain", "does it have the secret"},
+		} {
+			_, err := c.from.Call(t.Context(), transport.Member{Addr: c.to}, transport.Probe, echo, nil)
+			if err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%s calls %s: %v, want %q", c.from.member.Addr, c.to, err, c.want)
+			}
+		}
+	})
+}
