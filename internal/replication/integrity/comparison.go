@@ -42,7 +42,7 @@ type Comparison struct {
 	// Generations has the generation of each member's state at the first slice. Decided is true if each slice was either
 	// proven or contested, and Intact if each was verdict.intact.
 	//
-	// Stored(v0.4.0): a comparison that that release has begun lacks all three, and so ends no dispute.
+	// Stored(v0.4.0): a comparison from the journal of that release lacks all three, and so ends no dispute.
 	Generations map[transport.NodeID]uint64 `json:"generations,omitempty"`
 	Decided     bool                        `json:"decided,omitempty"`
 	Intact      bool                        `json:"intact,omitempty"`
