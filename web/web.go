@@ -43,17 +43,11 @@ type Config struct {
 	Demo func() any
 }
 
-// Legacy(v0.4.0): the field CommandLine.Shell stays, so that the programs of that release compile.
-
 // CommandLine describes how to call the operations of a service from a shell.
 type CommandLine struct {
 	// Program is the beginning of each command, and Flags its end, such as " --addr a:7301".
 	Program string `json:"program"`
 	Flags   string `json:"flags"`
-	// Shell is ignored.
-	//
-	// Deprecated: The page writes each command so that it is safe in every shell.
-	Shell string `json:"shell,omitempty"`
 	// Commands has the command of each operation, by the name of the operation.
 	Commands map[string]Command `json:"commands"`
 	// Renamed has the names of the built-in commands whose usual name an operation has taken, by the usual name.

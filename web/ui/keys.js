@@ -36,9 +36,7 @@ function editor(changed) {
   const actions = {
     save() {
       const stored = { ...args(), value: read && value.value === text(read.value) ? read.value : fromText(value.value) };
-      // CAS has no keepttl up to release v0.4.0.
-      if (read?.expires) return ['TXN', { if: [{ get: args(), equals: read.value }], then: [{ put: { ...stored, keepttl: true } }] }];
-      return ['CAS', { ...stored, expect: read?.value }];
+      return ['CAS', { ...stored, expect: read?.value, keepttl: read?.expires || undefined }];
     },
     inc: () => ['INC', { ...args(), text: typeof read?.value === 'string' || undefined }],
     delete: () => ['DELETE', args()],
@@ -53,7 +51,7 @@ function editor(changed) {
     const [operation, given] = actions[action]();
     if (action === 'delete' && !confirm(`Delete ${escapeInvisible(text(given.key))}?`)) return;
     const { key: changedKey } = args();
-    if ((await call(operation, given))?.held === false) throw new Error('the key has changed or expired since it was opened');
+    await call(operation, given);
     await open(action === 'delete' ? undefined : changedKey, 'string');
     typed.show(operationCommand(operation, given));
     write(done, sentence);
