@@ -10,10 +10,6 @@ import (
 
 // printAttention prints what needs attention, after an empty line. It prints nothing if all is well.
 func (p *program) printAttention(w io.Writer, s node.Status, access string) error {
-	// Legacy(v0.3.0): the status of that release has neither a time nor the list of concerns.
-	if s.Time.IsZero() {
-		s.Attention = s.Concerns()
-	}
 	var text strings.Builder
 	for _, c := range s.Attention {
 		fmt.Fprintf(&text, "\n%-8s %s\n", escape(string(c.Severity)), escape(c.Cause))

@@ -59,6 +59,7 @@ func TestOutput_NamesOfNodes(t *testing.T) {
 		{ID: "1", Name: name, Voter: true, Reached: true, Role: node.Leader, NotReady: name, LeaderPriority: 1, LevelMax: 2},
 		{ID: "2", Name: name, Voter: true, Error: name},
 	}}
+	status.Attention = status.Concerns()
 	var m monitor.Monitor
 	view := m.Observe(time.Now(), status)
 	view.Events = append(view.Events, monitor.Event{Text: name})

@@ -23,6 +23,7 @@ func troubledScreen(text string) *topScreen {
 		{Kind: "index", Name: "city", Phase: "filling", Done: 7},
 		{Kind: "trigger", Name: "reaper", Error: text, FailingSince: time.Unix(60, 0)},
 	}}
+	status.Attention = status.Concerns()
 	p := newProgram(programService, "quorate", nil, nil, nil)
 	p.rootCommand()
 	claims := []lease.Claim{{Name: text, State: lease.StateHeld, Host: text, Token: 42}}

@@ -16,12 +16,14 @@ import (
 func statusWithSecrets(context.Context) node.Status {
 	damage := node.Damage{Cause: "secret"}
 	integrity := node.Integrity{Damage: &damage, Repairs: []node.Repair{{Damage: damage, At: time.Now()}}}
-	return node.Status{
+	status := node.Status{
 		Members:    []node.Member{{ID: "1", Term: 1, Voter: true, Reached: true, Role: node.Leader, Integrity: integrity}},
 		Jobs:       []node.JobStatus{{Name: "reaper", Error: "secret"}},
 		Migrations: []node.MigrationStatus{{Error: "secret"}},
 		Backups:    &node.BackupStatus{Location: "secret", Member: "n1", Error: "secret"},
 	}
+	status.Attention = status.Concerns()
+	return status
 }
 
 func TestEvents_OnlyAdministratorsGetDetails(t *testing.T) {

@@ -259,7 +259,7 @@ func (c *Cluster) Status(ctx context.Context) node.Status {
 	for _, m := range seen.Members {
 		status.Members = append(status.Members, node.Member{ID: m.ID, Name: m.Name, Peer: m.Peer, Voter: m.Voter})
 	}
-	status.Summary = status.Describe()
+	status.Summary, status.Attention = status.Describe(), status.Concerns()
 	return status
 }
 

@@ -90,8 +90,8 @@ func TestCluster_FaultsOfTheLeader_LoseNothing(t *testing.T) {
 		if err := r.Act(r.Context(), "wipe", "n1"); quorate.CodeOf(err) != quorate.CodeConflict {
 			r.Errorf("a wipe without the others returns %v", err)
 		}
-		if summary := r.Status(r.Context()).Summary; summary != "0 of 3 voters answer: there is no majority" {
-			r.Errorf("without any node: %s", summary)
+		if status := r.Status(r.Context()); status.Summary != "0 of 3 voters answer: there is no majority" || len(status.Attention) == 0 {
+			r.Errorf("without any node: %s, with the concerns %v", status.Summary, status.Attention)
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
 			r.act("heal", name, 0)

@@ -52,7 +52,7 @@ func TestMonitor_LastingCondition_IsOneEvent(t *testing.T) {
 		if i == 5 {
 			s.Jobs = s.Jobs[1:]
 		}
-		view = m.Observe(now, s)
+		view = observe(&m, now, s)
 	}
 	for text, want := range map[string]int{"damage": 1, "low on space": 1, "backups": 1, "job second": 1, "job first": 2} {
 		if got := slices.DeleteFunc(slices.Clone(view.Events), func(e monitor.Event) bool { return !strings.Contains(e.Text, text) }); len(got) != want {
@@ -63,19 +63,19 @@ func TestMonitor_LastingCondition_IsOneEvent(t *testing.T) {
 
 func TestMonitor_Start_IsNoBadNews(t *testing.T) {
 	var m monitor.Monitor
-	observe := func(s node.Status) (bad []monitor.Event) {
-		events := slices.Clone(m.Observe(time.Unix(1, 0), s).Events)
+	badNews := func(s node.Status) (bad []monitor.Event) {
+		events := slices.Clone(observe(&m, time.Unix(1, 0), s).Events)
 		return slices.DeleteFunc(events, func(e monitor.Event) bool { return e.Level != monitor.Bad })
 	}
 	// The cluster forms, elects a leader, and applies its log.
 	applying := cluster(1, "n1l")
 	applying.Members[0].NotReady = "it is applying its log"
 	for i, s := range []node.Status{{}, {}, cluster(1, "n1v"), applying, cluster(1, "n1l")} {
-		if bad := observe(s); len(bad) > 0 {
+		if bad := badNews(s); len(bad) > 0 {
 			t.Fatalf("status %d causes %v", i, bad)
 		}
 	}
-	if bad := observe(cluster(2, "n1v")); len(bad) != 1 {
+	if bad := badNews(cluster(2, "n1v")); len(bad) != 1 {
 		t.Errorf("the loss of the leader causes %v", bad)
 	}
 }

@@ -28,12 +28,10 @@ func factsOf(now time.Time, s node.Status) (facts []Fact) {
 	}
 	add("backups", cmp.Or(describeNewest(s.Backups), "no member has a schedule; see --backup-to"))
 	add("window", describeWindow(now, s.Backups))
-	// Legacy(v0.3.0): that release reports neither a reason nor a time.
-	if s.LeaderReason != "" || !s.Time.IsZero() {
+	if s.LeaderReason != "" || s.Name != "" { // the demo has a status of no node while all of them are down
 		add("election", cmp.Or(s.LeaderReason, s.Name+" has seen no change of leader"))
 	}
-	// Legacy(v0.2.0): that release reports no level.
-	if s.Level > 0 {
+	if s.Level > 0 { // a node without a cluster has no level
 		add("level", fmt.Sprint(s.Level))
 	}
 	add("data", DescribeChecks(s))

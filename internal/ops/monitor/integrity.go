@@ -13,7 +13,7 @@ import (
 // The texts of this file contain names of tables and causes as the members have sent them. Whoever shows them escapes them.
 
 // DescribeChecks says in one line when the node has last verified its files, and when the members were last compared. It
-// returns "" if neither has happened, as on a new node or in release v0.3.0.
+// returns "" if neither has happened, as on a new node.
 func DescribeChecks(s node.Status) string {
 	var facts []string
 	if verified := s.Integrity.Verified; !verified.IsZero() {

@@ -77,10 +77,6 @@ type Monitor struct {
 
 // Observe adds the status of a moment, and returns the cluster as it is then.
 func (m *Monitor) Observe(now time.Time, status node.Status) View {
-	// Legacy(v0.3.0): the status of that release has neither a time nor the list of concerns.
-	if status.Time.IsZero() {
-		status.Attention = status.Concerns()
-	}
 	if m.sampledAt.IsZero() {
 		m.sampled, m.sampledAt = status, now
 		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + status.Describe()})

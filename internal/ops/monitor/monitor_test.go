@@ -31,6 +31,12 @@ func cluster(term uint64, members ...string) (s node.Status) {
 	return s
 }
 
+// observe adds to a status what needs attention, as a node does, and shows it to a monitor.
+func observe(m *monitor.Monitor, now time.Time, s node.Status) monitor.View {
+	s.Attention = s.Concerns()
+	return m.Observe(now, s)
+}
+
 func TestMonitor_Events(t *testing.T) {
 	var m monitor.Monitor
 	const noLeader = "there is no leader, so calls wait or fail"
@@ -56,7 +62,7 @@ func TestMonitor_Events(t *testing.T) {
 		{cluster(4, "n2v", "n3v", "n4l", "a1g"), "ok", nil},
 		{cluster(4, "n2o", "n3v", "n4l"), "ok", []string{"n2 has given up its vote and is an observer", "Observer a1 (a1) was forgotten"}},
 	} {
-		view := m.Observe(time.Unix(int64(i), 0), step.status)
+		view := observe(&m, time.Unix(int64(i), 0), step.status)
 		var texts []string
 		for _, e := range view.Events[seen:] {
 			texts = append(texts, e.Text)
@@ -71,9 +77,9 @@ func TestMonitor_AnotherCluster(t *testing.T) {
 	var m monitor.Monitor
 	status := cluster(1, "n1l")
 	status.Cluster = "old"
-	m.Observe(time.Unix(0, 0), status)
+	observe(&m, time.Unix(0, 0), status)
 	status.Cluster = "new"
-	if events := m.Observe(time.Unix(1, 0), status).Events; len(events) != 2 || !strings.HasPrefix(events[1].Text, "Cluster new has replaced cluster old") {
+	if events := observe(&m, time.Unix(1, 0), status).Events; len(events) != 2 || !strings.HasPrefix(events[1].Text, "Cluster new has replaced cluster old") {
 		t.Errorf("the events are %v", events)
 	}
 }
@@ -82,11 +88,11 @@ func TestMonitor_Backups_ElectionIsNoEvent(t *testing.T) {
 	var m monitor.Monitor
 	status := cluster(1, "n1v")
 	status.Backups = &node.BackupStatus{Error: "no member makes backups"}
-	m.Observe(time.Unix(0, 0), cluster(1, "n1v"))
-	m.Observe(time.Unix(1, 0), status)
+	observe(&m, time.Unix(0, 0), cluster(1, "n1v"))
+	observe(&m, time.Unix(1, 0), status)
 	status = cluster(2, "n1l")
 	status.Backups = &node.BackupStatus{Member: "n1"}
-	if events := m.Observe(time.Unix(2, 0), status).Events; len(events) != 4 || events[2].Text != "n1 leads in term 2" || strings.Contains(fmt.Sprint(events), "backups") {
+	if events := observe(&m, time.Unix(2, 0), status).Events; len(events) != 4 || events[2].Text != "n1 leads in term 2" || strings.Contains(fmt.Sprint(events), "backups") {
 		t.Errorf("the events are %v", events)
 	}
 }
@@ -102,7 +108,7 @@ func TestMonitor_Samples(t *testing.T) {
 				s.Members[j].Calls = node.Calls{Writes: count, Durations: []uint64{0, count}}
 			}
 		}
-		view = m.Observe(time.Unix(int64(2*i), 0), s)
+		view = observe(&m, time.Unix(int64(2*i), 0), s)
 	}
 	var rates []float32
 	for _, s := range view.Samples {
@@ -117,7 +123,7 @@ func TestMonitor_KeepsOnlyTheNewest(t *testing.T) {
 	var m monitor.Monitor
 	var view monitor.View
 	for i := range uint64(2000) {
-		view = m.Observe(time.Unix(int64(i), 0), cluster(i+1, "n1l"))
+		view = observe(&m, time.Unix(int64(i), 0), cluster(i+1, "n1l"))
 	}
 	if len(view.Samples) != monitor.SamplesMax || len(view.Events) != monitor.EventsMax || view.Events[monitor.EventsMax-1].Text != "n1 leads in term 2000" {
 		t.Errorf("there are %d samples and the events %v", len(view.Samples), view.Events)
@@ -128,10 +134,10 @@ func TestMonitor_KeepsOnlyTheNewest(t *testing.T) {
 func TestMonitor_ReleasedFields(t *testing.T) {
 	status := cluster(1, "n1l", "n2v", "n3v")
 	status.Backups = &node.BackupStatus{Member: "n1", Error: "a\nb", Refused: true}
-	if view := new(monitor.Monitor).Observe(time.Unix(0, 0), status); view.Health != "ok" || view.Backups != "made by n1, none yet; refused: a; b" {
+	if view := observe(new(monitor.Monitor), time.Unix(0, 0), status); view.Health != "ok" || view.Backups != "made by n1, none yet; refused: a; b" {
 		t.Errorf("the health is %s, and the backups are %q", view.Health, view.Backups)
 	}
-	if view := new(monitor.Monitor).Observe(time.Unix(0, 0), cluster(1, "n1l", "n2c")); view.Health != "degraded" {
+	if view := observe(new(monitor.Monitor), time.Unix(0, 0), cluster(1, "n1l", "n2c")); view.Health != "degraded" {
 		t.Errorf("with a learner the health is %s", view.Health)
 	}
 }
