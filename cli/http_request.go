@@ -33,8 +33,7 @@ func (r *clientFlags) checkHTTPAddrs() error {
 		if err := checkAddress(addr, defaultHTTP); err != nil {
 			return usage("--http-addr: %v", err)
 		}
-		// The login must not travel in plain text against the user's word. The reverse, http:// with TLS, exposes nothing, and
-		// releases have accepted it.
+		// The login must not travel in plain text against the user's word. The reverse, http:// with TLS, exposes nothing.
 		if strings.HasPrefix(text, "https://") && r.tls == nil {
 			return usage("--http-addr: %q needs TLS, which no flag turns on: add --tls-ca or --secret-file, or write the address without https://", text)
 		}

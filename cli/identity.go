@@ -119,7 +119,7 @@ func (r *clientFlags) identifyHTTP(ctx context.Context, conn *http.ClientConn, m
 	if cluster == "" && m.ID == "" {
 		return nil
 	}
-	// The first question has no password. Only a node of release v0.4.0 or older hides from it that its cluster is another one.
+	// The first question has no password. A node of another cluster says so without a login.
 	code, found, err := r.askIdentity(ctx, conn, m, false)
 	if code == http.StatusUnauthorized {
 		if found.Cluster == "" && r.tls == nil { // any server may have a remembered address
@@ -147,7 +147,7 @@ func (r *clientFlags) identifyHTTP(ctx context.Context, conn *http.ClientConn, m
 // identity is what a server tells about itself. Each field may be empty.
 type identity struct{ Cluster, ID, Name, Error string }
 
-// askIdentity reads the status of a server, which every release has.
+// askIdentity reads the status of a server.
 func (r *clientFlags) askIdentity(ctx context.Context, conn *http.ClientConn, m node.Member, withLogin bool) (code int, found identity, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.memberURL(m, "/v1/status"), nil)
 	if err != nil {

@@ -11,7 +11,7 @@ func TestKnownCluster_Admit_FollowsOnlyRecoveries(t *testing.T) {
 	for answer, want := range map[string]bool{
 		"own a:1":                     true,
 		"other a:1":                   false,
-		"recovered own":               true, // release v0.2.0 names no ancestors
+		"recovered own":               true, // a recovery by release v0.2.0 has recorded no ancestors
 		"recovered own :ancestor=own": true,
 		"restored :ancestor=own":      false,
 		"restored own :ancestor=own :ancestor=recovered": false,

@@ -35,15 +35,15 @@ func clusterNamed(id string) inCluster {
 	return inCluster{&fake{reply: done}, func() string { return id }}
 }
 
-// olderAPI is the HTTP port of a release that ignores the header Quorate-Cluster. It records all requests but those for
+// plainAPI is an HTTP port that ignores the header Quorate-Cluster. It records all requests but those for
 // the status.
-type olderAPI struct {
+type plainAPI struct {
 	status string
 	mu     sync.Mutex
 	paths  []string // guarded by mu
 }
 
-func (o *olderAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (o *plainAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/v1/status" {
 		fmt.Fprint(w, o.status)
 		return
@@ -54,7 +54,7 @@ func (o *olderAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, "{}")
 }
 
-func (o *olderAPI) seen() []string {
+func (o *plainAPI) seen() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.paths)
@@ -75,7 +75,7 @@ func listenHTTP(t *testing.T, handler http.Handler) string {
 var httpCommands = []string{"rows get kv k", "rows put kv k {}", "rows delete kv k", "rows restore", "backup -", "verify", "log-level debug"}
 
 func TestIdentity_MountedAPI_IsReached(t *testing.T) {
-	far := &olderAPI{status: `{"cluster":"far","id":"1"}`}
+	far := &plainAPI{status: `{"cluster":"far","id":"1"}`}
 	run(t, "", "verify", "--addr", advertising(t, http.NotFoundHandler()), "--http-addr", listenHTTP(t, http.StripPrefix("/api", far))+"/api")
 	if len(far.seen()) != 1 {
 		t.Errorf("the API has seen %q", far.seen())
@@ -85,7 +85,7 @@ func TestIdentity_MountedAPI_IsReached(t *testing.T) {
 func TestIdentity_AnotherServer_GetsNoRequest(t *testing.T) {
 	for _, status := range []string{`{"cluster":"near","id":"1"}`, `{"cluster":"far","id":"2"}`, `{"cluster":"","id":"2"}`, "hello"} {
 		for _, line := range httpCommands {
-			near, far := &olderAPI{status: status}, &olderAPI{status: `{"cluster":"far","id":"1"}`}
+			near, far := &plainAPI{status: status}, &plainAPI{status: `{"cluster":"far","id":"1"}`}
 			args := append(strings.Fields(line), "--addr", advertising(t, near), "--timeout", "1m")
 			if got := run(t, "", args...); got.exit == 0 || !strings.Contains(got.log, "--http-addr") {
 				t.Errorf("%s with %s: %+v", line, status, got)

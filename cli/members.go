@@ -16,7 +16,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
@@ -340,7 +339,7 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 	for _, m := range slices.SortedFunc(slices.Values(status.Members), monitor.CompareMembers) {
 		fmt.Fprintf(table, "%s\t%s", memberCells(status, m), cmp.Or(m.Version, "-"))
 		if status.Backups != nil {
-			fmt.Fprint(table, "\t", hasSchedule(m))
+			fmt.Fprint(table, "\t", yes(m.Backups))
 		}
 		fmt.Fprintln(table)
 	}
@@ -354,15 +353,6 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 		fmt.Fprintf(w, "\nbackups  %s\n", escape(monitor.DescribeBackups(status.Backups)))
 	}
 	return p.printAttention(w, status, access)
-}
-
-// hasSchedule says whether a member has a backup schedule.
-func hasSchedule(m node.Member) string {
-	// Legacy(v0.2.0): a follower of that release does not tell.
-	if !m.Backups && m.Reached && m.LevelMax <= level.First && m.Role != node.Leader {
-		return "unknown"
-	}
-	return yes(m.Backups)
 }
 
 // lastContact returns how long ago a member that does not answer did.

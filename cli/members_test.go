@@ -116,7 +116,7 @@ func TestMembers_Backups(t *testing.T) {
 	const table = `
 NAME  ID  ADDRESS        ROLE    LAG  CONTACT    VERSION  BACKUP SCHEDULE
 n1    1   10.0.0.1:7302  leader  0    now        v1.2.0   no
-n2    2   10.0.0.2:7302  voter   2    now        v1.2.0   unknown
+n2    2   10.0.0.2:7302  voter   2    now        v1.2.0   no
 n3    3   10.0.0.3:7302  voter   -    1m30s ago  -        yes
 `
 	for command, want := range map[string]string{"members": table + line, "status": line} {

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/migrate"
 )
 
-// Legacy(v0.1.0): this command converts the data directories of that release.
+// Stored(v0.1.0): this command converts the data directories of that release.
 
 func (p *program) migrateCommand() *cobra.Command {
 	var config migrate.Config

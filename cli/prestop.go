@@ -254,8 +254,8 @@ func (w *teardownWatch) observe(status node.Status) bool {
 		if m.Stopping {
 			stopping++
 		} else if m.Reached {
-			// This voter stays, as far as anyone knows: it has no hook, its hook was killed and the mark has expired, or it
-			// runs v0.5.0 or older, which has no marks. It needs this node for a majority.
+			// This voter stays, as far as anyone knows: it has no hook, or its hook was killed and the mark has expired.
+			// It needs this node for a majority.
 			w.since = time.Time{}
 			return false
 		}

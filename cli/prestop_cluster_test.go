@@ -148,7 +148,7 @@ func TestPrestop_AVoterStays(t *testing.T) {
 			}
 		},
 		"its hook is killed meanwhile": func(c *hookedCluster) { c.hook(1, c.root, 15*time.Second) },
-		// Like a node of v0.5.0, it has a hook and no mark.
+		// It has a hook and no mark.
 		"its hook may not mark it": func(c *hookedCluster) {
 			hook := c.hook(1, c.app, time.Hour)
 			c.t.Cleanup(func() { hook() })

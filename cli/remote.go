@@ -142,7 +142,6 @@ func (r *clientFlags) check() (err error) {
 	if err := r.checkHTTPAddrs(); err != nil {
 		return err
 	}
-	r.choosePassword()
 	return nil
 }
 

@@ -53,9 +53,9 @@ func (r *clientFlags) postRows(ctx context.Context, route string, body openBody)
 		}
 		unknown = unknown || last.OutcomeUnknown
 		last.OutcomeUnknown = unknown
-		// Legacy(v0.3.0): that release has no routes for rows.
+		// A program that embeds a node may leave out the routes for rows.
 		if last.Code == quorate.CodeUnknownOperation {
-			last.Message = "rows needs a release after v0.3.0: upgrade " + members[0].Name
+			last.Message = "the HTTP API of " + members[0].Name + " does not serve rows: set httpapi.Config.Rows in its program"
 			continue
 		}
 		if _, stranger := errors.AsType[strangerError](last); stranger {

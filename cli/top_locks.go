@@ -38,7 +38,7 @@ func readLocks(ctx context.Context, nodes *clientFlags) lockPanel {
 	case err == nil:
 		return lockPanel{summary: &summary}
 	case quorate.CodeOf(err) == quorate.CodeUnknownOperation:
-		// Legacy(v0.3.0): that release has no lease.Overview.
+		// The nodes may run a release of the service that does not include lease.Service yet.
 		return lockPanel{}
 	}
 	return lockPanel{err: err}

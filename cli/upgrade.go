@@ -24,7 +24,11 @@ func (p *program) upgradeCommand() *cobra.Command {
 
 A cluster's level determines which formats its nodes store and send. Restart the
 nodes with the new release, one at a time. Until you run finish, the cluster stays
-at its level and any node can be rolled back to the old release.`,
+at its level and any node can be rolled back to the old release.
+
+A rolling upgrade starts from release v0.6.0 or later. A cluster below level 4 rises to
+that level by itself when a node of this release first leads it. Release v0.6.0
+supports level 4, so you can still roll back to it.`,
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -78,10 +82,6 @@ func finishUpgrade(ctx context.Context, nodes *clientFlags) (node.Status, error)
 	_, status, err := nodes.readStatus(ctx, nodes.timeout)
 	if err != nil {
 		return status, err
-	}
-	// Legacy(v0.2.0): that release reports no level, and does not know the command.
-	if status.Cluster != "" && status.Level == 0 {
-		return status, failed("the cluster stays at level 1: the node at %s runs Quorate release v0.2.0; upgrade it first", status.Peer)
 	}
 	if _, f := nodes.change(ctx, end, "FINISH-UPGRADE"); f != nil {
 		if f.mayHaveBeenApplied() {

@@ -44,7 +44,7 @@ or that a member has not taken part.`,
 			if choose := cmd.Flag("choose"); choose.Changed {
 				return p.chooseCopy(cmd.Context(), nodes, choose.Value.String())
 			}
-			answer, err := nodes.postIntegrity(cmd.Context(), "verify", "", "verification", "v0.3.0")
+			answer, err := nodes.postIntegrity(cmd.Context(), "verify", "", "verification")
 			if err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ func (p *program) chooseCopy(ctx context.Context, nodes *clientFlags, member str
 		return usage("--choose needs the name or id of a member")
 	}
 	body, _ := json.Marshal(map[string]string{"member": member}) // strings always have JSON
-	answer, err := nodes.postIntegrity(ctx, "choose", string(body), "choice", "v0.4.0")
+	answer, err := nodes.postIntegrity(ctx, "choose", string(body), "choice")
 	if err != nil {
 		return err
 	}
@@ -86,15 +86,14 @@ func (p *program) chooseCopy(ctx context.Context, nodes *clientFlags, member str
 	return printed(err)
 }
 
-// postIntegrity sends a request to one member after another, and returns the first result. Errors call it by a noun, and name
-// the last release that lacks it.
-func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun, lacking string) ([]byte, error) {
+// postIntegrity sends a request to one member after another, and returns the first result. Errors call it by a noun.
+func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun string) ([]byte, error) {
 	_, status, err := r.readStatus(ctx, r.timeout)
 	if err != nil {
 		return nil, err
 	}
 	var last *failure
-	var outdated []string
+	var lacking []string
 	for _, m := range r.httpMembers(status) {
 		code, answer, err := r.askMember(ctx, m, http.MethodPost, "/v1/integrity/"+route, body)
 		switch {
@@ -105,17 +104,17 @@ func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun, lack
 		case code == http.StatusOK:
 			return answer, nil
 		case code == http.StatusNotFound && codeOf(answer) != quorate.CodeNotFound:
-			// Legacy(v0.4.0): that release lacks the route choose, and earlier releases also lack verify.
-			outdated = append(outdated, m.Name)
+			// A program that embeds a node may leave out the route.
+			lacking = append(lacking, m.Name)
 		case slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, code): // another member would say the same
 			return nil, failed("%s", errorText(code, answer))
 		default:
 			last = unavailable(false, "the %s through %s has not ended: %s", noun, m.Name, errorText(code, answer))
 		}
 	}
-	if last == nil && len(outdated) > 0 {
-		slices.Sort(outdated)
-		return nil, failed("%s needs a release after %s: upgrade %s", noun, lacking, strings.Join(outdated, ", "))
+	if last == nil && len(lacking) > 0 {
+		slices.Sort(lacking)
+		return nil, failed("the HTTP API of %s does not serve a %s", strings.Join(lacking, ", "), noun)
 	}
 	if last != nil && len(r.httpAddrs) > 0 {
 		last.Message += "; give --http-addr the address of a member that can serve"

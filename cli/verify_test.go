@@ -36,7 +36,7 @@ func TestVerify_Results(t *testing.T) {
 	const (
 		sound   = `200 {"members":[{"name":"n2"},{"name":"n1"}],"comparison":{"index":7,"members":["n1","n2"]}}`
 		damaged = `200 {"members":[{"name":"n1","found":["bad\u001b[2J"]}],"comparison":{"differences":[{"table":"k\nv","members":["n1"]}]}}`
-		older   = `404 {"error":"there is no POST","code":"unknown_operation"}`
+		lacking = `404 {"error":"there is no POST","code":"unknown_operation"}`
 	)
 	for _, tt := range []struct {
 		answers  []string
@@ -45,15 +45,15 @@ func TestVerify_Results(t *testing.T) {
 		out, log string
 	}{
 		{[]string{sound}, "table", 0, "NAME  FILES\nn1    sound\nn2    sound\n\nthe contents of n1, n2 are equal, up to entry 7\n", ""},
-		{[]string{older, `503 {}`, sound}, "json", 0, sound[4:] + "\n", ""},
+		{[]string{lacking, `503 {}`, sound}, "json", 0, sound[4:] + "\n", ""},
 		{[]string{`200 {"members":[{"name":"n1"}]}`}, "table", 0, "the cluster has one member", ""},
 		{[]string{`200 {"members":[{"name":"n1"},{"name":"n2"}]}`}, "table", 0, "the only voter and its observers could not", ""},
 		{[]string{damaged}, "table", 1, `damaged: bad\u001b[2J`, `table k\u000av differs from the majority on n1`},
 		{[]string{damaged}, "json", 1, damaged[4:], `"code":"failed"`},
 		{[]string{`200 {"members":[{"name":"n1","error":"it is down"}],"incomplete":"alone"}`}, "table", 1, "not verified: it is down", "not compared: alone"},
-		{[]string{older, older}, "table", 1, "", "a release after v0.3.0: upgrade n1, n2"},
+		{[]string{lacking, lacking}, "table", 1, "", "the HTTP API of n1, n2 does not serve a verification"},
 		{[]string{`403 {"error":"it needs +@admin"}`, sound}, "table", 1, "", "+@admin"},
-		{[]string{`503 {"error":"no leader"}`, older}, "table", 4, "", "no leader"},
+		{[]string{`503 {"error":"no leader"}`, lacking}, "table", 4, "", "no leader"},
 		{[]string{`200 {}`}, "table", 1, "", "not a valid verification"},
 	} {
 		got := run(t, "", "verify", "--addr", verifying(t, tt.answers...), "-o", tt.output, "--timeout", "1m")
@@ -92,7 +92,7 @@ func TestStatus_Integrity(t *testing.T) {
 		ago := func(d time.Duration) string { return time.Now().Add(-d).UTC().Format(time.RFC3339) }
 		status := fmt.Sprintf(`{"id":"1","leader":"1","integrity":{"verified":%[1]q},"members":[
 {"id":"1","name":"n1","voter":true,"reached":true,"integrity":{"comparison":{"ended":%[1]q,"differences":[{"table":"k\nv","members":["n2"]}]},
- "repairs":[{"at":%[2]q,"damage":{"cause":"long ago"}},{"at":%[1]q,"method":"refilled","folder":"damaged-1","damage":{"cause":"rot"}}]}},
+ "repairs":[{"at":%[2]q,"damage":{"cause":"long ago"}},{"at":%[1]q,"method":"refilled","flacking":"damaged-1","damage":{"cause":"rot"}}]}},
 {"id":"2","name":"n2","voter":true,"reached":true,"integrity":{"damage":{"kind":"contents","found":%[1]q,"cause":"\u001b[2J","next":"wait"}}}]}`,
 			ago(time.Hour), ago(8*24*time.Hour))
 		addr := mustServe(t, &fake{reply: done}, withStatus(status))
