@@ -126,3 +126,8 @@ func scheme(config *tls.Config) string {
 	}
 	return "http"
 }
+
+func isInteger(word string) bool {
+	_, err := strconv.ParseInt(word, 10, 64)
+	return err == nil
+}

@@ -5,8 +5,8 @@
 // the order of the fields, or flags; boolean options can only be flags. Its help is the text given
 // to quorate.Write or quorate.Read and the doc tags of the fields. An integer with the tag unit:"ms"
 // is typed as a duration, such as 90s. If a built-in command already has the name, the operation's
-// command gets the prefix call-: an operation STATUS becomes call-status. Commands added after
-// release v0.2.0, such as upgrade, yield to an operation instead, and are always reachable with the
+// command gets the prefix call-: an operation STATUS becomes call-status. Some built-in
+// commands, such as upgrade, yield to an operation instead, and are always reachable with the
 // prefix quorate-, as in quorate-upgrade. If a flag of the client, such as --id or --timeout, has the
 // name of an argument, the argument's flag gets the prefix arg-. A command line that may confuse
 // the two names gets a warning.
@@ -32,7 +32,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
@@ -154,8 +153,6 @@ type program struct {
 	// run commands on virtual time.
 	network *dial.Dialer
 	sleep   func(time.Duration)
-	// borrowed is the flags with a separate variable that the plain one has set.
-	borrowed []*pflag.Flag
 }
 
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
@@ -209,15 +206,9 @@ serve uses 9 when a restart would not help: see serve --help.`,
 	if len(bridge.Watches(p.service)) > 0 {
 		root.AddCommand(p.watchCommand())
 	}
-	builtIn, kvCommands := root.Commands(), p.kvCommands()
-	if p.namedKV() {
-		// Legacy(v0.2.0): these commands win over the operations of such a service, as in that release.
-		builtIn = slices.Concat(builtIn, kvCommands)
-	}
-	root.AddCommand(p.operationCommands(builtIn)...)
+	root.AddCommand(p.operationCommands(root.Commands())...)
 	p.reserveShadowing(root)
-	p.addYielding(root, kvCommands)
-	p.addExec(root)
+	p.addYielding(root)
 	p.bindEnvironment(root)
 	p.useOverview(root)
 	keepHelpPlain(root)

@@ -53,8 +53,8 @@ func TestOperation_ArgumentsOfKV(t *testing.T) {
 		{"", []string{"cas", "k", "8", "--string", "--ttl", "1s"}, kv.Cas{Key: "k", Value: text("8"), TTL: new(int64(1000))}},
 		{"", []string{"cas", "k", "8", "--expect", `"7"`, "--json", "--keepttl"}, kv.Cas{Key: "k", Value: number(8), Expect: new(text("7")), KeepTTL: new(true)}},
 		{"", []string{"mput", "a", `"1"`, "2", "2", "--json"}, kv.MPut{Pairs: []quorate.Value{text("a"), text("1"), text("2"), number(2)}}},
-		{`{"value":"7","revision":3,"index":3}` + "\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: text("7")}},
-		{`{"value":7,"revision":3,"index":3}` + "\r\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: number(7)}},
+		{`{"value":"7","revision":3}` + "\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: text("7")}},
+		{`{"value":7,"revision":3,"more":1}` + "\r\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: number(7)}},
 		{`{"base64":"/w=="}`, []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: text("\xff")}},
 		{"piped", []string{"put", "a+20+2B+FF", "--value", "+2D", "--escaped"}, kv.Put{Key: "a +\xff", Value: text("-")}},
 		{"", []string{"put", "k", "+40ann", "--string", "--escaped"}, kv.Put{Key: "k", Value: text("@ann")}},
@@ -108,7 +108,7 @@ func TestAddr_URL(t *testing.T) {
 func TestStale_AgeInJSON(t *testing.T) {
 	node := &fake{reply: quorate.Reply{Value: values.Bytes("green"), Revision: 17, Age: 12*time.Millisecond + 300}}
 	addr := mustServe(t, node)
-	const answer = `{"value":"green","revision":17,"index":17,"age":"12ms"}` + "\n"
+	const answer = `{"value":"green","revision":17,"age":"12ms"}` + "\n"
 	for form, want := range map[string]string{"json": answer, "table": "green\n", "raw": "green"} {
 		got := run(t, "", "get", "color", "--addr", addr, "--stale", "500ms", "-o", form)
 		if read := node.last(t).StaleMax; got.exit != 0 || got.out != want || read != time.Duration(500*time.Millisecond) {
@@ -128,19 +128,19 @@ func TestOutput_Formats(t *testing.T) {
 		form, want string
 	}{
 		{big, "table", "9007199254740993\n"},
-		{big, "json", `{"value":9007199254740993,"revision":17,"index":17}` + "\n"},
+		{big, "json", `{"value":9007199254740993,"revision":17}` + "\n"},
 		{big, "raw", "9007199254740993"},
 		{text, "table", "a<b\n\n"},
 		{text, "raw", "a<b\n"},
-		{text, "json", `{"value":"a<b\n","revision":17,"index":17}` + "\n"},
+		{text, "json", `{"value":"a<b\n","revision":17}` + "\n"},
 		{values.Bytes("\xff\x00"), "table", `{"base64":"/wA="}` + "\n"},
-		{values.Bytes("\xff\x00"), "json", `{"value":{"base64":"/wA="},"revision":17,"index":17}` + "\n"},
+		{values.Bytes("\xff\x00"), "json", `{"value":{"base64":"/wA="},"revision":17}` + "\n"},
 		{values.Bytes("\xff\x00"), "raw", "\xff\x00"},
 		{values.Bool(true), "table", "true\n"},
 		{values.Bool(false), "raw", "false"},
 		{quorate.Value{}, "table", "\n"},
 		{quorate.Value{}, "raw", ""},
-		{quorate.Value{}, "json", `{"value":null,"revision":17,"index":17}` + "\n"},
+		{quorate.Value{}, "json", `{"value":null,"revision":17}` + "\n"},
 		{values.List(values.Int(1), values.Bytes("a")), "table", "1\na\n"},
 		{values.List(values.Int(1), values.Bytes("a")), "raw", "1\na\n"},
 	} {
@@ -370,7 +370,7 @@ func TestRun_CommandsOfOtherService(t *testing.T) {
 			t.Errorf("%s in the help of a service with INC and DELETE: want %v:\n%s", verb, want, text)
 		}
 	}
-	for _, args := range [][]string{{"get", "k"}, {"delete", "k", "l"}, {"exec", "GET", "k"}} {
+	for _, args := range [][]string{{"get", "k"}, {"delete", "k", "l"}} {
 		if exit := cli.Run(t.Context(), tickets, args, strings.NewReader(""), &out, &log); exit != 2 {
 			t.Errorf("%s without an operation for it: exit %d", args, exit)
 		}

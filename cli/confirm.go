@@ -23,16 +23,13 @@ import (
 func (p *program) confirmSlips(given *argumentFlags) {
 	run := given.cmd.RunE
 	given.cmd.RunE = func(cmd *cobra.Command, words []string) error {
-		places := slices.DeleteFunc(slices.Clone(given.flags), func(f *argumentFlag) bool { return !f.isWord() })
-		if len(words) > len(places) { // see switchesAsWords
-			places = given.flags
-		}
-		return p.confirm(cmd.Context(), p.slip(given, places, words), func() error { return run(cmd, words) })
+		return p.confirm(cmd.Context(), p.slip(given, words), func() error { return run(cmd, words) })
 	}
 }
 
-// slip describes the probable mistake in the words for some arguments, or returns "".
-func (p *program) slip(given *argumentFlags, places []*argumentFlag, words []string) string {
+// slip describes the probable mistake in the words of a command, or returns "".
+func (p *program) slip(given *argumentFlags, words []string) string {
+	places := slices.DeleteFunc(slices.Clone(given.flags), func(f *argumentFlag) bool { return !f.isWord() })
 	if !given.op.Writes() || len(words) > len(places) {
 		return ""
 	}
@@ -40,7 +37,6 @@ func (p *program) slip(given *argumentFlags, places []*argumentFlag, words []str
 	for i, word := range words {
 		f, mistake := places[i], ""
 		switch {
-		case !f.isWord():
 		case given.op.Name() == "FLUSH" && p.has("FLUSH", kv.Flush{}):
 			mistake = "is not a prefix: flush deletes ALL keys that sort after it (for a prefix, use delete-prefix)"
 		case f.argument.Name == "after" && returnsPages(given.op):

@@ -13,7 +13,6 @@ import (
 
 	"github.com/quorate/quorate/internal/demo"
 	"github.com/quorate/quorate/internal/sys/ports"
-	"github.com/quorate/quorate/kv"
 )
 
 func (p *program) demoCommand() *cobra.Command {
@@ -68,11 +67,7 @@ func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 	}
 	defer removeTemporary(dir)
 	addrs := opened.Addrs()
-	service := p.service
-	if !p.hasKV {
-		service = kv.Service // see namedKV
-	}
-	cluster, err := demo.Start(ctx, demo.Config{Service: service, Dir: dir, HTTP: addrs[ports.HTTP], Log: log.Logger})
+	cluster, err := demo.Start(ctx, demo.Config{Service: p.service, Dir: dir, HTTP: addrs[ports.HTTP], Log: log.Logger})
 	if ctx.Err() != nil && err != nil {
 		return nil
 	} else if err != nil {

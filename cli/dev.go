@@ -77,6 +77,7 @@ func (p *program) firstCall() (command, path string) {
 
 // dirName returns the name of the service for file names. It does not depend on the file name of the program.
 func (p *program) dirName() string {
+	// Stored(v0.6.0): a service that only has the name of the built-in one has its data in this directory too.
 	if p.namedKV() {
 		return builtInName
 	}

@@ -33,13 +33,16 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 	})
 	check := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if err := p.refuseBuiltInVariables(cmd.Flags()); err != nil {
+			return delayHookFailure(cmd, err)
+		}
 		if err := p.fromEnvironment(cmd.Flags()); err != nil {
 			return delayHookFailure(cmd, err)
 		}
 		if err := fromConfigFile(cmd.Flags()); err != nil {
 			return err
 		}
-		if err := p.fromOldVariables(cmd.Flags()); err != nil {
+		if err := p.refuseRetiredVariables(cmd.Flags()); err != nil {
 			return err
 		}
 		if check == nil {
@@ -57,8 +60,8 @@ func isArgument(f *pflag.Flag) bool {
 
 // variable returns the environment variable of a flag.
 func (p *program) variable(flag string) string {
-	if builtIn := variableName(builtInName, flag); p.namedKV() && (p.hasKV || os.Getenv(builtIn) != "") {
-		return builtIn
+	if p.namedKV() && p.hasKV {
+		return variableName(builtInName, flag)
 	}
 	return variableName(p.service.Name(), flag)
 }
@@ -80,10 +83,6 @@ func variableName(prefix, flag string) string {
 func (p *program) fromEnvironment(flags *pflag.FlagSet) (err error) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		variable := p.variableOf(f)
-		// Legacy(v0.3.0): the plain variable applies if the separate one is not set; see env_separate.go.
-		if os.Getenv(variable) == "" {
-			variable = p.variable(f.Name)
-		}
 		value := os.Getenv(variable)
 		if err != nil || f.Changed || value == "" || f.Name == "help" || isArgument(f) {
 			return
@@ -91,9 +90,6 @@ func (p *program) fromEnvironment(flags *pflag.FlagSet) (err error) {
 		if bad := f.Value.Set(value); bad != nil {
 			err = usage("environment variable %s %s", variable, describeInvalid(f, value, bad))
 			return
-		}
-		if variable != p.variableOf(f) {
-			p.borrowed = append(p.borrowed, f)
 		}
 		f.Changed = true
 	})

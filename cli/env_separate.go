@@ -1,19 +1,16 @@
 package cli
 
 import (
-	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
 // A variable applies to every command with a flag of its name, and the job of lock inherits it. So a flag whose name
-// means something else to another command has a separate variable, with the name of its command in it. Release
-// v0.3.0 documented the plain variable, which therefore still applies if the separate one is not set.
+// means something else to another command has a separate variable, with the name of its command in it.
 
-// separateFlags has those flags, by command. put reads TTL, scan LIMIT, and members WAIT.
+// separateFlags has those flags, by command. members reads WAIT, and put and scan refuse TTL and LIMIT.
 var separateFlags = map[string][]string{"lock": {"ttl", "limit", "wait"}}
 
 // variableMark is the annotation of a flag with a separate variable. It has the name that takes the place of the flag's.
@@ -26,27 +23,13 @@ func separateVariable(cmd *cobra.Command, f *pflag.Flag) {
 	}
 }
 
-// variableOf returns the variable of a flag that the help shows.
-func (p *program) variableOf(f *pflag.Flag) string {
-	if separate := f.Annotations[variableMark]; separate != nil {
-		return p.variable(separate[0])
-	}
-	return p.variable(f.Name)
-}
+// variableOf returns the variable of a flag.
+func (p *program) variableOf(f *pflag.Flag) string { return p.variable(variableKey(f)) }
 
-// jobEnvironment returns the environment for a child process. A plain variable that this command has taken for a flag
-// with a separate one is renamed, so that it means the same to the child.
-//
-// Legacy(v0.3.0): only the plain variables, which that release documented, need to be renamed.
-func (p *program) jobEnvironment() []string {
-	environment := os.Environ()
-	for _, f := range p.borrowed {
-		plain := p.variable(f.Name)
-		environment = slices.DeleteFunc(environment, func(pair string) bool {
-			name, _, _ := strings.Cut(pair, "=")
-			return strings.EqualFold(name, plain) // as Windows compares names
-		})
-		environment = append(environment, p.variableOf(f)+"="+os.Getenv(plain))
+// variableKey returns the name from which the variable of a flag is made.
+func variableKey(f *pflag.Flag) string {
+	if separate := f.Annotations[variableMark]; separate != nil {
+		return separate[0]
 	}
-	return environment
+	return f.Name
 }

@@ -23,7 +23,7 @@ func TestVariables_HaveOneMeaning(t *testing.T) {
 		meanings[variable][meaning] = command
 	}
 	for _, name := range []string{"string", "ttl", "nx", "xx", "limit", "values"} {
-		add(p.variable(name), "as in release v0.1.0", "put, mput, cas or scan")
+		add(p.variable(name), "retired", "put, mput, cas or scan")
 	}
 	add(p.variable("lock-token"), "the token", "the job of lock")
 	var visit func(*cobra.Command)
@@ -45,14 +45,13 @@ func TestVariables_HaveOneMeaning(t *testing.T) {
 	}
 }
 
-func TestSeparateVariables_Job(t *testing.T) {
-	for _, c := range []struct{ variables, args, flag, job string }{
-		{"QUORATE_LOCK_TTL=4s", "", "ttl=4s", "QUORATE_LOCK_TTL=4s"},
-		{"QUORATE_TTL=4s", "", "ttl=4s", "QUORATE_LOCK_TTL=4s"},
-		{"QUORATE_LOCK_TTL=4s QUORATE_TTL=1h", "", "ttl=4s", "QUORATE_LOCK_TTL=4s QUORATE_TTL=1h"},
-		{"QUORATE_TTL=1h", "--ttl 4s", "ttl=4s", "QUORATE_TTL=1h"},
-		{"QUORATE_LIMIT=3", "", "limit=3", "QUORATE_LOCK_LIMIT=3"},
-		{"QUORATE_WAIT=5s", "", "wait=5s", "QUORATE_LOCK_WAIT=5s"},
+func TestSeparateVariables_SetTheirFlags(t *testing.T) {
+	for _, c := range []struct{ variables, args, flag string }{
+		{"QUORATE_LOCK_TTL=4s", "", "ttl=4s"},
+		{"QUORATE_LOCK_TTL=4s QUORATE_TTL=1h", "", "ttl=4s"},
+		{"QUORATE_TTL=1h", "--ttl 4s", "ttl=4s"},
+		{"QUORATE_LOCK_LIMIT=3", "", "limit=3"},
+		{"QUORATE_LOCK_WAIT=5s QUORATE_WAIT=1s", "", "wait=5s"},
 	} {
 		t.Run(c.variables, func(t *testing.T) {
 			for pair := range strings.FieldsSeq(c.variables) {
@@ -72,13 +71,6 @@ func TestSeparateVariables_Job(t *testing.T) {
 			}
 			if name, want, _ := strings.Cut(c.flag, "="); lock.Flags().Lookup(name).Value.String() != want {
 				t.Errorf("--%s is %v, want %s", name, lock.Flags().Lookup(name).Value, want)
-			}
-			job := slices.DeleteFunc(p.jobEnvironment(), func(pair string) bool {
-				name, _, _ := strings.Cut(strings.Replace(pair, "LOCK_", "", 1), "=")
-				return !slices.Contains([]string{"QUORATE_TTL", "QUORATE_LIMIT", "QUORATE_WAIT"}, name)
-			})
-			if slices.Sort(job); strings.Join(job, " ") != c.job {
-				t.Errorf("the job inherits %q, want %s", job, c.job)
 			}
 		})
 	}

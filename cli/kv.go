@@ -32,26 +32,21 @@ func (p *program) has(name string, sample any) bool {
 }
 
 // namedKV reports whether the service has the name of the built-in one.
-//
-// Legacy(v0.2.0): that release took each such service for the built-in one, so the service keeps its commands, its
-// variables and its directory.
 func (p *program) namedKV() bool { return p.service.Name() == kv.Service.Name() }
 
-// kvCommands returns the commands that only the key-value service has. A service that only has its name
-// keeps them, hidden.
+// kvCommands returns the commands that only the key-value service has.
 func (p *program) kvCommands() []*cobra.Command {
-	if !p.hasKV && !p.namedKV() {
+	if !p.hasKV {
 		return nil
 	}
-	commands := []*cobra.Command{p.exportCommand(), p.importCommand(), p.demoCommand()}
-	for _, cmd := range commands {
-		cmd.Hidden = !p.hasKV
-	}
-	return commands
+	return []*cobra.Command{p.exportCommand(), p.importCommand(), p.demoCommand()}
 }
 
 // acceptKVForms adds the spellings that only operations of the key-value service have.
 func (p *program) acceptKVForms(given *argumentFlags) {
+	if given.op.Name() == "SCAN" && p.has("SCAN", kv.Scan{}) {
+		given.flag("limit").convert = limitOfPage
+	}
 	if !p.hasKV {
 		return
 	}
@@ -71,7 +66,7 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 		}
 	case "COPY", "RENAME":
 		if f := given.flag("to_db"); f != nil {
-			f.flagOnly = true // a third word is the switch before it
+			f.flagOnly = true // a third word, such as 1, may be meant for the switch before it
 		}
 	case "DELETE_PREFIX":
 		if p.isDeletePrefix(given) {
@@ -86,6 +81,14 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 
 func (p *program) isDeletePrefix(given *argumentFlags) bool {
 	return given.op.Name() == "DELETE_PREFIX" && p.has("DELETE_PREFIX", kv.DeletePrefix{Prefix: "k"})
+}
+
+// limitOfPage returns the limit for one call of kv.Scan. The limit of the command applies to all pages, and may be higher.
+func limitOfPage(text string) string {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > kv.ScanMax {
+		return strconv.Itoa(kv.ScanMax)
+	}
+	return text
 }
 
 // timeAsMilliseconds converts a time to milliseconds since 1970, and returns any other text as it is.

@@ -28,7 +28,7 @@ func TestKV_UnderAnotherName(t *testing.T) {
 	}
 }
 
-// Release v0.2.0 took this service for the built-in one. What worked there still does.
+// Such a service has its own variables, and shares only the name of the data directory.
 func TestKV_OnlyTheName(t *testing.T) {
 	other := quorate.Define("kv", quorate.Write[promote]("EXPORT", "Ship abroad."))
 	help := runService(t.Context(), t, other, "", "--help").out + runService(t.Context(), t, other, "", "dev", "--help").out
@@ -37,12 +37,8 @@ func TestKV_OnlyTheName(t *testing.T) {
 			t.Errorf("the help has %q: %t", text, !want)
 		}
 	}
-	addr := mustServe(t, &fake{service: other, reply: done})
-	for _, set := range [][2]string{{addr, ""}, {"invalid", addr}} {
-		t.Setenv("KV_ADDR", set[0])
-		t.Setenv("QUORATE_ADDR", set[1])
-		if got := runService(t.Context(), t, other, "", "call-export", "gold"); got.exit != 0 {
-			t.Errorf("KV_ADDR and QUORATE_ADDR are %q: %+v", set, got)
-		}
+	t.Setenv("KV_ADDR", mustServe(t, &fake{service: other, reply: done}))
+	if got := runService(t.Context(), t, other, "", "call-export", "gold"); got.exit != 0 {
+		t.Errorf("with KV_ADDR: %+v", got)
 	}
 }

@@ -17,7 +17,7 @@ import (
 func (p *program) runHolding(interrupt context.Context, hold *lease.Hold, command []string) error {
 	code, err := job.Command{
 		Args:  command,
-		Env:   append(p.jobEnvironment(), p.variable("lock-token")+"="+strconv.FormatUint(hold.Token(), 10)),
+		Env:   append(os.Environ(), p.variable("lock-token")+"="+strconv.FormatUint(hold.Token(), 10)),
 		Stdin: p.in, Stdout: unescaped(p.out), Stderr: unescaped(p.log),
 		ForwardSignals: p.ownsSignals,
 	}.Run(interrupt, hold)

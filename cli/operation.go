@@ -24,6 +24,11 @@ func (p *program) operationCommands(others []*cobra.Command) (commands []*cobra.
 	for _, cmd := range others {
 		taken[cmd.Name()] = true
 	}
+	if p.namedKV() {
+		// Under this name, export, import and demo do not yield to an operation. Their names stay taken in a service that
+		// lacks them, so that a script which has called one of them does not call an operation instead.
+		taken["export"], taken["import"], taken["demo"] = true, true, true
+	}
 	p.commandOf = make(map[string]string)
 	p.calls = nil
 	operations := p.service.Operations()
@@ -82,9 +87,8 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 	}
 	if p.isDeletePrefix(given) {
 		p.adaptDeletePrefix(given, nodes)
-	} else {
-		p.acceptOldForms(given, nodes)
 	}
+	p.refuseRetiredForms(given)
 	p.confirmSlips(given)
 	given.acceptEscapes()
 	return cmd

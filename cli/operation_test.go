@@ -184,7 +184,7 @@ func TestOperation_WordsAndFlags(t *testing.T) {
 			node := &fake{service: c.service, reply: done}
 			addr := mustServe(t, node)
 			got := runOf(t, c.service, append(c.args[:1:1], append([]string{"--addr", addr, "-o", "json"}, c.args[1:]...)...)...)
-			if got.exit != 0 || got.out != `{"value":1,"revision":17,"index":17}`+"\n" {
+			if got.exit != 0 || got.out != `{"value":1,"revision":17}`+"\n" {
 				t.Fatalf("exit %d, output %q: %s", got.exit, got.out, got.log)
 			}
 			if sent := node.last(t); !sameCall(t, c.service, sent, c.want) {
@@ -294,7 +294,7 @@ func TestEnvironment_NamedAfterService(t *testing.T) {
 	t.Setenv("TICKETS_ADDR", addr)
 	t.Setenv("TICKETS_OUTPUT", "json")
 	t.Setenv("TICKETS_QUEUE", "visa")
-	if got := runOf(t, tickets, "take", "car"); got.exit != 0 || !sameCall(t, tickets, node.last(t), Take{Queue: "car"}) || got.out != `{"value":1,"revision":17,"index":17}`+"\n" {
+	if got := runOf(t, tickets, "take", "car"); got.exit != 0 || !sameCall(t, tickets, node.last(t), Take{Queue: "car"}) || got.out != `{"value":1,"revision":17}`+"\n" {
 		t.Errorf("exit %d, output %q: %s", got.exit, got.out, got.log)
 	}
 	if got := runOf(t, tickets, "take"); got.exit != 2 || !strings.HasPrefix(got.log, `{"error":"QUEUE is missing`) {

@@ -103,7 +103,6 @@ func rows(v quorate.Value) (table [][]quorate.Value, ok bool) {
 func replyJSON(reply quorate.Reply, aged bool) []byte {
 	text := append([]byte(`{"value":`), jsonOf(reply.Value)...)
 	text = strconv.AppendUint(append(text, `,"revision":`...), reply.Revision, 10)
-	text = appendIndex(text, reply.Revision)
 	if aged {
 		text = fmt.Appendf(text, `,"age":%q`, reply.Age.Round(ageUnit).String())
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
 )
@@ -196,8 +197,18 @@ func TestPasswordAndTLS(t *testing.T) {
 // withStatus makes a node that sees itself so.
 func withStatus(text string) func(*respapi.Config) {
 	return func(c *respapi.Config) {
-		c.Status = func(context.Context) any { return json.RawMessage(text) }
+		c.Status = func(context.Context) any { return json.RawMessage(withConcerns(text)) }
 	}
+}
+
+// withConcerns adds to a status what needs attention, as a node does. It leaves any other text as it is.
+func withConcerns(text string) string {
+	var status node.Status
+	if json.Unmarshal([]byte(text), &status) != nil || status.Attention != nil {
+		return text
+	}
+	concerns, _ := json.Marshal(status.Concerns()) // they consist of strings and times
+	return strings.TrimSuffix(text, "}") + `,"attention":` + string(concerns) + "}"
 }
 
 func TestStatus_Output(t *testing.T) {
@@ -228,7 +239,7 @@ warning  the node at 127.0.0.1:3 is not member n3 of this cluster
 		if got := run(t, "", "status", "--addr", nobody(t)+","+node); got.exit != 0 || withoutCommand(got.out, "members remove n3") != want {
 			t.Errorf("exit %d, errors %q, output:\n%s", got.exit, got.log, got.out)
 		}
-		compact := strings.ReplaceAll(answer, "\n", "")
+		compact := strings.ReplaceAll(withConcerns(answer), "\n", "")
 		if got := run(t, "", "status", "--addr", node, "-o", "json"); got.exit != 0 || got.out != compact+"\n" {
 			t.Errorf("exit %d, errors %q, JSON:\n%s", got.exit, got.log, got.out)
 		}
@@ -273,12 +284,12 @@ func TestOutput_Rows(t *testing.T) {
 	}
 	mustRun("3\n", "mput", "a", "1", "b", "two", "c", "\xff")
 	mustRun("1\n\ntwo\n{\"base64\":\"/w==\"}\n", "mget", "a", "nothing", "b", "c")
-	mustRun(`{"value":[1,null],"revision":1,"index":1}`+"\n", "mget", "a", "nothing", "-o", "json")
+	mustRun(`{"value":[1,null],"revision":1}`+"\n", "mget", "a", "nothing", "-o", "json")
 	mustRun("1\n\n", "mget", "a", "nothing", "-o", "raw")
 	mustRun("true\n", "expire", "a", "90s")
 	mustRun(`{"ttl":90000,"until":1000090000}`+"\n", "ttl", "a")
 	mustRun(`{"ttl":null,"until":null}`+"\n", "ttl", "b")
-	mustRun(`{"value":{"ttl":90000,"until":1000090000},"revision":2,"index":2}`+"\n", "ttl", "a", "-o", "json")
+	mustRun(`{"value":{"ttl":90000,"until":1000090000},"revision":2}`+"\n", "ttl", "a", "-o", "json")
 	mustRun("true\n", "persist", "a")
 	mustRun("false\n", "persist", "a")
 	mustRun(`{"held":true,"results":[{"value":2},{"value":null}]}`+"\n", "txn", `{"if":[{"get":{"key":"a"},"equals":1}],"then":[{"inc":{"key":"a"}},{"getput":{"key":"d","value":1}}]}`)
@@ -321,7 +332,7 @@ func TestScan_Pages(t *testing.T) {
 		{[]string{"scan", "nothing"}, "", 1},
 		{[]string{"scan", "\xff", "--values"}, odd + "\t" + `{"base64":"/g=="}` + "\n", 1},
 		{[]string{"scan", "\xff", "--values", "-o", "raw"}, "\xff\t\xfe\n", 1},
-		{[]string{"scan", "k/000", "--limit", "2", "-o", "json"}, `{"value":{"keys":["k/0000","k/0001"],"values":[],"next":"k/0001","more":true,"versions":[]},"revision":1,"index":1}` + "\n", 1},
+		{[]string{"scan", "k/000", "--limit", "2", "-o", "json"}, `{"value":{"keys":["k/0000","k/0001"],"values":[],"next":"k/0001","more":true,"versions":[]},"revision":1}` + "\n", 1},
 	} {
 		before := len(state.Calls)
 		got := run(t, "", append(c.args, "--addr", node)...)

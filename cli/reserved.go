@@ -10,9 +10,9 @@ import (
 // reservedPrefix begins a name under which a built-in command is always reachable.
 const reservedPrefix = "quorate-"
 
-// addYielding adds the built-in commands that came after release v0.2.0. An operation of the same name
-// keeps its command, so these are added last. A new built-in command belongs here.
-func (p *program) addYielding(root *cobra.Command, kvCommands []*cobra.Command) {
+// addYielding adds the built-in commands that yield to an operation of the same name, so these are added last. A new
+// built-in command belongs here: otherwise it would take the name from the operation of an existing service.
+func (p *program) addYielding(root *cobra.Command) {
 	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand(), p.prestopCommand(), p.openAPICommand(), p.verifyCommand(), p.rowsCommand(), p.logLevelCommand()} {
 		name := cmd.Name()
 		addReserved(root, cmd)
@@ -20,7 +20,7 @@ func (p *program) addYielding(root *cobra.Command, kvCommands []*cobra.Command) 
 			p.yielded = append(p.yielded, " "+name+" ", " "+cmd.Name()+" ")
 		}
 	}
-	for _, cmd := range slices.Concat(kvCommands, p.leaseCommands()) {
+	for _, cmd := range slices.Concat(p.kvCommands(), p.leaseCommands()) {
 		addReserved(root, cmd)
 	}
 }

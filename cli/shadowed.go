@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
-// The flags and commands of release v0.2.0 keep their names, so an argument or an operation of the same name gets a prefix.
-// A command line with the plain name keeps its meaning too, but the user is told of the prefix.
+// Some built-in flags and commands keep their names, so an argument or an operation of the same name gets a prefix.
+// A command line with the plain name means the built-in one, but the user is told of the prefix.
 
 // shadowedArguments returns advice for each flag on a command line that has the name of an argument which was not given.
 // The command has run, or has failed.
@@ -88,4 +89,10 @@ func (p *program) reserveShadowing(root *cobra.Command) {
 			cmd.Aliases = append(cmd.Aliases, reserved)
 		}
 	}
+}
+
+// isField reports whether a flag sets a field of the operation.
+func isField(f *pflag.Flag) bool {
+	_, ok := f.Value.(*argumentFlag)
+	return ok
 }

@@ -1,0 +1,222 @@
+package cli_test
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/values"
+)
+
+// Store has the fields of kv.Put without units, and one with the name of the flag --string.
+type Store struct {
+	Key    string
+	Value  quorate.Value
+	TTL    *int64 `json:"ttl"`
+	NX     *bool  `json:"nx"`
+	XX     *bool  `json:"xx"`
+	String *string
+}
+
+// Apply implements quorate.Command.
+func (Store) Apply(*quorate.Tx) (bool, error) { return true, nil }
+
+var (
+	// shop has a PUT of its own, whose options had variables too.
+	shop = quorate.Define("shop", quorate.Write[Store]("PUT", ""))
+	// stock has the PUT of the key-value service without its flag --string.
+	stock = quorate.Define("stock", quorate.Write[kv.Put]("PUT", ""))
+	// namesake only has the name of the built-in service.
+	namesake = quorate.Define("kv", quorate.Write[promote]("EXPORT", ""), quorate.Write[Store]("PUT", ""))
+)
+
+// runLine runs words, of which those at the beginning that have a = set variables. The address of the node is the value
+// ADDR of a variable, or else that of --addr. Standard input is 12.
+func runLine(t *testing.T, service *quorate.Service, addr, line string) result {
+	words := strings.Fields(strings.ReplaceAll(line, "=ADDR", "="+addr))
+	for strings.Contains(words[0], "=") {
+		name, value, _ := strings.Cut(words[0], "=")
+		t.Setenv(name, value)
+		words = words[1:]
+	}
+	if !strings.Contains(line, "=ADDR") {
+		words = slices.Insert(words, 1, "--addr", addr)
+	}
+	return runService(t.Context(), t, service, "12", words...)
+}
+
+// Each form that release v0.6.0 accepted for older scripts is refused before any call, or means what it meant there.
+func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
+	text, number := values.Bytes[string], values.Int
+	t.Chdir(t.TempDir())
+	for name, content := range map[string]string{"seven": "7", "txn": `{"then":[{"delete":{"key":"a"}}]}`} {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	yes, minute := new(true), new(int64(60_000))
+	for _, c := range []struct {
+		service *quorate.Service // nil is kv
+		line    string
+		want    any    // the call
+		refusal string // or a part of the error
+	}{
+		// Words with --string.
+		{line: "cas --string k 1 2", refusal: "write cas KEY NEW --expect OLD"},
+		{line: "cas --string=false k 1 2", refusal: "write cas KEY NEW --expect OLD"},
+		{line: "cas --string k 1 2 --escaped", refusal: "write cas KEY NEW --expect OLD"},
+		{line: "cas --string k 1 2 --ttl 1s", refusal: "write cas KEY NEW --expect OLD"},
+		{line: "put k @seven --string", refusal: "write - and redirect standard input; for the text, pass it with --value"},
+		{line: "put k @nowhere --string=false --ttl 1m --nx", refusal: "no longer names a file"},
+		{line: "cas k @seven --string", refusal: "no longer names a file"},
+		{line: "mput a 1 b @seven --string", refusal: "pass it with --pairs"},
+		{line: "mput - 1 --string", refusal: "add --escaped"},
+		{line: "put k --value @seven --string", want: kv.Put{Key: "k", Value: text("@seven")}},
+		{line: "put k @seven --string --escaped", want: kv.Put{Key: "k", Value: text("@seven")}},
+		{line: "put k @seven --string --keepttl", want: kv.Put{Key: "k", Value: text("@seven"), KeepTTL: yes}},
+		{line: "put k @seven", want: kv.Put{Key: "k", Value: text("@seven")}},
+		{line: "getput k @seven --string", want: kv.GetPut{Key: "k", Value: text("@seven")}},
+		{line: "cas k @seven --expect @six --string", want: kv.Cas{Key: "k", Value: text("@seven"), Expect: new(text("@six"))}},
+		{line: "mput --pairs k --pairs @seven --string", want: kv.MPut{Pairs: []quorate.Value{text("k"), text("@seven")}}},
+		{line: "mput @seven 1 --string", want: kv.MPut{Pairs: []quorate.Value{text("@seven"), text("1")}}},
+		{line: "mput - 1 --string --escaped", want: kv.MPut{Pairs: []quorate.Value{text("-"), text("1")}}},
+		{line: "mput 1 - --string --nx", want: kv.MPut{NX: yes, Pairs: []quorate.Value{text("1"), text("12")}}},
+		{line: "put k -7 --string --ttl 1m --xx", want: kv.Put{Key: "k", Value: text("-7"), TTL: minute, XX: yes}},
+		{line: "put - - --string", want: kv.Put{Key: "-", Value: text("12")}},
+		{line: "put k 7 --string=false", want: kv.Put{Key: "k", Value: number(7)}},
+		{line: "cas --string k 7", want: kv.Cas{Key: "k", Value: text("7")}},
+		{line: "cas k 2 1", want: kv.Cas{Key: "k", Value: number(2), Expect: new(number(1))}},
+
+		// Other words and flags.
+		{line: "exec PUT k v", refusal: `"exec"`},
+		{line: "cas --absent k 7", refusal: "--absent"},
+		{line: "cas k 1 2 1s", refusal: `unexpected argument "1s"`},
+		{line: "delete a b", refusal: `unexpected argument "b"`},
+		{line: "inc k @seven", refusal: "@seven"},
+		{line: "inc k -", refusal: "integer"},
+		{line: "txn @txn", refusal: "JSON"},
+		{line: "getex k --ttl 60000", refusal: "not a duration"},
+		{line: "getput k v 60000", refusal: "not a duration"},
+		{line: "copy a b true", refusal: `unexpected argument "true"`},
+		{line: "copy a b 1", refusal: `unexpected argument "1"`},
+		{line: "rename a b 1", refusal: `unexpected argument "1"`},
+		{line: "getex k 1m 0 true", refusal: `unexpected argument "true"`},
+		{line: "scan --limit 50000", want: kv.Scan{Limit: kv.ScanMax}},
+		{service: shop, line: "put k v --ttl 1m", refusal: "integer"},
+		{service: shop, line: "put k @seven --string s --ttl 5", want: Store{Key: "k", Value: text("@seven"), TTL: new(int64(5)), String: new("s")}},
+		{service: stock, line: "put k 7 --string", refusal: "--string"},
+
+		// The variables of options.
+		{line: "QUORATE_TTL=1m put k v", refusal: "QUORATE_TTL: unset it, and use --ttl"},
+		{line: "QUORATE_NX=true put k v --ttl 1m", refusal: "QUORATE_NX: unset it, and use --nx"},
+		{line: "QUORATE_XX=1 put k v --string", refusal: "QUORATE_XX"},
+		{line: "QUORATE_NX=1 mput k v", refusal: "QUORATE_NX"},
+		{line: "QUORATE_STRING=1 put k 7", refusal: "QUORATE_STRING: unset it, and use --string"},
+		{line: "QUORATE_STRING=1 mput k 7", refusal: "QUORATE_STRING"},
+		{line: "QUORATE_STRING=1 cas k 7", refusal: "QUORATE_STRING"},
+		{line: "QUORATE_STRING=1 cas k 2 1", refusal: "QUORATE_STRING"},
+		{line: "QUORATE_LIMIT=2 scan", refusal: "QUORATE_LIMIT: unset it, and use --limit"},
+		{line: "QUORATE_VALUES=1 scan p --limit 1", refusal: "QUORATE_VALUES"},
+		{service: shop, line: "SHOP_NX=1 put k v", refusal: "SHOP_NX"},
+		{service: stock, line: "STOCK_STRING=1 put k 7", refusal: "STOCK_STRING"},
+		{line: "QUORATE_TTL=1h put k v --ttl 1m", want: kv.Put{Key: "k", Value: text("v"), TTL: minute}},
+		{line: "QUORATE_TTL=1h QUORATE_STRING=1 put k 7 1m", want: kv.Put{Key: "k", Value: number(7), TTL: minute}},
+		{line: "QUORATE_TTL=1h put k v --keepttl", want: kv.Put{Key: "k", Value: text("v"), KeepTTL: yes}},
+		{line: "QUORATE_TTL=1h put k 7 --json", want: kv.Put{Key: "k", Value: number(7)}},
+		{line: "QUORATE_TTL=soon put --key k --value v", want: kv.Put{Key: "k", Value: text("v")}},
+		{line: "QUORATE_TTL=1h QUORATE_NX=1 getput k v", want: kv.GetPut{Key: "k", Value: text("v")}},
+		{line: "QUORATE_NX=1 expire k 1m", want: kv.Expire{Key: "k", TTL: minute}},
+		{line: "QUORATE_ABSENT=1 cas k 7", want: kv.Cas{Key: "k", Value: number(7)}},
+		{line: "QUORATE_LIMIT=2 scan --pattern a*", want: kv.Scan{Pattern: []byte("a*")}},
+		{service: odd, line: "_1_ODD_SERVICE_LIMIT=2 scan p", want: Again{Prefix: "p"}},
+		{service: shop, line: "SHOP_STRING=1 QUORATE_NX=1 put k 7", want: Store{Key: "k", Value: number(7)}},
+
+		// The plain variables of lock.
+		{service: composed, line: "SHOP_TTL=1m lock name", refusal: "SHOP_TTL: unset it, and use SHOP_LOCK_TTL"},
+		{service: composed, line: "SHOP_LIMIT=2 lock name", refusal: "SHOP_LIMIT: unset it, and use SHOP_LOCK_LIMIT"},
+		{service: composed, line: "SHOP_WAIT=1s lock name", refusal: "SHOP_WAIT: unset it, and use SHOP_LOCK_WAIT"},
+
+		// A service that is only named kv.
+		{service: namesake, line: "export gold", refusal: "call-export"},
+		{service: namesake, line: "import -", refusal: `"import"`},
+		{service: namesake, line: "KV_ADDR=ADDR QUORATE_ADDR=ADDR call-export gold", refusal: "QUORATE_ADDR: unset it, and use KV_ADDR"},
+		{service: namesake, line: "QUORATE_NX=1 put k v", refusal: "QUORATE_NX"},
+		{service: namesake, line: "QUORATE_ADDR=invalid put k v", want: Store{Key: "k", Value: text("v")}},
+	} {
+		t.Run(c.line, func(t *testing.T) {
+			service := cmp.Or(c.service, kv.Service)
+			node := &fake{service: service, reply: done}
+			got := runLine(t, service, mustServe(t, node), c.line)
+			if c.want == nil {
+				if got.exit != 2 || !strings.Contains(got.log, c.refusal) || len(node.seen()) > 0 {
+					t.Errorf("exit %d, errors %q, %d calls; want exit 2, %q and no call", got.exit, got.log, len(node.seen()), c.refusal)
+				}
+				return
+			}
+			if got != (result{0, "1\n", ""}) {
+				t.Fatalf("exit %d, output %q, errors %q", got.exit, got.out, got.log)
+			}
+			if sent := node.last(t); !sameCall(t, service, sent, c.want) {
+				t.Errorf("sent %s %+v, want %+v", sent.Name, argsOf(service, sent), c.want)
+			}
+		})
+	}
+}
+
+func TestTypeFlags_InvalidCommandLines(t *testing.T) {
+	for line, want := range map[string]string{
+		"put k v --string --nx --xx":  "nx and xx cannot be combined",
+		"put k v --string --ttl soon": `ttl is "soon"`,
+		"put k 7 --string --json":     "either --string or --json",
+		"put k seven --json":          "must be an integer, a string in double quotes",
+		"put k null --json":           "must be an integer, a string in double quotes",
+		"cas --string k - --expect -": "only one argument can be read from standard input",
+	} {
+		if got := runLine(t, kv.Service, nobody(t), line); got.exit != 2 || !strings.Contains(got.log, want) {
+			t.Errorf("%s: exit %d, errors %q, want exit 2 and %q", line, got.exit, got.log, want)
+		}
+	}
+}
+
+// A node that ignored these variables would serve without TLS.
+func TestRetiredVariables_Certificate(t *testing.T) {
+	config, cert := mustCertify(t)
+	der, err := x509.MarshalPKCS8PrivateKey(config.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := mustWrite(t, "key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})))
+	check := func(service *quorate.Service, more ...string) result {
+		return runOf(t, service, append([]string{"config", "check", "--data-dir", "d", "--http", "127.0.0.1:1", "--peer", "127.0.0.1:2"}, more...)...)
+	}
+	t.Setenv("TICKETS_RESP_CERT", cert)
+	t.Setenv("TICKETS_RESP_KEY", key)
+	for want, got := range map[string]result{
+		"TICKETS_RESP_CERT: unset it, and use TICKETS_TLS_CERT": check(tickets),
+		"TICKETS_RESP_KEY: unset it, and use TICKETS_TLS_KEY":   check(tickets, "--tls-cert", cert),
+		"TICKETS_RESP_CERT":  runOf(t, tickets, "serve"),
+		"--resp-cert":        check(kv.Service, "--resp-cert", cert, "--resp-key", key),
+		`no key "resp-cert"`: check(kv.Service, "--config", mustWrite(t, "c.yaml", "resp-cert: '"+cert+"'")),
+	} {
+		if got.exit != 2 || !strings.Contains(got.log, want) {
+			t.Errorf("%+v, want exit 2 and %q", got, want)
+		}
+	}
+	if got := check(kv.Service); got.exit != 0 || strings.Contains(got.out, "tls") {
+		t.Errorf("with the variables of another program: %+v", got)
+	}
+
+	// Each current way to name a certificate has always won over them.
+	t.Setenv("TICKETS_TLS_KEY", key)
+	for _, more := range [][]string{{"--tls-cert", cert}, {"--config", mustWrite(t, "c.yaml", "tls-cert: '"+cert+"'")}} {
+		if got := check(tickets, more...); got.exit != 0 {
+			t.Errorf("with %s: %+v", more[0], got)
+		}
+	}
+}
