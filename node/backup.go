@@ -79,14 +79,13 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 	if wall := n.replica.Data().Clock.Target(); snapshot.Meta().Clock.Offset.Ahead(wall) > 0 {
 		header.WallOffset = wall
 	}
-	err = backupfile.Write(ctx, w, header, snapshot, n.service, n.config.Log)
+	err = backupfile.Write(ctx, w, header, snapshot)
 	return errors.Join(err, snapshot.Close())
 }
 
 // ArchiveLog writes the committed log entries from first to last to w. Restore accepts them after a
 // backup, and can therefore restore the state at any entry. Entries that the log of this node lacks are read
-// from other members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention. Members
-// of release v0.2.0 send no entries.
+// from other members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention.
 func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
 	log, err := n.replica.CommittedLog()
 	if err == nil {

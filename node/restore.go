@@ -32,7 +32,7 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 // The state is complete, including cached replies and client sessions. Revisions and terms continue from the
 // wall clock at the first start, so they are higher than in any earlier cluster, provided that the clocks are
 // correct. Keys whose TTL has passed since the backup, by the wall clocks, expire immediately. The new cluster
-// has the level of the state.
+// has the level of the state, and at least level 4.
 //
 // Instead of a backup, Restore also accepts rows from ExportRows, which include no cached replies or
 // sessions. Such a cluster has the level of a new one.

@@ -9,7 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -31,34 +30,29 @@ func (c *cluster) mustHaveLarge(i int) {
 
 func TestSizeLimit_RaisedInAnExistingCluster(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		ctx, limits, levels := t.Context(), []int{2 << 20, 2 << 20, 0}, []int{level.Max, level.Max, level.Usual}
+		ctx, limits := t.Context(), []int{0, 0, 0}
 		c := newCluster(t, 3)
 		defer c.close()
 		c.change = func(i int, config *node.Config) {
 			config.Name, config.ArgsBytesMax, config.SnapshotEntries, config.TrailingEntries = host(i), limits[i], 4, 1
-			platform.Of(config).LevelMax = levels[i]
 		}
 		for i := range 3 {
 			c.start(i)
 		}
 		c.ready()
-		c.makeLeader(0)
-		for _, n := range c.nodes[:2] {
+		for _, n := range c.nodes {
 			_, err := quorate.Do(ctx, n, grow(2<<20))
-			wantErrorWith(t, "Do", err, "upgrade finish")
+			wantErrorWith(t, "Do", err, "--size-limit")
 			_, err = quorate.Do(ctx, n, kv.Put{Key: "large", Value: values.Bytes(make([]byte, quorate.ArgsBytesMax))})
-			wantErrorWith(t, "Do", err, "upgrade finish")
+			wantErrorWith(t, "Do", err, "--size-limit")
 			wantErrorWith(t, "Update", n.Update(ctx, func(tx *quorate.Tx) error {
 				_, err := grow(2 << 20).Apply(tx)
 				return err
-			}), "upgrade finish")
+			}), "--size-limit")
 		}
-		wantErrorWith(t, "FinishUpgrade", c.nodes[0].FinishUpgrade(ctx), "level 4 needs a newer release on n2")
-		limits[2] = 2 << 20
-		levels[2] = level.Max
-		c.startAgain(2)
-		if err := c.nodes[1].FinishUpgrade(ctx); err != nil {
-			t.Fatal(err)
+		for i := range 3 {
+			limits[i] = 2 << 20
+			c.startAgain(i)
 		}
 
 		// A member that has returned to the default gets the row in a snapshot.
@@ -74,13 +68,6 @@ func TestSizeLimit_RaisedInAnExistingCluster(t *testing.T) {
 		c.start(2)
 		c.converged()
 		c.mustHaveLarge(2)
-		c.mustSayOfUpgrade(2, "level 4, the highest that the members support")
-
-		// The row is still there, so a caller of level 2 gets no backup that it could not restore.
-		limits[0] = 0
-		c.startAgain(0)
-		_, err := c.backupFor(level.Usual)
-		wantErrorWith(t, "Backup", err, "upgrade the caller")
 	})
 }
 
@@ -94,8 +81,6 @@ func TestSizeLimit_BackupAndRows(t *testing.T) {
 		if _, err := quorate.Do(t.Context(), c.nodes[0], grow(2<<20)); err != nil {
 			t.Fatal(err)
 		}
-		_, err := c.backupFor(level.Usual)
-		wantErrorWith(t, "Backup", err, "upgrade the caller")
 		scratch := func() node.Config {
 			return platform.With(node.Config{Dir: "data"}, platform.Platform{FS: vfs.NewMem()})
 		}
@@ -103,7 +88,7 @@ func TestSizeLimit_BackupAndRows(t *testing.T) {
 		if err := node.ExportRows(kv.Service, scratch(), bytes.NewReader(backup), rows); err != nil {
 			t.Fatal(err)
 		}
-		_, err = node.Restore(kv.Service, scratch(), bytes.NewReader(rows.Bytes()))
+		_, err := node.Restore(kv.Service, scratch(), bytes.NewReader(rows.Bytes()))
 		wantErrorWith(t, "Restore", err, "--size-limit")
 		for _, file := range [][]byte{backup, rows.Bytes()} {
 			c.restoreFirst(file)

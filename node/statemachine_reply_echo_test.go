@@ -3,7 +3,6 @@ package node_test
 import (
 	"bytes"
 	"crypto/rand"
-	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -96,59 +95,42 @@ func TestEcho_ValueIsStoredOnce(t *testing.T) {
 	})
 }
 
-// Replies are whole until the upgrade is finished. Each retry gets the first reply, also from a backup for an older caller.
+// Each retry gets the first reply, also after a restore. A backup with echoes and the label of a lower level is what
+// v0.6.0 sent to a caller that declared no level.
 func TestEcho_RetryGetsTheFirstReply(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		levels := []int{level.LargeRows, level.Max, level.Max}
-		c := newClusterOf(t, stamps, levels)
-		defer c.close()
-		calls, first := make(map[quorate.CallID]stamp), make(map[quorate.CallID]stamped)
-		send := func() (grown int) {
+	for _, label := range []int{level.First, level.Max} {
+		inBubble(t, func(t *testing.T) {
+			c := newClusterOf(t, stamps, []int{label, label, label})
+			defer c.close()
+			c.makeLeader(1)
+			c.inc(0, "hits") // the first write also records the shapes
 			before := len(c.mustBackup(0))
-			id := quorate.CallID(fmt.Sprint("letter", len(calls)))
-			calls[id] = stamp{Labels: map[string]string{}, Letter: letter{"subject", newSecret(), []string{newSecret()}}}
-			var err error
-			if first[id], err = quorate.Do(t.Context(), c.nodes[0], calls[id], quorate.Once(id)); err != nil {
+			call := stamp{Labels: map[string]string{}, Letter: letter{"subject", newSecret(), []string{newSecret()}}}
+			first, err := quorate.Do(t.Context(), c.nodes[0], call, quorate.Once("letter"))
+			if err != nil {
 				t.Fatal(err)
 			}
-			return len(c.mustBackup(0)) - before
-		}
-		mustRepeat := func(n *node.Node) {
-			t.Helper()
-			for id, call := range calls {
-				call.Labels = nil
-				if got, err := quorate.Do(t.Context(), n, call, quorate.Once(id)); err != nil || !reflect.DeepEqual(got, first[id]) {
-					t.Errorf("the retry of %s gets %.40v, %v", id, got, err)
+			backup := c.mustBackup(0)
+			if grown := len(backup) - before; grown > 300 || int(backup[len("QBACKUP")]) != label {
+				t.Errorf("a reply that repeats its call takes %d bytes in a backup that begins with %q", grown, backup[:8])
+			}
+			mustRepeat := func(n *node.Node) {
+				t.Helper()
+				retry := stamp{Letter: call.Letter}
+				if got, err := quorate.Do(t.Context(), n, retry, quorate.Once("letter")); err != nil || !reflect.DeepEqual(got, first) {
+					t.Errorf("the retry gets %.40v, %v", got, err)
 				}
-				for _, body := range []string{"", strings.ToLower(call.Letter.Body)} {
-					call.Letter.Body = body
-					if _, err := quorate.Do(t.Context(), n, call, quorate.Once(id)); quorate.CodeOf(err) != quorate.CodeIDReused || quorate.OutcomeUnknown(err) {
-						t.Errorf("another call under %s gets %v", id, err)
+				for _, retry.Letter.Body = range []string{"", strings.ToLower(call.Letter.Body)} {
+					if _, err := quorate.Do(t.Context(), n, retry, quorate.Once("letter")); quorate.CodeOf(err) != quorate.CodeIDReused || quorate.OutcomeUnknown(err) {
+						t.Errorf("another call under the id gets %v", err)
 					}
 				}
 			}
-		}
-		c.makeLeader(1)
-		if grown := send(); grown < 3000 {
-			t.Errorf("beside an older release, a reply takes only %d bytes", grown)
-		}
-		levels[0] = level.Max
-		c.startAgain(0)
-		if err := c.nodes[0].FinishUpgrade(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if grown := send(); grown > 300 {
-			t.Errorf("a reply that repeats its call takes %d bytes", grown)
-		}
-		c.makeLeader(2)
-		mustRepeat(c.nodes[0])
+			c.makeLeader(2)
+			mustRepeat(c.nodes[0])
 
-		for _, reader := range []int{level.Undeclared, level.Usual, level.LargeRows, level.Max} {
-			backup, err := c.backupFor(reader)
-			if err != nil || int(backup[len("QBACKUP")]) != max(reader, level.First) {
-				t.Fatalf("a caller of level %d gets %.8q and %v", reader, backup, err)
-			}
 			again := newCluster(t, 1)
+			defer again.close()
 			again.service = stamps
 			if _, err := node.Restore(stamps, again.config(0), bytes.NewReader(backup)); err != nil {
 				t.Fatal(err)
@@ -157,7 +139,6 @@ func TestEcho_RetryGetsTheFirstReply(t *testing.T) {
 			again.ready()
 			mustRepeat(again.nodes[0])
 			again.mustSayOfUpgrade(0, "level 4, the highest that the members support")
-			again.close()
-		}
-	})
+		})
+	}
 }

@@ -21,8 +21,6 @@ type Collector interface {
 	// Audit looks for garbage that no entry has marked, from a position on. The first position is 0, and so is next
 	// after the last one. mark is nil if it has found none.
 	Audit(view *quorate.View, from uint64) (mark func(*quorate.Tx) error, next uint64)
-	// IsStream reports whether the stored row of a key of package kv holds a stream.
-	IsStream(row []byte) bool
 }
 
 // Collecting returns a trigger with the Collector that marks its garbage.

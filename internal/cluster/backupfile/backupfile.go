@@ -14,10 +14,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"log/slog"
 	"time"
 
-	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/cluster/datadir"
@@ -33,7 +31,10 @@ import (
 //	└──────────────────────────────────────────────────┘
 //
 // The JSON is a Header, for people and scripts that look at the beginning of a file. Every byte is
-// covered by a checksum. The version is the level of the cluster, or a lower one for an older caller (legacy.go).
+// covered by a checksum. The version is the level of the state.
+//
+// Stored(v0.6.0): a backup may have a lower version than its cluster had, also in the header of its snapshot, and the true
+// level as "level" in the JSON. That level is at most level.WrittenMin, which every restored cluster gets, so it is not read.
 
 const (
 	backupMagic = "QBACKUP"
@@ -61,9 +62,6 @@ type Header struct {
 	Info
 	// Lineage lists the cluster's ancestors.
 	Lineage []datadir.Ancestor `json:"lineage,omitempty"`
-	// Level is the level of the cluster if the backup has the format of a lower level, and otherwise 0. Releases up
-	// to v0.3.0 ignore it.
-	Level int `json:"level,omitempty"`
 	// WallOffset is the offset of the voters' wall clocks if the clock of the state was ahead of them, and otherwise 0.
 	WallOffset logtime.Offset `json:"wall_offset,omitempty"`
 }
@@ -116,37 +114,17 @@ func ReadClock(r io.Reader) (logtime.State, error) {
 	return state.Clock, err
 }
 
-// Write writes the backup of a snapshot of a service. It adds the position of the snapshot to the header.
-func Write(ctx context.Context, w io.Writer, header Header, snapshot *storage.Snapshot, service *quorate.Service, log *slog.Logger) (err error) {
+// Write writes the backup of a snapshot. It adds the position of the snapshot to the header.
+func Write(ctx context.Context, w io.Writer, header Header, snapshot *storage.Snapshot) error {
 	header.reflect(snapshot.Meta())
-	// Legacy(v0.3.0): the commands that declare no level wait only a few seconds for the response to begin, and
-	// backupLevel may take longer. It never refuses these callers, so the response can begin now.
-	sent := 0
-	if level.OfReader(ctx) == level.Undeclared {
-		if sent, err = io.WriteString(w, backupMagic); err != nil {
-			return err
-		}
-	}
-	version, err := backupLevel(ctx, snapshot.View(), service, log)
+	encoded, err := header.encode(snapshot.Meta().Level())
 	if err != nil {
 		return err
 	}
-	var state io.Reader = snapshot
-	// Legacy(v0.5.0): the caller reads only the format of a lower level; see legacy.go.
-	if own := snapshot.Meta().Level(); version < own {
-		header.Level = own
-		if state, err = storage.Relabel(datadir.Group, snapshot, version); err != nil {
-			return err
-		}
-	}
-	encoded, err := header.encode(version)
-	if err != nil {
+	if _, err := w.Write(encoded); err != nil {
 		return err
 	}
-	if _, err := w.Write(encoded[sent:]); err != nil {
-		return err
-	}
-	_, err = io.Copy(w, &pausingReader{ctx, state})
+	_, err = io.Copy(w, &pausingReader{ctx, snapshot})
 	return err
 }
 

@@ -2,7 +2,6 @@ package backupfile_test
 
 import (
 	"bytes"
-	"log/slog"
 	"testing"
 	"time"
 
@@ -34,7 +33,7 @@ func smallBackup(t *testing.T) []byte {
 		}
 		defer snapshot.Close()
 		header := backupfile.Header{Info: backupfile.Info{Service: "bank"}}
-		return backupfile.Write(t.Context(), &backup, header, snapshot, config.Service, slog.New(slog.DiscardHandler))
+		return backupfile.Write(t.Context(), &backup, header, snapshot)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +43,7 @@ func smallBackup(t *testing.T) []byte {
 
 func TestVerify_CoversEveryByte(t *testing.T) {
 	backup := smallBackup(t)
-	if info, err := backupfile.Verify(bytes.NewReader(backup)); err != nil || info.Service != "bank" || info.Index != 2 {
+	if info, err := backupfile.Verify(bytes.NewReader(backup)); err != nil || info.Service != "bank" || info.Index != 3 {
 		t.Fatalf("the sound backup: %+v, %v", info, err)
 	}
 	for i := range backup {

@@ -25,19 +25,11 @@ type pausingReader struct {
 func (p *pausingReader) Read(b []byte) (int, error) {
 	began := time.Now()
 	n, err := p.Reader.Read(b)
-	pauseAfterWork(began)
+	if worked := time.Since(began); worked >= time.Millisecond {
+		time.Sleep(min(readPauseRatio*worked, readPauseMax))
+	}
 	if err == nil {
 		err = p.ctx.Err()
 	}
 	return n, err
-}
-
-// pauseAfterWork pauses in proportion to the work since began, unless that is too short, and reports whether it paused.
-func pauseAfterWork(began time.Time) bool {
-	worked := time.Since(began)
-	if worked < time.Millisecond {
-		return false
-	}
-	time.Sleep(min(readPauseRatio*worked, readPauseMax))
-	return true
 }

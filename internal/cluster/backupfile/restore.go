@@ -12,7 +12,6 @@ import (
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/shapeguard"
-	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
@@ -26,8 +25,8 @@ func Restore(h datadir.History, backup io.Reader) (Info, error) {
 	if err != nil {
 		return info, err
 	}
-	// Legacy(v0.2.0): after node.Restore, the first start forks again (BeginRestored). That release does not, and may be
-	// the first to start the directory, so the fork here must not be left to the start.
+	// The fork gives the directory its cluster, its lineage and its snapshot, and runs the functions of quorate.OnRestore,
+	// so that their errors fail the restore. After node.Restore, the first start forks again (BeginRestored).
 	if err := h.Fork(lineage); err != nil {
 		return info, err
 	}
@@ -61,11 +60,10 @@ func RestoreState(h datadir.History, backup io.Reader) (info Info, lineage []dat
 	if info.Service != own.Service {
 		return info, nil, fmt.Errorf("the backup belongs to the service %q, but this program runs %q", info.Service, own.Service)
 	}
-	// Legacy(v0.5.0): the backup was made for an older caller, in the format of a lower level than its cluster had.
-	if header.Level > level.First {
-		if snapshot, err = storage.Relabel(datadir.Group, snapshot, min(header.Level, dir.LevelMax)); err != nil {
-			return info, nil, source.explain(fmt.Errorf("%w: %w", snapshots.ErrSnapshot, err))
-		}
+	// The first entry of the new cluster raises a state of a lower level. The directory has the level from now on, because
+	// the label of such a state may be too low for its contents (see the format of a backup).
+	if err := dir.RaiseLevel(min(level.WrittenMin, dir.LevelMax)); err != nil {
+		return info, nil, err
 	}
 	state, err := data.Restore(own.Node, snapshot, h.Warn)
 	if errors.Is(err, snapshots.ErrSnapshot) {
