@@ -57,7 +57,7 @@
 // node has promised, so the next node of that machine has another id, and joins as a new member. At the end every
 // node that runs must be a member again.
 //
-// In one plan of three the cluster begins at the first level. Nodes get the next release and go back, and the
+// In one plan of three nodes get a release with a pretended next level and go back, and the
 // upgrade is finished while the leader dies; see checker/levels.go.
 //
 // If a run has three nodes or more and its members did not change, it ends with the loss of the majority: most

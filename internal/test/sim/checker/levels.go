@@ -7,7 +7,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// In some plans all machines begin with a release that supports only the first level. Among all other
+// In some plans all machines begin with this release, and the next release supports a pretended level. Among all other
 // faults, nodes get the next release, go back, and someone finishes the upgrade. The checks:
 //
 //   - The level rises only through a finish that was not refused. Until then every node can go back.
@@ -21,9 +21,9 @@ func checkLevel(w *world.World, l *world.Process, s node.Status) {
 	case s.Cluster == "":
 	case !w.Plan.Levels && s.Level != level.Max:
 		w.Fail("level", "n%d of a new cluster is at level %d", l.Machine.Index, s.Level)
-	case w.Plan.Levels && u.Open == 0 && s.Level != level.First:
+	case w.Plan.Levels && u.Open == 0 && s.Level != level.Max:
 		w.Fail("level", "n%d is at level %d, although the upgrade was not finished", l.Machine.Index, s.Level)
-	case u.Revision > 0 && s.Revision >= u.Revision && s.Level != level.Max:
+	case u.Revision > 0 && s.Revision >= u.Revision && s.Level != w.LevelMax():
 		w.Fail("level", "n%d has revision %d at level %d, although the upgrade was finished before revision %d", l.Machine.Index, s.Revision, s.Level, u.Revision)
 	}
 }

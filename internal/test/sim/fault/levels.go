@@ -36,7 +36,7 @@ func injectLevelFault(w *world.World, f plan.Fault, p *world.Machine, dice *rand
 				other.Exclusive(func() {
 					other.Crash(other.Running(), percent)
 					if interrupt == 1 {
-						other.FirstLevel.Store(true)
+						other.OldLevel.Store(true)
 					}
 					other.Start()
 				})

@@ -36,7 +36,7 @@ type Plan struct {
 	Faults       []Fault
 	// Upgrades lists the nodes that begin with the older release of the service.
 	Upgrades []Upgrade
-	// Levels means that all machines begin with a release that supports only the first level.
+	// Levels means that all machines begin with this release, and are upgraded to one that supports a pretended next level.
 	Levels bool
 	// Ailing means that one fault lasts long. Priorities holds the node.Config.LeaderPriority of each
 	// machine; nil if they have none.

@@ -149,29 +149,25 @@ func freeLarge(a *feature.Actor, count int) {
 	}
 }
 
-// sizedCall is the result of a call with a value of some bytes. The limit was at least Least and at most Most.
+// sizedCall is the result of a call with a value of some bytes, under a size limit.
 type sizedCall struct {
-	Bytes, Least, Most int
-	Err                error
+	Bytes, Limit int
+	Err          error
 }
 
 var sizeCheck = feature.NewCheck(feature.Check[sizedCall]{
-	Name: "sized", Promise: 10, Rule: "exactly the calls over the size limit are refused, and that limit rises only with the level",
+	Name: "sized", Promise: 10, Rule: "exactly the calls over the size limit are refused",
 	Holds: func(e sizedCall) bool {
-		return (e.Bytes <= e.Most || e.Err != nil) && (e.Bytes > e.Least || quorate.CodeOf(e.Err) != quorate.CodeTooLarge)
+		if e.Bytes > e.Limit {
+			return e.Err != nil
+		}
+		return quorate.CodeOf(e.Err) != quorate.CodeTooLarge
 	},
-	Sound: sizedCall{Bytes: 2, Least: 1, Most: 2}, Broken: sizedCall{Bytes: 2, Least: 1, Most: 1},
+	Sound: sizedCall{Bytes: 2, Limit: 2}, Broken: sizedCall{Bytes: 2, Limit: 1},
 })
 
 func checkSize(a *feature.Actor, bytes int, err error) {
-	call := sizedCall{Bytes: bytes, Least: a.Plan.SizeLimit(), Most: a.Plan.SizeLimit(), Err: err}
-	if a.Plan.Levels {
-		call.Least = quorate.ArgsBytesMax
-		if a.UpgradeNow().Open == 0 {
-			call.Most = quorate.ArgsBytesMax
-		}
-	}
-	sizeCheck.On(a.World, call)
+	sizeCheck.On(a.World, sizedCall{Bytes: bytes, Limit: a.Plan.SizeLimit(), Err: err})
 }
 
 // exceedSizeLimit makes a call that must be refused.

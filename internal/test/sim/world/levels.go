@@ -19,10 +19,18 @@ type UpgradeState struct {
 	Revision uint64
 }
 
-// LevelMax returns the highest level that the release on a machine supports.
+// levelMax returns the highest level that the release on a machine supports.
 func (p *Machine) levelMax() int {
-	if p.FirstLevel.Load() {
-		return level.First
+	if p.OldLevel.Load() {
+		return level.Max
+	}
+	return p.World.LevelMax()
+}
+
+// LevelMax returns the highest level that any release in the plan supports.
+func (w *World) LevelMax() int {
+	if w.Plan.Levels {
+		return level.PretendNext()
 	}
 	return level.Max
 }
@@ -30,12 +38,12 @@ func (p *Machine) levelMax() int {
 // Install restarts the node of a machine with the old or the new release. A stopped node stays stopped.
 func (p *Machine) Install(old bool) {
 	p.Exclusive(func() {
-		if p.FirstLevel.Load() == old {
+		if p.OldLevel.Load() == old {
 			return
 		}
 		runs := p.Running() != nil
 		p.CloseNode(2 * time.Second)
-		p.FirstLevel.Store(old)
+		p.OldLevel.Store(old)
 		p.World.LogEvent("n%d gets the release of level %d", p.Index, p.levelMax())
 		if runs {
 			p.Start()
@@ -46,7 +54,7 @@ func (p *Machine) Install(old bool) {
 // isTooOld reports whether a node was refused or has stopped because of its release. The machine then gets
 // the new release.
 func (p *Machine) isTooOld(err error) bool {
-	if !errors.Is(err, level.ErrNewer) || !p.FirstLevel.Swap(false) {
+	if !errors.Is(err, level.ErrNewer) || !p.OldLevel.Swap(false) {
 		return false
 	}
 	w := p.World
@@ -81,7 +89,7 @@ func (w *World) FinishUpgrade(p *Machine, timeout time.Duration) error {
 	w.LogEvent("the upgrade is finished through n%d: %v", p.Index, err)
 	switch {
 	case l.Ended.Load() || quorate.OutcomeUnknown(err):
-	case err != nil || l.LevelMax == level.First: // an old release has no higher level to offer
+	case err != nil || l.LevelMax < w.LevelMax(): // an old release has no higher level to offer
 		w.mu.Lock()
 		w.upgrade.Open--
 		w.mu.Unlock()
@@ -107,7 +115,7 @@ func (w *World) FinishUpgrade(p *Machine, timeout time.Duration) error {
 func (w *World) oldMembers() (old []*Process) {
 	c, _ := w.NewestConfiguration()
 	for _, p := range w.Machines {
-		if l := p.Running(); l != nil && l.LevelMax == level.First && w.WithoutObservers(c).Has(l.ID) {
+		if l := p.Running(); l != nil && l.LevelMax < w.LevelMax() && w.WithoutObservers(c).Has(l.ID) {
 			old = append(old, l)
 		}
 	}

@@ -35,8 +35,8 @@ type Machine struct {
 	PeerBytes atomic.Int64
 	// Led is when the machine last led; 0 if it has not. Only the check of liveness uses it.
 	Led time.Duration
-	// FirstLevel selects a release that supports only the first level.
-	FirstLevel atomic.Bool
+	// OldLevel selects the old release of a plan with Levels, which does not support the pretended next level.
+	OldLevel atomic.Bool
 	// NeverVote is node.Config.NeverVote for the next start. It changes only while StartStop is held.
 	NeverVote atomic.Bool
 	// Pod counts the new names that an observer has got with an empty directory.

@@ -140,7 +140,7 @@ func New(p plan.Plan) *World {
 	}
 	for i := range p.Machines() {
 		w.Machines = append(w.Machines, newPlace(w, i))
-		w.Machines[i].FirstLevel.Store(p.Levels)
+		w.Machines[i].OldLevel.Store(p.Levels)
 		w.Machines[i].NeverVote.Store(p.IsObserver(i))
 		if i >= p.Nodes && !p.IsObserver(i) {
 			w.Machines[i].out = spare
