@@ -19,6 +19,8 @@ func Formats() map[string]int {
 	// implied is the version of a format whose bytes carry none. Its next version needs a new level, or a new
 	// name beside the old one.
 	const implied = 1
+	// rowsVersion is the level at which exported rows last changed. Their bytes carry no version either.
+	const rowsVersion = 2
 	return map[string]int{
 		"level": level.Max,
 
@@ -56,7 +58,7 @@ func Formats() map[string]int {
 
 		"backup":  level.Max,
 		"archive": entry.ArchiveVersion,
-		"rows":    level.Usual,
+		"rows":    rowsVersion,
 		"export":  implied,
 	}
 }

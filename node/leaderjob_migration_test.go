@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -341,18 +342,14 @@ func TestMigration_LateUpdateOfTheOldRelease(t *testing.T) {
 	})
 }
 
-// Release v0.2.0 would ignore a migration, so none begins while it can return.
-func TestMigration_WaitsForLevel2(t *testing.T) {
+// The first leader raises a cluster of level 1, so a migration needs no FinishUpgrade.
+func TestMigration_InAClusterStoredAtLevel1(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		levelMax := 1
+		levelMax := level.First
 		c := startPurses(t, 1, 10, func(config *node.Config) { platform.Of(config).LevelMax = levelMax })
 		defer c.close()
-		levelMax = 2
+		levelMax = level.Max
 		c.replace(0, nextRelease(migratedPurses(toCents)))
-		_, err := Pay{ID: 1, Euros: 1}.through(t.Context(), c.nodes[0])
-		c.mustFail(err, quorate.CodeUnavailable, "upgrade finish")
-		c.must(c.verify(0))
-		c.must(c.nodes[0].FinishUpgrade(t.Context()))
 		c.exercise(seeds.Random(t), 10, 10, true)
 		c.awaitMigrated(0)
 		c.replace(0, nextRelease(inCents(quorate.NewTable[int64, centPurse]("purses").AtVersion(2))))

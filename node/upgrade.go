@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/cluster/peers"
@@ -37,15 +36,14 @@ type Upgrade struct {
 
 // Upgrade returns the progress of the cluster's upgrade.
 func (s Status) Upgrade() Upgrade {
-	// Legacy(v0.2.0): the status of that release has no levels. Here and below, they count as level.First.
-	u := Upgrade{Level: max(s.Level, level.First)}
+	u := Upgrade{Level: s.Level}
 	for _, m := range s.Members {
 		u.Level, u.LevelMax = max(u.Level, m.Level), max(u.LevelMax, m.LevelMax)
 	}
 	u.LevelMax = max(u.LevelMax, u.Level)
 	for _, m := range s.Members {
 		switch {
-		case m.Reached && max(m.LevelMax, level.First) < u.LevelMax:
+		case m.Reached && m.LevelMax < u.LevelMax:
 			u.Older = append(u.Older, m.Name)
 		case m.isObserver(): // it may never return, and stops if it returns with a release that is too old
 		case !m.Reached:
@@ -61,14 +59,8 @@ func (s Status) Upgrade() Upgrade {
 	switch {
 	case s.Cluster == "":
 		return Upgrade{Summary: "the cluster has not formed yet"}
-	case s.Level == 0:
-		// Legacy(v0.2.0): that release reports no level.
-		u.Summary = "level 1; the node that answers runs Quorate release v0.2.0, which knows no other level"
 	case u.FinishDue:
 		u.Summary = fmt.Sprintf("level %d; all members support level %d, so upgrade finish is due", u.Level, u.LevelMax)
-	case len(u.Older) > 0 && u.LevelMax == level.LargeRows:
-		// Legacy(v0.5.0): that release and v0.4.0 offer level 3 only with a raised size limit.
-		u.Summary = fmt.Sprintf("level %d; level %d needs a release with a raised size limit on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
 	case len(u.Older) > 0:
 		u.Summary = fmt.Sprintf("level %d; level %d needs a newer release on %s", u.Level, u.LevelMax, strings.Join(u.Older, ", "))
 	case u.Level < u.LevelMax && len(u.Silent) == 0:

@@ -66,24 +66,25 @@ func mustBeNewer(t *testing.T, what string, err error) {
 
 func TestLevel_UpgradeRollBackAndFinish(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		levels := []int{1, 2, 2, 1}
+		old, next := level.Max, level.PretendNext()
+		levels := []int{old, next, next, old}
 		c := withReleases(t, levels)
 		defer c.close()
 		c.inc(0, "hits")
-		c.mustSayOfUpgrade(1, "level 1; level 2 needs a newer release on n0")
+		c.mustSayOfUpgrade(1, "level 4; level 5 needs a newer release on n0")
 		if err := c.nodes[1].FinishUpgrade(t.Context()); quorate.CodeOf(err) != quorate.CodeFailed || quorate.OutcomeUnknown(err) || !strings.Contains(err.Error(), "n0") {
 			t.Errorf("finish beside an older release: %v", err)
 		}
-		for _, supported := range []int{2, 1, 2} {
+		for _, supported := range []int{next, old, next} {
 			levels[0] = supported
 			c.startAgain(0)
 			c.inc(0, "hits")
 		}
-		c.mustSayOfUpgrade(0, "level 1; all members support level 2, so upgrade finish is due")
+		c.mustSayOfUpgrade(0, "level 4; all members support level 5, so upgrade finish is due")
 		before := c.mustBackup(0)
 
 		c.stop(2)
-		c.mustSayOfUpgrade(0, "level 1; level 2 needs an answer from n2")
+		c.mustSayOfUpgrade(0, "level 4; level 5 needs an answer from n2")
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		if err := c.nodes[0].FinishUpgrade(ctx); quorate.CodeOf(err) != quorate.CodeUnavailable || quorate.OutcomeUnknown(err) || !strings.Contains(err.Error(), "n2") {
@@ -97,29 +98,31 @@ func TestLevel_UpgradeRollBackAndFinish(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.mustSayOfUpgrade(0, "level 2, the highest that the members support")
+		c.mustSayOfUpgrade(0, "level 5, the highest that the members support")
 		for i := range 3 {
 			c.stop(i)
-			levels[i] = 1
+			levels[i] = old
 			_, err := node.Start(c.service, c.config(i))
 			if mustBeNewer(t, "start of the older release", err); !errors.Is(err, node.ErrPermanent) {
 				t.Errorf("a restart would follow after: %v", err)
 			}
-			levels[i] = 2
+			levels[i] = next
 			c.start(i)
 			c.ready()
 		}
 		_, err := node.Open(t.Context(), c.service, c.config(3))
 		mustBeNewer(t, "join of the older release", err)
-		levels[3] = 2
+		levels[3] = next
 		c.start(3)
 		c.ready()
-		if hits, reached := c.read(3, "hits"), c.nodes[3].Status(t.Context()).Level; hits != 4 || reached != 2 {
+		if hits, reached := c.read(3, "hits"), c.nodes[3].Status(t.Context()).Level; hits != 4 || reached != next {
 			t.Errorf("a new member has %d hits at level %d", hits, reached)
 		}
 
-		for want, backup := range map[int][]byte{1: before, 2: c.mustBackup(0)} {
-			again := restored(t, 1, backup)
+		for want, backup := range map[int][]byte{old: before, next: c.mustBackup(0)} {
+			again := newCluster(t, 1)
+			again.change = func(_ int, config *node.Config) { platform.Of(config).LevelMax = next }
+			again.restoreFirst(backup)
 			if text := readFile(t, again.disks[0], "data/node.json"); !strings.Contains(text, fmt.Sprintf(`"version": %d`, want)) {
 				t.Errorf("before the first start, level %d is recorded as %s", want, text)
 			}
@@ -130,14 +133,15 @@ func TestLevel_UpgradeRollBackAndFinish(t *testing.T) {
 			}
 			again.close()
 		}
+		_, err = node.Restore(c.service, newCluster(t, 1).config(0), bytes.NewReader(c.mustBackup(0)))
+		mustBeNewer(t, "restore by the older release", err)
 	})
 }
 
-// An id in quotes is the same as one without from level 2 on, and a retry across that change takes effect once.
-func TestLevel_QuotedID(t *testing.T) {
+// An id is the same with and without quotes.
+func TestCallID_Quoted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		levels := []int{1, 2, 2}
-		c := withReleases(t, levels)
+		c := startCluster(t, 3)
 		defer c.close()
 		mustGet := func(id quorate.CallID, want int64) {
 			t.Helper()
@@ -145,17 +149,10 @@ func TestLevel_QuotedID(t *testing.T) {
 				t.Errorf("id %s: got %d, %v, want %d", id, got, err, want)
 			}
 		}
-		mustGet(`"before"`, 1)
-		levels[0] = 2
-		c.startAgain(0)
-		if err := c.nodes[0].FinishUpgrade(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		mustGet(`"before"`, 1)
-		mustGet(`"quoted"`, 2)
-		mustGet(`quoted`, 2)
-		mustGet(`plain`, 3)
-		mustGet(`"plain"`, 3)
+		mustGet(`"quoted"`, 1)
+		mustGet(`quoted`, 1)
+		mustGet(`plain`, 2)
+		mustGet(`"plain"`, 2)
 	})
 }
 

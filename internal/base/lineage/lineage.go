@@ -10,7 +10,7 @@ import "slices"
 // History is what a node says about the origin of its cluster.
 type History struct {
 	Cluster string
-	// Ancestors ends with the parent. A node of release v0.2.0 names none to its clients.
+	// Ancestors ends with the parent.
 	Ancestors []string
 	// Recovered is the ancestors that a recovery has ended.
 	Recovered []string

@@ -13,7 +13,7 @@ func TestHistory_Relations(t *testing.T) {
 		recovered = lineage.History{Cluster: "recovered", Ancestors: []string{"first"}, Recovered: []string{"first"}, Revision: 20}
 		rehearsal = lineage.History{Cluster: "rehearsal", Ancestors: []string{"first", "recovered"}, Recovered: []string{"first"}, Revision: 30}
 		restored  = lineage.History{Cluster: "restored", Ancestors: []string{"first"}, Revision: 40}
-		v020      = lineage.History{Cluster: "recovered by v0.2.0", Recovered: []string{"first"}}
+		unnamed   = lineage.History{Cluster: "names no ancestors", Recovered: []string{"first"}}
 	)
 	for _, tt := range []struct {
 		history, other             lineage.History
@@ -23,7 +23,7 @@ func TestHistory_Relations(t *testing.T) {
 		{empty, first, false, false, false},
 		{first, recovered, false, false, false},
 		{recovered, first, true, true, true},
-		{v020, first, true, true, true},
+		{unnamed, first, true, true, true},
 		{rehearsal, first, true, true, false},
 		{rehearsal, recovered, true, false, false},
 		{restored, first, true, false, false},

@@ -12,8 +12,10 @@ import (
 // auditRetry is the wait after a step of an audit has failed.
 const auditRetry = time.Second
 
-// auditJobs is a Source. Its jobs look once in each term for garbage without a marker: what a leader of release
-// v0.2.0 has left, or a restore of rows. They only read unless they find some.
+// auditJobs is a Source. Its jobs look once in each term for garbage without a marker, which a restore of rows
+// leaves. They only read unless they find some.
+//
+// Stored(v0.2.0): a leader of that release has left such garbage too.
 func (l *Leader) auditJobs() (jobs []Job, _ <-chan struct{}) {
 	for i, c := range l.Machine.Collectors() {
 		a := &audit{Leader: l, collector: c}

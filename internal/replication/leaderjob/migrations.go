@@ -22,9 +22,6 @@ import (
 )
 
 const (
-	// migrationLevel is the cluster level from which a migration can begin.
-	// Legacy(v0.2.0): a cluster at level 1 may go back to that release, which would ignore the migration.
-	migrationLevel = 2
 	// askVotersInterval is how often the voters are asked whether a migration can begin.
 	askVotersInterval = 100 * time.Millisecond
 	// askVotersTimeout is how long a voter has to answer. One that does not counts as stopped.
@@ -135,7 +132,7 @@ func (m migrator) commit(ctx context.Context, call quorate.Call) error {
 // mayBegin reports whether the waiting migrations can begin without stopping a voter that answers.
 func (m migrator) mayBegin(ctx context.Context) bool {
 	records, _ := json.Marshal(schema.Begun(m.Machine.RecordedSchema(), m.Machine.Release())) // shapes always have a form in JSON
-	return m.askVoters(ctx, records) && m.Machine.Meta().Level() >= migrationLevel
+	return m.askVoters(ctx, records)
 }
 
 // askVoters reports whether a majority of the voters can run with some records, and none answers that it cannot. Such a
@@ -153,7 +150,7 @@ func (m migrator) askVoters(ctx context.Context, records []byte) bool {
 			if member.ID != m.Self {
 				_, err = m.Port.Call(ctx, member.Member, transport.Calls, transport.MethodCanRun, records)
 			}
-			if _, refused := errors.AsType[*transport.RemoteError](err); refused { // v0.2.0 refuses the method
+			if _, refused := errors.AsType[*transport.RemoteError](err); refused {
 				older.Add(1)
 				if wanted() {
 					m.Group.Suggest(leaderpolicy.ReasonMigration, member.ID)

@@ -25,8 +25,8 @@ import (
 //	│              │ 16 bytes    │ entry.AppendReply  │
 //	└──────────────┴─────────────┴────────────────────┘
 //
-// The fingerprint is the first half of the SHA-256 of the call without its id. From cluster level 4 on, the reply may be an
-// echo of the arguments that the fingerprint covers, so a retry that matches the fingerprint has the missing bytes. The
+// The fingerprint is the first half of the SHA-256 of the call without its id. The reply may be an echo of the
+// arguments that the fingerprint covers, so a retry that matches the fingerprint has the missing bytes. The
 // RepliesByAge space has the id under log time and revision, both big-endian, so the oldest reply comes first.
 
 const (
@@ -66,7 +66,7 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	}
 	reply, record := r.executeFirst(call, fp)
 	if record != nil {
-		id := r.storedID(call.ID)
+		id := storedID(call.ID)
 		r.batch.Set(storage.Replies, []byte(id), record)
 		r.batch.Set(storage.RepliesByAge, r.ageKey(), r.copyToBatch([]byte(id)))
 		r.meta.CachedReplies++
@@ -76,25 +76,18 @@ func (r *runner) executeOnce(call *quorate.Call) quorate.Reply {
 	return reply
 }
 
-// unquotedLevel is the first cluster level at which an id is the same with and without quotes.
-const unquotedLevel = 2
-
-// storedID returns the id under which a new reply is cached. The leader decides it, so no retry falls between two levels.
-func (r *runner) storedID(id quorate.CallID) quorate.CallID {
-	if r.base.Level() < unquotedLevel {
-		return id
-	}
-	return quorate.CallID(session.Unquote(string(id)))
-}
+// storedID returns the id under which a new reply is cached. An id is the same with and without quotes.
+func storedID(id quorate.CallID) quorate.CallID { return quorate.CallID(session.Unquote(string(id))) }
 
 // lookup returns the cached reply of a call id, which may also be the id of a call in a session. An
 // id is the same whether or not the call acknowledges earlier ones.
 func (r *runner) lookup(id quorate.CallID, name string, number uint64) (record []byte, ok bool) {
 	if r.meta.CachedReplies > 0 {
+		// Stored(v0.6.0): a cluster at level 1 has cached a reply under its id with the quotes.
 		if record, ok = r.batch.Get(storage.Replies, []byte(id)); ok {
 			return record, true
 		}
-		if stored := r.storedID(id); stored != id {
+		if stored := storedID(id); stored != id {
 			record, ok = r.batch.Get(storage.Replies, []byte(stored))
 		}
 		if ok {
@@ -123,9 +116,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 	// reply, so that a refusal does not depend on its content.
 	limit, _ := r.at.RowLimit(r.machine.service.SizeLimit())
 	if len(record) <= min(limit, quorate.RowBytesMax+callBytesMax-(r.batch.Bytes()-before)) {
-		if echoes := r.echoEncoder(); echoes != nil {
-			record = echoes.Shorten(record, replyHeaderBytes, r.hashedArgs(call))
-		}
+		record = r.echoes.Shorten(record, replyHeaderBytes, r.hashedArgs(call))
 		return reply, r.copyToBatch(record)
 	}
 	op, _ := bridge.Lookup(r.machine.service, call)
@@ -180,7 +171,7 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	first := fingerprint(known[1:replyHeaderBytes])
 	list, matches := r.hashedArgs(call), first == fp
 	if !matches {
-		list, matches = r.matchLegacy(call, first)
+		list, matches = r.matchWholeArgs(call, first)
 	}
 	// Without a match there are no arguments, so an echo fails and is never completed from another call.
 	reply, err := entry.ReadStoredReply(known[replyHeaderBytes:], list)
@@ -258,9 +249,7 @@ func (r *runner) fingerprint(call *quorate.Call) fingerprint {
 }
 
 // hashedArgs returns the arguments that the fingerprint of a call covers.
-//
-// Legacy(v0.2.0): they have the form of that release, whose nodes and clients leave out an empty map or slice: a retry may
-// come through one of them. The stored fingerprints of all later releases have this form too.
+// They leave out each empty map or slice. Stored fingerprints have this form, so it cannot change.
 func (r *runner) hashedArgs(call *quorate.Call) [][]byte {
 	list := bridge.Raw(call).Args
 	if !args.MayHaveEmptyCollections(list) {

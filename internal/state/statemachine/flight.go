@@ -40,9 +40,6 @@ const (
 	// FlightTimeMax bounds the difference between the timestamps of the entries in flight. Readers of a log rely on
 	// it in the same way.
 	FlightTimeMax = 500 * time.Millisecond
-	// windowLevel is the first cluster level with several entries in flight.
-	// Legacy(v0.2.0): that release takes each entry as proof that the previous entry was committed.
-	windowLevel = 2
 	// flightBytesMax is the size of the writes in flight at which no entry follows. A follower that catches up gets as
 	// much in each round trip.
 	flightBytesMax = 4 << 20
@@ -124,9 +121,6 @@ func (f *flights) decide(outcomeOf func(*Execution) (outcome Outcome, decided bo
 	}
 }
 
-// AllowsWindow reports whether the level of the cluster allows several entries in flight.
-func (m *Machine) AllowsWindow() bool { return m.Meta().Level() >= windowLevel }
-
 // ExecuteAfter is Execute on the state that previous, the newest execution, will leave. The error may be ErrMustWait.
 //
 // The entry of previous must be in the log, so that only the end of the term can undo it. If raft could still refuse
@@ -194,8 +188,6 @@ func (m *Machine) mayFollow(view *storage.View, unmerged []*Execution, stamp log
 	oldest := unmerged[0]
 	newest := unmerged[len(unmerged)-1]
 	switch {
-	case view.Meta().Level() < windowLevel:
-		return false
 	case len(unmerged) >= WindowMax, stamp.Time.Sub(oldest.time) >= FlightTimeMax, bytes >= flightBytesMax:
 		return false
 	case m.gate.Room() <= 2*flightBytesMax:

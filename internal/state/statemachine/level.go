@@ -64,13 +64,3 @@ func (m *Machine) RecordLevel(state storage.Meta) error {
 	}
 	return m.levelRecord.RaiseLevel(state.Level())
 }
-
-// echoEncoder returns what shortens the replies that an entry stores. It returns nil below level.Echoes, because a node of an
-// older release may then have to answer the retry, or to find its forwarded calls in the log.
-func (r *runner) echoEncoder() *entry.EchoEncoder {
-	// Legacy(v0.5.0): that release cannot read an echo.
-	if r.base.Level() < level.Echoes {
-		return nil
-	}
-	return &r.echoes
-}

@@ -246,7 +246,7 @@ func (m *Machine) contextOf(state *storage.View, clock logtime.Time) core.ApplyC
 		wall = m.wallOffset()
 	}
 	return core.ApplyContext{
-		Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Level: meta.Level(), Clock: clock,
+		Revision: meta.Revision, Time: meta.Clock.Time, Offset: meta.Clock.Offset, NextExpiry: meta.NextExpiry, Clock: clock,
 		Term: meta.Term, WallOffset: wall,
 	}
 }

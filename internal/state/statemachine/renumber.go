@@ -54,6 +54,9 @@ func (m *Machine) ApplyAlone(stamp logtime.Stamp, call quorate.Call) error {
 	if err := m.shapesOf(view).refusal(); err != nil {
 		return err
 	}
+	// No leader has raised the level of a restored or recovered state yet (NoOp), so this entry does.
+	withdraw := m.ProposeLevel(stamp.Term, m.levelMin)
+	defer withdraw()
 	meta := view.Meta()
 	r := m.newRunner(view, baseState{meta: meta}, stamp, []quorate.Call{call})
 	r.run(r.executeAll)

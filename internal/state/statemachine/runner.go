@@ -204,7 +204,7 @@ func (r *runner) answer(reply quorate.Reply) {
 	// If a follower has forwarded the call for one term, the reply also goes into the entry. The follower finds it in
 	// the log if this leader is lost before it answers.
 	if raw := bridge.Raw(&r.calls[len(r.replies)]); raw.Term != 0 {
-		r.forwarded = entry.AppendForwarded(r.forwarded, r.lastTag, raw.Tag, reply, r.echoEncoder(), raw.Args)
+		r.forwarded = entry.AppendForwarded(r.forwarded, r.lastTag, raw.Tag, reply, &r.echoes, raw.Args)
 		r.lastTag = raw.Tag
 	}
 	r.replies = append(r.replies, reply)
@@ -299,7 +299,6 @@ func (r *runner) setContext(call *quorate.Call) {
 	r.at = core.ApplyContext{
 		Revision:   r.revision(),
 		Term:       r.stamp.Term,
-		Level:      r.base.Level(),
 		Time:       r.meta.Clock.Time,
 		Offset:     r.meta.Clock.Offset,
 		WallOffset: r.stamp.Offset,

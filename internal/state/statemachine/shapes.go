@@ -235,7 +235,7 @@ func (m *Machine) watchRefusal(table string) error {
 		_, arrived := s.recorded.Tables[table]
 		if own.Retired && m.release.Destination(name) == table && !stored.Gone && (known || !arrived) {
 			return quorate.Errorf(quorate.CodeUnavailable, "%v", schema.NotReady{
-				What: "a watch of table " + table + " waits", Table: name, Begun: stored.Retired, Failed: m.FailedRehearsal() != nil, Level: m.Meta().Level(),
+				What: "a watch of table " + table + " waits", Table: name, Begun: stored.Retired, Failed: m.FailedRehearsal() != nil,
 			})
 		}
 	}

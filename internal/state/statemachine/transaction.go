@@ -32,7 +32,7 @@ import (
 // the later one must have seen the earlier write, and have the greater revision.
 //
 // A follower with wrong contents must not spread them. So it adds a range for each of the first rows that the function has
-// seen: the key, and inputMark with the CRC-32 of the value, if there is one. That range is empty, so older releases skip it.
+// seen: the key, and inputMark with the CRC-32 of the value, if there is one. That range is empty, so it conflicts with nothing.
 
 const (
 	inputMark = "\x00\x00"

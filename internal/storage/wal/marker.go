@@ -24,8 +24,8 @@ import (
 //
 // The checksum is the CRC32C of markerMagic and the bytes before it. A marker that is missing, torn or damaged says nothing.
 //
-// The file is named like a spare, so that releases up to v0.4.0 remove it before they write to the log. A marker is
-// therefore never older than the last session.
+// Stored(v0.4.0): the file is named like a spare, so releases without a marker removed it before they wrote to the log.
+// A marker is therefore never older than the last session.
 const (
 	markerName  = "0000000000000000" + spareSuffix
 	markerMagic = "quormark1"
