@@ -11,7 +11,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/inmem"
@@ -23,7 +22,7 @@ import (
 
 func rowsOf(t *testing.T, state inmem.State) (rows string) {
 	t.Helper()
-	err := core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, state, core.ApplyContext{Level: level.Max})), func(line []byte) error {
+	err := core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, state, core.ApplyContext{})), func(line []byte) error {
 		rows += string(line)
 		return nil
 	})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
@@ -54,22 +53,6 @@ func CheckDatabase(view *quorate.View, database int) error {
 		return quorate.Errorf(quorate.CodeInvalid, "service %q has only database 0", s.Name())
 	}
 	return nil
-}
-
-// DatabaseProbe returns a query that fails as LacksDatabases says, if the cluster has only database 0.
-func DatabaseProbe(staleMax time.Duration) quorate.Call {
-	call := bridge.NewCall("VERSION", [][]byte{[]byte("any")})
-	call.StaleMax, bridge.Raw(&call).Database = staleMax, 1
-	return call
-}
-
-// LacksDatabases reports whether the error of a query of package kv in another database means that there is only
-// database 0: because of the cluster level, or because the node runs release v0.2.0.
-//
-// Legacy(v0.2.0): every later level has all databases.
-func LacksDatabases(err error) bool {
-	code := quorate.CodeOf(err)
-	return code == quorate.CodeFailed || code == quorate.CodeUnknownOperation
 }
 
 // Database is an Executor that runs its calls in a database.
