@@ -91,9 +91,6 @@ func readMapping(name string) ([]*yaml.Node, error) {
 	if err != nil {
 		return nil, errors.Unwrap(err) // without the name
 	}
-	if err := textfile.CheckUTF8(content); err != nil {
-		return nil, err
-	}
 	var document, second yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
 	if err := decoder.Decode(&document); err == io.EOF {

@@ -65,9 +65,13 @@ func readCA(file string) (*tls.Config, error) {
 	if err != nil {
 		return nil, failed("read the certificates of --tls-ca: %v", err)
 	}
+	text, err := textfile.DecodePEM(content)
+	if err != nil {
+		return nil, usage("--tls-ca: %s: %v", file, err)
+	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(textfile.PEM(content)) {
-		return nil, usage("--tls-ca: %s has no certificate in PEM format; %s", file, textfile.PEMAdvice)
+	if !pool.AppendCertsFromPEM(text) {
+		return nil, usage("--tls-ca: %s has no certificate in PEM format", file)
 	}
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
 }

@@ -12,8 +12,13 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	kvredis "github.com/quorate/quorate/kv/redis"
+	"github.com/quorate/quorate/pki"
 	"github.com/quorate/quorate/respapi"
 )
+
+func isRefusedText(got result) bool {
+	return got.exit == 2 && strings.Contains(got.log, "save it as UTF-8")
+}
 
 func TestPasswordFile_AsPeopleSaveIt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
@@ -26,10 +31,9 @@ func TestPasswordFile_AsPeopleSaveIt(t *testing.T) {
 				t.Errorf("%s: %+v", name, got)
 			}
 		}
-		// Release v0.2.0 has read these files so, and may have stored the hash for a user.
-		for _, password := range []string{"\xfe\xff\x00a\x00b", "\nab", "ab\n ", "a\x00\x91\x82\x93\x84\x95\x86", "\n\xff\x01"} {
-			if got := login(password, password); got.exit != 0 {
-				t.Errorf("%q: %+v", password, got)
+		for name, content := range testkit.RefusedEncodings("sesame\n") {
+			if got := login("sesame", string(content)); !isRefusedText(got) {
+				t.Errorf("%s: %+v", name, got)
 			}
 		}
 		for content, want := range map[string]string{"sesame \r\n": "ends with a space", "sesame\n# note\n": "several lines"} {
@@ -49,6 +53,13 @@ func TestStandardInput_JSONIsDecodedAndValuesAreExact(t *testing.T) {
 			}
 			if got := run(t, string(content), "put", "k", "-", "-o", "raw", "--addr", addr); got.out != string(content) {
 				t.Errorf("put in %s: %+v", name, got)
+			}
+		}
+		for name, content := range testkit.RefusedEncodings(`{"then":[{"put":{"key":"k","value":"` + strings.Repeat("v", 50) + `"}}]}`) {
+			for _, command := range []string{"txn -", "put k - --json", "rows put kv k -"} {
+				if got := run(t, string(content), append(strings.Fields(command), "--addr", addr)...); !isRefusedText(got) {
+					t.Errorf("%s in %s: %+v", command, name, got)
+				}
 			}
 		}
 		if got := run(t, "\xff\xfe7\x00\r\x00\n\x00", "inc", "n", "-", "--addr", addr); got.out != "7\n" {
@@ -88,7 +99,14 @@ func TestConfigFile_InAnyEncoding(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := run(t, "", "config", "check", "--config", mustWrite(t, "node.yaml", "name: caf\xe9")); got.exit != 2 || !strings.Contains(got.log, "save it as UTF-8") {
-		t.Errorf("in Windows-1252: %+v", got)
+}
+
+func TestConfigCheck_RefusesFilesThatAreNotText(t *testing.T) {
+	for flag, text := range map[string]string{"--config": "name: ann\n", "--secret-file": pki.NewSecret() + "\n", "--resp-password-file": "sesame\n"} {
+		for name, content := range testkit.RefusedEncodings(text) {
+			if got := run(t, "", "config", "check", "--data-dir", t.TempDir(), flag, mustWrite(t, "file", string(content))); !isRefusedText(got) {
+				t.Errorf("%s in %s: %+v", flag, name, got)
+			}
+		}
 	}
 }

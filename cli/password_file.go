@@ -23,19 +23,19 @@ type passwordFile struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// text and former are the last results of readPasswords, and chosen is the one with which the client logs in.
-	text, former, chosen string
+	// password is what the last successful read has returned.
+	password string
 	// unreadableSince is zero unless the last read has failed.
 	unreadableSince time.Time
 }
 
 func openPasswordFile(flag, name string) (*passwordFile, error) {
-	text, former, err := readPasswords(flag, name)
+	password, err := readPassword(flag, name)
 	if err != nil {
 		return nil, err
 	}
 	info, err := os.Stat(name)
-	return &passwordFile{flag: flag, name: name, regular: err == nil && info.Mode().IsRegular(), text: text, former: former, chosen: text}, nil
+	return &passwordFile{flag: flag, name: name, regular: err == nil && info.Mode().IsRegular(), password: password}, nil
 }
 
 // current returns the password that the file has now, or the last one that it had. f may be nil.
@@ -57,34 +57,16 @@ func (f *passwordFile) reread() (password string, replacing bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.regular || textfile.IsSpecial(f.name) {
-		return f.chosen, false
+		return f.password, false
 	}
-	text, former, err := readPasswords(f.flag, f.name)
+	password, err := readPassword(f.flag, f.name)
 	if err != nil {
 		if f.unreadableSince.IsZero() {
 			f.unreadableSince = time.Now()
 		}
-		return f.chosen, time.Since(f.unreadableSince) < replacementTime
+		return f.password, time.Since(f.unreadableSince) < replacementTime
 	}
 	f.unreadableSince = time.Time{}
-	if text != f.text {
-		f.text, f.former, f.chosen = text, former, text
-	}
-	return f.chosen, false
-}
-
-// isAmbiguous reports whether release v0.2.0 has read another password from the file.
-//
-// Legacy(v0.2.0): this method, useFormer and the field former exist for formerPassword.
-func (f *passwordFile) isAmbiguous() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.text != f.former
-}
-
-// useFormer chooses that password until the file changes.
-func (f *passwordFile) useFormer() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.chosen = f.former
+	f.password = password
+	return f.password, false
 }

@@ -65,8 +65,9 @@ func (s *Server) aclCommand(w http.ResponseWriter, r *http.Request) {
 	var request struct {
 		Args []string `json:"args"`
 	}
-	if !readRequest(w, r, &request) {
-		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, `the body must be {"args":["SETUSER","ann","on",…]}, up to %d bytes`, headerBytesMax))
+	misfit := quorate.Errorf(quorate.CodeInvalid, `the body must be {"args":["SETUSER","ann","on",…]}, up to %d bytes`, headerBytesMax)
+	if err := readRequest(w, r, &request, misfit); err != nil {
+		s.fail(w, nil, err)
 		return
 	}
 	result, err := s.users.Command(r.Context(), request.Args...)

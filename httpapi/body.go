@@ -38,11 +38,22 @@ func readBody(buffer *bytes.Buffer, r *http.Request, limit int64, memory *share.
 	if _, err := buffer.ReadFrom(body); err != nil {
 		return nil, bodyError(err)
 	}
-	text, err := textfile.Decode(buffer.Bytes())
+	return decodeBody(buffer.Bytes())
+}
+
+// decodeBody returns the text of a body in UTF-8. Its error wraps textfile.ErrEncoding.
+func decodeBody(body []byte) ([]byte, error) {
+	text, err := textfile.Decode(body)
 	if err != nil {
-		return nil, quorate.Errorf(quorate.CodeInvalid, "the body cannot be read: %v", err)
+		return nil, quorate.Errorf(quorate.CodeInvalid, "the body cannot be read: %w", err)
 	}
 	return text, nil
+}
+
+// mayHaveBeenRead reports whether another node may have accepted a body that readBody has refused, so that the
+// request may be a retry. That node may have had more room, or may run v0.6.0, which reads more encodings.
+func mayHaveBeenRead(err error) bool {
+	return err == callreply.ErrNoMemory || quorate.CodeOf(err) == quorate.CodeTooLarge || errors.Is(err, textfile.ErrEncoding)
 }
 
 // bodyError returns the refusal for an error while a body is read.

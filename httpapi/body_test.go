@@ -2,18 +2,23 @@ package httpapi_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/quoratetest"
+	"github.com/quorate/quorate/rows"
 )
 
 func TestHandler_BodyInAnyEncoding(t *testing.T) {
@@ -27,6 +32,44 @@ func TestHandler_BodyInAnyEncoding(t *testing.T) {
 			t.Errorf("%s: ReadArgs gives %+v, %v", name, put, err)
 		}
 	}
+}
+
+func TestHandler_BodyThatIsNotText_IsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := quoratetest.NewCluster(t, kv.Service, 1).Leader().Node()
+		api := httpapi.New(httpapi.Config{
+			Executor: n, Rows: rows.New(n, nil), Users: auth.New(n, auth.Config{}), MakeLeader: n.MakeLeader,
+			FinishUpgrade: func(context.Context) error { return nil }, UpgradeStatus: func(context.Context) any { return nil },
+		}).Handler()
+		for name, body := range testkit.RefusedEncodings(`{"key":"k","value":"` + strings.Repeat("v", 50) + `"}`) {
+			for _, path := range []string{"/put", "/v1/rows/put", "/v1/rows/restore", "/v1/acl", "/v1/members/make-leader", "/v1/upgrade/finish"} {
+				if response := post(api, path, string(body)); response.Code != 400 || !strings.Contains(response.Body.String(), "save it as UTF-8") {
+					t.Errorf("%s in %s: %d %s", path, name, response.Code, response.Body)
+				}
+			}
+			err := httpapi.ReadArgs(httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body)), new(kv.Put))
+			if quorate.CodeOf(err) != quorate.CodeInvalid || !strings.Contains(err.Error(), "save it as UTF-8") {
+				t.Errorf("%s: ReadArgs gives %v", name, err)
+			}
+		}
+	})
+}
+
+// A node of v0.6.0 accepts UTF-16 without a mark, so the retry of a call that has taken effect may have such a body.
+func TestHandler_BodyThatIsNotText_MayBeARetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := httpapi.New(httpapi.Config{Executor: quoratetest.NewCluster(t, kv.Service, 1).Leader().Node()}).Handler()
+		const body = `{"key":"k"}`
+		if response := ask(api, "POST /inc "+body, "Idempotency-Key: used"); response.Code != http.StatusOK {
+			t.Fatal(response.Body)
+		}
+		for id, outcome := range map[string]string{"used": "unknown", "new": "not_applied"} {
+			response := ask(api, "POST /inc "+string(testkit.RefusedEncodings(body)["UTF-16LE"]), "Idempotency-Key: "+id)
+			if !strings.Contains(response.Body.String(), `"outcome":"`+outcome+`"`) {
+				t.Errorf("the id %s: %d %s", id, response.Code, response.Body)
+			}
+		}
+	})
 }
 
 func TestHandler_LargestArgumentsInTheLongestSpelling(t *testing.T) {

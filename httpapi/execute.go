@@ -15,7 +15,6 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
-	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
@@ -149,7 +148,7 @@ func (s *Server) readArgs(r *http.Request, op *quorate.Operation, call *quorate.
 	buffer := s.buffer()
 	defer s.release(buffer)
 	body, err := readBody(buffer, r, bodyLimit(s.config.Service), memory)
-	if call.ID != "" && (err == callreply.ErrNoMemory || quorate.CodeOf(err) == quorate.CodeTooLarge) { // another node may have had more room
+	if call.ID != "" && mayHaveBeenRead(err) {
 		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	}
 	if err != nil {

@@ -269,8 +269,8 @@ func TestHandler_InvalidJSON(t *testing.T) {
 	on := inmem.New(kv.Service)
 	api := httpapi.New(httpapi.Config{Service: kv.Service, Executor: on}).Handler()
 	for body, want := range map[string]string{
-		"{\"key\":\"\xff\",\"value\":1}":             "the body is not valid UTF-8",
-		"\xff\xfe{\x00}":                             "UTF-16LE, but ends inside a character",
+		"{\"key\":\"\xff\",\"value\":1}":             "the text is not valid UTF-8; save it as UTF-8",
+		"\xff\xfe{\x00}":                             "the UTF-16 text has a broken character",
 		strings.Repeat("[", 100_000):                 "the body is not JSON: invalid character '[' exceeded max depth",
 		`{"key":` + strings.Repeat("[", 100_000):     "the body is not JSON: invalid character '[' exceeded max depth",
 		`{"` + strings.Repeat("k", 100_000) + `":1}`: "is missing",

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"unicode/utf8"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/text/textfile"
 )
 
 const (
@@ -65,19 +63,41 @@ type memberRequest struct {
 // readMember returns the member in the body of a request.
 func readMember(w http.ResponseWriter, r *http.Request) (string, error) {
 	var request memberRequest
-	if !readRequest(w, r, &request) || request.Member == "" {
-		return "", quorate.Errorf(quorate.CodeInvalid, `the body must be {"member":"…"} with the name, id or peer address of a member`)
+	misfit := quorate.Errorf(quorate.CodeInvalid, `the body must be {"member":"…"} with the name, id or peer address of a member`)
+	if err := readRequest(w, r, &request, misfit); err != nil {
+		return "", err
+	}
+	if request.Member == "" {
+		return "", misfit
 	}
 	return request.Member, nil
 }
 
-// readRequest reads the small body of a request that is no call, and reports whether it is valid.
-func readRequest(w http.ResponseWriter, r *http.Request, request any) bool {
+// readEmptyRequest returns an error unless a request to a path is without arguments.
+func readEmptyRequest(w http.ResponseWriter, r *http.Request, path string) error {
+	misfit := quorate.Errorf(quorate.CodeInvalid, "%s has no query parameters, and its body is empty or {}", path)
+	switch {
+	case r.URL.RawQuery != "":
+		return misfit
+	case r.ContentLength == 0:
+		return nil
+	}
+	return readRequest(w, r, new(struct{}), misfit)
+}
+
+// readRequest reads the small body of a request that is no call. It returns misfit if the body is not such a request.
+func readRequest(w http.ResponseWriter, r *http.Request, request any, misfit error) error {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, headerBytesMax))
-	if err == nil {
-		body, err = textfile.Decode(body)
+	if err != nil {
+		return misfit
+	}
+	if body, err = decodeBody(body); err != nil {
+		return err
 	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
 	decoder.DisallowUnknownFields()
-	return err == nil && utf8.Valid(body) && decoder.Decode(request) == nil
+	if decoder.Decode(request) != nil {
+		return misfit
+	}
+	return nil
 }

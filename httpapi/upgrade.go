@@ -25,8 +25,8 @@ func (s *Server) upgradeStatus(w http.ResponseWriter, r *http.Request) {
 // finishUpgrade serves POST /v1/upgrade/finish. The step cannot be undone, so a request that may mean
 // something else is refused.
 func (s *Server) finishUpgrade(w http.ResponseWriter, r *http.Request) {
-	if r.URL.RawQuery != "" || r.ContentLength != 0 && !readRequest(w, r, new(struct{})) {
-		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, "%s has no query parameters, and its body is empty or {}", upgradeFinishPath))
+	if err := readEmptyRequest(w, r, upgradeFinishPath); err != nil {
+		s.fail(w, nil, err)
 		return
 	}
 	timeout, err := readTimeout(r.Header)

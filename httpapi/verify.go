@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"time"
-
-	"github.com/quorate/quorate"
 )
 
 // These paths have two segments after /v1, so they take no name from a service.
@@ -17,8 +15,8 @@ const (
 
 // verify serves POST /v1/integrity/verify.
 func (s *Server) verify(w http.ResponseWriter, r *http.Request) {
-	if r.URL.RawQuery != "" || r.ContentLength != 0 && !readRequest(w, r, new(struct{})) {
-		s.fail(w, nil, quorate.Errorf(quorate.CodeInvalid, "%s has no query parameters, and its body is empty or {}", verifyPath))
+	if err := readEmptyRequest(w, r, verifyPath); err != nil {
+		s.fail(w, nil, err)
 		return
 	}
 	s.serveUnlimited(w, r, "verify", s.config.Verify)

@@ -27,13 +27,13 @@ func TestBackup_Converted_NamesTheCause(t *testing.T) {
 	}
 	converted := testkit.Encodings(string(latin1))
 	for want, content := range map[string][]byte{
-		"text in UTF-16LE, as > and | do in PowerShell": converted["UTF-16LE with BOM"],
-		"text in UTF-16BE":  converted["UTF-16BE"],
-		"text in UTF-8, as": converted["UTF-8 with BOM"],
-		"text in UTF-8":     bytes.ToValidUTF8(backup, []byte("\ufffd")),
-		"text in ASCII":     ascii,
-		"converted to CRLF": append(bytes.ReplaceAll(backup, []byte("\n"), []byte("\r\n")), "\r\n"...),
-		"compressed":        append([]byte("\x1f\x8b"), backup...),
+		"mark, as > and | do in PowerShell": converted["UTF-16LE with BOM"],
+		"text with a byte order mark":       converted["UTF-16BE with BOM"],
+		"with a byte order mark, as":        converted["UTF-8 with BOM"],
+		"text in UTF-8":                     bytes.ToValidUTF8(backup, []byte("\ufffd")),
+		"text in ASCII":                     ascii,
+		"converted to CRLF":                 append(bytes.ReplaceAll(backup, []byte("\n"), []byte("\r\n")), "\r\n"...),
+		"compressed":                        append([]byte("\x1f\x8b"), backup...),
 	} {
 		_, verifyErr := node.VerifyBackup(bytes.NewReader(content))
 		inBubble(t, func(t *testing.T) {

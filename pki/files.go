@@ -3,7 +3,6 @@ package pki
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"log/slog"
 	"time"
@@ -30,9 +29,9 @@ func OpenFiles(cert, key, ca string, log *slog.Logger) (*Files, error) {
 	files, err := newReloader(log, textfile.PEMBytesMax, func(contents [][]byte) (fileContents, error) {
 		texts := make([][]byte, len(contents))
 		for i, content := range contents {
-			texts[i] = textfile.PEM(content)
-			if block, _ := pem.Decode(texts[i]); block == nil {
-				return fileContents{}, fmt.Errorf("%s has no certificate or key in PEM format; %s", names[i], textfile.PEMAdvice)
+			var err error
+			if texts[i], err = textfile.DecodePEM(content); err != nil {
+				return fileContents{}, fmt.Errorf("%s: %w", names[i], err)
 			}
 		}
 		pair, err := tls.X509KeyPair(texts[0], texts[1])

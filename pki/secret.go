@@ -69,8 +69,12 @@ func OpenSecret(name string, log *slog.Logger) (*Secret, error) {
 }
 
 func parseSecrets(contents [][]byte) (*derived, error) {
+	text, err := textfile.DecodeLines(contents[0])
+	if err != nil {
+		return nil, err
+	}
 	d := &derived{peerRoots: x509.NewCertPool(), serverRoots: x509.NewCertPool()}
-	for i, line := range strings.Split(string(textfile.ASCII(contents[0])), "\n") {
+	for i, line := range strings.Split(string(text), "\n") {
 		if line == "" || line[0] == '#' {
 			continue
 		}

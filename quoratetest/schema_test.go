@@ -176,7 +176,7 @@ func TestCheckSchema_FileAsSaved(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                       "is empty",
 		"\ufeff\r\n":             "is empty",
-		"\xff\xfe{":              "is UTF-16LE, but ends inside a character",
+		"\xff\xfe{":              "save it as UTF-8",
 		"{}":                     "CheckSchema has not written it",
 		"null":                   "CheckSchema has not written it",
 		"[1]":                    "CheckSchema has not written it",

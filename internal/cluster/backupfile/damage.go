@@ -16,8 +16,7 @@ const damageSampleBytes = 4 << 10
 func damageOf(sample []byte) string {
 	const advice = "; it cannot be repaired, and neither can other backups that were copied the same way: write backups with `backup FILE`"
 	const byPowerShell = ", as > and | do in PowerShell before 7.4" + advice
-	encoding, _ := textfile.Detect(sample)
-	text, _ := textfile.Decode(sample) // the sample may end inside a character
+	text, notText := textfile.Decode(sample) // text ends before the first binary byte, which follows the magic
 	lineFeeds := bytes.Count(sample, []byte("\n"))
 	switch {
 	case textfile.IsJSON(sample):
@@ -26,10 +25,12 @@ func damageOf(sample []byte) string {
 		return "it is compressed or an archive: unpack it first"
 	case !bytes.HasPrefix(text, []byte(backupMagic)) && bytes.Contains(text, []byte(`{"table":`)):
 		return "it has other text before its rows: remove that, and write one object per line"
+	case !bytes.HasPrefix(text, []byte(backupMagic)) && notText != nil:
+		return "if it contains rows, save it as UTF-8; if it is damaged, move it away and restore the backup before it"
 	case !bytes.HasPrefix(text, []byte(backupMagic)):
 		return ""
 	case !bytes.HasPrefix(sample, []byte(backupMagic)):
-		return "it was converted to text in " + string(encoding) + byPowerShell
+		return "it was converted to text with a byte order mark" + byPowerShell
 	case bytes.Contains(sample, []byte(string(utf8.RuneError))) && len(bytes.ToValidUTF8(sample, nil)) > len(sample)-utf8.UTFMax:
 		return "it was converted to text in UTF-8" + byPowerShell
 	case bytes.Contains(sample, []byte("?")) && !slices.ContainsFunc(sample, func(b byte) bool { return b >= utf8.RuneSelf }):

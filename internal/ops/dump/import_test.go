@@ -36,6 +36,28 @@ func TestImport_Forms(t *testing.T) {
 	}
 }
 
+// No key is stored with a changed value.
+func TestImport_TextInAnotherEncoding_Stops(t *testing.T) {
+	for _, text := range []string{`{"key":"a","value":1}` + "\n" + `{"key":"b","value":"` + strings.Repeat("v", 99) + `"}`, etcdGet} {
+		for encoding, saved := range testkit.RefusedEncodings(text) {
+			report, err := newStore(t).importText(string(saved))
+			if _, ok := errors.AsType[*dump.StopError](err); !ok || !strings.Contains(err.Error(), "save it as UTF-8") || text != etcdGet && report.Stored > 1 {
+				t.Errorf("%.12s in %s: %+v, %v", text, encoding, report, err)
+			}
+		}
+	}
+}
+
+// An export writes U+FFFD as it is, and escapes NUL and invalid bytes, so the check of the encoding refuses no export.
+func TestImport_ExportOfAnyBytes(t *testing.T) {
+	from, to := newStore(t), newStore(t)
+	from.mustImport(`{"key":"\u0000\ufffd","value":"\ufeff\ufffd\u0000"} {"key":{"base64":"//4A"},"value":{"base64":"6QA="}}`)
+	if report := to.mustImport(from.mustExport()); report.Stored != 2 {
+		t.Errorf("%+v", report)
+	}
+	to.mustHave(from.content())
+}
+
 func TestImport_Invalid(t *testing.T) {
 	for line, want := range map[string]string{
 		`{"key":"x"}`:                    `line 2: field "value" is missing`,

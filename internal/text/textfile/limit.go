@@ -12,7 +12,7 @@ import (
 const (
 	// SettingsBytesMax bounds a file with a secret, a password, a token or AWS profiles: 5,000 profiles of 200 bytes.
 	SettingsBytesMax = 1 << 20
-	// PEMBytesMax bounds a file with certificates or a key. Debian's bundle of all public CAs has under 1 MiB in UTF-32.
+	// PEMBytesMax bounds a file with certificates or a key. Debian's bundle of all public CAs has under 1 MiB.
 	PEMBytesMax = 4 << 20
 )
 

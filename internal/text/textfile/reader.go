@@ -1,104 +1,72 @@
 package textfile
 
 import (
-	"bufio"
+	"bytes"
 	"fmt"
 	"io"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// NewReader returns the text in r as UTF-8, without its byte order mark. Line ends stay as they are, and
-// UTF-8 is not validated. It reads nothing from r before its own first Read.
+var (
+	errNotUTF8     = fmt.Errorf("the text is not valid UTF-8; %w", ErrEncoding)
+	errNUL         = fmt.Errorf("the text has a NUL byte; %w", ErrEncoding)
+	errBrokenUTF16 = fmt.Errorf("the UTF-16 text has a broken character, or U+FFFD in its place; %w", ErrEncoding)
+)
+
+// NewReader returns the text in r as valid UTF-8 without NUL, and without its byte order mark. Line ends stay as they
+// are. Where r stops being such text, the reader fails with ErrEncoding. It reads nothing from r before its own
+// first Read.
 func NewReader(r io.Reader) io.Reader {
-	return &reader{source: bufio.NewReader(r)}
+	// Nop leaves invalid UTF-8 for the validator. The library's decoder for UTF-8 would replace it with U+FFFD.
+	return transform.NewReader(r, transform.Chain(&lossless{Transformer: unicode.BOMOverride(transform.Nop)}, validator{}))
 }
 
-type reader struct {
-	source   *bufio.Reader
-	encoding Encoding // empty before the first Read
-	offset   int64    // in source, of the next character of UTF-16 or UTF-32
-	decoded  []byte   // not returned yet
-	buffer   []byte   // the memory of decoded
-	err      error    // is returned after decoded
+// lossless fails where its decoder may have replaced a character. The decoder writes U+FFFD for half a surrogate pair
+// and for an odd last byte of UTF-16, and reports neither, so an import would store a changed value. In UTF-8, which the
+// decoder only copies, U+FFFD is a character like any other.
+type lossless struct {
+	transform.Transformer
+	// isUTF16 is valid once begun is true. Both marks of UTF-16 begin with a byte that UTF-8 never has.
+	begun, isUTF16 bool
 }
 
-func (r *reader) Read(p []byte) (int, error) {
-	if r.encoding == "" {
-		r.detect()
+// Transform implements transform.Transformer.
+func (l *lossless) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	if !l.begun && len(src) > 0 {
+		l.begun, l.isUTF16 = true, src[0] >= 0xfe
 	}
-	if r.encoding == UTF8 && (r.err == nil || r.source.Buffered() > 0) {
-		return r.source.Read(p)
-	}
-	if len(r.decoded) == 0 && r.encoding != UTF8 {
-		r.decode()
-	}
-	if len(r.decoded) == 0 {
-		return 0, r.err
-	}
-	n := copy(p, r.decoded)
-	r.decoded = r.decoded[n:]
-	return n, nil
-}
-
-func (r *reader) detect() {
-	head, err := r.source.Peek(headBytes)
-	encoding, mark := Detect(head)
-	r.encoding = encoding
-	r.err = err
-	r.skip(mark)
-}
-
-// decode converts the characters that have arrived. It waits for the source only if there is none.
-func (r *reader) decode() {
-	r.buffer = r.buffer[:0]
-	for {
-		arrived, _ := r.source.Peek(r.source.Buffered())
-		char, size := r.encoding.decodeRune(arrived)
-		switch {
-		case size > 0 && utf8.ValidRune(char):
-			r.buffer = utf8.AppendRune(r.buffer, char)
-			r.skip(size)
-		case len(r.buffer) > 0:
-			r.decoded = r.buffer
-			return
-		case size > 0:
-			r.err = fmt.Errorf("the text is %s, but has an invalid character at byte %d; save it as UTF-8", r.encoding, r.offset)
-			return
-		case r.err == io.EOF && len(arrived) > 0:
-			r.err = fmt.Errorf("the text is %s, but ends inside a character: it is truncated, or text in another encoding was appended", r.encoding)
-			return
-		case r.err != nil:
-			return
-		default:
-			_, r.err = r.source.Peek(len(arrived) + 1)
+	nDst, nSrc, err = l.Transformer.Transform(dst, src, atEOF)
+	if l.isUTF16 {
+		if at := bytes.Index(dst[:nDst], []byte(string(utf8.RuneError))); at >= 0 {
+			return at, nSrc, errBrokenUTF16
 		}
 	}
+	return nDst, nSrc, err
 }
 
-// skip consumes bytes that are buffered.
-func (r *reader) skip(n int) {
-	_, _ = r.source.Discard(n)
-	r.offset += int64(n)
-}
+// validator copies UTF-8, and fails at a NUL or at an invalid byte.
+type validator struct{ transform.NopResetter }
 
-// decodeRune returns the first character of UTF-16 or UTF-32 in b, and its size. The size is 0 if b does not
-// hold the whole character. A surrogate without its partner is returned as it is.
-func (e Encoding) decodeRune(b []byte) (char rune, size int) {
-	size = e.unitBytes()
-	if len(b) < size {
-		return 0, 0
+// Transform implements transform.Transformer.
+func (validator) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err error) {
+	n := 0
+	for n < len(src) && err == nil {
+		char, size := utf8.DecodeRune(src[n:])
+		switch invalid := char == utf8.RuneError && size == 1; {
+		case char == 0:
+			err = errNUL
+		case invalid && !atEOF && !utf8.FullRune(src[n:]):
+			err = transform.ErrShortSrc
+		case invalid:
+			err = errNotUTF8
+		case n+size > len(dst):
+			err = transform.ErrShortDst
+		default:
+			n += size
+		}
 	}
-	char = e.unit(b)
-	if size == 4 || !utf16.IsSurrogate(char) {
-		return char, size
-	}
-	if len(b) < 2*size {
-		return 0, 0
-	}
-	pair := utf16.DecodeRune(char, e.unit(b[size:]))
-	if pair == utf8.RuneError {
-		return char, size
-	}
-	return pair, 2 * size
+	return copy(dst, src[:n]), n, err
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"unicode"
-	"unicode/utf8"
 )
 
 // LineError says why a text cannot be read from a line on.
@@ -75,7 +74,7 @@ const endOfFile = 0x1a
 // findObject consumes the text before the next opening brace.
 func (r *Records) findObject() error {
 	for {
-		char, size, err := r.text.ReadRune()
+		char, _, err := r.text.ReadRune()
 		switch {
 		case err == io.EOF && r.array > 0:
 			return fmt.Errorf("the array that begins on line %d has no closing bracket: the text is truncated", r.array)
@@ -89,8 +88,6 @@ func (r *Records) findObject() error {
 			r.array = 0
 		case char == ',' && r.array > 0:
 		case isBetweenObjects(char):
-		case char == utf8.RuneError && size == 1:
-			return errors.New("the text is neither UTF-8 nor UTF-16; save it as UTF-8, with one object per line")
 		default:
 			return fmt.Errorf("expected a JSON object, found %q; write one object per line", char)
 		}
@@ -126,7 +123,7 @@ func (r *Records) readObject() error {
 		r.record = append(r.record, arrived[:n]...)
 		_, _ = r.text.Discard(n)
 	}
-	return CheckUTF8(r.record)
+	return nil
 }
 
 // count counts lines, which end with LF, CRLF or CR.

@@ -90,16 +90,17 @@ func TestRecords_Line(t *testing.T) {
 func TestRecords_Errors(t *testing.T) {
 	const bytesMax = 20
 	for text, want := range map[string]string{
-		"{}\nkey,value":           "line 2: expected a JSON object, found 'k'; write one object per line",
-		"{}\n[[{}]]":              "line 2: expected a JSON object, found '['",
-		"{},\n{}":                 "line 1: expected a JSON object, found ','",
-		"{}\n{\"a\":\"b\n{}":      "line 2: the JSON object is incomplete",
-		"{}\n{\"a\":1\n{}\n{}":    "line 2: the JSON object is incomplete",
-		"{}\n{\"a\":{}":           "line 2: the JSON object is incomplete",
-		"[\n{},\n":                "line 3: the array that begins on line 1 has no closing bracket",
-		"{}\n{\"a\":\"caf\xe9\"}": "line 2: the text is not valid UTF-8: it has the byte 0xE9",
-		"{}\n\xff\xfe{\x00":       "line 2: the text is neither UTF-8 nor UTF-16",
-		"{\x00}\x00\n\x00{":       "line 2: the text is UTF-16LE, but ends inside a character",
+		"{}\nkey,value":             "line 2: expected a JSON object, found 'k'; write one object per line",
+		"{}\n[[{}]]":                "line 2: expected a JSON object, found '['",
+		"{},\n{}":                   "line 1: expected a JSON object, found ','",
+		"{}\n{\"a\":\"b\n{}":        "line 2: the JSON object is incomplete",
+		"{}\n{\"a\":1\n{}\n{}":      "line 2: the JSON object is incomplete",
+		"{}\n{\"a\":{}":             "line 2: the JSON object is incomplete",
+		"[\n{},\n":                  "line 3: the array that begins on line 1 has no closing bracket",
+		"{}\n{\"a\":\"caf\xe9\"}":   "line 2: the text is not valid UTF-8; save it as UTF-8",
+		"{}\n\xff\xfe{\x00":         "line 2: the text is not valid UTF-8",
+		"{}\n{\x00}\x00":            "line 2: the text has a NUL byte; save it as UTF-8",
+		"\xff\xfe{\x00}\x00\n\x00{": "line 2: the UTF-16 text has a broken character",
 		`{"a":"123456789012"}{"a":1234567890123456}`: "line 1: the JSON object is over the limit of 20 bytes, which grows with the size limit (--size-limit)",
 	} {
 		objects, _, err := readRecords(strings.NewReader(text), bytesMax)

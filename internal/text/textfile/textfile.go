@@ -1,25 +1,41 @@
 // Package textfile reads text as editors and shells save it, and returns it as UTF-8.
 //
-// Every file that a person can save goes through this package, so that a byte order mark, UTF-16 and
-// UTF-32 give the same result as clean UTF-8. A stored value is no text file, and stays exact. What the text
-// means is left to the caller.
+// Every file that a person can save goes through this package. Text is UTF-8, or UTF-16 if it begins with a byte
+// order mark. Anything else is refused: no encoding is guessed, and no character is replaced. A stored value is no
+// text file, and stays exact. What the text means is left to the caller.
 package textfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"unicode/utf8"
 )
 
-// Decode returns the text in the content of a file. UTF-8 is not copied, and not validated. With an error, it
-// returns the text before the cause.
+// ErrEncoding is wrapped by the error for bytes that are not text in one of the two encodings. The error quotes none of
+// the bytes, which may be those of a password.
+var ErrEncoding = errors.New("save it as UTF-8")
+
+const byteOrderMark = '\ufeff'
+
+// Decode returns the text in the content of a file, as NewReader does. An error is a *LineError, and comes with the
+// text before its cause.
 func Decode(content []byte) ([]byte, error) {
-	encoding, mark := Detect(content)
-	if encoding == UTF8 {
-		return content[mark:], nil
+	// Each HTTP body passes here, so content that decoding would not change is not copied.
+	if utf8.Valid(content) && bytes.IndexByte(content, 0) < 0 && !bytes.HasPrefix(content, []byte(string(byteOrderMark))) {
+		return content, nil
 	}
-	return io.ReadAll(NewReader(bytes.NewReader(content)))
+	text, err := io.ReadAll(NewReader(bytes.NewReader(content)))
+	if err != nil {
+		return text, errorAfter(text, err)
+	}
+	return text, nil
+}
+
+// errorAfter returns the error for a cause that follows a text.
+func errorAfter(text []byte, cause error) error {
+	return &LineError{Line: 1 + bytes.Count(text, []byte("\n")), Err: cause}
 }
 
 // ReadFile returns the text in a file, as Decode does. It has the limit of ReadBytes.
@@ -33,19 +49,4 @@ func ReadFile(name string, bytesMax int) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return text, nil
-}
-
-// CheckUTF8 returns an error that names the first byte of a text which is not valid UTF-8. The code page of
-// such a text cannot be told from its bytes, so it is not guessed.
-func CheckUTF8(text []byte) error {
-	if utf8.Valid(text) {
-		return nil
-	}
-	for {
-		char, size := utf8.DecodeRune(text)
-		if char == utf8.RuneError && size == 1 {
-			return fmt.Errorf("the text is not valid UTF-8: it has the byte 0x%02X, as in a code page such as Windows-1252; save it as UTF-8", text[0])
-		}
-		text = text[size:]
-	}
 }
