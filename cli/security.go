@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"log/slog"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/pki"
@@ -32,9 +30,6 @@ func (f *securityFlags) addTo(cmd *cobra.Command) {
 	flags.BoolVar(&f.alsoPlain, "tls-also-plain", false, "also accept plaintext connections from nodes and clients, while migrating to TLS")
 	flags.BoolVar(&f.anonymous, "allow-anonymous", false, "with a secret, treat clients that do not log in as the default user")
 	flags.BoolVar(&f.insecure, "insecure", false, "allow unauthenticated ports to be reachable from other machines")
-	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(cmp.Or(map[string]string{"resp-cert": "tls-cert", "resp-key": "tls-key"}[name], name))
-	})
 }
 
 // apply reads the files that the flags name, and configures a server with them.
