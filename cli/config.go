@@ -96,10 +96,10 @@ func readMapping(name string) ([]*yaml.Node, error) {
 	if err := decoder.Decode(&document); err == io.EOF {
 		return nil, nil
 	} else if err != nil {
-		return nil, syntaxError(err, content)
+		return nil, err
 	}
 	if err := decoder.Decode(&second); err != nil && err != io.EOF {
-		return nil, syntaxError(err, content)
+		return nil, err
 	} else if err == nil && second.Content[0].Tag != "!!null" || decoder.Decode(new(yaml.Node)) != io.EOF {
 		return nil, errors.New("the file has a second document after ---")
 	}
@@ -111,25 +111,6 @@ func readMapping(name string) ([]*yaml.Node, error) {
 
 // backslashAdvice is for a path of Windows in double quotes.
 const backslashAdvice = "within double quotes, YAML treats a backslash as an escape: use single quotes, or none"
-
-// syntaxError returns an error of the parser with its usual cause.
-func syntaxError(err error, content []byte) error {
-	message := strings.TrimPrefix(err.Error(), "yaml: ")
-	has := func(part string) bool { return strings.Contains(message, part) }
-	switch {
-	case has("escape"), has("hexdecimal"):
-		message += "; " + backslashAdvice
-	case bytes.ContainsRune(content, '\u00a0'):
-		message += "; the file has a no-break space, as text from a web page does: replace it with a space"
-	case has("cannot start any token"), has("tab character"):
-		message += "; indent with spaces and not with tabs, and quote a value that begins with %, @ or `"
-	case has("<document start>"):
-		message += "; the first key is indented: begin all keys in the same column"
-	case has("mapping values are not allowed"), has("expected key"):
-		message += "; begin all keys in the same column, put a space after each key's colon, and quote a value that has a colon before a space"
-	}
-	return errors.New(message)
-}
 
 // flagOfKey returns the flag of a key, or an error that names the most similar one.
 func flagOfKey(flags *pflag.FlagSet, key string) (*pflag.Flag, error) {
