@@ -171,9 +171,12 @@ has begun, --timeout does not end the command.`,
 		if err := oneFile(cmd, words); err != nil {
 			return err
 		}
-		var lines spool
+		lines, err := newSpool()
+		if err != nil {
+			return err
+		}
 		defer lines.close()
-		err := p.selectLines(cmd.Context(), &lines, words[0], cmd.Flag("table"), cmd.Flag("key"))
+		err = p.selectLines(cmd.Context(), lines, words[0], cmd.Flag("table"), cmd.Flag("key"))
 		if e, ok := errors.AsType[*quorate.Error](err); ok {
 			return callFailure(e, true)
 		}
