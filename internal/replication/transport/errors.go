@@ -35,16 +35,9 @@ type RemoteError struct {
 // Error returns the address and the text.
 func (e *RemoteError) Error() string { return e.From.Addr + ": " + e.Text }
 
-// notServed is the answer to a call of a method without a handler. Its text is part of the protocol.
+// notServed is the answer to a call of a method without a handler. Release v0.6.0 recognizes it by its text.
 func notServed(method Method, class Class) error {
 	return fmt.Errorf("method %d is not served on %s connections", method, class)
-}
-
-// IsNotServed reports whether a call failed because the other node has no handler for its method, as in an
-// older release.
-func IsNotServed(err error, class Class, method Method) bool {
-	remote, ok := errors.AsType[*RemoteError](err)
-	return ok && remote.Text == notServed(method, class).Error()
 }
 
 // errorBytesMax bounds the text of an error in a reply.
