@@ -18,9 +18,8 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
-// startAlone starts a replica that is the only member of its group, in a synctest bubble. Call stop
-// to close it.
-func startAlone(t *testing.T) (r *Replica, stop func()) {
+// openReplica returns a replica that is open and has not started. cancel makes it begin to close.
+func openReplica(t *testing.T) (r *Replica, cancel func()) {
 	t.Helper()
 	fs := vfs.NewMem()
 	if err := fs.MkdirAll("data", 0o700); err != nil {
@@ -39,6 +38,14 @@ func startAlone(t *testing.T) (r *Replica, stop func()) {
 	if err := r.Open(); err != nil {
 		t.Fatal(err)
 	}
+	return r, cancel
+}
+
+// startAlone starts a replica that is the only member of its group, in a synctest bubble. Call stop
+// to close it.
+func startAlone(t *testing.T) (r *Replica, stop func()) {
+	t.Helper()
+	r, cancel := openReplica(t)
 	self := transport.Member{ID: transport.NewNodeID(), Addr: "n0:7302"}
 	cluster := transport.NewClusterID()
 	port := transport.New(transport.Config{Group: 1, Dial: memnet.New().Host("n0").Dial, Self: func() (transport.ClusterID, transport.Member) { return cluster, self }})
