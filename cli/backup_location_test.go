@@ -19,9 +19,9 @@ func TestRestore_ObjectOfAnyName(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		object, found := objects[r.URL.Path]
 		switch {
-		case r.URL.Path == "/b/":
+		case r.URL.Path == "/b", r.URL.Path == "/b/":
 			io.WriteString(w, "<ListBucketResult/>")
-		case r.URL.Path == "/unlisted/", r.URL.Path == "/b/secret":
+		case r.URL.Path == "/unlisted", r.URL.Path == "/unlisted/", r.URL.Path == "/b/secret":
 			w.WriteHeader(http.StatusForbidden)
 		case found:
 			http.ServeContent(w, r, "", time.Now(), strings.NewReader(object))
