@@ -171,6 +171,7 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	if err != nil {
 		return nil, failed("%v", err)
 	}
+	// Without this header, a node of release v0.6.0 scans its keys first, and sends the lowest format that they allow.
 	request.Header.Set(level.Header, strconv.Itoa(level.Max))
 	response, err := r.sendHTTP(m, request, r.timeout)
 	if err != nil {

@@ -90,6 +90,8 @@ func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
 		{line: "put k -7 --string --ttl 1m --xx", want: kv.Put{Key: "k", Value: text("-7"), TTL: minute, XX: yes}},
 		{line: "put - - --string", want: kv.Put{Key: "-", Value: text("12")}},
 		{line: "put k 7 --string=false", want: kv.Put{Key: "k", Value: number(7)}},
+		{line: "put k 007 --string=false", want: kv.Put{Key: "k", Value: text("007")}},
+		{line: "put k +7 --string=false", want: kv.Put{Key: "k", Value: text("+7")}},
 		{line: "cas --string k 7", want: kv.Cas{Key: "k", Value: text("7")}},
 		{line: "cas k 2 1", want: kv.Cas{Key: "k", Value: number(2), Expect: new(number(1))}},
 
