@@ -195,7 +195,9 @@ func TestSpace_SlowMemberIsNotStalled(t *testing.T) {
 					defer cancel()
 					written <- c.nodes[c.first].Update(ctx, func(tx *quorate.Tx) error {
 						for _, key := range []kv.Key{"a", "b"} {
-							kv.Store(tx, key, values.Bytes(make([]byte, test.bytes)), false)
+							if _, err := (kv.Put{Key: key, Value: values.Bytes(make([]byte, test.bytes))}).Apply(tx); err != nil {
+								return err
+							}
 						}
 						return nil
 					})

@@ -133,8 +133,8 @@ func TestStaleRead_SeesWhatItsNodeHasAcknowledged(t *testing.T) {
 		},
 		"Update": func(ctx context.Context, n *node.Node, value quorate.Value) error {
 			return n.Update(ctx, func(tx *quorate.Tx) error {
-				kv.Store(tx, "n", value, false)
-				return nil
+				_, err := kv.Put{Key: "n", Value: value}.Apply(tx)
+				return err
 			})
 		},
 	}
@@ -143,9 +143,9 @@ func TestStaleRead_SeesWhatItsNodeHasAcknowledged(t *testing.T) {
 			return quorate.Ask(ctx, n, kv.Get{Key: "n"}, stale)
 		},
 		"View": func(ctx context.Context, n *node.Node) (value quorate.Value, err error) {
-			err = n.View(ctx, func(view *quorate.View) error {
-				value = kv.Load(view, "n")
-				return nil
+			err = n.View(ctx, func(view *quorate.View) (err error) {
+				value, err = kv.Get{Key: "n"}.Read(view)
+				return err
 			}, stale)
 			return value, err
 		},

@@ -327,7 +327,10 @@ func (c *cluster) mustReadStale(i int, want int64) {
 		}
 	})
 	var value quorate.Value
-	err := c.nodes[i].View(ctx, func(view *quorate.View) error { value = kv.Load(view, "hits"); return nil }, quorate.Stale(tolerated))
+	err := c.nodes[i].View(ctx, func(view *quorate.View) (err error) {
+		value, err = kv.Get{Key: "hits"}.Read(view)
+		return err
+	}, quorate.Stale(tolerated))
 	if err != nil || value.Int() != want {
 		c.t.Errorf("the view shows %v, %v", value, err)
 	}
