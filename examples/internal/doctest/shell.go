@@ -162,6 +162,8 @@ func newShell(t *testing.T, name, binary string) *shell {
 	s.env = []string{
 		"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH"),
 		"HOME=" + s.dir,
+		// A transcript with s3:// must never ask a metadata address for credentials.
+		"AWS_EC2_METADATA_DISABLED=true",
 		// The race detector delays each exit by a second otherwise.
 		"GORACE=atexit_sleep_ms=10",
 		prefix + "ADDR=" + s.withFreePorts("127.0.0.1:7301"),
