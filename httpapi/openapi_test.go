@@ -239,7 +239,7 @@ func TestOpenAPI_NamesAreUnique(t *testing.T) {
 	}
 }
 
-// A program written against release v0.2.0 may serve a document of its own there.
+// A program may serve a document of its own there.
 func TestOpenAPI_YieldsToOwnRoutes(t *testing.T) {
 	own := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
 	for _, pattern := range []string{"GET /v1/openapi.json", "GET /v1/{file}", "GET /"} {

@@ -125,7 +125,7 @@ func TestOwnTypes_OnANode(t *testing.T) {
 		handler := httpapi.New(httpapi.Config{Executor: n, View: n.View}).Handler()
 		for _, c := range []struct{ request, id, body, want string }{
 			{"POST /lease", "a", `{"addr":"10.0.0.10","fee":12.34}`, `{"value":` + shownLease},
-			// The cached reply. Release v0.2.0 takes an empty map for a missing one.
+			// The cached reply. A fingerprint takes an empty map for a missing one.
 			{"POST /lease", "a", `{"addr":"10.0.0.10","fee":12.34,"labels":{}}`, `{"value":` + shownLease},
 			{"POST /lease", "b", `{"addr":"10.0.0.10","fee":12.34,"labels":{}}`, `{"value":` + shownLease},
 			{"POST /lease", "b", `{"addr":"10.0.0.10","fee":12.34}`, `{"value":` + shownLease},

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/quoratetest"
 )
 
-// A program of release v0.2.0 may use names that databases and streams have taken since.
+// A service may use the names of databases and of stream commands for its own tables and operations.
 
 var ownTable = quorate.NewTable[string, string]("kv.1")
 

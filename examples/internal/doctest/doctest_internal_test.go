@@ -29,8 +29,8 @@ func TestMasked(t *testing.T) {
 		same bool
 	}{
 		{`{"value":1,"revision":5}`, `{"value":1,"revision":17}`, true},
-		{`{"value":1,"revision":5}`, `{"value":1,"revision":17,"index":17}`, false},
-		{`{"value":1,"revision":5,"index":5}`, `{"value":1,"revision":17,"index":17}`, true},
+		{`{"value":1,"revision":5}`, `{"value":1,"revision":17,"term":17}`, false},
+		{`{"value":1,"revision":5,"term":5}`, `{"value":1,"revision":17,"term":17}`, true},
 		{`{"value":1,"revision":5}`, `{"value":2,"revision":5}`, false},
 		{`{"token":327680,"until":1795421942323}`, `{"token":393216,"until":1795421999999}`, true},
 		{`{"until":"2026-12-21T06:04:59.869343075Z"}`, `{"until":"2027-01-02T03:04:05Z"}`, true},

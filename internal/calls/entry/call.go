@@ -25,7 +25,7 @@ import (
 // The fields from id to trace are there only if their flag is set. An address or login of length 0 is that of
 // the call before. An argument is its length plus one, then its bytes; 0 is an argument that was left out.
 // Acked is a number of the session of the call: the client has the replies to all calls with lower ones.
-// Several calls follow their count. Releases up to v0.3.0 refuse a call with a trace, which is a traceparent.
+// Several calls follow their count. The trace is a traceparent.
 //
 // Example: the call "get" with the argument "hits" and no id:
 //

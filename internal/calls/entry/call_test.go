@@ -103,7 +103,7 @@ func TestCalls_Trace(t *testing.T) {
 	const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 	calls := []quorate.Call{{Name: "A", TraceParent: trace}, {Name: "B", TraceParent: "invalid"}}
 	if data := entry.AppendCalls(nil, calls); string(data) != "\x02\x00\x01A\x00\x00\x01B\x00" {
-		t.Errorf("the form for older nodes is %q", data)
+		t.Errorf("the form without traces is %q", data)
 	}
 	data := entry.AppendTraced(nil, calls, true)
 	got, _, err := entry.ReadCalls(data)

@@ -12,7 +12,7 @@ import (
 
 // An echo is a reply without the bytes that repeat the arguments of its call, such as the value that PUT returns. Whoever
 // reads a stored reply has the call too: a retry brings it, and a follower holds the calls that it has forwarded. An echo
-// needs cluster level 4, and is never sent as the answer to a call.
+// is never sent as the answer to a call.
 //
 //	┌─────────┬─────────┬────────────┬─────────┬─────────┬────────────┬───
 //	│ kind    │ length  │ literal    │ count   │ offset  │ literal    │ …

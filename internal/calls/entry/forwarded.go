@@ -15,8 +15,8 @@ import (
 //	│ varint │       │
 //	└────────┴───────┘
 //
-// The tag is the number that the follower gave the call, less that of the previous call, less 1. From cluster
-// level 4 on, the reply may be an echo (echo.go).
+// The tag is the number that the follower gave the call, less that of the previous call, less 1. The reply may
+// be an echo (echo.go).
 //
 // Example: the calls 6 and 7 were answered with nothing, at the revisions 17 and 18:
 //

@@ -7,8 +7,7 @@ import "strings"
 //
 //	job x failed (the queue is empty) [wraps 9f3c0a1be2d47785]
 //
-// A reader removes them. Release v0.2.0 shows them as a part of the message. A message that has such an end
-// by itself is followed by a list without digests.
+// A reader removes them. A message that has such an end by itself is followed by a list without digests.
 
 const (
 	wrapsOpen, wrapsClose = " [wraps", "]"

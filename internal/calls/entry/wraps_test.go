@@ -37,7 +37,7 @@ func TestReply_WrappedErrors(t *testing.T) {
 		err  error
 		code quorate.Code
 		is   []error
-		// plain is set if release v0.2.0 gets just the message.
+		// plain is set if the encoded message has no digests.
 		plain bool
 	}{
 		{empty, "queue", []error{empty, anyQueue}, true},

@@ -10,8 +10,7 @@ import (
 )
 
 // A client sends a call that it has refused itself as a lookup, which a node answers from its cached replies
-// and never executes. The name of the call gets a prefix that no operation can have, so a node of release
-// v0.2.0 answers that it does not know the operation.
+// and never executes. The name of the call gets a prefix that no operation can have.
 const (
 	lookupPrefix  = "?"
 	guessedPrefix = "??" // for core.Raw.Guessed
@@ -46,7 +45,7 @@ func AnswerLookup(refusal error, reply quorate.Reply) quorate.Reply {
 	case code == errNotCached.Code && !OutcomeUnknown(reply.Err):
 		return quorate.Reply{Err: refusal}
 	case code == errNotCached.Code, code == quorate.CodeUnknownOperation:
-		// Legacy(v0.2.0): that release answers a lookup with CodeUnknownOperation.
+		// An Executor that keeps no cached replies takes a lookup for an unknown operation.
 		return quorate.Reply{Err: Uncertain(refusal)}
 	}
 	return quorate.Reply{Err: Unverified(refusal, reply.Err)}

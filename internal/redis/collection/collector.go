@@ -19,7 +19,7 @@ import (
 //
 //	2^63+1 number   when a step last ended at this marker, in nanoseconds since 1970; 0 at first
 //
-// No collection has that number. Release v0.2.0 takes the markers for a collection without an owner, and deletes them.
+// No collection has that number.
 const markers = 1<<63 + 1
 
 const (
@@ -101,36 +101,23 @@ func hasRows(state core.ReadState, from, to uint64) bool {
 	return false
 }
 
-// IsStream implements extension.Collector.
-func (*collector) IsStream(row []byte) bool {
-	typ, _ := headInRow(row)
-	return typ.Text() == Stream
-}
-
-// numberInRow is numberOf for the stored row of a key, which may be nil.
+// numberInRow is numberOf for the stored row of a key, which may be nil. It does not decode the roots.
 func numberInRow(row []byte) uint64 {
-	_, number := headInRow(row)
-	return number.Uint()
-}
-
-// headInRow returns the type and number of the Large in the stored row of a key, or zero values for any other row.
-// It does not decode the roots.
-func headInRow(row []byte) (typ, number quorate.Value) {
 	if len(row) < 2 || row[0] != codec.RowVersion {
-		return typ, number
+		return 0
 	}
 	value := row[min(1+codec.ElementBytes(row[1:]), len(row)):]
 	if len(value) == 0 || values.Kind(value[0]) != values.KindList {
-		return typ, number
+		return 0
 	}
 	_, roots, rest := codec.CutHead(value)
 	if roots < 2 || values.Kind(rest[0]) != values.KindList {
-		return typ, number
+		return 0
 	}
 	_, _, rest = codec.CutHead(rest)
-	typ, rest = codec.CutElement(rest)
-	number, _ = codec.CutElement(rest)
-	return typ, number
+	_, rest = codec.CutElement(rest) // the type
+	number, _ := codec.CutElement(rest)
+	return number.Uint()
 }
 
 // Audit implements extension.Collector.

@@ -17,7 +17,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Nodes of release v0.2.0 maintain the same collections. The digests are of the rows that it stores for these changes.
+// The stored form of a collection never changes. The digests are of the rows that release v0.2.0 stored for these changes.
 func TestLarge_RowsAsReleased(t *testing.T) {
 	setItemsMax(t, 8)
 	for typ, want := range map[string]string{

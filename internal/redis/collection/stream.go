@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// A stream is a tree of entries in the order of their ids. It needs cluster level 2. An entry is three values: its id
+// A stream is a tree of entries in the order of their ids. An entry is three values: its id
 // as 16 bytes, big-endian; the number of its block; and the list of its fields and values. The key also holds the
 // StreamState, so that an empty stream keeps its last id:
 //
