@@ -19,11 +19,6 @@ type Call struct {
 	// TraceParent is as for WithTraceParent. Servers set it to what the client has sent, and a wrapper may replace it.
 	TraceParent string
 
-	// Deprecated: Use StaleMax.
-	Read time.Duration
-	// Deprecated: Package client acknowledges the replies of its sessions itself.
-	Settled uint64
-
 	callPart
 }
 
@@ -36,23 +31,18 @@ func (c *Call) core() *core.Call { return core.CallOf(&c.callPart) }
 // cannot be decoded, for example because the caller's release has reordered them.
 func (c Call) Args() any {
 	operation := c.core().Decode(c.Name)
-	if inner, ok := operation.([]core.TxnCall); ok {
-		var calls []Call
-		for _, one := range inner {
-			call := Call{Name: one.Name}
-			*call.core() = one.Call
-			calls = append(calls, call)
-		}
-		operation = calls
+	inner, ok := operation.([]core.TxnCall)
+	if !ok {
+		return operation
 	}
-	if calls, ok := operation.([]Call); ok {
-		for i := range calls {
-			calls[i].Caller = c.Caller
-			raw := &calls[i].core().Raw
-			raw.Database = cmp.Or(raw.Database, c.core().Raw.Database)
-		}
+	var calls []Call
+	for _, one := range inner {
+		call := Call{Name: one.Name, Caller: c.Caller}
+		*call.core() = one.Call
+		call.core().Raw.Database = cmp.Or(one.Call.Raw.Database, c.core().Raw.Database)
+		calls = append(calls, call)
 	}
-	return operation
+	return calls
 }
 
 // Reply is the answer to a Call.
@@ -61,9 +51,6 @@ type Reply struct {
 	Revision uint64        // of the transaction, or of the state that a query read; 0 if unknown
 	Age      time.Duration // upper bound on the age of that state, for a Stale query
 	Err      error         // nil or an *Error
-
-	// Deprecated: Use Revision.
-	Index uint64
 }
 
 // Call returns the call of a command or query, for Executor.Execute. It does not return an error for an
@@ -75,9 +62,6 @@ func (s *Service) Call(operation any, options ...Option) (Call, error) {
 		return Call{}, err
 	}
 	op := s.core().OperationOfType(value.Type())
-	if op == nil && value.Type() == reflect.TypeFor[Txn]() {
-		return s.txnCall(value.Interface().(Txn), options)
-	}
 	if op == nil {
 		return refuseType(value, options, Errorf(CodeUnknownOperation, "service %s has no operation of type %T: add quorate.Write[%[2]T](…) or quorate.Read[%[2]T](…) to its Define",
 			s.Name(), operation))

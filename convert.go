@@ -139,8 +139,5 @@ func valueFrom[R any](result R) (Value, error) {
 	if value, ok := core.CommonValue(&result); ok {
 		return value, nil
 	}
-	if txn, ok := any(&result).(*TxnResult); ok {
-		return txn.value(), nil
-	}
 	return packed.Of(result)
 }

@@ -41,9 +41,6 @@
 //   - To run the service: package cli makes a whole program, package server runs a node with its APIs in your own program,
 //     and package quoratetest tests it.
 //
-// A new program needs nothing that is marked as deprecated: neither [Txn] and [NewCall], nor the codes without the prefix
-// Code, nor Get, Set, Scan and Delete of a Tx.
-//
 // # Storing a row
 //
 // Use [Table.Put] unless the row expires, or is unrelated to the row that it replaces. Each method stores the row whether or

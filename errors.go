@@ -58,7 +58,7 @@ func CodeOf(err error) Code {
 // errors that operations return: their writes are undone.
 func OutcomeUnknown(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && (e.OutcomeUnknown || e.Outcome != NotApplied && e.original == nil)
+	return ok && e.OutcomeUnknown
 }
 
 // Error describes why a call failed. To return data with an error, an operation uses With: unlike an error type of the
@@ -70,15 +70,8 @@ type Error struct {
 	Value          Value  // data for the caller, with any code; for CodeConflict, the value that was found
 	OutcomeUnknown bool   // if false, the call did not take effect and never will
 
-	// Deprecated: Use the function OutcomeUnknown.
-	Outcome Outcome
-	// Deprecated: Leader is empty, because each node forwards calls to the leader.
-	Leader string
-
 	cause error  // never leaves this process
 	wraps string // digests of the errors that it wraps
-	// original is the error of which this one is a copy with Outcome set. Then only OutcomeUnknown counts.
-	original error
 }
 
 // Errorf returns an error with a code, for commands and queries to return. It formats as fmt.Errorf does,

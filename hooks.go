@@ -32,15 +32,13 @@ func init() {
 	core.Hooks.NewPart = func(impl core.Part) any { return part{impl} }
 	core.Hooks.PartOf = func(public any) core.Part { return public.(Part).corePart() }
 	core.Hooks.RowRef = reflect.TypeFor[RowRef]()
-	core.Hooks.Txn = reflect.TypeFor[Txn]()
-	core.Hooks.TxnResult = reflect.TypeFor[TxnResult]()
 	gotype.Hooks.Page = reflect.TypeFor[Page[int, int]]()
 }
 
 func newError(f core.ErrorFields) error {
 	return &Error{
 		Code: Code(f.Code), Message: f.Message, Field: f.Field, Value: f.Value, OutcomeUnknown: f.OutcomeUnknown,
-		Outcome: Outcome(f.Outcome), Leader: f.Leader, cause: f.Cause, wraps: f.Wraps, original: f.Original,
+		cause: f.Cause, wraps: f.Wraps,
 	}
 }
 
@@ -48,7 +46,7 @@ func newError(f core.ErrorFields) error {
 func (e *Error) fields() core.ErrorFields {
 	return core.ErrorFields{
 		Code: string(e.Code), Message: e.Message, Field: e.Field, Value: e.Value, OutcomeUnknown: e.OutcomeUnknown,
-		Outcome: uint8(e.Outcome), Leader: e.Leader, Cause: e.cause, Wraps: e.wraps, Original: e.original,
+		Cause: e.cause, Wraps: e.wraps,
 	}
 }
 

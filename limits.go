@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/types/args"
 )
 
 // Limits of one call. SizeLimit raises ArgsBytesMax and RowBytesMax.
@@ -25,7 +24,7 @@ const SizeLimitMax = 8 << 20
 var _ = [...][0]int{
 	[TxBytesMax - core.TxBytesMax]int{}, [ArgsBytesMax - core.ArgsBytesMax]int{}, [CallIDBytesMax - core.CallIDBytesMax]int{},
 	[KeyBytesMax - core.KeyBytesMax]int{}, [RowBytesMax - core.RowBytesMax]int{}, [WaitMax - core.WaitMax]int{},
-	[SizeLimitMax - core.SizeLimitMax]int{}, [ArgsMax - args.CountMax]int{},
+	[SizeLimitMax - core.SizeLimitMax]int{},
 }
 
 // SizeLimit returns a part of a service that raises the limit on the arguments of a call, from ArgsBytesMax up to SizeLimitMax.

@@ -127,7 +127,7 @@ func deleteBatch(tx *quorate.Tx, from keyRange, dryRun bool) Flushed {
 		bytes int
 		began = time.Now()
 	)
-	// Legacy(v0.1.0): a replay must delete the keys that the release did. It had no limit on time, counted their prefix,
+	// Stored(v0.1.0): a replay must delete the keys that the release did. It had no limit on time, counted their prefix,
 	// and left the empty key.
 	state, _ := bridge.StateOf(tx)
 	_, replays := state.(core.ReplayState)

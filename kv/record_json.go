@@ -100,7 +100,7 @@ func (r *record) CheckRow(key []byte, sizeLimit int) error {
 
 // CheckWrite returns why no operation writes the record under a key, or nil.
 //
-// Legacy(v0.4.0): with that release, a service could store such records with Put.Apply, so CheckRow accepts them.
+// Stored(v0.4.0): with that release, a service could store such records with Put.Apply, so CheckRow accepts them.
 func (r *record) CheckWrite(key []byte) error {
 	if !collection.IsInline(r.value()) && collection.TypeOf(r.value()) == "" {
 		return checkRecord(Key(key), r.value())

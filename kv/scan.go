@@ -97,7 +97,7 @@ func (s Scan) Read(view *quorate.View) (Page, error) {
 	)
 	for key := range records(view).Keys(view, s.keyRange().bounds()...) {
 		full := int64(len(page.Keys)) >= s.Limit || visits == scanVisitsMax || bytes >= pageBytesMax || compared >= compareMax
-		// Legacy(v0.4.0): that release may have stored the empty key. A page must not end with it, because an empty After
+		// Stored(v0.4.0): that release may have stored the empty key. A page must not end with it, because an empty After
 		// means the first page.
 		if full && page.Next != "" {
 			page.More = true
@@ -191,7 +191,7 @@ func (s Size) Read(view *quorate.View) (Count, error) {
 	var count Count
 	from := keyRange{prefix: s.Prefix, after: s.After}
 	for key := range records(view).Keys(view, from.bounds()...) {
-		// Legacy(v0.4.0): as in Scan, the count must not end with the empty key.
+		// Stored(v0.4.0): as in Scan, the count must not end with the empty key.
 		if count.Keys >= s.Limit && count.Next != "" {
 			count.More = true
 			break

@@ -64,7 +64,7 @@ func (t Txn) call(s *quorate.Service, options []quorate.Option) (quorate.Call, e
 	if t.hasOwnTypes(s) {
 		return t.encodedCall(s, options)
 	}
-	// A retry must have the arguments that earlier releases have made of this JSON.
+	// Stored(v0.6.0): the fingerprint of a cached reply is of the arguments that this JSON gives, so a retry needs the same.
 	args, err := t.args(s, options)
 	if errors.Is(err, errGuessed) {
 		return t.encodedCall(s, options)

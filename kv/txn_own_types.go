@@ -1,7 +1,5 @@
 package kv
 
-//lint:file-ignore SA1019 quorate.Txn is the only transaction that keeps the encoded arguments of its calls
-
 import (
 	"cmp"
 	"errors"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
@@ -37,17 +36,23 @@ func hasOwnArguments(operation any) bool {
 	return !gotype.ShownAsStored(v.Type()) || slices.ContainsFunc(gotype.Of(v.Type()).Shown, mayBeNil)
 }
 
-// encodedCall returns the call of the transaction without converting its operations to JSON.
+// encodedCall returns the call of the transaction without converting its operations to JSON. Its arguments are hashed into
+// cached replies, so their bytes must not change.
 func (t Txn) encodedCall(s *quorate.Service, options []quorate.Option) (quorate.Call, error) {
 	var failure error
-	call := func(list string, i int, operation any) quorate.Call {
+	guessed := make(map[string]error) // for each list, the refusal of the first operation that the service cannot encode
+	nested := func(list string, i int, operation any) args.Call {
 		made, err := s.Call(operation, options...)
 		if failsAlone := t.Each && list != "if" && made.Name != ""; err != nil && !failsAlone {
 			failure = cmp.Or(failure, fmt.Errorf("%s[%d]: %w", list, i, err))
 		}
-		return made
+		if raw := bridge.Raw(&made); raw.Guessed {
+			guessed[list] = cmp.Or(guessed[list], raw.Refusal)
+			made.Name += "?" // no operation has such a name, so the transaction is refused
+		}
+		return bridge.Call(&made).InTxn(made.Name)
 	}
-	txn := quorate.Txn{Each: t.Each}
+	txn := args.Txn{Each: t.Each}
 	for i, c := range t.If {
 		want, err := values.Of(c.Equals)
 		if err == nil && (c.Equals == nil) == (c.Fails == "") {
@@ -56,16 +61,24 @@ func (t Txn) encodedCall(s *quorate.Service, options []quorate.Option) (quorate.
 		if err != nil {
 			return quorate.Call{}, quorate.Errorf(quorate.CodeInvalid, "if[%d]: %v", i, err)
 		}
-		txn.If = append(txn.If, quorate.Condition{Call: call("if", i, c.Query), Equals: want, Fails: c.Fails})
+		txn.If = append(txn.If, args.Condition{Call: nested("if", i, c.Query), Equals: want, Fails: string(c.Fails)})
 	}
 	for i, operation := range t.Then {
-		txn.Then = append(txn.Then, call("then", i, operation))
+		txn.Then = append(txn.Then, nested("then", i, operation))
 	}
 	for i, operation := range t.Else {
-		txn.Else = append(txn.Else, call("else", i, operation))
+		txn.Else = append(txn.Else, nested("else", i, operation))
 	}
 	if failure != nil {
 		return quorate.Call{}, failure
 	}
-	return s.Call(txn, options...)
+	call, err := s.Call(txn, options...)
+	if refusal := cmp.Or(guessed["then"], guessed["else"], guessed["if"]); refusal != nil {
+		raw := bridge.Raw(&call)
+		raw.Guessed, raw.Refusal = true, refusal
+		if err != nil { // otherwise the call may be a retry, and carries the refusal to the Executor
+			err = refusal
+		}
+	}
+	return call, err
 }

@@ -22,6 +22,7 @@ func checkUnit(tx *quorate.Tx, until int64) error {
 	default:
 		return nil
 	}
+	// Stored(v0.1.0): that release has accepted such an expiry.
 	if _, at := bridge.StateOf(tx); at.Replay {
 		return nil
 	}

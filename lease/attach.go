@@ -79,7 +79,7 @@ func detach(tx *quorate.Tx, row quorate.RowRef) {
 // deleteAttached deletes an attachment and its row.
 func deleteAttached(tx *quorate.Tx, key attachmentKey) {
 	row := quorate.RowRef(key.Row)
-	// Legacy(v0.3.0): that release kept an attachment from before a Rename when the row was attached again. The row
+	// Stored(v0.3.0): that release kept an attachment from before a Rename when the row was attached again. The row
 	// belongs to the attachment with the newest name.
 	if owner, attached := ownerOf(tx, row); !attached || owner == key.Session {
 		row.Delete(tx)

@@ -22,7 +22,7 @@ const (
 	// takes a few milliseconds. Passing on a lock writes up to 17 KiB, so these parts write up to 4.3 MiB.
 	partsPerRun = 256
 	// endingTick is the deadline of an expired session that waits for the functions of OnEnd, and overdueTick that of a
-	// session whose end has failed, as with a row in a table whose migration waits. To release v0.3.0 both are past ticks.
+	// session whose end has failed, as with a row in a table whose migration waits.
 	endingTick, overdueTick = -2, -1
 	// endingChoices and overdueChoices are among how many such sessions a run chooses. Reading 1,000 keys takes about 0.2 ms.
 	endingChoices, overdueChoices = 32, 1000

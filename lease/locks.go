@@ -28,8 +28,7 @@ type claimKey struct {
 
 // claim is a row of claims.
 //
-// Legacy(v0.3.0): fields that the release lacks are hidden from JSON, here and in the other tables, so that an export has
-// the stored bytes, which that release can import.
+// Stored(v0.6.0): some fields are hidden from JSON, here and in the other tables. That defines the form of these rows in exports.
 type claim struct {
 	// Ticket is its place in the queue. Token is 0 until it is granted.
 	Ticket, Token uint64

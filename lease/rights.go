@@ -22,7 +22,7 @@ func checkLock(view *quorate.View, name string) error {
 type owner string
 
 const (
-	ownerUnknown owner = "" // Legacy(v0.3.0): a leader of that release records no owner
+	ownerUnknown owner = "" // Stored(v0.3.0): a leader of that release recorded no owner
 	ownerDefault owner = "*"
 	ownerProcess owner = "-" // the process of a node
 )

@@ -23,7 +23,7 @@ import (
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
-// Legacy(v0.1.0): the whole package exists for the data directories of that release.
+// Stored(v0.1.0): the whole package exists for the data directories of that release.
 
 // Config configures a migration. Dir is required.
 type Config struct {

@@ -16,7 +16,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -183,7 +182,7 @@ func TestRowConverter_RawKeysThatLookLikeRows(t *testing.T) {
 	written := make(map[string]bool)
 	for key, value := range keys {
 		rows, err := c.convert([]byte(key), []byte(value))
-		if err != nil || string(rows[len(rows)-1].key) != legacy.RawPrefix+key || string(rows[len(rows)-1].value) != value {
+		if err != nil || string(rows[len(rows)-1].key) != core.RawPrefix+key || string(rows[len(rows)-1].value) != value {
 			t.Fatalf("%q becomes %q, %v", key, rows, err)
 		}
 		if written[string(rows[0].key)] {

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -121,7 +120,7 @@ func (r *replayer) run(old *quorate.Call) (result, error) {
 	at := core.ApplyContext{Revision: revisionOf(r.index, r.position), Time: r.meta.Clock.Time, NextExpiry: r.batch.ExpiryStats().NextExpiry, Replay: true}
 	r.state.revision = at.Revision
 	bridge.ResetTx(&r.tx, r.service, &r.state, at)
-	res.Value, res.Err = bridge.Operation(op).Run(bridge.Handle(&r.tx.View), bridge.Raw(&call).Args)
+	res.Value, res.Err = op.Run(bridge.Handle(&r.tx.View), bridge.Raw(&call).Args)
 	if r.state.err != nil {
 		return res, r.state.err
 	}
@@ -142,25 +141,21 @@ func (r *replayer) run(old *quorate.Call) (result, error) {
 }
 
 // prepare returns an old call in today's form, and the operation that replays it.
-func (r *replayer) prepare(old *quorate.Call) (*quorate.Operation, quorate.Call, error) {
+func (r *replayer) prepare(old *quorate.Call) (*core.Operation, quorate.Call, error) {
 	call := bridge.NewCall(old.Name, nil)
 	op, ok := bridge.Lookup(r.service, &call)
 	if !ok {
 		return nil, call, fmt.Errorf("service %s has no such operation", r.service.Name())
 	}
-	list, err := legacy.Args(op, bridge.Raw(old).Args)
+	list, err := args.FromV010(bridge.Operation(op).Signature().Codec, bridge.Raw(old).Args)
 	if err != nil {
-		return nil, call, err
+		return nil, call, core.ArgsError(err)
 	}
 	bridge.Raw(&call).Args = list
 	if err := r.checkArgs(op, call); err != nil {
 		return nil, call, err
 	}
-	if call, err = legacy.Replayed(r.service, call, r.index, r.seed+uint64(r.position)); err != nil {
-		return nil, call, err
-	}
-	op, _ = bridge.Lookup(r.service, &call)
-	return op, call, nil
+	return bridge.Operation(op).Replayed(r.index, r.seed+uint64(r.position)), call, nil
 }
 
 // checkArgs returns an error if today's operation would refuse arguments while it runs. It does not validate a call:

@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/legacy"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // In release v0.1.0 all keys of a service shared one space:
@@ -21,7 +21,7 @@ import (
 //	ff name 00 key          a row                         name 00 key, with the same row
 //	fe name 00 key          a counter, encoded as a row   the same
 //	"kv" 00 key             head, revision, payload       the same key, with a row of package kv
-//	any other               any                           a raw key, after legacy.RawPrefix
+//	any other               any                           a raw key, after core.RawPrefix
 //
 // A raw key could have any bytes, so the value and the tables of the service also decide what a key is.
 
@@ -56,7 +56,7 @@ func (c *rowConverter) convert(key, value []byte) ([]row, error) {
 		return []row{{bytes.Clone(key), record}}, nil
 	}
 	value = bytes.Clone(value)
-	raw := row{append([]byte(legacy.RawPrefix), key...), value}
+	raw := row{append([]byte(core.RawPrefix), key...), value}
 	if isKV {
 		// An operation may call those of package kv, or the key only looks like theirs. Both must find it.
 		return []row{{bytes.Clone(key), record}, raw}, nil

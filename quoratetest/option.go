@@ -24,7 +24,6 @@ type settings struct {
 	callers   int
 	nodes     int
 	observers int
-	calls     int
 	// choseObservers is set if observers comes from an option.
 	choseObservers bool
 	// upgrades is set if each round begins with the release old.
@@ -37,7 +36,6 @@ const (
 	spanDefault    = 3 * time.Second
 	callersDefault = 4
 	nodesDefault   = 3
-	callsDefault   = 1000
 )
 
 // Seed sets the seed of all random choices. The default is 1, so that runs are repeatable. 0
@@ -72,7 +70,7 @@ const (
 
 func settingsOf(t testing.TB, options []Option) settings {
 	t.Helper()
-	e := settings{seed: 1, span: spanDefault, callers: callersDefault, nodes: nodesDefault, calls: callsDefault}
+	e := settings{seed: 1, span: spanDefault, callers: callersDefault, nodes: nodesDefault}
 	for _, option := range options {
 		option(&e)
 	}

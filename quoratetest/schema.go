@@ -84,7 +84,7 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 		}
 		t.Logf("the schema file %s\nwrote %s: commit it", cmp.Or(outdated, lacksGoTypes), path)
 	case outdated == "":
-		// Legacy(v0.3.0): the file has format 1, which that release writes.
+		// Stored(v0.3.0): the file has format 1, which that release wrote.
 		t.Logf("the schema file %s %s\nwrite it with this command, and commit it: %s", path, lacksGoTypes, command)
 	default:
 		t.Errorf("service %s: the schema file %s %s\nwrite it with this command, and commit it: %s", service.Name(), path, outdated, command)

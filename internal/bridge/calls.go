@@ -34,7 +34,7 @@ func Function(s *quorate.Service, fn func(*quorate.Tx) error) quorate.Call {
 
 // Lookup finds the operation of a call.
 func Lookup(s *quorate.Service, call *quorate.Call) (*quorate.Operation, bool) {
-	op := Service(s).Lookup(&call.Name, Call(call))
+	op := Service(s).Lookup(call.Name, Call(call))
 	return (*quorate.Operation)(op), op != nil
 }
 

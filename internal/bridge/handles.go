@@ -9,7 +9,7 @@ import (
 // Refusal returns the error of Validate with which the Apply of a built-in command begins, since another command may call
 // that directly.
 //
-// Legacy(v0.1.0): it is nil in a replay, which must store what that release has stored.
+// Stored(v0.1.0): it is nil in a replay, which must store what that release has stored.
 func Refusal(tx *quorate.Tx, invalid error) error {
 	if invalid == nil || Handle(&tx.View).At().Replay {
 		return nil

@@ -67,22 +67,20 @@ func (s *Service) Unknown(name string) error {
 	return Errorf(CodeUnknownOperation, "service %s has no operation %.64q", s.name, name)
 }
 
-// Lookup finds the operation of a call, or returns nil. A call from quorate.NewCall gets the name of its operation.
-func (s *Service) Lookup(name *string, call *Call) *Operation {
-	if op := call.Op; op != nil && op.service == s && op.name == *name && op.database == call.Raw.Database {
+// Lookup finds the operation of a call, or returns nil.
+func (s *Service) Lookup(name string, call *Call) *Operation {
+	if op := call.Op; op != nil && op.service == s && op.name == name && op.database == call.Raw.Database {
 		return op
 	}
-	s.ResolveLegacy(name, call)
-	return s.named(*name, call.Raw.Database)
+	return s.named(name, call.Raw.Database)
 }
 
 // Check returns the operation of a call with a name, an id and a caller, or why the call cannot be executed.
-// Like Lookup, it may set the Op of the call.
 func (s *Service) Check(name, id, caller string, call *Call) (*Operation, error) {
 	if call.Raw.Refusal != nil {
 		return nil, call.Raw.Refusal
 	}
-	op := s.Lookup(&name, call)
+	op := s.Lookup(name, call)
 	switch wait := call.Raw.Wait; {
 	case op == nil:
 		return nil, s.Unknown(QualifiedName(name, call.Raw.Database))

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// A service that lists no tables may use any, as all services of release v0.1.0 did. Its operations
+// A service that lists no tables may use any. Its operations
 // need no list. Exports, imports and rights name tables, and find them in this catalog of all that
 // the process has made.
 var catalog struct {

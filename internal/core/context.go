@@ -27,8 +27,6 @@ type ApplyContext struct {
 	ReadClock  bool
 	// NextExpiry is a lower bound of all expiries in the state, 0 if there are none.
 	NextExpiry logtime.Time
-	// Level is the cluster level of the state; 0 without a cluster.
-	Level int
 	// Term is the term of the newest log entry in the state; 0 without a cluster.
 	Term uint64
 	// Database is the database of package kv in which the operation runs.
@@ -49,7 +47,7 @@ type ApplyContext struct {
 	Scanned time.Duration
 	// Optimistic means that the transaction runs on a follower, and the leader will repeat its writes.
 	Optimistic bool
-	// Legacy(v0.1.0): Replay means that the command is from a log of that release, which has accepted it.
+	// Stored(v0.1.0): Replay means that the command is from a log of that release, which has accepted it.
 	Replay bool
 	// TimeMax is the time limit of the call, and Began its start if it runs code of the user. Both are zero without a node.
 	TimeMax time.Duration

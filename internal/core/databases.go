@@ -91,9 +91,6 @@ func (o *Operation) in(database int) *Operation {
 	return &op
 }
 
-// ErrDatabaseLevel returns the refusal of a database other than 0 in a cluster that may go back to a release without databases.
-var ErrDatabaseLevel = sharedError(CodeFailed, "databases other than 0 need cluster level 2: upgrade all nodes, then run quorate upgrade finish")
-
 // AfterDatabases is a key of the state after the keys of all databases. A watch of database 0 that ends there follows all.
 const AfterDatabases = acl.KeyTable + "/"
 

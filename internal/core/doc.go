@@ -23,7 +23,7 @@
 //     decides when it advances.
 //   - Watches: watch.go, watcher.go, watch_restarts.go.
 //   - Rows for an operator: export.go, browse.go, repair.go, repair_duplicates.go.
-//   - The types of package quorate: hooks.go. Its API of release v0.1.0: legacy.go.
+//   - The types of package quorate: hooks.go. Raw keys and the replay of logs of v0.1.0: stored_v010.go.
 //
 // # Tests
 //

@@ -32,9 +32,8 @@ type ErrorFields struct {
 	Code, Message, Field string
 	Value                values.Value
 	OutcomeUnknown       bool
-	Outcome              uint8
-	Leader, Wraps        string
-	Cause, Original      error
+	Wraps                string
+	Cause                error
 }
 
 // Err returns a new error with the fields.
@@ -90,7 +89,7 @@ func ReplicableError(err error) error {
 		return nil
 	}
 	sent := Hooks.Flatten(err, CodeFailed)
-	sent.OutcomeUnknown, sent.Outcome = false, 0
+	sent.OutcomeUnknown = false
 	sent.Field = "" // cached replies have none either
 	return sent.Err()
 }

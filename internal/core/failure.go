@@ -12,7 +12,7 @@ import (
 
 // fail ends the transaction or query with an error, which has a code.
 func (h *Handle) fail(err error) {
-	// Legacy(v0.1.0): only the replay of a log of that release has such a state.
+	// Stored(v0.1.0): only the replay of a log of that release has such a state.
 	if state, ok := h.state.(ReplayState); ok {
 		state.Failed(err)
 	}

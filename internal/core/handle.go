@@ -29,8 +29,8 @@ type Handle struct {
 	// memory and context are nil until they are needed.
 	memory  *memory
 	context *callContext
-	// Legacy(v0.1.0): legacyReplay is nil unless the operation is replayed from a log of that release.
-	legacyReplay *replay
+	// Stored(v0.1.0): replay is nil unless the operation is replayed from a log of that release.
+	replay *replay
 	// migrates repeats that of the service, so that other services pay one comparison for migrations.
 	migrates bool
 	// skipsFailedRows makes computeEntries ignore the rows that cannot have an entry.

@@ -23,6 +23,6 @@ var Hooks struct {
 	NewPart func(Part) any
 	PartOf  func(public any) Part
 
-	// RowRef, Txn and TxnResult are the types of package quorate with these names.
-	RowRef, Txn, TxnResult reflect.Type
+	// RowRef is the type quorate.RowRef.
+	RowRef reflect.Type
 }

@@ -46,8 +46,8 @@ func (s *Service) LeaveSizeToNode(call *Call, refusal error) error {
 
 // checkRowSize ends the transaction if a row is over the limit. what begins the message.
 func (h *Handle) checkRowSize(what string, size int) {
-	if limit, advice := h.at.RowLimit(h.service.SizeLimit()); size > limit {
-		h.fail(Errorf(CodeTooLarge, "%s over the limit of %d%s", what, limit, advice))
+	if limit := h.service.RowLimit(); size > limit {
+		h.fail(Errorf(CodeTooLarge, "%s over the limit of %d%s", what, limit, SizeAdviceFor(h.service.SizeLimit())))
 	}
 }
 
@@ -58,6 +58,9 @@ func (s *Service) SizeLimit() int {
 	}
 	return max(s.sizeLimit, ArgsBytesMax)
 }
+
+// RowLimit returns the size of the largest row that the service, which may be nil, may store.
+func (s *Service) RowLimit() int { return s.SizeLimit() + RowFieldsBytes }
 
 // NameBytesMax bounds the name of an operation, which is part of every call.
 const NameBytesMax = 64
@@ -96,12 +99,4 @@ func SizeAdviceFor(sizeLimit int) string {
 		return "; quorate.SizeLimit, node.Config.ArgsBytesMax and --size-limit allow no more: store a larger value in chunks (docs/reference/limits.md)"
 	}
 	return SizeAdvice
-}
-
-// LevelAdvice replaces SizeAdvice if the service has a higher limit than its cluster level allows.
-const LevelAdvice = "; the size limit of the service needs cluster level 3 or higher: upgrade every member, then run upgrade finish"
-
-// RowLimit returns the size of the largest row that a service with a size limit may store in this context, and the advice for a larger row.
-func (at *ApplyContext) RowLimit(sizeLimit int) (bytes int, advice string) {
-	return sizeLimit + RowFieldsBytes, SizeAdviceFor(sizeLimit)
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // A nested call runs inside another call, with its defaults and Validate, and can fail alone. runNested is the one way to make
-// one: for TXN, scripts, Tx.Call, DoIn and AskIn.
+// one: for TXN, scripts, v010.Call, DoIn and AskIn.
 
-// How deep nested calls may be. The limit of Tx.Call and Txn.Apply is that of release v0.1.0, whose logs are replayed. The
+// How deep nested calls may be. The limit of v010.Call is that of release v0.1.0, whose logs are replayed. The
 // other only turns an endless recursion into an error, before the stack ends the process.
 const (
 	callDepthMax = 4
@@ -78,7 +78,7 @@ func (h *Handle) openNested(operation string) *Handle {
 	outer, inner := Hooks.NewTx()
 	inner.OpenView(h, h.service, h.state, &h.at)
 	inner.outer, inner.writable, inner.at.Operation = outer, h.writable, operation
-	inner.err, inner.legacyReplay, inner.depth, inner.rand = h.err, h.legacyReplay, h.depth, h.rand
+	inner.err, inner.replay, inner.depth, inner.rand = h.err, h.replay, h.depth, h.rand
 	inner.resultBytes, inner.writtenBytes, inner.squasher.at = h.resultBytes, h.writtenBytes, h.writtenBytes
 	return inner
 }

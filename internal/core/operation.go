@@ -63,6 +63,11 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 		op.err = fmt.Errorf("%s is not a struct: define a struct whose fields are the arguments", op.kind)
 		return op
 	}
+	if args.HasOnlyCheck(kind) {
+		op.err = fmt.Errorf("%s has a method Check but no Validate, and Check is no longer called: "+
+			"rename it to Validate, or give it another name if it does not check the arguments", op.kind)
+		return op
+	}
 	codec, err := args.CodecOf(op.kind)
 	if err != nil {
 		op.err = err
@@ -81,8 +86,8 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 		if err != nil {
 			return values.Value{}, ArgsError(err)
 		}
-		// Legacy(v0.1.0): in a replay, a default does not replace a zero argument.
-		if h.legacyReplay != nil {
+		// Stored(v0.1.0): in a replay, a default does not replace a zero argument.
+		if h.replay != nil {
 			binder.KeepZeros(bound, list)
 		} else if err := binder.Revalidate(bound); err != nil {
 			return values.Value{}, ArgsError(err)
@@ -96,9 +101,6 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 
 // ResultSchema returns the schema of a type of results, or why results cannot have it.
 func ResultSchema(t reflect.Type) (args.Schema, error) {
-	if t == Hooks.TxnResult {
-		return args.TxnResultSchema(), nil
-	}
 	if err := values.CheckType(t); err != nil {
 		return nil, err
 	}

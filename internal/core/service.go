@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -107,7 +108,7 @@ func (s *Service) define(parts []Part) error {
 	s.operations = slices.DeleteFunc(s.operations, isWatch)
 	s.callable, s.operations = len(s.operations), append(s.operations, watches...)
 	for _, table := range s.tables {
-		if err := table.checkIndexesListed(s); err != nil {
+		if err := cmp.Or(table.checkIndexesListed(s), table.checkDefaults()); err != nil {
 			return err
 		}
 	}

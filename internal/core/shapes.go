@@ -53,7 +53,7 @@ func (s *Service) Schema() *shape.Schema {
 }
 
 func resultShape(t reflect.Type) *shape.Type {
-	if t == nil || t == Hooks.TxnResult {
+	if t == nil {
 		return nil
 	}
 	return shape.Result(t)

@@ -3,7 +3,6 @@ package core
 import (
 	"bytes"
 	"math/rand/v2"
-	"reflect"
 	"strings"
 	"time"
 
@@ -13,10 +12,17 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// Legacy(v0.1.0): this file has the machinery of what package quorate keeps from that release. Package legacy describes
-// it.
+// Stored(v0.6.0): this file has the machinery of package migrate/v010: raw keys, and the replay of a log of release v0.1.0.
 
-// RawPrefix begins the state key of each raw key. Package legacy describes them.
+// RawPrefix begins the state keys of the hidden table of raw keys. The state key is RawPrefix and the raw key verbatim, and the
+// value is verbatim too.
+//
+//   - No name of a table contains a zero byte, so the table overlaps no other.
+//   - The prefix does not count toward quorate.KeyBytesMax, so each key of v0.1.0 fits.
+//   - Backups hold raw keys like rows, and exports as stored_key and stored_row of the table "\u0000raw".
+//   - A user needs rights for all keys (~*) to use raw keys. They count toward the bytes of such a user.
+//   - In v0.1.0, raw access could also reach the rows of tables and of package kv, under
+//     undocumented keys. Now it cannot: a raw key such as "kv\x00a" is only a raw key.
 const RawPrefix = "\x00raw\x00"
 
 // RawPrefixBytes is the length of RawPrefix, as an untyped constant.
@@ -121,44 +127,37 @@ func (h *Handle) ScanRaw(start, end []byte) (rows Scan) {
 type replay struct{ index, seed uint64 }
 
 // Replayed returns a copy of an operation that runs as it did in a log of release v0.1.0, so other calls pay nothing for replays.
+// seed is the seed in the header of the entry plus the position of the call in it. In the call and in those that it runs, Rand draws
+// the old numbers, Index returns index, and a default does not replace a zero argument.
 func (o *Operation) Replayed(index, seed uint64) *Operation {
 	own := *o
 	own.run = func(h *Handle, list [][]byte) (values.Value, error) {
-		h.legacyReplay = &replay{index, seed}
+		h.replay = &replay{index, seed}
 		return o.run(h, list)
 	}
 	return &own
 }
 
-// Index is quorate.View.Index.
+// Index is v010.Index.
 func (h *Handle) Index() uint64 {
-	if h.legacyReplay != nil {
-		return h.legacyReplay.index
+	if h.replay != nil {
+		return h.replay.index
 	}
 	return h.at.Revision
 }
 
-// Rand is quorate.Tx.Rand.
+// Rand is v010.Rand.
 func (h *Handle) Rand() *rand.Rand {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case h.rand != nil:
-	case h.legacyReplay != nil:
-		h.rand = rand.New(rand.NewPCG(h.legacyReplay.seed, h.legacyReplay.index))
+	case h.replay != nil:
+		h.rand = rand.New(rand.NewPCG(h.replay.seed, h.replay.index))
 	default:
 		h.rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
 	return h.rand
-}
-
-// CallNested is quorate.Tx.Call for a call with a name.
-func (h *Handle) CallNested(name string, call Call) (values.Value, error) {
-	if err := h.descend(name, callDepthMax); err != nil {
-		return values.Value{}, err
-	}
-	defer h.ascend()
-	return h.Call(h.service.Nested(name, call))
 }
 
 // CallWithZeros is v010.Call.
@@ -179,46 +178,6 @@ func (h *Handle) CallWithZeros(operation any) (values.Value, error) {
 		call.Name = op.name
 	}
 	return h.Call(call)
-}
-
-// RunNestedTxn is quorate.Txn.Apply.
-func (h *Handle) RunNestedTxn(txn args.Txn) (args.TxnResult, error) {
-	if err := h.descend(args.TxnName, callDepthMax); err != nil {
-		return args.TxnResult{}, err
-	}
-	defer h.ascend()
-	return h.runTxn(txn)
-}
-
-// Unresolved returns the operation of a call from quorate.NewCall, which has no service. Its arguments decode to a given value.
-func Unresolved(kind reflect.Type, decoded any) *Operation {
-	return &Operation{name: strings.ToUpper(kind.Name()), kind: kind, decode: func([][]byte) (any, error) { return decoded, nil }}
-}
-
-// IsUnresolved reports whether the operation of a call has no service, like one of Unresolved.
-func (c *Call) IsUnresolved() bool { return c.Op != nil && c.Op.service == nil }
-
-// ResolveLegacy gives a call from quorate.NewCall the name and the operation that its type has in a service, which may be nil.
-func (s *Service) ResolveLegacy(name *string, call *Call) {
-	if s == nil || !call.IsUnresolved() || call.Op.name != *name {
-		return
-	}
-	op := s.byType[call.Op.kind]
-	if call.Op.kind == Hooks.Txn {
-		op = s.byName[args.TxnName]
-	}
-	if op != nil {
-		*name, call.Op = op.name, op
-	}
-}
-
-// Nested is InTxn for a call that a user has made. The service may be nil.
-func (s *Service) Nested(name string, call Call) args.Call {
-	s.ResolveLegacy(&name, &call)
-	if call.Raw.Guessed {
-		name += "?" // no operation has such a name, so it cannot run
-	}
-	return call.InTxn(name)
 }
 
 // noteReplayed tells the state of a replay that a table is used.

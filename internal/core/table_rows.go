@@ -207,8 +207,8 @@ func (h *Handle) checkListed(t *Table) {
 	if t.version > 1 && h.service != nil && !h.service.listsTables() {
 		h.fail(Errorf(CodeInternal, "table %q has a version, so service %q must list its tables in quorate.Define", t.name, h.service.name))
 	}
-	// Legacy(v0.1.0): the replay of a log of that release notes the tables that it uses.
-	if h.legacyReplay != nil {
+	// Stored(v0.1.0): the replay of a log of that release notes the tables that it uses.
+	if h.replay != nil {
 		h.noteReplayed(t)
 	}
 	h.lastTable = t

@@ -25,14 +25,10 @@ func TraceParent(text string) string {
 	return ""
 }
 
-// TraceID returns the trace id in a traceparent, or "". The text may also be the id alone.
+// TraceID returns the trace id in a traceparent, or "".
 func TraceID(text string) string {
 	if parent := TraceParent(text); parent != "" {
 		return parent[3:][:TraceIDBytes]
-	}
-	// Legacy(v0.3.0): a member of that release forwards only the id.
-	if len(text) == TraceIDBytes && isID(text) {
-		return text
 	}
 	return ""
 }

@@ -15,7 +15,7 @@ import (
 const txnDoc = "Run several calls as one transaction. If all conditions in if hold, the calls in then run, otherwise those in else. " +
 	"An error undoes all of them. With each, it undoes only its own call and is one of the results."
 
-// txnOperation returns the operation TXN of a service, which HTTP and MULTI use.
+// txnOperation returns the operation TXN of a service, which HTTP, MULTI and kv.Txn use.
 func txnOperation(s *Service) Operation {
 	codec := args.TxnCodec{
 		Lookup: s.codecInTxn, Operations: s.operationsInTxn,
@@ -23,7 +23,8 @@ func txnOperation(s *Service) Operation {
 	}
 	return Operation{
 		name: args.TxnName, writes: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
-		info: OperationInfo{Container: true, Signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()}},
+		info:   OperationInfo{Container: true, Signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()}},
+		encode: func(txn reflect.Value) ([][]byte, error) { return txn.Interface().(args.Txn).Encode() },
 		check: func(list [][]byte) error {
 			t, err := args.DecodeTxn(list)
 			if err != nil {
@@ -164,7 +165,7 @@ func (h *Handle) runTxn(txn args.Txn) (args.TxnResult, error) {
 		}
 		result.Results[i] = args.TxnReply{Value: value}
 		if err != nil {
-			result.Results[i] = FailedReply(err)
+			result.Results[i] = failedReply(err)
 		}
 	}
 	return result, nil
@@ -200,8 +201,8 @@ func replyError(err error) ErrorFields {
 	return ErrorFields{Code: e.Code, Message: cmp.Or(e.Message, e.Code), Value: e.Value, Cause: e.Cause, Wraps: e.Wraps}
 }
 
-// FailedReply returns the result of a call that has failed in a TXN.
-func FailedReply(err error) args.TxnReply {
+// failedReply returns the result of a call that has failed in a TXN.
+func failedReply(err error) args.TxnReply {
 	e := replyError(err)
 	return args.TxnReply{Code: e.Code, Message: e.Message, Value: e.Value}
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -12,7 +13,7 @@ import (
 // eachType calls visit for the keys, rows, arguments and results of a service, with words that say which of them a type is.
 func (s *Service) eachType(visit func(t reflect.Type, use string)) {
 	add := func(t reflect.Type, format, name string) {
-		if t != nil && t != Hooks.TxnResult {
+		if t != nil {
 			visit(t, fmt.Sprintf(format, name))
 		}
 	}
@@ -53,4 +54,17 @@ func JSONWarnings(s *Service) (warnings []string) {
 		}
 	})
 	return warnings
+}
+
+// checkDefaults refuses a duration default without a unit in the keys or rows. A default means nothing in a table, but
+// package args reads the JSON of rows, so the exports of such a table could no longer be imported.
+func (t *Table) checkDefaults() error {
+	if t.rowType == nil {
+		return nil
+	}
+	fields := []reflect.StructField{{Name: "Key", Type: t.keyType}, {Name: "Row", Type: t.rowType}}
+	if _, err := args.CodecOf(reflect.StructOf(fields)); errors.Is(err, args.ErrNoUnit) {
+		return fmt.Errorf("table %q: %w", t.name, err)
+	}
+	return nil
 }

@@ -62,8 +62,7 @@ func (r *listingRestarts) restart(took time.Duration) error {
 		return Errorf(CodeTooSlow, "the watcher took %v to read all rows, and the changes since then have left the log again: "+
 			"handle rows faster, or keep more of the log (--log-retention, Config.LogRetention, Config.LogBytesMax)", took.Round(time.Second))
 	case r.count >= restartsMax:
-		return Errorf(CodeUnavailable, "the watch has restarted its listing %d times in a row: it keeps losing its node, "+
-			"or that node runs v0.4.0 or older and has a limit of one minute for each page", r.count)
+		return Errorf(CodeUnavailable, "the watch has restarted its listing %d times in a row: it keeps losing its node", r.count)
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ func (r *runner) executeFirst(call *quorate.Call, fp fingerprint) (reply quorate
 	record = r.wholeRecord(fp, reply)
 	// A larger reply than usual takes its room in the entry from the writes of its call. The limit applies to the whole
 	// reply, so that a refusal does not depend on its content.
-	limit, _ := r.at.RowLimit(r.machine.service.SizeLimit())
+	limit := bridge.Service(r.machine.service).RowLimit()
 	if len(record) <= min(limit, quorate.RowBytesMax+callBytesMax-(r.batch.Bytes()-before)) {
 		record = r.echoes.Shorten(record, replyHeaderBytes, r.hashedArgs(call))
 		return reply, r.copyToBatch(record)

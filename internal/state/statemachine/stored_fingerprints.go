@@ -33,7 +33,7 @@ func (r *runner) matchesFirstRelease(call *quorate.Call, known fingerprint, revi
 		return false
 	}
 	for _, omitted := range []args.Omitted{args.LeftOut, args.AsZero, args.AsDefault} {
-		list, err := args.ToLegacy(bridge.Operation(op).Signature().Codec, bridge.Raw(call).Args, omitted)
+		list, err := args.ToV010(bridge.Operation(op).Signature().Codec, bridge.Raw(call).Args, omitted)
 		if err == nil && r.fingerprintWith(call, list) == known {
 			return true
 		}

@@ -55,14 +55,3 @@ func TestBuiltInOperations_AreKnownByTheirTypes(t *testing.T) {
 		}
 	}
 }
-
-// Txn is the only command of the root package. It needs no mark, because no service can declare it.
-func TestTxn_CannotBeDeclared(t *testing.T) {
-	defer func() {
-		if recover() == nil {
-			t.Error("Define accepts quorate.Txn as an operation")
-		}
-	}()
-	//lint:ignore SA1019 programs of v0.1.0 have it
-	quorate.Define("own", quorate.Write[quorate.Txn]("ALL", ""))
-}

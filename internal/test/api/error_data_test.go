@@ -115,3 +115,10 @@ func TestErrorWith_EveryFloat32Arrives(t *testing.T) {
 		}
 	}
 }
+
+func TestError_IsByCodeAlone(t *testing.T) {
+	err := &quorate.Error{Code: quorate.CodeUnavailable, Message: "lost", OutcomeUnknown: true}
+	if !errors.Is(err, &quorate.Error{Code: quorate.CodeUnavailable}) || errors.Is(err, quorate.Errorf(quorate.CodeUnavailable, "other")) {
+		t.Error("Is does not go by the code of a target without a message")
+	}
+}

@@ -1,5 +1,3 @@
-//lint:file-ignore SA1019 these tests are about the deprecated names
-
 package api_test
 
 import (
@@ -15,59 +13,27 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/legacy"
 	"github.com/quorate/quorate/internal/test/inmem"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/kv"
-	"github.com/quorate/quorate/values"
+	"github.com/quorate/quorate/migrate/v010"
 )
-
-// applies is the Apply of commands whose tests are about their arguments.
-type applies struct{ N int64 }
-
-func (a applies) Apply(*quorate.Tx) (int64, error) { return a.N, nil }
-
-type onlyCheck struct{ applies }
-
-func (c onlyCheck) Check() error {
-	switch c.N {
-	case 1:
-		return errors.New("no code")
-	case 2:
-		return quorate.Errorf("sold_out", "own code")
-	case 3:
-		panic("no")
-	}
-	return nil
-}
-
-type pointerCheck struct{ applies }
-
-func (*pointerCheck) Check() error { return errors.New("Check") }
-
-type bothMethods struct{ applies }
-
-func (bothMethods) Check() error    { return errors.New("Check") }
-func (bothMethods) Validate() error { return nil }
-
-type otherValidator struct{ M int64 }
-
-func (otherValidator) Validate() error { return errors.New("Validate") }
-
-// twoValidators has no method Validate, because that is ambiguous. It has the Check of kv.Get.
-type twoValidators struct {
-	applies
-	kv.Get
-	otherValidator
-}
 
 // Dice returns its argument, its index and a random number.
 type Dice struct {
 	Sides int64         `default:"6"`
-	Wait  time.Duration `default:"1500"`
+	Wait  time.Duration `default:"1500ns"`
 }
 
 func (d Dice) Apply(tx *quorate.Tx) (string, error) {
-	return fmt.Sprint(d.Sides, d.Wait, tx.Index(), tx.Rand().Uint64(), tx.Rand().Uint64()), nil
+	return fmt.Sprint(d.Sides, d.Wait, v010.Index(tx), v010.Rand(tx).Uint64(), v010.Rand(tx).Uint64()), nil
+}
+
+// NestedDice calls Dice with zero sides.
+type NestedDice struct{}
+
+func (NestedDice) Apply(tx *quorate.Tx) (quorate.Value, error) {
+	return v010.Call(tx, Dice{Wait: 1500})
 }
 
 // Nest writes a raw key, and calls itself Depth times.
@@ -77,60 +43,28 @@ type Nest struct {
 }
 
 func (n Nest) Apply(tx *quorate.Tx) (int64, error) {
-	tx.Set(fmt.Append(nil, n.Depth), nil)
+	v010.Set(tx, fmt.Append(nil, n.Depth), nil)
 	if n.Depth == 0 && n.Fail {
 		return 0, errors.New("at the bottom")
 	}
 	if n.Depth == 0 {
 		return 0, nil
 	}
-	_, err := tx.Call(mustNewCall(Nest{n.Depth - 1, n.Fail}))
-	if quorate.CodeOf(err) == quorate.Failed {
+	_, err := v010.Call(tx, Nest{n.Depth - 1, n.Fail})
+	if quorate.CodeOf(err) == quorate.CodeFailed {
 		return 1, nil
 	}
 	return 0, err
 }
 
-type Both struct{}
-
-func (Both) Apply(tx *quorate.Tx) (quorate.TxnResult, error) {
-	return quorate.Txn{Each: true, Then: []quorate.Call{mustNewCall(Nest{Fail: true}), mustNewCall(onlyCheck{applies{7}})}}.Apply(tx)
-}
-
 // firstRelease lists no tables, and the names of its operations are not those of their types.
 var firstRelease = quorate.Define("first",
-	quorate.Write[onlyCheck]("A", quorate.Doc("")), quorate.Write[pointerCheck]("B", ""), quorate.Write[bothMethods]("C", ""),
-	quorate.Write[twoValidators]("D", ""), quorate.Write[Dice]("E", ""), quorate.Write[Nest]("F", ""), quorate.Write[Both]("G", ""),
+	quorate.Write[Dice]("E", ""), quorate.Write[Nest]("F", ""), quorate.Write[NestedDice]("G", ""),
 	quorate.Write[Count]("H", ""))
-
-func mustNewCall(operation any) quorate.Call {
-	call, err := quorate.NewCall(operation)
-	if err != nil {
-		panic(err)
-	}
-	return call
-}
-
-func TestChecker(t *testing.T) {
-	for _, c := range []struct {
-		command quorate.Command[int64]
-		want    quorate.Code
-	}{
-		{onlyCheck{applies{0}}, ""}, {onlyCheck{applies{1}}, quorate.Invalid}, {onlyCheck{applies{2}}, "sold_out"},
-		{onlyCheck{applies{3}}, quorate.Panicked}, {pointerCheck{}, quorate.Invalid}, {bothMethods{}, ""}, {twoValidators{}, ""},
-	} {
-		on := inmem.New(firstRelease)
-		_, direct := quorate.Do(t.Context(), on, c.command)
-		_, nested := quorate.Do(t.Context(), on, quorate.Txn{Then: []quorate.Call{mustNewCall(c.command)}})
-		if quorate.CodeOf(direct) != c.want || quorate.CodeOf(nested) != c.want {
-			t.Errorf("%#v: %v, and in a Txn %v; want code %q", c.command, direct, nested, c.want)
-		}
-	}
-}
 
 func rawKeys(view *quorate.View, start, end []byte) string {
 	var all []string
-	for key, value := range view.Scan(start, end) {
+	for key, value := range v010.Scan(view, start, end) {
 		all = append(all, fmt.Sprintf("%s=%s", key, value))
 	}
 	return strings.Join(all, " ")
@@ -142,31 +76,28 @@ func TestRawKeys(t *testing.T) {
 	soon, later := tx.Now().Add(time.Second), tx.Now().Add(time.Hour)
 	hits.Add(tx, "k", 1)
 	for _, key := range []string{"a", "b", "c", "d", "e", "f", "hits\x00k"} {
-		tx.SetUntil([]byte(key), []byte("1"), soon)
+		v010.SetUntil(tx, []byte(key), []byte("1"), soon)
 	}
-	tx.Set([]byte("a"), []byte("2"))
-	tx.Replace([]byte("b"), []byte("2"))
-	tx.SetUntil([]byte("e"), nil, time.Time{})
-	tx.Delete([]byte("f"))
-	if !tx.SetEnd([]byte("c"), later) || !tx.SetEnd([]byte("d"), time.Time{}) || tx.SetEnd([]byte("e"), later) {
-		t.Error("SetEnd does not say which keys exist")
+	v010.Set(tx, []byte("a"), []byte("2"))
+	v010.Replace(tx, []byte("b"), []byte("2"))
+	v010.SetUntil(tx, []byte("e"), nil, time.Time{})
+	v010.Delete(tx, []byte("f"))
+	if !v010.SetExpiry(tx, []byte("c"), later) || !v010.SetExpiry(tx, []byte("d"), time.Time{}) || v010.SetExpiry(tx, []byte("e"), later) {
+		t.Error("SetExpiry does not say which keys exist")
 	}
-	if end, ends := tx.End([]byte("b")); !ends || !end.Equal(soon) || hits.Value(tx, "k") != 1 {
-		t.Errorf("b ends at %v, and the counter is %d", end, hits.Value(tx, "k"))
+	count, _ := hits.Get(tx, "k")
+	if end := v010.Expiry(tx, []byte("b")); !end.Equal(soon) || count != 1 {
+		t.Errorf("b ends at %v, and the counter is %d", end, count)
 	}
 	if all, part := rawKeys(&tx.View, nil, nil), rawKeys(&tx.View, []byte("b"), []byte("d")); all != "a=2 b=2 c=1 d=1 hits\x00k=1" || part != "b=2 c=1" {
 		t.Errorf("all keys are %q, and a part %q", all, part)
 	}
-	if state[legacy.RawPrefix+"a"].Value != "2" {
+	if state[core.RawPrefix+"a"].Value != "2" {
 		t.Errorf("the state is %v", state)
 	}
 	view := bridge.NewView(firstRelease, state, core.ApplyContext{Time: 1 + 1e9, NextExpiry: 1})
-	if _, found := view.Get([]byte("b")); found || rawKeys(view, nil, nil) != "a=2 c=1 d=1" || rawKeys(view, nil, []byte{}) != "" {
+	if _, found := v010.Get(view, []byte("b")); found || rawKeys(view, nil, nil) != "a=2 c=1 d=1" || rawKeys(view, nil, []byte{}) != "" {
 		t.Errorf("a second later the keys are %q", rawKeys(view, nil, nil))
-	}
-	scriptRows.PutUntil(tx, "k", nil, time.Time{})
-	if _, found := scriptRows.Get(tx, "k"); found {
-		t.Error("a row that ends at the zero time exists")
 	}
 }
 
@@ -177,7 +108,7 @@ func TestRawKeys_LimitsAndRights(t *testing.T) {
 		user        *acl.User
 		read, write quorate.Code
 	}{
-		{0, nil, "", quorate.Invalid}, {quorate.KeyBytesMax, nil, "", ""}, {quorate.KeyBytesMax + 1, nil, "", quorate.TooLarge},
+		{0, nil, "", quorate.CodeInvalid}, {quorate.KeyBytesMax, nil, "", ""}, {quorate.KeyBytesMax + 1, nil, "", quorate.CodeTooLarge},
 		{1, &acl.User{Readable: all, Writable: all}, "", ""},
 		{1, &acl.User{Readable: all, Writable: one}, "", quorate.CodeForbidden},
 		{1, &acl.User{Readable: one, Writable: all}, quorate.CodeForbidden, ""},
@@ -188,8 +119,8 @@ func TestRawKeys_LimitsAndRights(t *testing.T) {
 		}
 		key := make([]byte, c.keyBytes)
 		got := []quorate.Code{
-			code(func(tx *quorate.Tx) { tx.Get(key) }), code(func(tx *quorate.Tx) { tx.Scan(key, nil) }),
-			code(func(tx *quorate.Tx) { tx.Set(key, nil) }), code(func(tx *quorate.Tx) { tx.Delete(key) }),
+			code(func(tx *quorate.Tx) { v010.Get(tx, key) }), code(func(tx *quorate.Tx) { v010.Scan(tx, key, nil) }),
+			code(func(tx *quorate.Tx) { v010.Set(tx, key, nil) }), code(func(tx *quorate.Tx) { v010.Delete(tx, key) }),
 		}
 		if !slices.Equal(got, []quorate.Code{c.read, c.read, c.write, c.write}) {
 			t.Errorf("%d bytes, user %+v: Get, Scan, Set and Delete give %q", c.keyBytes, c.user, got)
@@ -201,11 +132,10 @@ func TestReplayed(t *testing.T) {
 	on := inmem.New(firstRelease)
 	old := rand.New(rand.NewPCG(99, 7)) // as in tx.go of v0.1.0
 	want := fmt.Sprint(0, 1500*time.Nanosecond, 7, old.Uint64(), old.Uint64())
-	for _, wire := range []quorate.Call{wireCall("E 0"), wireCall("TXN all 0 1 E 1 0")} {
-		call, err := legacy.Replayed(firstRelease, wire, 7, 99)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, wire := range []quorate.Call{wireCall("E 0"), wireCall("G"), wireCall("TXN all 0 1 E 1 0")} {
+		call := wire
+		op, _ := bridge.Lookup(firstRelease, &call)
+		bridge.Call(&call).Op, bridge.Raw(&call).Checked = bridge.Operation(op).Replayed(7, 99), true
 		if reply := on.Execute(t.Context(), []quorate.Call{call})[0]; !strings.Contains(reply.Value.String(), want) {
 			t.Errorf("%s: %v, %v; want %s", wire.Name, reply.Value, reply.Err, want)
 		}
@@ -239,8 +169,10 @@ func TestArgsOfFirstRelease(t *testing.T) {
 	} {
 		call := wireCall(c[0])
 		op, _ := bridge.Lookup(kv.Service, &call)
-		var reply quorate.Reply
-		if bridge.Raw(&call).Args, reply.Err = legacy.Args(op, bridge.Raw(&call).Args); reply.Err == nil {
+		list, err := args.FromV010(bridge.Operation(op).Signature().Codec, bridge.Raw(&call).Args)
+		reply := quorate.Reply{Err: core.ArgsError(err)}
+		if err == nil {
+			bridge.Raw(&call).Args = list
 			reply = on.Execute(t.Context(), []quorate.Call{call})[0]
 		}
 		if got := reply.Value.String() + string(quorate.CodeOf(reply.Err)); got != c[1] {
@@ -249,49 +181,17 @@ func TestArgsOfFirstRelease(t *testing.T) {
 	}
 }
 
-func TestTx_Call(t *testing.T) {
+func TestV010Call(t *testing.T) {
 	for _, c := range []struct {
 		nest Nest
 		code quorate.Code
 		keys string
-	}{{Nest{4, false}, "", "0= 1= 2= 3= 4="}, {Nest{2, true}, "", "1= 2="}, {Nest{5, false}, quorate.Invalid, ""}} {
+	}{{Nest{4, false}, "", "0= 1= 2= 3= 4="}, {Nest{2, true}, "", "1= 2="}, {Nest{5, false}, quorate.CodeInvalid, ""}} {
 		on := inmem.New(firstRelease)
 		_, err := quorate.Do(t.Context(), on, c.nest)
 		if keys := rawKeys(bridge.NewView(firstRelease, on.Data, core.ApplyContext{}), nil, nil); quorate.CodeOf(err) != c.code || keys != c.keys {
 			t.Errorf("%+v: %v, keys %q", c.nest, err, keys)
 		}
-	}
-}
-
-func TestDeprecatedTxn(t *testing.T) {
-	get, put := mustNewCall(kv.Get{Key: "k"}), mustNewCall(kv.Put{Key: "k", Value: values.Int(3)})
-	txn := quorate.Txn{If: []quorate.Condition{{Call: get, Fails: quorate.NotFound}}, Then: []quorate.Call{put}, Else: []quorate.Call{get, get}}
-	on := inmem.New(kv.Service)
-	for _, want := range []int{1, 2} {
-		got, err := quorate.Do(t.Context(), on, txn)
-		if err != nil || got.Held != (want == 1) || len(got.Results) != want || got.Results[0].Value.Int() != 3 {
-			t.Errorf("%+v, %v", got, err)
-		}
-	}
-	got, err := quorate.Do(t.Context(), inmem.New(firstRelease), Both{})
-	if err != nil || len(got.Results) != 2 || got.Results[0].Err.Code != quorate.Failed || got.Results[1].Value.Int() != 7 {
-		t.Errorf("as the result of a command: %+v, %v", got, err)
-	}
-}
-
-func TestError_Outcome(t *testing.T) {
-	shared := &quorate.Error{Code: quorate.Unavailable, Message: "lost", OutcomeUnknown: true}
-	reply := legacy.Replies([]quorate.Reply{{Revision: 5, Err: shared}})[0]
-	filled := *reply.Err.(*quorate.Error)
-	if reply.Index != 5 || filled.Outcome != quorate.Unknown || shared.Outcome != quorate.NotApplied || !errors.Is(reply.Err, shared) {
-		t.Errorf("%+v with %#v", reply, filled)
-	}
-	if !errors.Is(reply.Err, &quorate.Error{Code: quorate.Unavailable}) || errors.Is(reply.Err, quorate.Errorf(quorate.Unavailable, "other")) {
-		t.Error("Is does not go by the code of a target without a message")
-	}
-	filled.OutcomeUnknown = false // as a wrapper does that knows only this field
-	if quorate.OutcomeUnknown(&filled) || !quorate.OutcomeUnknown(&quorate.Error{Outcome: quorate.Unknown}) {
-		t.Error("OutcomeUnknown ignores the field that was set last")
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/migrate/v010"
 	"github.com/quorate/quorate/quoratetest"
 	"github.com/quorate/quorate/values"
 )
@@ -339,8 +340,7 @@ func TestTx_KeptIteratorFailsAnotherCall(t *testing.T) {
 			"Index": func(tx *quorate.Tx) func() {
 				return drain(byCount.Range(tx, quorate.From(int64(first[0])), quorate.Before(int64(last[0]))))
 			},
-			//lint:ignore SA1019 programs of v0.1.0 use it
-			"Scan": func(tx *quorate.Tx) func() { return drain(tx.Scan([]byte(first), []byte(last))) },
+			"Scan": func(tx *quorate.Tx) func() { return drain(v010.Scan(tx, []byte(first), []byte(last))) },
 		} {
 			var loop func()
 			if err := db.Update(t.Context(), func(tx *quorate.Tx) error { loop = keep(tx); return nil }); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// These tests use the root's types as Go allows, and not as the manual suggests. They pass with release v0.4.0 too.
+// These tests use the root's types as Go allows, and not as the manual suggests.
 
 var (
 	shelves = quorate.NewTable[string, int64]("shelves")

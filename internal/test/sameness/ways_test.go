@@ -1,7 +1,5 @@
 package sameness_test
 
-//lint:file-ignore SA1019 Txn and Tx.Call are deprecated, and must keep their meaning.
-
 import (
 	"context"
 	"crypto/rand"
@@ -10,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/migrate/v010"
 )
 
 // way is how a call is run.
@@ -33,7 +34,7 @@ var (
 	inCommand    = &way{name: "inside another command", marks: true, nested: true, direct: true}
 	inSavepoint  = &way{name: "in a savepoint", marks: true, contains: true, nested: true, direct: true}
 	inDoIn       = &way{name: "in DoIn or AskIn", marks: true, contains: true, nested: true}
-	inTxCall     = &way{name: "in Tx.Call", marks: true, contains: true, nested: true}
+	inTxCall     = &way{name: "in v010.Call", marks: true, contains: true, nested: true}
 	inUpdate     = &way{name: "in Update", marks: true, nested: true, direct: true, function: true}
 	inUpdateOnce = &way{name: "in UpdateOnce", marks: true, nested: true, direct: true, function: true}
 	inUpdateDoIn = &way{name: "in DoIn or AskIn in Update", marks: true, contains: true, nested: true}
@@ -130,16 +131,27 @@ func (r run) txn(ctx context.Context) reply {
 		return escape(goReply(nil, err))
 	}
 	marking := must(service.Call(mark{}))
-	txn, err := quorate.Do(ctx, r.place.executor, quorate.Txn{Then: []quorate.Call{marking, call, marking}, Each: r.way.contains})
-	switch {
-	case err != nil:
-		return escape(goReply(nil, err))
-	case len(txn.Results) != 3:
-		return reply{result: fmt.Sprint(txn)}
-	case txn.Results[1].Err != nil:
-		return goReply(nil, txn.Results[1].Err)
+	txn := args.Txn{Each: r.way.contains}
+	for _, c := range []quorate.Call{marking, call, marking} {
+		txn.Then = append(txn.Then, bridge.Call(&c).InTxn(c.Name))
 	}
-	return goReply(r.call.operation.kind.decode(txn.Results[1].Value))
+	whole, err := service.Call(txn)
+	if err != nil {
+		return escape(goReply(nil, err))
+	}
+	answer := r.place.executor.Execute(ctx, []quorate.Call{whole})[0]
+	ran, _ := args.TxnResultOf(answer.Value)
+	switch {
+	case answer.Err != nil:
+		return escape(goReply(nil, answer.Err))
+	case len(ran.Results) != 3:
+		return reply{result: fmt.Sprint(ran)}
+	}
+	inner := ran.Results[1]
+	if inner.Code != "" {
+		return goReply(nil, &quorate.Error{Code: quorate.Code(inner.Code), Message: inner.Message, Value: inner.Value})
+	}
+	return goReply(r.call.operation.kind.decode(inner.Value))
 }
 
 func (r run) txnInJSON() reply {
@@ -254,11 +266,7 @@ func (p *probe) readThroughNode() (err error) {
 }
 
 func (p *probe) callInTx(tx *quorate.Tx) error {
-	call, err := p.place.db.Service().Call(p.call.goValue())
-	if err != nil {
-		return err
-	}
-	value, err := tx.Call(call)
+	value, err := v010.Call(tx, p.call.goValue())
 	if err == nil {
 		p.inner = goReply(p.call.operation.kind.decode(value))
 	}

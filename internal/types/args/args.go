@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -208,6 +209,9 @@ func (c *StructCodec) lastShown() *field {
 	return &c.fields[c.shown[len(c.shown)-1]]
 }
 
+// ErrNoUnit refuses the default of a time.Duration that is a bare number. Releases up to v0.6.0 read it as nanoseconds.
+var ErrNoUnit = errors.New("its default has no unit")
+
 func fieldOf(from jsonwire.Field) (field, error) {
 	f := field{
 		name: from.JSON, index: from.Index, typ: from.Type, doc: strings.TrimSpace(from.Tag.Get("doc")), unit: from.Tag.Get("unit"),
@@ -236,9 +240,8 @@ func fieldOf(from jsonwire.Field) (field, error) {
 	if !ok {
 		return f, nil
 	}
-	if _, err := strconv.ParseInt(text, 10, 64); err == nil && gotype.ClassOf(f.typ) == gotype.Duration {
-		// Legacy(v0.1.0): in that release, a default without a unit is in nanoseconds.
-		text += "ns"
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n != 0 && gotype.ClassOf(f.typ) == gotype.Duration {
+		return field{}, fmt.Errorf("%w: write default:%q for %s nanoseconds", ErrNoUnit, time.Duration(n), text)
 	}
 	if f.defaultArg, err = f.codec.fromDefault([]byte(text)); err != nil {
 		return field{}, fmt.Errorf("its default %w", err)

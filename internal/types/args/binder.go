@@ -22,8 +22,7 @@ type Binder struct {
 	codec      *StructCodec
 	pointer    bool // the type is a pointer to a struct
 	validation validation
-	validate   func(operation any) error // calls the method
-	scratch    sync.Pool                 // of *Scratch
+	scratch    sync.Pool // of *Scratch
 	// mayChange means that Validate can change its struct, and changes that it has done so in Check.
 	mayChange bool
 	changes   atomic.Bool
@@ -32,7 +31,7 @@ type Binder struct {
 // validator is quorate.Validator.
 type validator interface{ Validate() error }
 
-// validation is how a type implements validator, or checker in its place.
+// validation is how a type implements validator.
 type validation uint8
 
 const (
@@ -41,24 +40,25 @@ const (
 	validatesByPointer
 )
 
-// validationOf returns how a type validates its arguments, and a function that calls the method.
-func validationOf(t reflect.Type) (validation, func(operation any) error) {
-	if how := implementation(t, reflect.TypeFor[validator]()); how != noValidation || embedsValidator(t) {
-		return how, func(operation any) error { return operation.(validator).Validate() }
-	}
-	// Legacy(v0.1.0): the operations of that release have Check instead of Validate.
-	return implementation(t, reflect.TypeFor[checker]()), func(operation any) error { return operation.(checker).Check() }
-}
-
-func implementation(t, interfaceType reflect.Type) validation {
+func validationOf(t reflect.Type) validation {
 	switch {
-	case t.Implements(interfaceType):
+	case t.Implements(reflect.TypeFor[validator]()):
 		return validatesByValue
-	case reflect.PointerTo(t).Implements(interfaceType):
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[validator]()):
 		return validatesByPointer
 	}
 	return noValidation
 }
+
+// HasOnlyCheck reports whether a type has a method Check() error and no Validate. Releases up to v0.6.0 called that method in
+// place of Validate, so accepting the type would drop a check of arguments without a word.
+func HasOnlyCheck(t reflect.Type) bool {
+	checker := reflect.TypeFor[interface{ Check() error }]()
+	return validationOf(t) == noValidation && (t.Implements(checker) || reflect.PointerTo(t).Implements(checker))
+}
+
+// validate calls the Validate method of a command or query.
+func validate(operation any) error { return operation.(validator).Validate() }
 
 // Scratch holds one command or query at a time.
 type Scratch struct {
@@ -72,7 +72,7 @@ type Scratch struct {
 // NewBinder returns a binder for a type, whose struct has the given codec.
 func NewBinder(t reflect.Type, codec *StructCodec) *Binder {
 	b := &Binder{codec: codec, pointer: t.Kind() == reflect.Pointer}
-	b.validation, b.validate = validationOf(t)
+	b.validation = validationOf(t)
 	b.scratch.New = func() any {
 		variable := reflect.New(t)
 		s := &Scratch{Operation: variable.Interface(), value: variable.Elem()}
@@ -164,13 +164,13 @@ func (b *Binder) validateBound(s *Scratch) error {
 	case b.validation == validatesByPointer:
 		own := reflect.New(s.value.Type())
 		own.Elem().Set(s.value)
-		err := b.validate(own.Interface())
+		err := validate(own.Interface())
 		s.value.Set(own.Elem())
 		return err
 	case b.pointer:
-		return b.validate(s.value.Interface())
+		return validate(s.value.Interface())
 	}
-	return b.validate(s.Operation) // a pointer to a struct has its methods, and needs no copy of it in an interface
+	return validate(s.Operation) // a pointer to a struct has its methods, and needs no copy of it in an interface
 }
 
 // noteChanges compares a validated command or query with its arguments.

@@ -32,10 +32,10 @@ func MayHaveEmptyCollections(list [][]byte) bool {
 	return slices.ContainsFunc(list, func(arg []byte) bool { return string(arg) == emptyCollection })
 }
 
-// WithoutEmptyCollections returns arguments as release v0.2.0 has them, which leaves out an empty map or slice. It
+// WithoutEmptyCollections returns arguments without each empty map or slice. It
 // takes an argument for one if the codec, which may be nil, does not know it. It does not modify list.
 //
-// Legacy(v0.2.0): the fingerprint of a call that the cluster has cached may be of those arguments.
+// Stored(v0.6.0): this form defines the fingerprint of each cached call, so it must not change.
 func WithoutEmptyCollections(codec Codec, list [][]byte) ([][]byte, error) {
 	var fields []field
 	switch c := codec.(type) {

@@ -138,7 +138,7 @@ func (d *jsonDecoder) decodePlain(v reflect.Value, raw json.RawMessage) error {
 			return err
 		}
 		if d.stored && t == hardwareAddrType {
-			// Legacy(v0.5.0): that release may have stored the text of an address. Its export must restore the same row
+			// Stored(v0.5.0): that release may have stored the text of an address. Its export must restore the same row
 			// and key.
 			c.plainJSON = bytesCodec.fromJSON
 		}

@@ -19,7 +19,7 @@ import (
 // accepted where the methods refuse the input, unless it would turn bad input into a value. It never replaces what
 // the methods have read.
 //
-// Legacy(v0.2.0): a default tag and an export of that release must keep their meaning, so there the plain form comes
+// Stored(v0.2.0): a default tag and an export of that release must keep their meaning, so there the plain form comes
 // first.
 
 // withMethods returns the codec of a type from the one that it has without a marshaler.

@@ -6,19 +6,19 @@ import (
 	"slices"
 )
 
-// Legacy(v0.1.0): this file reads and checks arguments as that release did.
+// Stored(v0.1.0): this file reads arguments as that release did.
 
 // The arguments of release v0.1.0 differ in two ways. The last field could be a slice, and took all
 // remaining arguments. A default replaced a missing argument, but not a zero one.
 
-// FromLegacy returns the arguments of a call of release v0.1.0 in today's form. It does not
+// FromV010 returns the arguments of a call of release v0.1.0 in today's form. It does not
 // modify list.
-func FromLegacy(codec Codec, list [][]byte) ([][]byte, error) {
+func FromV010(codec Codec, list [][]byte) ([][]byte, error) {
 	switch c := codec.(type) {
 	case *StructCodec:
 		return c.packRest(list)
 	case TxnCodec:
-		return c.convertNested(list, FromLegacy)
+		return c.convertNested(list, FromV010)
 	}
 	return list, nil
 }
@@ -42,20 +42,6 @@ func (c *StructCodec) packRest(list [][]byte) ([][]byte, error) {
 		}
 	}
 	return append(slices.Clone(list[:at]), f.codec.format(elements)), nil
-}
-
-// checker is quorate.Checker.
-type checker interface{ Check() error }
-
-// embedsValidator reports whether a struct embeds a validator at any depth. If its Validate is not
-// promoted, because another field has one too, its Check must not be called either.
-func embedsValidator(t reflect.Type) bool {
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
-		return f.Anonymous && reflect.PointerTo(f.Type).Implements(reflect.TypeFor[validator]())
-	})
 }
 
 // FromStructWithZeros returns the arguments of a command or query. It does not omit a zero field

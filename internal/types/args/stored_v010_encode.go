@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Legacy(v0.1.0): this file encodes arguments as that release did.
+// Stored(v0.1.0): this file encodes arguments as that release did, for the fingerprints of its cached replies.
 
 // Omitted is how a caller of release v0.1.0 sent an argument with a default that is left out today.
 type Omitted uint8
@@ -17,13 +17,13 @@ const (
 	AsDefault                // from a Go struct whose field is a pointer today
 )
 
-// ToLegacy is the reverse of FromLegacy. It does not modify list.
-func ToLegacy(codec Codec, list [][]byte, omitted Omitted) ([][]byte, error) {
+// ToV010 is the reverse of FromV010. It does not modify list.
+func ToV010(codec Codec, list [][]byte, omitted Omitted) ([][]byte, error) {
 	switch c := codec.(type) {
 	case *StructCodec:
 		return c.unpackRest(list, omitted)
 	case TxnCodec:
-		return c.convertNested(list, func(codec Codec, list [][]byte) ([][]byte, error) { return ToLegacy(codec, list, omitted) })
+		return c.convertNested(list, func(codec Codec, list [][]byte) ([][]byte, error) { return ToV010(codec, list, omitted) })
 	}
 	return list, nil
 }

@@ -38,7 +38,7 @@ const (
 	// DeclaredPrefix begins each DeclaredKey.
 	DeclaredPrefix = Prefix + "b"
 	// RestoresDuplicatesKey is never stored. A follower deletes it in a transaction that restores rows with the same key in a unique
-	// index, so that the leader does not refuse them. A leader of release v0.4.0 ignores the key, and refuses the rows.
+	// index, so that the leader does not refuse them.
 	RestoresDuplicatesKey = Prefix + "d"
 )
 

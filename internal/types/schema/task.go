@@ -180,8 +180,6 @@ func Step(state index.State, table string, convert func(rowKey, row []byte) int)
 type NotReady struct {
 	// What says which access waits, and Table is the name of the migration in the status.
 	What, Table string
-	// Level is the cluster level; 0 without a cluster.
-	Level int
 	// Begun is false if a node of the older release can still answer the call.
 	Begun bool
 	// Failed is true if the rehearsal has failed.

@@ -34,7 +34,7 @@ type comparison struct {
 	conflicts map[string]error
 }
 
-// Untold stands for a sender that tells no shapes, such as a client or follower of release v0.2.0.
+// Untold stands for a sender that tells no shapes, such as a Redis client.
 var Untold = NewCalls(new(Schema))
 
 // NewCalls returns the calls of the operations and the watches of the tables in a schema.
@@ -134,7 +134,8 @@ func (c *Calls) WatchConflict(table string, own, recorded Table) error {
 	case recorded.Row == nil, watcher.Key == own.Key && watcher.Row == own.Row && watcher.Version == own.Version:
 		return nil // nothing is known, or the watcher has the types of the node
 	case watcher.Row == nil:
-		// Legacy(v0.2.0): a watcher of that release tells no shapes, and knows only version 1 of a table.
+		// The shapes of a watcher lack the tables of the databases above 0, which have version 1. No migrated table is sent
+		// to a watcher that has not told its shape.
 		watcher = Table{Version: 1, Key: recorded.Key, Row: recorded.Row}
 	}
 	return compareTables(recorded, watcher)
