@@ -43,7 +43,11 @@ func incrementFor(a *feature.Actor, length time.Duration, goroutines int, interv
 	})
 	a.AwaitRecovery()
 	a.MustView("read a counter", func(view *quorate.View) error {
-		tallyCheck.On(a.World, tally{kv.Load(view, key).Int(), acknowledged.Load(), uncertain.Load()})
+		value, err := kv.Get{Key: key}.Read(view)
+		if err != nil && quorate.CodeOf(err) != quorate.CodeNotFound {
+			return err
+		}
+		tallyCheck.On(a.World, tally{value.Int(), acknowledged.Load(), uncertain.Load()})
 		return nil
 	})
 }
