@@ -58,7 +58,7 @@
 // node that runs must be a member again.
 //
 // In one plan of three nodes get a release with a pretended next level and go back, and the
-// upgrade is finished while the leader dies; see checker/levels.go.
+// upgrade is finished while the leader dies. Half of those plans begin at level 1, 2 or 3; see checker/levels.go.
 //
 // If a run has three nodes or more and its members did not change, it ends with the loss of the majority: most
 // nodes do not come back after a power failure, the others are recovered, and only the newest writes may be

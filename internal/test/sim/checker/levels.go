@@ -14,6 +14,9 @@ import (
 //   - It does not rise while a member runs the old release.
 //   - No node has a state from after the finish without having recorded the level.
 //   - When the faults end and all nodes have the new release, the upgrade can be finished.
+//
+// Some of those plans begin earlier, at a level that this release no longer writes, and all nodes are stopped once to
+// get this release. No node then has a state with a later write without having recorded level.WrittenMin.
 
 // checkLevel checks the level in the status of a node.
 func checkLevel(w *world.World, l *world.Process, s node.Status) {
@@ -21,7 +24,9 @@ func checkLevel(w *world.World, l *world.Process, s node.Status) {
 	case s.Cluster == "":
 	case !w.Plan.Levels && s.Level != level.Max:
 		w.Fail("level", "n%d of a new cluster is at level %d", l.Machine.Index, s.Level)
-	case w.Plan.Levels && u.Open == 0 && s.Level != level.Max:
+	case u.RaisedRevision > 0 && s.Revision >= u.RaisedRevision && s.Level < level.WrittenMin:
+		w.Fail("level", "n%d has revision %d at level %d, although this release wrote revision %d", l.Machine.Index, s.Revision, s.Level, u.RaisedRevision)
+	case w.Plan.Levels && u.Open == 0 && s.Level != level.Max && s.Level != w.Plan.StoredLevel:
 		w.Fail("level", "n%d is at level %d, although the upgrade was not finished", l.Machine.Index, s.Level)
 	case u.Revision > 0 && s.Revision >= u.Revision && s.Level != w.LevelMax():
 		w.Fail("level", "n%d has revision %d at level %d, although the upgrade was finished before revision %d", l.Machine.Index, s.Revision, s.Level, u.Revision)
@@ -33,6 +38,7 @@ func CheckUpgrade(w *world.World) {
 	if !w.Plan.Levels || w.Ctx.Err() != nil {
 		return
 	}
+	w.LeaveStoredLevel()
 	for _, p := range w.Machines {
 		p.Install(false)
 	}

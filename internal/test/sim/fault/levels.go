@@ -12,6 +12,7 @@ func injectLevelFault(w *world.World, f plan.Fault, p *world.Machine, dice *rand
 	if !w.HasFormed() {
 		return // with the new release it would begin at the next level
 	}
+	w.LeaveStoredLevel()
 	w.Stats.CountFault(f.Kind)
 	switch f.Kind {
 	case plan.NewRelease:

@@ -44,6 +44,7 @@ func NewCore(seed uint64) Plan {
 	if r := draw.Source(seed, "levels"); r.IntN(levelsOneIn) == 0 {
 		p.Levels = true
 		p.Faults = append(p.Faults, newLevelFaults(r, p)...)
+		p.StoredLevel = draw.Pick(r, 0, 0, 0, 1, 2, 3)
 	}
 	p.Faults = append(p.Faults, newWindowFaults(draw.Source(seed, "window faults"), p)...)
 	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return int(a.At - b.At) })

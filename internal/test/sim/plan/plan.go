@@ -38,6 +38,8 @@ type Plan struct {
 	Upgrades []Upgrade
 	// Levels means that all machines begin with this release, and are upgraded to one that supports a pretended next level.
 	Levels bool
+	// StoredLevel is a level that this release no longer writes, at which a plan with Levels begins; otherwise 0.
+	StoredLevel int `json:",omitempty"`
 	// Ailing means that one fault lasts long. Priorities holds the node.Config.LeaderPriority of each
 	// machine; nil if they have none.
 	Ailing     bool  `json:",omitempty"`

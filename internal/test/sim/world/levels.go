@@ -17,14 +17,72 @@ type UpgradeState struct {
 	Open int
 	// Revision is the revision of a write after the first success; 0 before it.
 	Revision uint64
+	// LeftStored is true once no machine has the release of plan.Plan.StoredLevel. RaisedRevision is the revision of a
+	// write after that; 0 if none has succeeded.
+	LeftStored     bool
+	RaisedRevision uint64
 }
 
 // levelMax returns the highest level that the release on a machine supports.
 func (p *Machine) levelMax() int {
-	if p.OldLevel.Load() {
+	switch w := p.World; {
+	case w.Plan.StoredLevel > 0 && !w.UpgradeNow().LeftStored:
+		return w.Plan.StoredLevel
+	case p.OldLevel.Load():
 		return level.Max
+	default:
+		return w.LevelMax()
 	}
-	return p.World.LevelMax()
+}
+
+// LeaveStoredLevel stops all nodes of a cluster that has begun at plan.Plan.StoredLevel, and starts them with this
+// release. It does nothing in any other cluster, or a second time.
+func (w *World) LeaveStoredLevel() {
+	if w.Plan.StoredLevel == 0 || w.UpgradeNow().LeftStored {
+		return
+	}
+	for _, p := range w.Machines {
+		p.StartStop <- struct{}{}
+	}
+	began := w.Now()
+	var stopped []*Machine
+	if !w.UpgradeNow().LeftStored {
+		for _, p := range w.Machines {
+			if p.Running() != nil {
+				p.CloseNode(2 * time.Second)
+				stopped = append(stopped, p)
+			}
+		}
+		w.LogEvent("all machines leave the release of level %d", w.Plan.StoredLevel)
+		w.mu.Lock()
+		w.upgrade.LeftStored = true
+		w.mu.Unlock()
+	}
+	for _, p := range stopped {
+		p.Start()
+	}
+	for _, p := range w.Machines {
+		<-p.StartStop
+	}
+	if len(stopped) > 0 {
+		w.OutageTime.Add(int64(w.Now() - began + time.Minute)) // as after a power outage, log time may fall behind
+		ctx, cancel := context.WithTimeout(w.Ctx, 10*w.Plan.ElectionTimeout)
+		defer cancel()
+		w.noteWrite(ctx, stopped[0].Running(), &w.upgrade.RaisedRevision)
+	}
+}
+
+// noteWrite writes through a node, which may be nil, and stores the revision in a field of w.upgrade that is still 0.
+func (w *World) noteWrite(ctx context.Context, l *Process, revision *uint64) {
+	if l == nil {
+		return
+	}
+	reply := l.Node.Execute(ctx, []quorate.Call{service.MustCall(service.Hold{Key: "sign of life", TTL: time.Second})})[0]
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if reply.Err == nil && *revision == 0 {
+		*revision = reply.Revision
+	}
 }
 
 // LevelMax returns the highest level that any release in the plan supports.
@@ -101,12 +159,7 @@ func (w *World) FinishUpgrade(p *Machine, timeout time.Duration) error {
 				w.Fail("level", "the upgrade was finished while member n%d ran the old release", member.Machine.Index)
 			}
 		}
-		reply := l.Node.Execute(ctx, []quorate.Call{service.MustCall(service.Hold{Key: "sign of life", TTL: time.Second})})[0]
-		w.mu.Lock()
-		if reply.Err == nil && w.upgrade.Revision == 0 {
-			w.upgrade.Revision = reply.Revision
-		}
-		w.mu.Unlock()
+		w.noteWrite(ctx, l, &w.upgrade.Revision)
 	}
 	return err
 }
