@@ -49,7 +49,7 @@ async function seeEverything(page, { shop }) {
   await says(concern(page, 'upgrade_due'), /\.\/shop upgrade finish --addr/);
   await says(page.locator('h1.warning'), /^2 of 3/);
   await says(region(page, 'Locks'), /10,003 held, 3 contended, 3 queued[^]*report\s+web1, pid 4211[^]*web2, pid 4212[^]*zone\\n<b>\\u202eevil/);
-  await says(page.locator('#facts'), /1 blocked call[^]*migration prices \(waiting[^]*restorable from .* ago, .*vault[^]*Election[^]*Level\s+1/);
+  await says(page.locator('#facts'), /1 blocked call[^]*migration prices \(waiting[^]*restorable from .* ago, .*vault[^]*Election[^]*Level\s+4/);
   await says(page.locator('[data-label="Disk free"]').first(), /^[\d.]+ [MGT]B$/);
   assert.doesNotMatch(await page.locator('body').textContent(), /\u202e|ann\n/);
   await pictures(page, 'trouble');
