@@ -102,12 +102,6 @@ func (h *Hold) join(ctx context.Context) (err error) {
 	for {
 		h.token, err = quorate.Do(ctx, h.session.on, h.claim)
 		h.uncertain = h.uncertain || quorate.OutcomeUnknown(err)
-		code := quorate.CodeOf(err)
-		if (code == quorate.CodeInvalid || code == quorate.CodeUnknownOperation) && h.claim.Reconciled {
-			// Legacy(v0.3.0): that release refuses these arguments.
-			h.claim.Host, h.claim.Process, h.claim.Reconciled = "", 0, false
-			continue
-		}
 		if err == nil || h.claim.Try || !isTransient(err) || !backoff.Sleep(ctx, retryPause) {
 			return err
 		}

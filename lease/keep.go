@@ -119,50 +119,28 @@ func cleanupTime(ctx context.Context) time.Duration {
 }
 
 // renewUntilEnd renews the session, whose last renewal was sent at a time.
-//
-// Legacy(v0.3.0): after a Reconcile that has failed, the next attempt is a Renew. A member of that release refuses a
-// Reconcile, and as the leader it holds the call back until another member leads.
 func (s *Session) renewUntilEnd(sent time.Time) {
 	defer s.lapse.Stop()
 	interval := s.ttl / renewalsPerTTL
-	// catchUp means that a Reconcile follows the next Renew promptly. It is set at most once for each successful Reconcile.
-	reconciles, catchUp := true, true
-	// refused means that the last Reconcile was refused permanently, so only Renew can tell that the session has ended.
-	refused := false
 	for pause := interval - time.Since(sent); backoff.Sleep(s.ctx, pause); {
 		sent = time.Now()
-		err := s.renew(min(max(interval, attemptMin), attemptMax), reconciles)
-		ended := quorate.CodeOf(err) == ErrEnded.Code
-		if reconciles {
-			refused = quorate.CodeOf(err) == quorate.CodeUnknownOperation || err != nil && !ended && !isTransient(err)
-		}
-		switch {
+		switch err := s.renew(min(max(interval, attemptMin), attemptMax)); {
 		case err == nil:
 			s.noteRenewal(sent)
 			pause = interval - time.Since(sent)
-			if !reconciles && catchUp {
-				pause = retryPause
-			}
-			reconciles, catchUp = true, reconciles
-		case reconciles && refused:
-			reconciles, pause = false, 0
-		case isTransient(err), ended && !reconciles && !refused: // Renew also reports a Break as the end
-			reconciles, pause = !reconciles, retryPause
+		case isTransient(err):
+			pause = retryPause
 		default:
 			s.cancel(err)
 		}
 	}
 }
 
-// renew sends one Reconcile or Renew, and ends the holds that the cluster no longer has.
-func (s *Session) renew(timeout time.Duration, reconciles bool) error {
+// renew sends one Reconcile, and ends the holds that the cluster no longer has.
+func (s *Session) renew(timeout time.Duration) error {
 	command := s.inventory()
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	if !reconciles {
-		_, err := quorate.Do(ctx, s.on, Renew{s.id, command.Token})
-		return err
-	}
 	lost, err := quorate.Do(ctx, s.on, command)
 	if len(lost) == 0 {
 		return err

@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/lease"
@@ -121,7 +119,7 @@ func TestSession_KeepsOtherLocksIfABreakMeetsAFailedRenewal(t *testing.T) {
 	})
 }
 
-// A client of release v0.3.0 sends only Renew, which can report no more than the end of the session.
+// Renew can report no more than the end of the session.
 func TestRenew_AfterABreak(t *testing.T) {
 	inLocal(t, func(t *testing.T, db *quoratetest.Local) {
 		id := mustDo(t, db, lease.Open{})
@@ -245,41 +243,6 @@ func TestSession_LateRenewalKeepsNewerClaims(t *testing.T) {
 			t.Errorf("the lock is lost: %v", context.Cause(hold.Context()))
 		}
 	})
-}
-
-func TestSession_WithMembersOfAnOlderRelease(t *testing.T) {
-	refusals := map[string]func(context.Context) error{
-		"follower": func(context.Context) error { return quorate.Errorf(quorate.CodeUnknownOperation, "no such operation") },
-		"leader": func(ctx context.Context) error {
-			<-ctx.Done()
-			return quorate.Errorf(quorate.CodeUnavailable, "the leader runs an older release")
-		},
-	}
-	for role, refusal := range refusals {
-		t.Run(role, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var calls atomic.Int64
-				s := keep(t, linkTo(quoratetest.NewLocal(t, service), func(ctx context.Context, call *quorate.Call) error {
-					calls.Add(1)
-					switch {
-					case call.Name == "LEASE.RECONCILE":
-						return refusal(ctx)
-					case call.Name == "LEASE.ACQUIRE" && len(bridge.Raw(call).Args) > 6:
-						return quorate.Errorf(quorate.CodeInvalid, "too many arguments")
-					}
-					return nil
-				}))
-				hold := mustAcquire(t, s, kinds["lock"])
-				time.Sleep(time.Minute)
-				if hold.Context().Err() != nil || calls.Load() > 45 {
-					t.Errorf("after %d calls, the hold has the cause %v", calls.Load(), context.Cause(hold.Context()))
-				}
-				if _, err := s.Acquire(t.Context(), lease.Acquire{Name: "other", HoldMin: time.Minute}); quorate.CodeOf(err) != quorate.CodeInvalid {
-					t.Errorf("a minimum hold time that the cluster cannot keep: got %v", err)
-				}
-			})
-		})
-	}
 }
 
 // During the rollout that adds this package, the only member that has it may be down.
