@@ -38,7 +38,7 @@ func showAny(r reflect.Value, depth int) (values.Value, error) {
 		}
 		return values.List(parts...), nil
 	}
-	for _, key := range values.SortedKeys(r) {
+	for _, key := range gotype.SortedKeys(r) {
 		v, err := showAny(r.MapIndex(key), depth+1)
 		if err != nil {
 			return values.Value{}, err

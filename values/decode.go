@@ -148,7 +148,7 @@ func (c *cursor) decodeMap(count int, p *plan, r reflect.Value) error {
 	for range count / 2 {
 		key.SetZero()
 		element.SetZero()
-		keyErr := SetKey(key, c.ownText(c.nextName()))
+		keyErr := gotype.SetKey(key, c.ownText(c.nextName()))
 		if err := errors.Join(keyErr, c.decode(c.next(), p.element, element)); err != nil {
 			return err
 		}

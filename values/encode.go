@@ -216,7 +216,7 @@ func (e *encoder) list(p *plan, r reflect.Value) error {
 
 func (e *encoder) entries(p *plan, r reflect.Value) (err error) {
 	defer gotype.Recover(&err)
-	keys := SortedKeys(r)
+	keys := gotype.SortedKeys(r)
 	e.open(KindMap, 2*len(keys))
 	for _, key := range keys {
 		name, err := nameOf(key, p.shown)

@@ -13,9 +13,6 @@ var (
 	timeType     = reflect.TypeFor[time.Time]()
 )
 
-// IsTime reports whether a type is time.Time or a type defined from it.
-func IsTime(t reflect.Type) bool { return gotype.IsTime(t) }
-
 // CheckType returns an error if arguments, results and rows cannot have type t, and the error says what to
 // use instead. The supported types are bools, numbers, strings, []byte, time.Time, time.Duration and
 // Value, and pointers, slices, arrays, maps and structs of these. The keys of a map are strings or

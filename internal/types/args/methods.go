@@ -273,9 +273,9 @@ func acceptsPlainString(v reflect.Value) bool {
 func (d *jsonDecoder) setKey(key reflect.Value, name string) error {
 	own := gotype.Of(key.Type())
 	if !own.NamesKeys() {
-		return values.SetKey(key, name)
+		return gotype.SetKey(key, name)
 	}
 	return choose(key, nil, d.plainFirst, own.Methods.ReadName(key, name), func(to reflect.Value) bool {
-		return values.SetKey(to, name) == nil && (d.plainFirst || acceptsPlainString(to))
+		return gotype.SetKey(to, name) == nil && (d.plainFirst || acceptsPlainString(to))
 	})
 }

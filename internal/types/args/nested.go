@@ -168,7 +168,7 @@ func (purpose visit) structVisitor(t reflect.Type) visitor {
 
 func (purpose visit) mapVisitor(inner visitor) visitor {
 	return func(v reflect.Value) error {
-		for _, key := range values.SortedKeys(v) {
+		for _, key := range gotype.SortedKeys(v) {
 			element := gotype.Addressable(v.MapIndex(key))
 			if err := inner(element); err != nil {
 				return atPath(fmt.Sprint(key), err)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/types/gotype"
-	"github.com/quorate/quorate/values"
 )
 
 // The codecs of the types in a row. row.go describes the format.
@@ -333,7 +332,7 @@ func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
 		missing: func(v reflect.Value) { v.Set(reflect.MakeMap(t)) },
 		append: func(dst []byte, v reflect.Value) []byte {
 			dst = binary.AppendUvarint(dst, uint64(v.Len()))
-			keys := values.SortedKeys(v)
+			keys := gotype.SortedKeys(v)
 			at := reflect.New(t.Elem()).Elem()
 			if byBytes {
 				sortByBytes(keys, key)
@@ -360,7 +359,7 @@ func mapRow(t reflect.Type, key, element rowCodec) rowCodec {
 					return
 				}
 				encoded = encoded[:len(encoded)-len(r.bytes)]
-				if i > 0 && (byBytes && bytes.Compare(lastBytes, encoded) >= 0 || !byBytes && values.CompareKeys(last, k) >= 0) {
+				if i > 0 && (byBytes && bytes.Compare(lastBytes, encoded) >= 0 || !byBytes && gotype.CompareKeys(last, k) >= 0) {
 					r.fail(errRowOrder)
 				}
 				lastBytes = encoded
@@ -388,7 +387,7 @@ func sortByBytes(keys []reflect.Value, codec rowCodec) {
 	}
 	list := make([]encoded, len(keys))
 	for i, key := range keys {
-		if i > 0 && values.CompareKeys(keys[i-1], key) == 0 {
+		if i > 0 && gotype.CompareKeys(keys[i-1], key) == 0 {
 			panic(gotype.Errorf("two keys of type %s in a map have the same text", key.Type()))
 		}
 		list[i] = encoded{key, codec.append(nil, key)}

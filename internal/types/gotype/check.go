@@ -9,7 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
-// IsTime implements values.IsTime.
+// IsTime reports whether a type is time.Time or a type defined from it.
 func IsTime(t reflect.Type) bool { return StructureOf(t) == Time }
 
 // Check implements values.CheckType.

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
 )
@@ -106,7 +107,7 @@ func dump(r reflect.Value) string {
 			parts = append(parts, dump(element))
 		}
 	case kind == reflect.Map:
-		for _, key := range values.SortedKeys(r) {
+		for _, key := range gotype.SortedKeys(r) {
 			parts = append(parts, dump(key), dump(r.MapIndex(key)))
 		}
 	case kind == reflect.Struct && r.NumField() > 0 && r.Type().Field(0).IsExported():

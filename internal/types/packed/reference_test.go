@@ -99,7 +99,7 @@ func isBasicKey(key reflect.Value) bool {
 func oldMapOf(r reflect.Value, shown bool) (_ values.Value, err error) {
 	defer gotype.Recover(&err)
 	pairs := make([]values.Value, 0, 2*r.Len())
-	for _, key := range values.SortedKeys(r) {
+	for _, key := range gotype.SortedKeys(r) {
 		v, err := oldOf(r.MapIndex(key), shown)
 		if err != nil {
 			return values.Value{}, err
@@ -194,7 +194,7 @@ func oldInto(v values.Value, r reflect.Value) error {
 		r.Set(reflect.MakeMap(r.Type()))
 		for i := 0; i+1 < len(list); i += 2 {
 			key, element := reflect.New(r.Type().Key()).Elem(), reflect.New(r.Type().Elem()).Elem()
-			if err := errors.Join(values.SetKey(key, list[i].Text()), oldInto(list[i+1], element)); err != nil {
+			if err := errors.Join(gotype.SetKey(key, list[i].Text()), oldInto(list[i+1], element)); err != nil {
 				return err
 			}
 			r.SetMapIndex(key, element)
