@@ -4,23 +4,19 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/values"
 )
 
-// Load returns the value stored under a key, of kind None if the key does not exist. It is intended
-// for package kv/redis: a large collection is returned in a form that only package collection can
-// read. Other callers should use Get.
-func Load(from quorate.Reader, key Key) quorate.Value {
-	value, _ := read(from, key)
-	return value
-}
-
-// Store stores a collection that package kv/redis has written, and keeps the expiry of the key. Grown has
-// no effect.
-func Store(tx *quorate.Tx, key Key, value quorate.Value, grown bool) {
-	storeKeepExpiry(tx, key, value)
-}
+// keyValues lets package kv/redis reach the values of keys.
+var keyValues = bridge.Extend(core.Extension{Name: "values of package kv", Value: collection.KeyValues{
+	Load: func(from quorate.Reader, key string) quorate.Value {
+		value, _ := read(from, Key(key))
+		return value
+	},
+	Store: func(tx *quorate.Tx, key string, value quorate.Value) { storeKeepExpiry(tx, Key(key), value) },
+}})
 
 // isRecord reports whether a key of the state is that of a record.
 func isRecord(stateKey []byte) bool {

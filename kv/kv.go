@@ -58,7 +58,7 @@ import (
 )
 
 // Service is the built-in service.
-var Service = quorate.Define("kv", allTables(), collection.Under(stored), collection.Collector(isRecord, stored), collection.Restorer, watch,
+var Service = quorate.Define("kv", allTables(), collection.Under(stored), collection.Collector(isRecord, stored), collection.Restorer, keyValues, watch,
 	bridge.BuiltInWrite[Put]("PUT", "Store a value under a key and return it. With nx or xx, it can fail with a conflict."),
 	bridge.BuiltInRead[Get]("GET", "Return the value under a key, or the error not_found."),
 	bridge.BuiltInWrite[Delete]("DELETE", "Delete a key and return whether it existed."),

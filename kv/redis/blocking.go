@@ -96,7 +96,7 @@ func destinationError(from quorate.Reader, key []byte, err error) error {
 		return err
 	}
 	wrong := quorate.Errorf(quorate.CodeWrongType, "%s", errWrongType.Text)
-	wrong.Value = values.Bytes(kv.TypeOf(kv.Load(from, kv.Key(key))))
+	wrong.Value = values.Bytes(kv.TypeOf(keyValues.Load(from, string(key))))
 	return wrong
 }
 

@@ -51,7 +51,7 @@ func (e *elements) load(from quorate.Reader, key []byte, wanted string) error {
 	} else {
 		value, ok := codec.DecodeValue(encoded)
 		if !ok {
-			value = kv.Load(from, kv.Key(key)) // fails with the cause
+			value = keyValues.Load(from, string(key)) // fails with the cause
 		}
 		typ, e.list = kv.TypeOf(value), value.List()
 	}
@@ -236,9 +236,9 @@ func (e *elements) save(tx *quorate.Tx) error {
 	case e.large != nil:
 		storeLarge(tx, e.key, e.large)
 	case e.typ == collection.List:
-		kv.Store(tx, kv.Key(e.key), values.List(e.list...), false)
+		keyValues.Store(tx, string(e.key), values.List(e.list...))
 	default:
-		kv.Store(tx, kv.Key(e.key), values.Map(e.list...), false)
+		keyValues.Store(tx, string(e.key), values.Map(e.list...))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/sys/platform"
@@ -172,7 +173,7 @@ func (g *garbageRun) orphans() (count int, revision uint64) {
 		var live []uint64
 		for _, key := range garbageKeys {
 			multidb.InDatabase(view, key.database, func() {
-				if value := kv.Load(view, kv.Key(key.name)); collection.TypeOf(value) != "" {
+				if value := loadValue(view, key.name); collection.TypeOf(value) != "" {
 					live = append(live, value.List()[0].List()[1].Uint())
 				}
 			})
@@ -309,3 +310,6 @@ func TestGarbage_Audit(t *testing.T) {
 		g.check()
 	})
 }
+
+// loadValue returns the stored value of a key.
+var loadValue = bridge.Extensions[collection.KeyValues](kv.Service)[0].Load

@@ -21,7 +21,10 @@ var keyTables = func() (all [kv.Databases]*core.Table) {
 	return all
 }()
 
-// loadEncoded is kv.Load without decoding the value. It returns nil if the key does not exist.
+// keyValues reads and writes the same rows as Values.
+var keyValues = bridge.Extensions[collection.KeyValues](kv.Service)[0]
+
+// loadEncoded is keyValues.Load without decoding the value. It returns nil if the key does not exist.
 func loadEncoded(from quorate.Reader, key []byte) []byte {
 	row, found := keyTables[multidb.DatabaseOf(from)].GetEncoded(bridge.HandleOf(from), key)
 	if !found {
@@ -30,7 +33,7 @@ func loadEncoded(from quorate.Reader, key []byte) []byte {
 	if value := valueInRow(row); value != nil {
 		return value
 	}
-	return codec.AppendElements(nil, kv.Load(from, kv.Key(key))) // fails with the cause
+	return codec.AppendElements(nil, keyValues.Load(from, string(key))) // fails with the cause
 }
 
 // valueInRow returns the encoded value in the row of a key, or nil if the row is damaged.
@@ -43,7 +46,7 @@ func valueInRow(row []byte) []byte {
 	return nil
 }
 
-// storeLarge is kv.Store for a large collection.
+// storeLarge is keyValues.Store for a large collection.
 func storeLarge(tx *quorate.Tx, key []byte, large *collection.Large) {
 	revision := codec.AppendElements(append(make([]byte, 0, 16), codec.RowVersion), values.Uint(tx.Revision()))
 	keyTables[multidb.DatabaseOf(tx)].ReplaceEncoded(bridge.Handle(&tx.View), key, large.Write(tx, string(key), revision))

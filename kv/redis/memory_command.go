@@ -19,7 +19,7 @@ func memory(view *quorate.View, args [][]byte) (quorate.Value, error) {
 	case len(args) != 4 || word(args[2]) != "SAMPLES":
 		return quorate.Value{}, refuse(errSyntax)
 	}
-	value := kv.Load(view, kv.Key(args[1]))
+	value := keyValues.Load(view, string(args[1]))
 	switch typ := kv.TypeOf(value); {
 	case value.Kind() == values.KindNone:
 		return quorate.Value{}, nil

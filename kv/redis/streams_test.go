@@ -124,7 +124,7 @@ func TestStreams_Format(t *testing.T) {
 	for _, key := range slices.Sorted(maps.Keys(on.on.Data)) {
 		rows = append(rows, fmt.Sprintf("%x = %x\n", key, on.on.Data[key]))
 	}
-	random := kv.Load(bridge.NewView(redis.Service, on.on.Data, core.ApplyContext{}), "long").List()[0].List()[1].Uint()
+	random := loadValue(bridge.NewView(redis.Service, on.on.Data, core.ApplyContext{}), "long").List()[0].List()[1].Uint()
 	uvarint := func(n uint64) string { return fmt.Sprintf("%x", binary.AppendUvarint(nil, n)) }
 	got := strings.NewReplacer(fmt.Sprintf("%016x", random), fmt.Sprintf("%016x", uint64(number)), uvarint(random), uvarint(number)).Replace(strings.Join(rows, ""))
 	if *rewrite {
