@@ -22,6 +22,8 @@ type Query[R any] interface {
 // several times and in several processes. An error without a code becomes CodeInvalid. Validate may change the arguments, for
 // example to normalize them, and Apply or Read then gets the changed ones.
 //
+// Define refuses an operation that has a method Check() error and no Validate: that method would never be called.
+//
 // Your own call of Apply or Read gets neither this check nor the defaults of arguments: use DoIn or AskIn.
 type Validator interface {
 	Validate() error

@@ -5,7 +5,8 @@
 // runs, the cluster continues with the newest log among them, which has every acknowledged write.
 //
 // The log of v0.1.0 holds commands, and [Directory] runs the commands that the old state does not reflect. The
-// operations of the service must therefore behave as they did before: change them only after the migration.
+// operations of the service must therefore behave as they did before: change them only after the migration. Package v010
+// has the functions of that release that a service may have used.
 //
 // The package never changes or deletes an old file.
 package migrate
