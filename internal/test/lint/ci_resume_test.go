@@ -94,6 +94,8 @@ func TestCI_Changed_SelectsSteps(t *testing.T) {
 	for _, c := range []struct{ file, line, selected, others string }{
 		{"node/node.go", "", "vet long sim torture planted", "redis manual wine"},
 		{"node/other.go", "", "sim", "planted"},
+		{"internal/new/new.go", "", "long clusters race bugs", "sim manual"},
+		{"internal/test/chaos/upgrade_test.go", "", "clusters releases", "sim"},
 		{"node/node_test.go", "", "planted", "redis"},
 		{"internal/test/mutation/bugs/second.txt", "", "planted", "sim"},
 		{"cli/lock_windows.go", "", "portable wine e2e", "sim planted"},

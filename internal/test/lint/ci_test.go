@@ -153,6 +153,23 @@ func TestCI_SaysWhatItsTimesDependOn(t *testing.T) {
 	}
 }
 
+// Between them, the two steps run each package once.
+func TestCI_LongAndClusters_DivideThePackages(t *testing.T) {
+	m := newMachine(t)
+	m.install(t, "go", `case "$*" in
+		"list -tags=long ./...") printf '`+module+`%s\n' '' /internal/test/chaos /internal/test/sim /internal/test/sim/plan ;;
+		test*) echo "tested $*" ;;
+		esac`)
+	for step, want := range map[string]string{
+		"long":     " -p=4 " + module + " " + module + "/internal/test/sim/plan\n",
+		"clusters": " -tags=long ./internal/test/chaos ./internal/test/sim\n",
+	} {
+		if lines, _ := m.run(t, "", step); !strings.Contains(strings.Join(lines, "\n"), want) {
+			t.Errorf("the step %s does not test%s%s", step, want, strings.Join(lines, "\n"))
+		}
+	}
+}
+
 // A step that is in no list never runs.
 func TestCI_StepsAreListed(t *testing.T) {
 	steps, passed := newMachine(t).run(t, "", "--list")
