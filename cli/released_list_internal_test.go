@@ -62,7 +62,7 @@ func TestReleased_List(t *testing.T) {
 	l.routes(httpAddr)
 	l.redisCommands(respAddr)
 	l.redisInfo(respAddr)
-	testkit.KeepsReleased(t, "cli", l.lines)
+	testkit.KeepsReleased(t, l.lines)
 }
 
 // A flag of the command of an operation takes its name from a field of a user's operation, which becomes --arg-NAME.
@@ -112,8 +112,7 @@ func (l *surface) command(cmd *cobra.Command) {
 	path := cmd.CommandPath()
 	words, required := strings.Fields(cmd.Use)[1:], 0
 	for i, word := range words {
-		// The released lists never change, and the help of those releases called a LOCATION a PLACE.
-		l.add("command %s: word %d %s", path, i+1, strings.Replace(word, "LOCATION", "PLACE", 1))
+		l.add("command %s: word %d %s", path, i+1, word)
 		if !strings.HasPrefix(word, "[") {
 			required++
 		}
@@ -135,9 +134,6 @@ func (l *surface) command(cmd *cobra.Command) {
 			variable = "$" + found[1]
 		}
 		l.add("%s %s default %q %s", flag, kind, f.DefValue, variable)
-		if f.Annotations[variableMark] != nil { // TestSeparateVariables_Job checks that the plain variable applies too
-			l.add("%s %s default %q $%s", flag, kind, f.DefValue, variableName(builtInName, f.Name))
-		}
 		if f.Shorthand != "" {
 			l.add("%s shorthand -%s", flag, f.Shorthand)
 		}
@@ -152,13 +148,11 @@ func (l *surface) configKeys(root *cobra.Command) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	keys := []string{"resp-cert", "resp-key"} // aliases
-	serve.Flags().VisitAll(func(f *pflag.Flag) { keys = append(keys, f.Name) })
-	for _, key := range keys {
-		if f, err := flagOfKey(serve.Flags(), key); err == nil {
-			l.add("config key %s: %s", key, f.Name)
+	serve.Flags().VisitAll(func(key *pflag.Flag) {
+		if f, err := flagOfKey(serve.Flags(), key.Name); err == nil {
+			l.add("config key %s: %s", key.Name, f.Name)
 		}
-	}
+	})
 }
 
 // codes adds the exit codes, and what each API makes of each error code.
@@ -186,7 +180,7 @@ func (l *surface) codes() {
 }
 
 // statusWithID returns the HTTP status of a command with an id that fails. Without an id, an unknown outcome has 504 for 503,
-// which corrects a wrong result of v0.2.0: its 503 made stock clients apply the command twice.
+// because stock clients would repeat the command after a 503.
 func statusWithID(err *quorate.Error) int {
 	if status := httpapi.StatusOf(err); status != http.StatusGatewayTimeout {
 		return status

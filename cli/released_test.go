@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -34,24 +33,46 @@ import (
 	"github.com/quorate/quorate/respapi"
 )
 
-// A folder of testdata/released has what the first release of a cluster level has stored, and never changes:
+// A recording is a folder of testdata/released with what a release has stored. It never changes.
 //
 //	writes.txt  the commands that the release executed
 //	reads.txt   commands that read keys, and what it answered
 //	state.txt   the same for what only a data directory and a backup keep: users, cached replies, revisions
+//	raw.jsonl   the raw keys that it stored, if any, as backup rows prints them
 //	stored.zip  its data directory after kill -9, a backup, regular backups with their log, and both exports
 //
-// Later releases run the commands of their level during the tests, and need no folder. For a new level,
-// copy the text files, add commands for its formats, list the folder here, and run
-//
-//	go test -tags=long ./cli -run TestReleased_Record -record=NAME
-//
-// Package migrate has the data of v0.1.0.
-var recordings = []string{1: "testdata/released/6dd6c22", 2: "testdata/released/v0.3.0", 3: "testdata/released/v0.4.0"}
+// Package migrate has the data of v0.1.0. TestReleased_Record says how to add a recording.
+type recording struct {
+	name, release string
+	level         int
+	// founder is the release that formed the cluster, if the recorded release is its upgrade and never finished.
+	founder string
+	// plainBackup is true if the backup is the response to GET /v1/backup without a header. It then has format 1.
+	plainBackup bool
+}
 
-func recordingAt(clusterLevel int) string { return recordings[min(clusterLevel, len(recordings)-1)] }
+var recordings = []recording{
+	{name: "6dd6c22", release: "v0.2.0", level: 1},
+	{name: "v0.3.0", release: "v0.3.0", level: 2},
+	{name: "v0.4.0", release: "v0.4.0", level: 3},
+	{name: "v0.5.0", release: "v0.5.0", level: 2},
+	{name: "v0.6.0", release: "v0.6.0", level: 4},
+	{name: "v0.6.0-unfinished", release: "v0.6.0", level: 2, founder: "v0.5.0"},
+	{name: "v0.6.0-plain", release: "v0.6.0", level: 4, plainBackup: true},
+}
 
-var recordFlag = flag.String("record", "", "the release whose data TestReleased_Record records")
+func (r recording) file(name string) string {
+	return filepath.Join("testdata", "released", r.name, name)
+}
+
+// rawKeys returns the lines of raw.jsonl.
+func (r recording) rawKeys(t *testing.T) string {
+	lines, err := os.ReadFile(r.file("raw.jsonl"))
+	if !errors.Is(err, fs.ErrNotExist) {
+		must(t, err)
+	}
+	return string(lines)
+}
 
 // storedService is the service of the quorate program.
 var storedService = quorate.Define(kvredis.Service.Name(), kvredis.Service, lease.Service)
@@ -83,7 +104,7 @@ func converse(t *testing.T, addr, path string) string {
 			must(t, err)
 			reply, err := replies.Read()
 			must(t, err)
-			if encoded := resp.Append(nil, resp.RESP2, reply); len(encoded) > level.SizeLimitUsual {
+			if encoded := resp.Append(nil, resp.RESP2, reply); len(encoded) > 1<<20 {
 				fmt.Fprintf(&transcript, "< %d bytes with the SHA-256 %x\n", len(encoded), sha256.Sum256(encoded))
 			} else {
 				fmt.Fprintf(&transcript, "< %q\n", encoded)
@@ -93,10 +114,10 @@ func converse(t *testing.T, addr, path string) string {
 	return transcript.String()
 }
 
-// sendWrites sends the writes of a cluster level to a node, and returns the transcript.
-func sendWrites(t *testing.T, addr string, clusterLevel int) string {
+// sendWrites sends the writes of a recording to a node, and returns the transcript.
+func sendWrites(t *testing.T, addr string, from recording) string {
 	t.Helper()
-	transcript := converse(t, addr, filepath.Join(recordingAt(clusterLevel), "writes.txt"))
+	transcript := converse(t, addr, from.file("writes.txt"))
 	if strings.Contains(transcript, `< "-`) {
 		t.Fatalf("a write failed:\n%s", transcript)
 	}
@@ -116,8 +137,8 @@ func mustMatch(t *testing.T, got, want string) {
 	}
 }
 
-// openStored runs a node on a directory at a time of day, and returns it with its Redis address. The node must be
-// at the given cluster level.
+// openStored runs a node on a directory with data of a cluster level, at a time of day. It returns the node with its
+// Redis address.
 func openStored(t *testing.T, dir string, clusterLevel int, at time.Time) (*node.Node, string) {
 	t.Helper()
 	network, ago := memnet.New(), time.Since(at)
@@ -130,9 +151,6 @@ func openStored(t *testing.T, dir string, clusterLevel int, at time.Time) (*node
 	n, err := node.Open(ctx, storedService, config)
 	must(t, err)
 	t.Cleanup(func() { must(t, n.Close(context.Background())) })
-	if got := n.Status(ctx).Level; got != clusterLevel {
-		t.Fatalf("the stored data is at level %d, want %d", got, clusterLevel)
-	}
 	return n, mustServe(t, n, func(c *respapi.Config) {
 		c.Table, c.Users, c.Timeout = kvredis.Table(), auth.New(n, auth.Config{}), testkit.Timeout
 	})
@@ -150,26 +168,28 @@ func sizeLimitFlag(clusterLevel int) string {
 	return fmt.Sprint("--size-limit=", testkit.SizeLimitAt(clusterLevel))
 }
 
+// lowestWrittenLevel is the level to which the first leader of this release raises an older cluster.
+const lowestWrittenLevel = 4
+
+func TestReleased_EachReleaseIsRecorded(t *testing.T) {
+	for _, release := range testkit.Releases(t)[1:] {
+		if !slices.ContainsFunc(recordings, func(r recording) bool { return r.release == release.Name }) {
+			t.Errorf("there is no recording of %s: see TestReleased_Record", release.Name)
+		}
+	}
+}
+
 // Everything that a release has stored opens, and gives the answers that the release gave.
 func TestReleased_Opens(t *testing.T) {
 	testkit.Long(t)
-	for clusterLevel := level.First; clusterLevel < len(recordings); clusterLevel++ {
-		folder := recordings[clusterLevel]
-		t.Run("recorded/"+filepath.Base(folder), func(t *testing.T) { openRecording(t, folder, clusterLevel) })
+	for _, r := range recordings {
+		t.Run(r.name, r.open)
 	}
-	// A release takes a minute to archive its log, so it runs only at its default level. The recordings cover the only
-	// release of level 1, which is v0.2.0, and the only release of level 3, which is v0.4.0.
-	testkit.ForReleases(t, 2, func(t *testing.T, r testkit.Release) {
-		t.Parallel() // it mostly waits for the archived log
-		folder, clusterLevel := t.TempDir(), r.Levels()[0]
-		recordRelease(t, r, clusterLevel, folder)
-		openRecording(t, folder, clusterLevel)
-	})
 }
 
-func openRecording(t *testing.T, from string, clusterLevel int) {
+func (r recording) open(t *testing.T) {
 	stored := t.TempDir()
-	archive, err := zip.OpenReader(filepath.Join(from, "stored.zip"))
+	archive, err := zip.OpenReader(r.file("stored.zip"))
 	must(t, err)
 	must(t, errors.Join(os.CopyFS(stored, archive), archive.Close()))
 	backup, err := os.ReadFile(filepath.Join(stored, "backup.qbk"))
@@ -185,22 +205,54 @@ func openRecording(t *testing.T, from string, clusterLevel int) {
 			if name == "data" {
 				dir = source
 			} else if name != "export.jsonl" {
-				mustRunStored(t, "restore", source, "--data-dir", dir, sizeLimitFlag(clusterLevel))
+				mustRunStored(t, "restore", source, "--data-dir", dir, sizeLimitFlag(r.level))
 			}
-			wantLevel := clusterLevel
+			n, addr := openStored(t, dir, r.level, info.MadeAt) // replies are kept for an hour
+			if name == "export.jsonl" {
+				mustRunStored(t, "import", source, "--addr", addr, "--timeout", testkit.Timeout.String())
+			} else {
+				r.mustHaveRawKeys(t, n) // export covers only the keys of kv
+			}
+			for _, file := range reads {
+				want, err := os.ReadFile(r.file(file))
+				must(t, err)
+				mustMatch(t, converse(t, addr, r.file(file)), string(want))
+			}
+			wantLevel := max(r.level, lowestWrittenLevel)
 			if filepath.Ext(name) == ".jsonl" { // an export has no level, and goes into a new cluster
 				wantLevel = level.Max
 			}
-			_, addr := openStored(t, dir, wantLevel, info.MadeAt) // replies are kept for an hour
-			if name == "export.jsonl" {
-				mustRunStored(t, "import", source, "--addr", addr, "--timeout", testkit.Timeout.String())
-			}
-			for _, file := range reads {
-				want, err := os.ReadFile(filepath.Join(from, file))
-				must(t, err)
-				mustMatch(t, converse(t, addr, filepath.Join(from, file)), string(want))
+			if got := n.Status(testkit.Context(t)).Level; got != wantLevel {
+				t.Errorf("the cluster is at level %d, want %d", got, wantLevel)
 			}
 		})
+	}
+}
+
+// backUp returns the path of a new backup of a node.
+func backUp(t *testing.T, n *node.Node) string {
+	t.Helper()
+	var copied bytes.Buffer
+	must(t, n.Backup(t.Context(), &copied))
+	file := filepath.Join(t.TempDir(), "backup.qbk")
+	must(t, os.WriteFile(file, copied.Bytes(), 0o600))
+	return file
+}
+
+// rowsOf returns what backup rows prints.
+func rowsOf(t *testing.T, backup string, clusterLevel int) string {
+	t.Helper()
+	rows := runRedis(t, "", "backup", "rows", backup, sizeLimitFlag(clusterLevel))
+	if rows.exit != 0 {
+		t.Fatalf("backup rows: exit code %d: %s", rows.exit, rows.log)
+	}
+	return rows.out
+}
+
+func (r recording) mustHaveRawKeys(t *testing.T, n *node.Node) {
+	t.Helper()
+	if want := r.rawKeys(t); want != "" && !strings.Contains(rowsOf(t, backUp(t, n), r.level), want) {
+		t.Errorf("stored data has changed: the rows lack the raw keys\n%s", want)
 	}
 }
 
@@ -236,108 +288,33 @@ func serveRelease(t *testing.T, program, dir string, clusterLevel int, flags ...
 	return addr, kill
 }
 
-// Until the upgrade is finished, each release reads everything that this one writes.
-func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) { testkit.ForLevels(t, rollBackTo) }
-
-func rollBackTo(t *testing.T, r testkit.Release, clusterLevel int) {
-	old, from := r.Program(t), recordingAt(clusterLevel)
-	dir, backup, restored := t.TempDir(), filepath.Join(t.TempDir(), "backup.qbk"), t.TempDir()
-	_, kill := serveRelease(t, old, dir, clusterLevel)
+// The previous release reads everything that this one writes before an upgrade is finished.
+func TestReleased_ReadsWhatThisReleaseWrites(t *testing.T) {
+	previous := testkit.PreviousRelease(t)
+	from := recordings[slices.IndexFunc(recordings, func(r recording) bool { return r.release == previous.Name })]
+	old, dir, restored := previous.Program(t), t.TempDir(), t.TempDir()
+	_, kill := serveRelease(t, old, dir, from.level)
 	kill()
-	n, addr := openStored(t, dir, clusterLevel, time.Now())
-	sendWrites(t, addr, clusterLevel)
+	n, addr := openStored(t, dir, from.level, time.Now())
+	sendWrites(t, addr, from)
 	read := func(addr string) string {
-		return converse(t, addr, filepath.Join(from, "state.txt")) + converse(t, addr, filepath.Join(from, "reads.txt"))
+		return converse(t, addr, from.file("state.txt")) + converse(t, addr, from.file("reads.txt"))
 	}
-	want := read(addr)
-	var copied bytes.Buffer
-	must(t, n.Backup(t.Context(), &copied))
-	must(t, errors.Join(os.WriteFile(backup, copied.Bytes(), 0o600), n.Close(t.Context())))
+	want, backup := read(addr), backUp(t, n)
+	must(t, n.Close(t.Context()))
 	fromBackup := exec.Command(old, "restore", backup, "--data-dir", restored)
-	fromBackup.Env = testkit.EnvAt(clusterLevel)
+	fromBackup.Env = testkit.EnvAt(from.level)
 	if out, err := fromBackup.CombinedOutput(); err != nil {
 		t.Fatalf("the release does not run on the stored data: %v: %s", err, out)
 	}
-	rows := runRedis(t, "", "backup", "rows", backup, sizeLimitFlag(clusterLevel))
-	if rows.exit != 0 {
-		t.Fatalf("backup rows: exit code %d: %s", rows.exit, rows.log)
-	}
 	fromRows := exec.Command(old, "restore", "-", "--data-dir", t.TempDir())
-	fromRows.Env, fromRows.Stdin = testkit.EnvAt(clusterLevel), strings.NewReader(rows.out)
+	fromRows.Env, fromRows.Stdin = testkit.EnvAt(from.level), strings.NewReader(rowsOf(t, backup, from.level))
 	if out, err := fromRows.CombinedOutput(); err != nil {
 		t.Errorf("the release does not restore the rows: %v: %s", err, out)
 	}
 	for _, dir := range []string{dir, restored} {
-		addr, kill := serveRelease(t, old, dir, clusterLevel)
+		addr, kill := serveRelease(t, old, dir, from.level)
 		mustMatch(t, read(addr), want)
 		kill()
 	}
-}
-
-func TestReleased_Record(t *testing.T) {
-	if *recordFlag == "" {
-		t.Skip("it records the data of a release with -record=NAME")
-	}
-	r := testkit.ReleaseNamed(t, *recordFlag)
-	folder := recordingAt(r.Level)
-	if _, err := os.Stat(filepath.Join(folder, "stored.zip")); err == nil {
-		t.Fatalf("%s is recorded already, and never changes", folder)
-	}
-	recordRelease(t, r, r.Level, folder)
-}
-
-// recordRelease runs the commands of a cluster level with a release, and writes the recording to a folder.
-func recordRelease(t *testing.T, r testkit.Release, clusterLevel int, to string) {
-	program, stored := r.Program(t), t.TempDir()
-	in := func(name string) string { return filepath.Join(stored, name) }
-	run := func(args ...string) []byte {
-		cmd := exec.Command(program, args...)
-		cmd.Env, cmd.Stderr = slices.Concat(os.Environ(), testkit.EnvAt(clusterLevel), []string{"QUORATE_TIMEOUT=" + testkit.Timeout.String()}), t.Output()
-		out, err := cmd.Output()
-		must(t, err)
-		return out
-	}
-	live := filepath.Join(stored, "live")
-	addr, kill := serveRelease(t, program, live, clusterLevel, "--snapshot-entries", "24", "--backup-to", in("backups"))
-	record := func(name string) {
-		must(t, os.WriteFile(filepath.Join(to, name), []byte(converse(t, addr, filepath.Join(recordingAt(clusterLevel), name))), 0o644))
-	}
-	await := func(pattern string) {
-		testkit.WaitFor(t, pattern, func() error {
-			if found, _ := filepath.Glob(in(pattern)); len(found) == 0 {
-				return fs.ErrNotExist
-			}
-			return nil
-		})
-	}
-	// The writes come after the regular backup, and the last write after the snapshot, so that both logs are needed.
-	run("put", "first-write", "yes", "--addr", addr)
-	await("backups/*.qbk")
-	must(t, os.WriteFile(filepath.Join(to, "writes.txt"), []byte(sendWrites(t, addr, clusterLevel)), 0o644))
-	await("live/snapshot")
-	run("put", "last-write", "yes", "--addr", addr)
-	record("state.txt")
-	record("reads.txt")
-	const archiveEvery = time.Minute
-	// This release lists the log, because backup log of v0.5.0 panics at the first user.
-	isArchived := func() bool {
-		return strings.Contains(runRedis(t, "", "backup", "log", in("backups")).out, "last-write")
-	}
-	for end := time.Now().Add(archiveEvery + testkit.Timeout); !isArchived(); time.Sleep(time.Second) {
-		if time.Now().After(end) {
-			t.Fatal("the release has not archived its last write")
-		}
-	}
-	kill()
-	must(t, os.CopyFS(in("data"), os.DirFS(live))) // before a backup flushes the state
-	addr, kill = serveRelease(t, program, live, clusterLevel)
-	run("backup", in("backup.qbk"), "--addr", addr)
-	must(t, os.WriteFile(in("export.jsonl"), run("export", "-", "--addr", addr), 0o644))
-	must(t, os.WriteFile(in("rows.jsonl"), run("backup", "rows", in("backup.qbk")), 0o644))
-	kill()
-	must(t, os.RemoveAll(live))
-	var packed bytes.Buffer
-	archive := zip.NewWriter(&packed)
-	must(t, errors.Join(archive.AddFS(os.DirFS(stored)), archive.Close()))
-	must(t, os.WriteFile(filepath.Join(to, "stored.zip"), packed.Bytes(), 0o644))
 }

@@ -36,5 +36,5 @@ func TestReleased_List(t *testing.T) {
 			}
 		}
 	})
-	testkit.KeepsReleased(t, "metrics", lines)
+	testkit.KeepsReleased(t, lines)
 }

@@ -49,7 +49,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the tests build v0.5.0
+          fetch-depth: 0 # the tests build the previous release
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

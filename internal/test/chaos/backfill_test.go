@@ -11,7 +11,8 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// A program that was built before backfills existed writes as the leader and as a follower. Neither leaves them complete.
+// The rows of each release are backfilled. A program without the backfills, built with the previous release, then writes as
+// the leader and as a follower. Neither leaves them complete.
 func TestBackfill_WithReleasedPrograms(t *testing.T) {
 	if !testkit.Soaking() {
 		t.Skip("it builds several programs, and runs with -tags=long,soak")
@@ -26,6 +27,9 @@ func TestBackfill_WithReleasedPrograms(t *testing.T) {
 		c.mustAnswer("3000", "/fill", `{"count":3000,"name":"first"}`)
 		c.restartAll(current)
 		c.awaitExactNames(0)
+		if r != testkit.PreviousRelease(t) {
+			return // an older release cannot return
+		}
 
 		c.restartAll(old)
 		c.mustAnswer("2000", "/fill", `{"count":2000,"name":"second"}`)

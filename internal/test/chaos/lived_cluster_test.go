@@ -19,10 +19,19 @@ import (
 )
 
 const (
-	depotSource = "testdata/depot/main.go"
+	depotSource = "./testdata/depot"
 	// migrated makes the program depot its second release.
 	migrated = "MIGRATED=true"
 )
+
+// buildDepot builds the program depot with the library of a release.
+func buildDepot(t *testing.T, r testkit.Release) string {
+	raw := "raw_released.go"
+	if _, err := os.Stat(filepath.Join(r.Source(t), "migrate", "v010")); err == nil {
+		raw = "raw.go"
+	}
+	return r.Build(t, filepath.Join(depotSource, "main.go"), filepath.Join(depotSource, raw))
+}
 
 // lived is a cluster of the program depot that is set up as the manual advises for production: three named voters
 // with a secret and scheduled backups, and an observer.

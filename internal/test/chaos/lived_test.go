@@ -98,7 +98,7 @@ func TestLived_DataOfEachRelease(t *testing.T) {
 	current, script := procs.MustBuild(t, ".", depotSource), readScript(t, livedScript)
 	testkit.ForReleases(t, 3, func(t *testing.T, r testkit.Release) {
 		t.Parallel() // v0.4.0 mostly waits for the archived log
-		old := r.Build(t, depotSource)
+		old := buildDepot(t, r)
 		l := live(t, old, r)
 		released := l.examine(old, script)
 		for i, got := range l.examine(current, script) {

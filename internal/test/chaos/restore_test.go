@@ -8,20 +8,19 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// Nodes of each release join, lead and open a cluster of their level that this release has restored or recovered.
-func TestHistory_WithEachRelease(t *testing.T) { testkit.ForLevels(t, shareHistory) }
+// Nodes of the previous release join, lead and open a cluster that this release has restored or recovered.
+func TestHistory_WithThePreviousRelease(t *testing.T) { testkit.ForLevels(t, shareHistory) }
 
-func shareHistory(t *testing.T, r testkit.Release, clusterLevel int) {
-	old := r.Program(t)
-	c := newCluster(t, settings{program: old, env: testkit.EnvAt(clusterLevel), resp: true})
+func shareHistory(t *testing.T, founder testkit.Release, clusterLevel int) {
+	old := testkit.PreviousRelease(t).Program(t)
+	c := newPreviousCluster(t, founder, clusterLevel, settings{})
 	backup := filepath.Join(c.dir, "state.qbk")
 	c.mustRun(old, "inc", "hits")
 	var largeKeys []string
-	if clusterLevel >= level.LargeRows {
+	if clusterLevel >= testkit.LevelOfLargeRows {
 		largeKeys = []string{"large"}
 		c.putLarge(old, largeKeys[0])
 	}
@@ -49,7 +48,7 @@ func shareHistory(t *testing.T, r testkit.Release, clusterLevel int) {
 		}
 		c.mustHaveLarge(old, largeKeys...)
 		c.waitConverged()
-		c.mustBeAtLevel(1, clusterLevel)
+		c.mustBeAtLevel(1, max(clusterLevel, lowestWrittenLevel))
 		s, err := c.status(0, "")
 		c.must(err)
 		if s.AppliedIndex < max(index+1000, 1<<50) {

@@ -66,30 +66,26 @@ func mustCover(t *testing.T, program string, results []toolResult) {
 	}
 }
 
-// A script of each release gives the same results after an upgrade of the nodes, and of the command line too. The
-// release with its own nodes decides what is right.
-func TestTools_OfEachRelease(t *testing.T) {
-	testkit.ForReleases(t, 0, func(t *testing.T, r testkit.Release) {
-		old := r.Program(t)
-		want := runTool(t, old, old, toolScript(t))
-		mustCover(t, old, want)
-		want = slices.DeleteFunc(want, func(r toolResult) bool { return r.exit == exitUsage })
-		var script []toolLine
-		for _, result := range want {
-			script = append(script, result.toolLine)
-		}
-		tools := map[string]string{"released": old}
-		if r.Level > 0 { // v0.2.0 has changed commands of v0.1.0; see TestFirstRelease in cmd/quorate
-			tools["current"] = binary
-		}
-		for name, tool := range tools {
-			for i, got := range runTool(t, tool, binary, script) {
-				if difference := got.differenceFrom(want[i]); difference != "" {
-					t.Errorf("the %s command line: %s: %s\n got %.2000q %s\nwant %.2000q", name, got.text, difference, got.out, got.log, want[i].out)
-				}
+// A script of the previous release gives the same results after an upgrade of the nodes, of the command line, and of both.
+// The release with its own nodes decides what is right.
+func TestTools_OfThePreviousRelease(t *testing.T) {
+	old := testkit.PreviousRelease(t).Program(t)
+	want := runTool(t, old, old, toolScript(t))
+	mustCover(t, old, want)
+	want = slices.DeleteFunc(want, func(r toolResult) bool { return r.exit == exitUsage })
+	var script []toolLine
+	for _, result := range want {
+		script = append(script, result.toolLine)
+	}
+	for _, upgraded := range []struct{ name, tool, nodes string }{
+		{"the nodes", old, binary}, {"the command line", binary, old}, {"both", binary, binary},
+	} {
+		for i, got := range runTool(t, upgraded.tool, upgraded.nodes, script) {
+			if difference := got.differenceFrom(want[i]); difference != "" {
+				t.Errorf("after an upgrade of %s: %s: %s\n got %.2000q %s\nwant %.2000q", upgraded.name, got.text, difference, got.out, got.log, want[i].out)
 			}
 		}
-	})
+	}
 }
 
 // The script is complete before the next release needs it.
@@ -137,6 +133,11 @@ var transientFields = []string{
 // varyingFields have values that differ between two runs: positions in the log, and readings of the clock.
 var varyingFields = []string{"revision", "index", "expires", "ttl", "time"}
 
+// isRemovedCopy reports whether a field of a released object is an accepted break: index, as a copy of revision.
+func isRemovedCopy(object map[string]any, name string) bool {
+	return name == "index" && object[name] == object["revision"]
+}
+
 // jsonDifference describes what got lacks of want, or returns "". Objects may gain fields. If the values vary, only
 // types are compared, and not the elements of nested lists, whose order and optional fields depend on timing.
 func jsonDifference(path string, got, want any, varies bool) string {
@@ -146,7 +147,7 @@ func jsonDifference(path string, got, want any, varies bool) string {
 	switch want := want.(type) {
 	case map[string]any:
 		for name, field := range want {
-			if slices.Contains(transientFields, name) {
+			if slices.Contains(transientFields, name) || isRemovedCopy(want, name) {
 				continue
 			}
 			if d := jsonDifference(path+"."+name, got.(map[string]any)[name], field, varies || slices.Contains(varyingFields, name)); d != "" {

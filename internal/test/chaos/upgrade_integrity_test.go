@@ -4,7 +4,6 @@ package chaos
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
 	"os"
 	"regexp"
@@ -18,51 +17,19 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// Release v0.3.0 takes no part in comparisons. Its members cause no alarm, and it opens a directory that was refilled.
-func TestUpgrade_IntegrityBesideAnOlderRelease(t *testing.T) {
-	old := testkit.ReleaseNamed(t, "v0.3.0").Program(t)
+// Members of this release and the previous one cause no alarm, repair a damaged file and wrong contents on a member of each,
+// and roll back.
+func TestUpgrade_RepairsBesideThePreviousRelease(t *testing.T) {
+	old := testkit.PreviousRelease(t).Program(t)
 	c := newCluster(t, settings{program: old, env: verifyOften, resp: true, snapshot: 64})
 	c.putColdValues()
 	load := c.startIncrements()
-
 	load.install(0, binary)
-	c.waitVerified(0)
-	c.mustHaveNoAlarm(0)
-
-	load.install(1, binary)
-	c.waitVerified(0, 1)
-	began := time.Now()
-	for i := range 2 {
-		c.waitStatus(i, "agrees with the other upgraded member", func(s status) bool { return s.Integrity.SoundAt.After(began) })
+	c.waitAgreed()
+	for i := range c.nodes {
 		c.mustHaveNoAlarm(i)
 	}
-
-	load.install(2, binary)
-	c.waitAgreed()
-	c.damageRunning(0, "refilled", tableFile)
-	for _, pattern := range []string{"damaged-*", "integrity.json"} {
-		if len(c.paths(0, pattern)) != 1 {
-			t.Fatalf("the refilled node has no %s", pattern)
-		}
-	}
-	load.install(0, old)
-	load.stop()
-	c.waitConverged()
-	c.mustHaveNoAlarm(1)
-	c.mustHaveNoAlarm(2)
-	if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
-		t.Errorf("the counter is %s after %s calls", got, want)
-	}
-}
-
-// A cluster of this release and v0.4.0 repairs a damaged file and wrong contents on a member of each, and rolls back.
-func TestUpgrade_RepairsBesideRelease4(t *testing.T) {
-	old := testkit.ReleaseNamed(t, "v0.4.0").Program(t)
-	c := newCluster(t, settings{program: old, env: verifyOften, resp: true, snapshot: 64})
-	c.putColdValues()
-	load := c.startIncrements()
-	load.install(0, binary)
-	for _, i := range []int{0, 1} { // beside two members of v0.4.0, and then beside two of this release
+	for _, i := range []int{0, 1} { // beside two members of the previous release, and then beside two of this release
 		c.waitAgreed()
 		c.damageRunning(i, "refilled", tableFile)
 		c.waitAgreed()
@@ -88,9 +55,7 @@ func TestUpgrade_RepairsBesideRelease4(t *testing.T) {
 	if count := c.currentStatus(0).Integrity.RepairCount; count != 2 {
 		t.Errorf("after the rollback, the node knows %d of its 2 repairs", count)
 	}
-	if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
-		t.Errorf("the counter is %s after %s calls", got, want)
-	}
+	load.mustCount(old)
 	if got := c.mustRun(old, "get", "cold-0"); !strings.Contains(got, coldValue(0)) {
 		t.Errorf("the repaired value is %.40s…", got)
 	}

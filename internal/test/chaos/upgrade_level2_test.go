@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -35,17 +35,17 @@ type shop struct {
 	migrated map[string]uint64
 }
 
-// A cluster with leases, waiters, streams, databases and unfinished migrations is upgraded and rolled back under
-// load. Each side also opens the other's backup, exported rows, and data directories after kill -9.
-func TestUpgrade_WithTheDataOfLevel2(t *testing.T) {
-	current := filepath.Join(t.TempDir(), testkit.Executable("shop"))
-	if out, err := exec.Command("go", "build", "-o", current, shopSource).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+// A cluster of each release with leases, waiters, streams, databases and unfinished migrations is upgraded, and so are its
+// backup and its exported rows. The previous release is upgraded and rolled back node by node under load, and opens the
+// copies and the data directories of this release too.
+func TestUpgrade_WithUnfinishedWork(t *testing.T) {
+	if !testkit.Soaking() {
+		t.Skip("it builds several programs, and runs with -tags=long,soak")
 	}
+	current := procs.MustBuild(t, ".", shopSource)
 	testkit.ForReleases(t, 2, func(t *testing.T, r testkit.Release) {
 		old := r.Build(t, shopSource)
 		c := newCluster(t, settings{program: old, resp: true, snapshot: 64, trailing: 32})
-		c.mustBeAtLevel(0, level.Usual)
 		s := fillShop(c, old)
 		if r.Name != "v0.3.0" { // later releases rehearse all rows before the migrations begin
 			c.restartAll(old, migrateSlowly, fmt.Sprint("QUICK_ROWS=", 2*shopRows))
@@ -57,21 +57,11 @@ func TestUpgrade_WithTheDataOfLevel2(t *testing.T) {
 
 		taken := c.callUntilAnswered(call{path: "/adjust", body: `{"by":-1}`, id: "take", wait: testkit.Timeout})
 		load := c.startIncrements()
-		for i := range c.nodes {
-			load.install(i, current)
-			s.checkMigrating(c)
+		if r == testkit.PreviousRelease(t) {
+			s.rollOutAndBack(t, load, old, current)
 		}
-		// Rows and a table of package lease that v0.3.0 does not write.
-		s.run(c, "lease.acquire broken "+s.run(c, "lease.open 1h"))
-		c.mustRun(current, "lease.break", "broken")
-		c.mustRun(current, "lease.acquire", "kept", s.holder, "--hold-min", "1h", "--host", "web1")
-		s.checkCopies(t, c, current, old)
-		load.install(0, old)
+		c.restartAll(current, migrateSlowly)
 		s.checkMigrating(c)
-		for _, program := range []string{old, current} {
-			c.restartAll(program, migrateSlowly)
-			s.checkMigrating(c)
-		}
 		load.stop()
 
 		c.restartAll(current, migrateQuickly)
@@ -84,6 +74,22 @@ func TestUpgrade_WithTheDataOfLevel2(t *testing.T) {
 		s.checkFinished(c)
 		c.waitConverged()
 	})
+}
+
+func (s *shop) rollOutAndBack(t *testing.T, load *increments, old, current string) {
+	c := load.on
+	for i := range c.nodes {
+		load.install(i, current)
+		s.checkMigrating(c)
+	}
+	s.run(c, "lease.acquire broken "+s.run(c, "lease.open 1h"))
+	c.mustRun(current, "lease.break", "broken")
+	c.mustRun(current, "lease.acquire", "kept", s.holder, "--hold-min", "1h", "--host", "web1")
+	s.checkCopies(t, c, current, old)
+	load.install(0, old)
+	s.checkMigrating(c)
+	c.restartAll(old, migrateSlowly)
+	s.checkMigrating(c)
 }
 
 // restartAll kills all nodes, and starts them with a program and an environment.

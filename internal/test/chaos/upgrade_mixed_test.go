@@ -33,18 +33,18 @@ func (c *cluster) awaitRoles() {
 	})
 }
 
-// Three voters and two observers, of which every second one runs v0.5.0, form a cluster, replace a voter, recover and are
-// rolled back. --join names only the voters.
+// Three voters and two observers, of which every second one runs the previous release, form a cluster, replace a voter,
+// recover and are rolled back. --join names only the voters.
 func TestUpgrade_MixedWithObservers_FormsReplacesRecoversAndRollsBack(t *testing.T) {
-	old := testkit.ReleaseNamed(t, "v0.5.0").Program(t)
+	old := testkit.PreviousRelease(t).Program(t)
 	for _, s := range []struct {
 		name, survivor, other string
-		// behind has the survivors that miss the last write. A voter of v0.5.0 would not find an observer that continues.
+		// behind has the survivors that miss the last write.
 		behind []int
 	}{
-		{"an observer of v0.5.0 continues", binary, old, []int{0, 4}},
+		{"an observer of the previous release continues", binary, old, []int{0, 4}},
 		{"an observer of this release continues", binary, old, []int{0, 3}},
-		{"a voter of v0.5.0 continues", old, binary, []int{3, 4}},
+		{"a voter of the previous release continues", old, binary, []int{3, 4}},
 	}[:testkit.Size(1, 1, 3)] {
 		t.Run(s.name, func(t *testing.T) {
 			c := newCluster(t, settings{programs: []string{s.survivor, s.other, s.survivor}, resp: true})

@@ -13,12 +13,13 @@ import (
 
 const resultsSource = "testdata/results/main.go"
 
-// Clients, followers and leaders of v0.5.0 and of this release read each other's results, whether those are fresh, forwarded or cached.
+// Clients, followers and leaders of the previous release and of this one read each other's results, whether those are fresh,
+// forwarded or cached.
 func TestUpgrade_ResultsPassBetweenReleases(t *testing.T) {
 	if !testkit.Soaking() {
 		t.Skip("runs with -tags=long,soak")
 	}
-	old, current := testkit.ReleaseNamed(t, "v0.5.0").Build(t, resultsSource), procs.MustBuild(t, ".", resultsSource)
+	old, current := testkit.PreviousRelease(t).Build(t, resultsSource), procs.MustBuild(t, ".", resultsSource)
 	c := newCluster(t, settings{program: old, env: []string{}, resp: true})
 	for _, i := range []int{1, 2} {
 		c.stop(i)

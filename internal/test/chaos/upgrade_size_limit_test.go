@@ -6,7 +6,6 @@ import (
 	"context"
 	"net"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +16,7 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
-// largeValue returns a value that needs level 3, and is different for each key.
+// largeValue returns a value over the default size limit, and is different for each key.
 func largeValue(key string) string { return strings.Repeat(key, 1_100_000/len(key)) }
 
 // putLarge stores the largeValue of a key with the command line of a program.
@@ -41,7 +40,7 @@ func (c *cluster) mustHaveLarge(program string, keys ...string) {
 }
 
 func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
-	old := testkit.ReleaseNamed(t, "v0.3.0").Program(t)
+	old := testkit.PreviousRelease(t).Program(t)
 	c := newCluster(t, settings{program: old, resp: true})
 	value := strings.Repeat("\x01", 3<<20) // its JSON is over the default limit of a line
 	withInput := func(input string, args ...string) *exec.Cmd {
@@ -49,15 +48,13 @@ func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 		cmd.Stdin = strings.NewReader(input)
 		return cmd
 	}
+	c.mustRefuse(withInput(value, "put", "large", "-"), exitUsage, "over the limit of 1048576")
 	for i, p := range c.nodes {
-		c.mustRefuse(withInput(value, "put", "large", "-"), 2, "over the limit of 1048576") // by an old node or a new one
 		c.stop(i)
 		p.program, p.env = binary, []string{"QUORATE_SIZE_LIMIT=4MiB"}
 		c.start(i)
 		c.waitReady(i)
 	}
-	c.mustRefuse(withInput(value, "put", "large", "-"), 2, "upgrade finish")
-	c.mustRun(binary, "upgrade", "finish")
 	c.must(withInput(value, "put", "large", "-").Run())
 	exported := c.mustRun(binary, "export", "-")
 	c.mustRun(binary, "delete", "large")
@@ -70,37 +67,30 @@ func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 			t.Errorf("%s exports %d bytes, want %d", program, len(got), len(exported))
 		}
 	}
-	c.mustRefuse(c.command(old, "backup", filepath.Join(c.dir, "old.qbk")), 1, "cluster level 3")
-	c.killAll()
-	c.mustRefuse(exec.Command(old, c.nodes[0].config.args()...), 9, "cluster level 4")
 }
 
-// A node of v0.3.0 or older refuses a trace, from a client and from a follower. The call must succeed without it.
-func TestUpgrade_TracedCallsBesideAnOlderRelease(t *testing.T) {
-	testkit.ForReleases(t, 1, func(t *testing.T, r testkit.Release) {
-		c := newCluster(t, settings{program: r.Program(t), resp: true})
-		ctx := quorate.WithTraceParent(testkit.Context(t), "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
-		var want int64
-		mustCount := func(through int, wait time.Duration) {
-			t.Helper()
-			db, err := goclient.Open(kv.Service, goclient.Config{Addrs: []string{c.nodes[through].config.RESP}, Dial: only(c.nodes[through].config.RESP)})
+// Followers and leaders of both releases forward and serve calls with a trace and without one.
+func TestUpgrade_TracedCalls(t *testing.T) {
+	old := testkit.PreviousRelease(t).Program(t)
+	c := newCluster(t, settings{programs: []string{old, binary, binary}, resp: true})
+	traced := quorate.WithTraceParent(testkit.Context(t), "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
+	var want int64
+	for leader := range 2 {
+		c.mustRun(binary, "members", "make-leader", c.nodes[leader].config.Peer)
+		for _, p := range c.nodes {
+			db, err := goclient.Open(kv.Service, goclient.Config{Addrs: []string{p.config.RESP}, Dial: only(p.config.RESP)})
 			c.must(err)
 			defer db.Close()
-			want++
-			if got, err := quorate.Do(ctx, db, kv.Inc{Key: "hits"}, quorate.Wait(wait)); got != want || err != nil {
-				t.Fatalf("got %d, %v; want %d", got, err, want)
+			for _, ctx := range []context.Context{traced, testkit.Context(t)} {
+				for _, wait := range []time.Duration{0, time.Second} {
+					want++
+					if got, err := quorate.Do(ctx, db, kv.Inc{Key: "hits"}, quorate.Wait(wait)); got != want || err != nil {
+						t.Fatalf("through node %d to node %d: got %d, %v; want %d", p.index, leader, got, err, want)
+					}
+				}
 			}
 		}
-		mustCount(c.leader(), 0)
-		upgraded := c.follower()
-		for _, wait := range []time.Duration{0, time.Second} {
-			c.stop(upgraded) // it forgets what it knows about the leader
-			c.nodes[upgraded].program = binary
-			c.start(upgraded)
-			c.waitReady(upgraded)
-			mustCount(upgraded, wait)
-		}
-	})
+	}
 }
 
 // only returns a dialer with which a client cannot move to another node.

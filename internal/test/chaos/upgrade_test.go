@@ -4,12 +4,9 @@ package chaos
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +16,6 @@ import (
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/node"
 )
 
 // increments is clients that increment one counter, each call with an id and through one node after the other.
@@ -134,12 +130,36 @@ func (c *cluster) mustBeAtLevel(i, want int) {
 	}
 }
 
-// Three nodes of each release are upgraded under load, and one goes back. No call fails or counts twice. At level 3,
-// leaders of both releases send large values to the other release, in log entries and in snapshots.
-func TestUpgrade_FromEachRelease(t *testing.T) {
-	testkit.ForLevels(t, func(t *testing.T, r testkit.Release, clusterLevel int) {
-		old := r.Program(t)
-		c := newCluster(t, settings{program: old, env: testkit.EnvAt(clusterLevel), resp: true, snapshot: 16, trailing: 8})
+// lowestWrittenLevel is the level to which the first leader of this release raises an older cluster.
+const lowestWrittenLevel = 4
+
+// newPreviousCluster starts a cluster of the previous release at a level. If another release has formed it, its upgrade is
+// not finished.
+func newPreviousCluster(t *testing.T, founder testkit.Release, clusterLevel int, s settings) *cluster {
+	t.Helper()
+	s.program, s.env, s.resp = founder.Program(t), testkit.EnvAt(clusterLevel), true
+	c := newCluster(t, s)
+	if previous := testkit.PreviousRelease(t); founder != previous {
+		c.restartAll(previous.Program(t), s.env...)
+	}
+	c.mustBeAtLevel(0, clusterLevel)
+	return c
+}
+
+// mustCount checks with the command line of a program that each increment has counted once.
+func (l *increments) mustCount(program string) {
+	l.on.t.Helper()
+	if got, want := l.on.mustRun(program, "get", "hits"), fmt.Sprintln(l.calls.Load()); got != want {
+		l.on.t.Errorf("the counter is %s after %s calls", got, want)
+	}
+}
+
+// Three nodes of the previous release are upgraded, rolled back and upgraded again under load. No call fails or counts twice.
+// From level 3 on, leaders of both releases send large values to the other release, in log entries and in snapshots.
+func TestUpgrade_FromThePreviousRelease(t *testing.T) {
+	testkit.ForLevels(t, func(t *testing.T, founder testkit.Release, clusterLevel int) {
+		old := testkit.PreviousRelease(t).Program(t)
+		c := newPreviousCluster(t, founder, clusterLevel, settings{snapshot: 16, trailing: 8})
 		load := c.startIncrements()
 		var largeKeys, repeated []string
 		// The reply to a put repeats its value. Leaders of both releases must find it in the replies of either.
@@ -154,22 +174,21 @@ func TestUpgrade_FromEachRelease(t *testing.T) {
 		}
 		install := func(i int, program string) {
 			t.Helper()
-			if clusterLevel >= level.LargeRows {
+			if clusterLevel >= testkit.LevelOfLargeRows {
 				key := fmt.Sprint("large", len(largeKeys))
 				c.putLarge(old, key)
 				largeKeys = append(largeKeys, key)
 			}
 			load.install(i, program)
-			c.mustBeAtLevel(i, clusterLevel)
+			c.mustBeAtLevel(i, max(clusterLevel, lowestWrittenLevel))
 			c.mustHaveLarge(old, largeKeys...)
 			putAndRetry()
 		}
-		for i := range c.nodes {
-			install(i, binary)
+		for _, program := range []string{binary, old, binary} {
+			for i := range c.nodes {
+				install(i, program)
+			}
 		}
-		install(0, old)
-		c.mustBeAtLevel(1, clusterLevel)
-		install(0, binary)
 		c.mustRun(binary, "upgrade", "finish")
 		putAndRetry()
 		putAndRetry()
@@ -177,100 +196,24 @@ func TestUpgrade_FromEachRelease(t *testing.T) {
 		load.stop()
 		c.waitConverged()
 		c.mustBeAtLevel(0, level.Max)
-		if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
-			t.Errorf("the counter is %s after %s calls", got, want)
-		}
+		load.mustCount(old)
 	})
 }
 
-// The finish waits for all members, survives the death of the leader, and then keeps v0.2.0 out.
-func TestUpgrade_FinishOfLevel2(t *testing.T) {
-	old := testkit.ReleaseNamed(t, "v0.2.0").Program(t)
-	c := newCluster(t, settings{program: old, resp: true, snapshot: 16, trailing: 8})
+// A follower of this release takes part in the finish of a leader of the previous release, and changes no level by itself.
+func TestUpgrade_FinishByThePreviousRelease(t *testing.T) {
+	previous, founder := testkit.PreviousRelease(t), testkit.ReleaseNamed(t, "v0.3.0")
+	old := previous.Program(t)
+	c := newPreviousCluster(t, founder, founder.Level, settings{election: time.Second})
 	load := c.startIncrements()
-	load.install(0, binary)
-	c.mustRefuse(c.command(binary, "upgrade", "finish"), 1, "level 4 needs a newer release on")
-	load.install(1, binary)
-	load.install(2, binary)
-	load.install(0, old)
-	c.mustRefuse(c.command(binary, "upgrade", "finish"), 1, "runs Quorate release v0.2.0")
-	load.install(0, binary)
-	c.mustRun(binary, "members", "--wait", "healthy")
-	for _, command := range [][]string{{"status"}, {"members"}, {"upgrade", "status"}} {
-		testkit.WaitFor(t, "finish is due", func() error {
-			if out := c.mustRun(binary, command...); !strings.Contains(out, "level 1; all members support level 4, so upgrade finish is due") {
-				return fmt.Errorf("%s prints %s", command, out)
-			}
-			return nil
-		})
-	}
-	before, after := filepath.Join(c.dir, "before.qbk"), filepath.Join(c.dir, "after.qbk")
-	c.mustRun(binary, "backup", before)
-
-	// The kill comes when the first node records the level, so that the others have not yet.
-	leader := c.leader()
-	var out testkit.Buffer
-	finish := c.command(binary, "upgrade", "finish", "-o", "json")
-	finish.Stdout, finish.Stderr = &out, &out
-	c.must(finish.Start())
-	for end := time.Now().Add(testkit.Timeout); time.Now().Before(end) && !c.anyRecordsLevel(); {
-		time.Sleep(100 * time.Microsecond)
-	}
-	c.kill(leader)
+	upgraded := c.follower()
+	c.restartWith(upgraded, binary)
 	load.progress()
-	c.start(leader)
-	var finished node.Upgrade
-	if err := finish.Wait(); err != nil || json.Unmarshal([]byte(out.String()), &finished) != nil || finished.Level != level.Max {
-		t.Fatalf("upgrade finish: %v: %s", err, out.String())
-	}
-	c.waitReady(leader)
+	c.mustBeAtLevel(upgraded, founder.Level)
+	c.mustRun(binary, "upgrade", "finish")
 	load.progress()
 	load.stop()
 	c.waitConverged()
-	// The command line of the old release still works.
-	if got, want := c.mustRun(old, "get", "hits"), fmt.Sprintln(load.calls.Load()); got != want {
-		t.Errorf("the counter is %s after %s calls", got, want)
-	}
-
-	c.mustRun(binary, "backup", after)
-	c.must(exec.Command(old, "restore", before, "--data-dir", filepath.Join(c.dir, "before")).Run())
-	c.mustRefuse(exec.Command(old, "restore", after, "--data-dir", filepath.Join(c.dir, "after")), 1, "the backup has format 4")
-	joiner := c.nodes[0].config
-	joiner.Dir, joiner.HTTP, joiner.RESP, joiner.Peer = filepath.Join(c.dir, "joiner"), testkit.FreeAddr(t), "", testkit.FreeAddr(t)
-	c.mustRefuse(exec.Command(old, joiner.args()...), 9, "cluster level 4, which needs a release newer than 6dd6c22")
-	c.killAll()
-	for _, p := range c.nodes {
-		c.mustRefuse(exec.Command(old, p.config.args()...), 9, "it has layout version 4 and this program supports 1: run a newer version")
-	}
-}
-
-// A leader of v0.2.0 knows the operation, but not how to wait.
-func TestUpgrade_WaitingCallTakesOverLeadership(t *testing.T) {
-	c := newCluster(t, settings{program: testkit.ReleaseNamed(t, "v0.2.0").Program(t)})
-	upgraded := c.follower()
-	c.stop(upgraded)
-	c.nodes[upgraded].program = binary
-	c.start(upgraded)
-	c.waitReady(upgraded)
-	client := newClient(2 * testkit.Timeout)
-	defer client.CloseIdleConnections()
-	add := call{path: "/inc", body: keyBody("hits"), id: "once", timeout: testkit.Timeout, wait: time.Minute}
-	testkit.WaitFor(t, "the call is applied once", func() error {
-		if a, out := c.post(t.Context(), client, upgraded, add); out != acknowledged || string(a.Value) != "1" {
-			return fmt.Errorf("it gets %v", a)
-		}
-		return nil
-	})
-	if leader := c.leader(); leader != upgraded {
-		t.Errorf("node %d leads, and the call went through node %d", leader, upgraded)
-	}
-}
-
-// anyRecordsLevel reports whether a node has begun to record the highest level.
-func (c *cluster) anyRecordsLevel() bool {
-	return slices.ContainsFunc(c.nodes, func(p *process) bool {
-		begun, _ := os.ReadFile(filepath.Join(p.config.Dir, "node.json.new"))
-		done, _ := os.ReadFile(filepath.Join(p.config.Dir, "node.json"))
-		return strings.Contains(string(begun)+string(done), fmt.Sprintf(`"version": %d`, level.Max))
-	})
+	c.mustBeAtLevel(upgraded, previous.Level)
+	load.mustCount(old)
 }

@@ -70,7 +70,7 @@ func install(n *namespace) {
 	n.stillCounts()
 }
 
-// upgrade goes from the chart and the program of v0.5.0 to these, and back.
+// upgrade goes from the chart and the program of the previous release to these, and back.
 func upgrade(n *namespace) {
 	n.installFrom("released/"+chart, "observers.replicas=1,image="+releasedImage)
 	n.startCounter()
@@ -95,7 +95,7 @@ func upgrade(n *namespace) {
 	n.oneAtATime(func() { n.follow("Upgrade and roll back", 1) })
 	runs(releasedImage)
 
-	// The hook of this release waits beside a voter of v0.5.0, which has no mark.
+	// The hook of this release waits beside a voter of the previous release.
 	n.run("kubectl set image pod/quorate-2 quorate=" + currentImage)
 	n.await("kubectl get pod quorate-2 --output 'jsonpath={..restartCount} {..ready}'", "1 true")
 	n.awaitVoters(3)

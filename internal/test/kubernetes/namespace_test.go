@@ -26,7 +26,7 @@ const (
 const voters = "--selector app.kubernetes.io/instance=quorate"
 
 // namespace is a user's shell, whose kubeconfig leads to a new namespace with the Pod Security level restricted. Its folder has
-// this chart at deploy/, and the chart of v0.5.0 at released/deploy/.
+// this chart at deploy/, and the chart of the previous release at released/deploy/.
 type namespace struct {
 	t      *testing.T
 	name   string

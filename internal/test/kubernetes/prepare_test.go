@@ -24,7 +24,7 @@ var (
 // The names of the images. The first one is the name in the manual.
 const (
 	currentImage  = "registry.example.com/quorate:TAG"
-	releasedImage = "registry.example.com/quorate:v0.5.0"
+	releasedImage = "registry.example.com/quorate:previous"
 	counterImage  = "registry.example.com/counter:test"
 )
 
@@ -38,13 +38,13 @@ const (
 //	bin/quorate    the program of the image
 //	docs/          the manual
 //	current/       this chart, at its path in the repository
-//	released/      the chart of v0.5.0, likewise
+//	released/      the chart of the previous release, likewise
 //	images/*.tar
 func TestPrepare(t *testing.T) {
 	if *dist == "" {
 		t.Skip("runs with .ci/run kubernetes")
 	}
-	release := testkit.ReleaseNamed(t, "v0.5.0")
+	release := testkit.PreviousRelease(t)
 	program := release.Program(t)
 	source := t.TempDir()
 	must(t, testkit.ExtractRelease(release.Commit, source))
@@ -88,7 +88,7 @@ func copyChart(t *testing.T, source, name string) {
 
 // packRelease returns a folder with the archive that the Dockerfile expects. The licenses and the SBOM are empty.
 func packRelease(t *testing.T, program string) (folder string) {
-	const name = "quorate_0.5.0_linux_" + runtime.GOARCH
+	const name = "quorate_previous_linux_" + runtime.GOARCH
 	folder = t.TempDir()
 	files := filepath.Join(folder, name)
 	must(t, os.Mkdir(files, 0o755))

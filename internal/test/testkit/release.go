@@ -49,7 +49,14 @@ func Releases(t testing.TB) []Release {
 	return all
 }
 
-// ForReleases runs a subtest for each release that supports at least the given cluster level.
+// PreviousRelease returns the newest release. It is the only one whose programs, clients and nodes must work with this code.
+func PreviousRelease(t testing.TB) Release {
+	t.Helper()
+	all := Releases(t)
+	return all[len(all)-1]
+}
+
+// ForReleases runs a subtest, of stored data, for each release that supports at least the given cluster level.
 func ForReleases(t *testing.T, level int, test func(*testing.T, Release)) {
 	t.Helper()
 	for _, r := range Releases(t) {
@@ -59,43 +66,32 @@ func ForReleases(t *testing.T, level int, test func(*testing.T, Release)) {
 	}
 }
 
-// levelOfLargeRows is the first cluster level with rows over 1 MiB. Only a raised size limit leads to it.
-const levelOfLargeRows = 3
-
-// Levels returns the levels at which a new cluster of the release can begin. The first is the default level.
-func (r Release) Levels() []int {
-	if r.Level == levelOfLargeRows {
-		return []int{levelOfLargeRows - 1, levelOfLargeRows}
-	}
-	return []int{r.Level}
-}
-
-// isInTheMiddle reports whether the release lies between the oldest release with cluster levels and the newest release.
-// A slow step tests those, so that the quick steps build and run three releases however many there are.
-func (r Release) isInTheMiddle(all []Release) bool {
-	oldest := slices.IndexFunc(all, func(other Release) bool { return other.Level > 0 })
-	at := slices.Index(all, r)
-	return oldest < at && at < len(all)-1
-}
+// LevelOfLargeRows is the first cluster level with rows over 1 MiB. Only a raised size limit leads to it.
+const LevelOfLargeRows = 3
 
 // HasObservers reports whether the release has --never-vote.
 func (r Release) HasObservers() bool {
 	return !slices.Contains([]string{"v0.1.0", "v0.2.0", "v0.3.0", "v0.4.0"}, r.Name)
 }
 
-// ForLevels runs a subtest for each release that has cluster levels, at each of its Levels.
-func ForLevels(t *testing.T, test func(t *testing.T, r Release, level int)) {
+// ForLevels runs a subtest for each cluster level at which the previous release may run. founder is the newest release
+// that forms a cluster at that level, with EnvAt. Such a cluster keeps its level until its upgrade is finished.
+func ForLevels(t *testing.T, test func(t *testing.T, founder Release, level int)) {
 	t.Helper()
-	ForReleases(t, 1, func(t *testing.T, r Release) {
-		for _, level := range r.Levels() {
-			t.Run(fmt.Sprint("level", level), func(t *testing.T) { test(t, r, level) })
+	for level := 1; level <= PreviousRelease(t).Level; level++ {
+		var founder Release
+		for _, r := range Releases(t) {
+			if r.Level == level {
+				founder = r
+			}
 		}
-	})
+		t.Run(fmt.Sprint("level", level), func(t *testing.T) { test(t, founder, level) })
+	}
 }
 
 // SizeLimitAt returns the size limit of the nodes in a test of a cluster level. 0 stands for the default limit.
 func SizeLimitAt(level int) int {
-	if level < levelOfLargeRows {
+	if level < LevelOfLargeRows {
 		return 0
 	}
 	return 4 << 20

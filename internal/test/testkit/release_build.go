@@ -9,14 +9,14 @@ import (
 )
 
 // Program returns the path of the release's quorate program. It is built from git history and kept in the user's
-// cache directory, since it never changes. Program skips the test in the small size, and for a middle release unless the
-// size is soak.
+// cache directory, since it never changes. Program skips the test in the small size, and for a release before the
+// previous one unless the size is soak.
 func (r Release) Program(t testing.TB) string {
 	t.Helper()
-	source := r.source(t)
+	source := r.Source(t)
 	program := filepath.Join(filepath.Dir(source), runtime.Version()+"-"+runtime.GOOS+"-"+runtime.GOARCH, Executable("quorate"))
 	err := createOnce(filepath.Dir(program), func(dir string) error {
-		return buildIn(source, "./cmd/quorate", filepath.Join(dir, filepath.Base(program)))
+		return buildIn(source, filepath.Join(dir, filepath.Base(program)), "./cmd/quorate")
 	})
 	if err != nil {
 		t.Fatalf("build release %s: %v", r.Name, err)
@@ -24,17 +24,21 @@ func (r Release) Program(t testing.TB) string {
 	return program
 }
 
-// Build builds a user's program, which is one Go file, with the release's library and returns its path. It skips
-// the test as Program does.
-func (r Release) Build(t testing.TB, file string) string {
+// Build builds a user's program, which is some Go files of one folder, with the release's library and returns its
+// path. It skips the test as Program does.
+func (r Release) Build(t testing.TB, files ...string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), Executable("program"))
-	file, err := filepath.Abs(file)
-	if err == nil {
-		err = buildIn(r.source(t), file, program)
+	var paths []string
+	for _, file := range files {
+		path, err := filepath.Abs(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		paths = append(paths, path)
 	}
-	if err != nil {
-		t.Fatalf("build %s with release %s: %v", file, r.Name, err)
+	if err := buildIn(r.Source(t), program, paths...); err != nil {
+		t.Fatalf("build %s with release %s: %v", files, r.Name, err)
 	}
 	return program
 }
@@ -47,11 +51,12 @@ func Executable(name string) string {
 	return name
 }
 
-// source returns a folder with the release's files. Its path is stable, because Go caches objects by path.
-func (r Release) source(t testing.TB) string {
+// Source returns a folder with the release's files, which must not be changed. Its path is stable, because Go caches
+// objects by path. It skips the test as Program does.
+func (r Release) Source(t testing.TB) string {
 	t.Helper()
 	Long(t)
-	if r.isInTheMiddle(Releases(t)) && !Soaking() {
+	if r != PreviousRelease(t) && !Soaking() {
 		t.Skipf("the tests with %s run with -tags=long,soak", r.Name)
 	}
 	cache, err := os.UserCacheDir()
@@ -90,12 +95,12 @@ func createOnce(folder string, fill func(dir string) error) error {
 	return err
 }
 
-// buildIn builds a package or a file with the module in the folder source.
-func buildIn(source, target, program string) error {
+// buildIn builds a package or some files with the module in the folder source.
+func buildIn(source, program string, targets ...string) error {
 	if err := refuseUnapprovedRaft(source); err != nil {
 		return err
 	}
 	// Without inlining and debug information, compiling takes two fifths less.
 	const quickly = "-gcflags=github.com/quorate/quorate/...=-l -c=1 -dwarf=false"
-	return goIn(source, "build", quickly, "-ldflags=-w", "-buildvcs=false", "-o", program, target)
+	return goIn(source, append([]string{"build", quickly, "-ldflags=-w", "-buildvcs=false", "-o", program}, targets...)...)
 }

@@ -19,15 +19,18 @@ func TestParseReleases(t *testing.T) {
 	}
 }
 
-func TestRelease_IsInTheMiddle(t *testing.T) {
-	all := Releases(t)
-	var quick []string
-	for _, r := range all {
-		if !r.isInTheMiddle(all) {
-			quick = append(quick, r.Name)
+func TestCompareLists(t *testing.T) {
+	const released = "a\nb\n"
+	for _, c := range []struct{ lines, breaks, want string }{
+		{"a b c", "", ""},
+		{"a c", "", "gone or changed: b"},
+		{"a", "# why\nb\n", ""},
+		{"a", "# why\n\nb\n", "no reason for: b"},
+		{"a b", "# why\nb\n", "no break: b"},
+	} {
+		got := strings.Join(compareLists(released, c.breaks, strings.Fields(c.lines)), "\n")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%q with the breaks %q: got %q, want %q", c.lines, c.breaks, got, c.want)
 		}
-	}
-	if want := []string{"v0.1.0", "v0.2.0", all[len(all)-1].Name}; !slices.Equal(quick, want) {
-		t.Errorf("the quick steps test %q, want %q", quick, want)
 	}
 }

@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,68 +9,62 @@ import (
 	"testing"
 )
 
-// addedList has the lines that the lists testdata/released-*.txt lack. Those lists are frozen, and cover the releases
-// up to v0.3.0. This one is kept current, so the commit of each later release contains its own list.
-const addedList = "testdata/added.txt"
+// breaksFile has the lines of the previous release's list that are gone on purpose. They stand in paragraphs, each of
+// which begins with a comment that gives the reason.
+const breaksFile = "testdata/breaks.txt"
 
-// KeepsReleased fails the test unless lines has every line that a release had. Each line states one fact that programs
-// rely on, so that an addition adds lines and changes none. folder is the test's path from the root of the repository.
+// KeepsReleased fails the test unless lines has every line of testdata/released-NAME.txt, the list of the previous
+// release, except those in breaksFile. Each line states one fact that programs rely on, so that an addition adds lines
+// and changes none.
 //
-// With WRITE_ADDED=1 in the environment, it records the new lines.
-func KeepsReleased(t *testing.T, folder string, lines []string) {
+// With WRITE_RELEASED=1 in the environment, it writes the list of a release that has none yet.
+func KeepsReleased(t *testing.T, lines []string) {
 	t.Helper()
 	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
-	files, err := filepath.Glob(filepath.Join("testdata", "released-*.txt"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("there is no list of a release: %v", err)
-	}
-	added := lines
-	for _, file := range files {
-		released := readLines(t, file)
-		mustKeep(t, file, released, lines)
-		added = without(added, released)
-	}
-	checkAdded(t, folder, added)
-	ForReleases(t, 0, func(t *testing.T, r Release) {
-		list, _ := r.File(t, folder+"/"+addedList)
-		mustKeep(t, r.Name, splitLines(list), lines)
-	})
-}
-
-func mustKeep(t *testing.T, source string, released, lines []string) {
-	t.Helper()
-	for _, line := range without(released, lines) {
-		t.Errorf("released, and now gone or changed: %s (%s)", line, source)
-	}
-}
-
-// checkAdded fails the test unless addedList has exactly the given lines.
-func checkAdded(t *testing.T, folder string, added []string) {
-	t.Helper()
-	if os.Getenv("WRITE_ADDED") != "" {
-		content := strings.Join(slices.Concat(added, []string{""}), "\n")
-		if err := os.WriteFile(addedList, []byte(content), 0o644); err != nil {
+	file := filepath.Join("testdata", "released-"+PreviousRelease(t).Name+".txt")
+	if _, err := os.Stat(file); err != nil && os.Getenv("WRITE_RELEASED") != "" {
+		if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if recorded := readLines(t, addedList); !slices.Equal(recorded, added) {
-		t.Errorf("%s lacks %q, and should not have %q; update it with: WRITE_ADDED=1 go test ./%s -run %s",
-			addedList, without(added, recorded), without(recorded, added), folder, t.Name())
-	}
-}
-
-func readLines(t *testing.T, file string) []string {
-	t.Helper()
-	content, err := os.ReadFile(file)
+	released, err := os.ReadFile(file)
 	if err != nil {
+		t.Fatalf("%v; at the commit of a release, write its list with WRITE_RELEASED=1", err)
+	}
+	breaks, err := os.ReadFile(breaksFile)
+	if err != nil && !os.IsNotExist(err) {
 		t.Fatal(err)
 	}
-	return splitLines(string(content))
+	for _, problem := range compareLists(string(released), string(breaks), lines) {
+		t.Error(problem)
+	}
 }
 
-// splitLines returns the lines of a list, sorted.
-func splitLines(list string) []string {
-	return slices.Sorted(strings.FieldsFuncSeq(list, func(r rune) bool { return r == '\n' || r == '\r' }))
+// compareLists describes the released lines that are gone without a reason, and the accepted breaks that are none.
+func compareLists(released, breaks string, lines []string) (problems []string) {
+	gone := without(slices.Sorted(strings.SplitSeq(strings.TrimSpace(released), "\n")), lines)
+	var accepted []string
+	hasReason := false
+	for line := range strings.SplitSeq(breaks, "\n") {
+		switch {
+		case line == "":
+			hasReason = false
+		case line[0] == '#':
+			hasReason = true
+		case !hasReason:
+			problems = append(problems, fmt.Sprintf("%s gives no reason for: %s", breaksFile, line))
+		default:
+			accepted = append(accepted, line)
+		}
+	}
+	slices.Sort(accepted)
+	for _, line := range without(gone, accepted) {
+		problems = append(problems, "released, and now gone or changed: "+line)
+	}
+	for _, line := range without(accepted, gone) {
+		problems = append(problems, fmt.Sprintf("%s accepts what is no break: %s", breaksFile, line))
+	}
+	return problems
 }
 
 // without returns the lines that are not among others, which must be sorted.
