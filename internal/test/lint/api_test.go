@@ -8,7 +8,6 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -161,31 +160,4 @@ func TestRoot_PublishesNothingOfCore(t *testing.T) {
 	for method := range reflect.TypeFor[*core.CallPart]().Methods() {
 		t.Errorf("%s would be a method of %T", method.Name, quorate.Call{})
 	}
-}
-
-// The documentation of a package folds a name away only if a paragraph of its comment begins with "Deprecated:".
-func TestRoot_KeepsDeprecatedNamesApart(t *testing.T) {
-	for _, f := range rootFiles(t) {
-		if f.test || !ast.FileExports(f.syntax) {
-			continue
-		}
-		for _, decl := range f.syntax.Decls {
-			comment, method := docOf(decl)
-			deprecated := strings.Contains(comment, "\n\nDeprecated: ")
-			if legacy := f.path == "legacy.go"; deprecated && !legacy || !deprecated && legacy && !slices.Contains(deprecatedTypes, method) {
-				t.Errorf("%s: legacy.go has the deprecated names, and only these", f.at(decl))
-			}
-		}
-	}
-}
-
-// deprecatedTypes is those with methods, which need no note of their own.
-var deprecatedTypes = []string{"Outcome", "Txn", "TxnResult"}
-
-// docOf returns the comment of a declaration, and its type if it is a method.
-func docOf(decl ast.Decl) (comment, methodOf string) {
-	if function, ok := decl.(*ast.FuncDecl); ok {
-		return function.Doc.Text(), receiver(function)
-	}
-	return decl.(*ast.GenDecl).Doc.Text(), ""
 }

@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"."},
 	{"internal/bridge", "internal/sys", "pki"},
 	{"internal/calls"},
-	{"internal/legacy", "internal/redis"},
+	{"internal/redis"},
 	{"internal/storage"},
 	{"internal/state"},
 	{"internal/replication"},
@@ -129,19 +129,6 @@ func checkExecutorOnly(files []file) (broken []string) {
 	return broken
 }
 
-// checkLegacy keeps support for the first release at the edge: in public packages, and in files that are named for it.
-func checkLegacy(files []file) (broken []string) {
-	for _, f := range files {
-		if f.test || !within(f.folder, "internal") || strings.HasPrefix(path.Base(f.path), "legacy") {
-			continue
-		}
-		if slices.Contains(slices.Collect(maps.Values(f.imports)), module+"/internal/legacy") {
-			broken = append(broken, f.path+": within internal, only a file named legacy*.go may import internal/legacy")
-		}
-	}
-	return broken
-}
-
 // alone names the packages that may import a technology.
 var alone = []struct {
 	path     string // of the module, or the beginning of several
@@ -152,7 +139,8 @@ var alone = []struct {
 	{path: "github.com/yuin/gopher-lua", packages: []string{"internal/redis/lua"}},
 	{path: "github.com/hashicorp/raft", packages: []string{"internal/replication/raftgroup"}},
 	{path: "github.com/prometheus", packages: []string{"metrics", "server"}},
-	{path: "github.com/minio/minio-go", packages: []string{"backup/s3"}},
+	{path: "github.com/aws", packages: []string{"backup/s3"}},
+	{path: "golang.org/x/text", packages: []string{"internal/text/textfile"}, tests: true},
 	{path: "go.yaml.in/yaml", packages: []string{"cli"}, tests: true},
 	{path: "github.com/spf13", packages: []string{"cli", "cmd/quorate"}},
 	{

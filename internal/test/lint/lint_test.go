@@ -26,7 +26,6 @@ var rules = []struct {
 	{"packages import lower layers only", checkLayers},
 	{"the command line does not read the state", checkCommandLine},
 	{"services and APIs work without a node", checkExecutorOnly},
-	{"old releases stay at the edge", checkLegacy},
 	{"the machinery has no type parameters", checkCoreIsPlain},
 	{"bridge is the way to the machinery", checkBridgeIsTheWay},
 	{"each technology has its packages", checkAlone},
@@ -208,11 +207,6 @@ import _ "github.com/quorate/quorate/internal/bridge"
 			"kv/a.go":      "// Package kv is one.\npackage kv\n",
 			"kv/a_test.go": "package kv_test\nimport _ \"github.com/quorate/quorate/internal/state/statemachine\"\n",
 		},
-	},
-	{
-		name:  "the first release in the path of a call",
-		files: map[string]string{"internal/state/a.go": "// Package state is one.\npackage state\nimport _ \"github.com/quorate/quorate/internal/legacy\"\n"},
-		want:  "only a file named legacy*.go may import",
 	},
 	{
 		name:  "a loose file",

@@ -22,7 +22,7 @@ func TestServer_LinksNoProgram(t *testing.T) {
 		t.Fatalf("go list -deps ./server does not name package backup: %v", err)
 	}
 	for _, dep := range deps {
-		for _, unwanted := range []string{"github.com/spf13", "github.com/minio/minio-go", "github.com/KimMachineGun", "net/http/pprof", module + "/backup/s3", module + "/cli", module + "/kv"} {
+		for _, unwanted := range []string{"github.com/spf13", "github.com/aws", "github.com/KimMachineGun", "net/http/pprof", module + "/backup/s3", module + "/cli", module + "/kv"} {
 			if within(dep, unwanted) {
 				t.Errorf("package server links %s", dep)
 			}
