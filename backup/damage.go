@@ -12,7 +12,7 @@ import (
 
 // A backup may come from a member whose damage was not known yet. So retention keeps the last backup from before the damage
 // of any member, and the log after it. The record of the history has these holds, so that they outlast the member on duty
-// and the damaged member. Release v0.3.0 ignores them.
+// and the damaged member.
 
 // damageKept is how long a hold outlasts the damage, which gives people time to notice wrong data.
 const damageKept = 7 * 24 * time.Hour

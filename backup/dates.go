@@ -43,7 +43,7 @@ func (h *history) readClocks(ctx context.Context, store Store) wallClocks {
 	if clocks := h.measuredClocks(); clocks.measured {
 		return clocks
 	}
-	// Legacy(v0.4.0): the checkpoints of that release have no offset.
+	// Stored(v0.4.0): the checkpoints of that release have no offset.
 	c, last := h.record.checkpoint(), h.newest().clock
 	if c.Index < h.newest().Index {
 		c = checkpoint{Index: h.newest().Index, Time: h.newest().madeBefore()}
@@ -64,7 +64,7 @@ func (h *history) readClocks(ctx context.Context, store Store) wallClocks {
 		return wallClocks{}
 	}
 	clocks := wallClocks{offset: last.Offset, at: last.Time, index: c.Index}
-	// Legacy(v0.2.0): that release writes no record, and so no checkpoints.
+	// Stored(v0.2.0): that release writes no record, and so no checkpoints.
 	if h.record == nil {
 		clocks.index = h.lastIndex()
 	} else {

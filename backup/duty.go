@@ -278,7 +278,7 @@ func (c *catalog) firstRecord(own *history, now time.Time) *record {
 	if !own.established {
 		return r
 	}
-	// Legacy(v0.2.0): that release makes backups without a record. The new record keeps what its files imply.
+	// Stored(v0.2.0): that release makes backups without a record. The new record keeps what its files imply.
 	r.State = Current
 	r.Start = own.start()
 	r.Arrived = r.Start

@@ -112,7 +112,7 @@ func (h *history) ranSince(then mark) bool {
 	if !now.Alive.IsZero() && !now.Alive.Equal(then.Alive) {
 		return true
 	}
-	// Legacy(v0.2.0): that release runs without heartbeats, so only new files show that it has run. They must be
+	// Stored(v0.2.0): that release wrote no heartbeats, so only new files show that it has run. They must be
 	// much newer than the last heartbeat: a member without a majority still archives the writes from just after it.
 	return now.Index > then.Index && h.outlivedRecord()
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -43,9 +44,6 @@ func TestScheduler_StrictStore(t *testing.T) {
 				if status := c.backups(); status.Failures > 0 {
 					t.Errorf("the status is %+v, and the log:\n%s", status, c.log.String())
 				}
-				if record := s.bucket.contents()["kv-history-"+c.id()+".json"].data; !strings.Contains(string(record), `"state": "current"`) {
-					t.Errorf("an earlier release would read %s", record)
-				}
 				c.version(3)
 				c.stop(c.members...)
 				s.expectVersion(*newest, 3)
@@ -80,7 +78,7 @@ func TestScheduler_Retention_LongerLock(t *testing.T) {
 	})
 }
 
-// An earlier release writes only the record itself. What it writes counts, whatever its clock says.
+// A record that was replaced counts instead of its copies, whatever its clock says.
 func TestHistories_RecordSupersedesCopies(t *testing.T) {
 	inSite(t, func(s *site) {
 		c := s.launchOne(everySecond, nil)
@@ -97,6 +95,27 @@ func TestHistories_RecordSupersedesCopies(t *testing.T) {
 		s.bucket.replace(name, record.data)
 		if got := s.histories()[0].End; !got.Equal(end) {
 			t.Errorf("the history ends at %v, want %v", got, end)
+		}
+	})
+}
+
+// In a locked store, v0.6.0 has kept the record of a cluster that was not admitted under a provisional name.
+func TestHistories_ProvisionalRecord(t *testing.T) {
+	inSite(t, func(s *site) {
+		old := s.launchOne(everySecond, nil)
+		old.version(1)
+		time.Sleep(3 * time.Second)
+		rehearsal := s.launchOne(everySecond, newest)
+		time.Sleep(3 * time.Second)
+		rehearsal.expectRefused(old.id())
+		name := "kv-history-" + rehearsal.id()
+		rehearsal.crash(rehearsal.members...)
+		old.crash(old.members...)
+		want := s.histories()
+		s.bucket.replace(name+".provisional.json", s.bucket.contents()[name+".json"].data)
+		s.bucket.replace(name+".json", nil)
+		if got := s.histories(); len(got) != 2 || !reflect.DeepEqual(got, want) {
+			t.Errorf("the histories are %+v, want %+v", got, want)
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 // A store may refuse to replace a file, or limit its versions. A heartbeat that cannot replace the record is stored as a
 // copy under a new name. A copy has the checksum of the record that it supersedes, and counts only while that record is
-// unchanged. So an earlier release, which knows no copies, can write the record at any time, and no clocks are compared.
+// unchanged. So the record can be replaced at any time, once the store allows it, and no clocks are compared.
 
 const (
 	// copyKept is how long an outdated copy stays, since a reader may have just listed it.
@@ -30,7 +30,7 @@ const (
 func (d *duty) storeRecord(ctx context.Context, r *record) error {
 	var refusal error
 	if d.mayReplace.due() || d.recorded != r.State {
-		refusal = writeRecord(ctx, d.store, d.originalName(ctx, r), r)
+		refusal = writeRecord(ctx, d.store, recordName(d.service, d.cluster), r)
 		if refusal == nil {
 			d.mayReplace = retry{}
 			return nil

@@ -8,11 +8,8 @@ import (
 	"strings"
 )
 
-// Legacy(v0.3.0): this file keeps a location usable for that release after a rollback.
-
-// In a store that replaces nothing, release v0.3.0 sees only the first record of a cluster. If that record said Waiting or
-// Refused, that release would make no backups after a rollback, and would restore the predecessor without a warning. So
-// there, a cluster keeps its record under a provisional name until it is admitted.
+// Stored(v0.6.0): in a store that replaces nothing, that release keeps the record of a cluster under a provisional name
+// until the cluster is admitted. Such a record counts until there is one under the usual name.
 
 const provisionalSuffix = ".provisional" + recordSuffix
 
@@ -38,20 +35,4 @@ func readOriginal(ctx context.Context, store Store, service, cluster string) (*r
 		return readRecord(ctx, store, provisionalName(service, cluster), cluster)
 	}
 	return r, checksum, err
-}
-
-// originalName returns the name under which the cluster stores a record. A store seems to replace nothing if it has
-// copies, or a record that lacks the newest backup of its history.
-func (d *duty) originalName(ctx context.Context, r *record) string {
-	name := recordName(d.service, d.cluster)
-	if r.State == Current || exists(ctx, d.store, name) {
-		return name
-	}
-	isStale := func(h *history) bool {
-		return h.established && h.record != nil && h.record.Verified != h.newest().name.String()
-	}
-	if copies, _ := listFirst(ctx, d.store, copyPrefix(d.service)); len(copies) > 0 || slices.ContainsFunc(d.catalog.histories, isStale) {
-		return provisionalName(d.service, d.cluster)
-	}
-	return name
 }
