@@ -1,139 +1,116 @@
 package s3
 
 import (
-	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
+	"net"
 	"net/http"
+	"net/url"
 	"regexp"
-	"strings"
-	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
-	"github.com/minio/minio-go/v7/pkg/signer"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	endpoints "github.com/aws/smithy-go/endpoints"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
 const (
-	// standIn is the name of the bucket and of the server that minio-go is told. It would refuse an endpoint with a
-	// path, and send the requests for a region that it does not know to us-east-1.
-	standIn = "bucket.invalid"
-	// maxAnswerBytes bounds each answer but a download. A page of 1,000 escaped keys of 1 KiB has about 3.5 MiB.
-	maxAnswerBytes = 8 << 20
+	// maxConns bounds the sockets to one host. A node has a backup, a log segment and a heartbeat in flight.
+	maxConns = 32
+	// maxIdleConns is how many of them are kept for later requests.
+	maxIdleConns = 4
 )
 
-var listingElement = regexp.MustCompile(`<(\w+:)?List(Bucket|Objects)`)
+// regionName matches the regions that cannot lead to a host outside Amazon.
+var regionName = regexp.MustCompile(`^[\w-]+$`)
 
-// client makes one attempt at a request. minio-go writes the request and reads the answer. The client is its
-// transport, and adds the address, the context and the stall limit.
-type client struct {
-	*minio.Core
-	store  *store
-	ctx    context.Context
-	limit  time.Duration
-	keys   credentials.Value
-	region string
-	// header is added to the request, and If-None-Match if createOnly is set.
-	header     http.Header
-	createOnly bool
-
-	err  error     // of the transport; minio-go would reword it around standIn
-	date time.Time // of the answer, by the clock of the server if it tells
-}
-
-// attempt calls send once.
-func (s *store) attempt(ctx context.Context, limit time.Duration, send func(*client) error) error {
-	if err := ctx.Err(); err != nil {
+// configure makes the SDK's client from config and the environment.
+func (s *store) configure(config Config) error {
+	var source aws.CredentialsProvider = &credentialChain{store: s}
+	if config.AccessKeyID != "" && config.SecretAccessKey != "" {
+		source = credentials.NewStaticCredentialsProvider(config.AccessKeyID, config.SecretAccessKey, config.SessionToken)
+	} else if config.AccessKeyID+config.SecretAccessKey+config.SessionToken != "" {
+		return errors.New("set both Config.AccessKeyID and Config.SecretAccessKey, or no credentials")
+	}
+	s.credentials = aws.NewCredentialsCache(source)
+	settings, err := loadSettings(context.Background(), awsconfig.WithRegion(config.Region), awsconfig.WithCredentialsProvider(s.credentials))
+	if err != nil {
 		return err
 	}
-	keys, err := s.credentials.get(ctx, limit)
-	if err != nil {
-		return fmt.Errorf("get credentials: %w", err)
+	s.firstRegion = settings.Region
+	s.region.Store(&s.firstRegion)
+	s.transport = config.Transport
+	if s.transport == nil {
+		s.transport = newTransport(&tls.Config{RootCAs: settings.roots})
 	}
-	s.mu.Lock()
-	c := &client{store: s, ctx: ctx, limit: limit, keys: keys, region: s.region}
-	s.mu.Unlock()
-	c.Core, err = minio.NewCore(standIn, &minio.Options{
-		Creds:        credentials.NewStaticV4(keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken),
-		Region:       c.region,
-		BucketLookup: minio.BucketLookupPath,
-		Transport:    c,
-		MaxRetries:   1, // its retries would not repeat an answer that breaks off, nor count stalls
+	s.client = awss3.NewFromConfig(settings.Config, func(o *awss3.Options) {
+		o.BaseEndpoint, err = parseEndpoint(cmp.Or(config.Endpoint, aws.ToString(o.BaseEndpoint)))
+		o.UsePathStyle = settings.style == "path" || settings.style != "virtual" && o.BaseEndpoint != nil
+		o.EndpointResolverV2 = regionResolver{s}
+		o.Retryer, o.RetryMaxAttempts = s.newRetryer(), maxAttempts
+		// By default the SDK sends a CRC, and over TLS in a trailer, which many servers refuse. Uploads have an MD5 instead.
+		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		o.ContinueHeaderThresholdBytes = -1
+		o.APIOptions = append(o.APIOptions, signPortably)
 	})
-	if err != nil {
-		return permanent{err}
+	if err == nil && s.client.Options().BaseEndpoint == nil && !regionName.MatchString(s.firstRegion) {
+		return fmt.Errorf("%.100q is not the name of a region, such as eu-central-1", s.firstRegion)
 	}
-	err = send(c)
-	return cmp.Or(c.err, err)
+	return err
 }
 
-// RoundTrip implements http.RoundTripper.
-func (c *client) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := c.exchange(c.address(r))
-	c.err = err
-	return response, err
+// regionResolver addresses each attempt to the region that the server has named last.
+type regionResolver struct{ store *store }
+
+// ResolveEndpoint implements awss3.EndpointResolverV2.
+func (r regionResolver) ResolveEndpoint(ctx context.Context, p awss3.EndpointParameters) (endpoints.Endpoint, error) {
+	p.Region = r.store.region.Load()
+	return awss3.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, p)
 }
 
-// address returns a request for the stand-in as a signed request for the bucket.
-func (c *client) address(r *http.Request) *http.Request {
-	u := c.store.settings.bucketURL(c.store.bucket, c.region)
-	u.Path += strings.TrimPrefix(r.URL.Path, "/"+standIn)
-	u.RawPath = s3utils.EncodePath(u.Path)
-	u.RawQuery = r.URL.RawQuery
-	r = r.Clone(c.ctx)
-	r.URL, r.Host = &u, u.Host
-	r.Header.Set("Accept-Encoding", "identity") // offsets and sizes are those of the object
-	maps.Copy(r.Header, c.header)
-	if c.createOnly {
-		r.Header.Set("If-None-Match", "*")
+// signPortably makes the SDK sign as the AWS command line does. The signature covers the body over TLS too, which a
+// bucket's policy may require. It does not cover Accept-Encoding, which Google and some proxies rewrite, and the query
+// has no x-id, which only the SDK sends.
+func signPortably(stack *middleware.Stack) error {
+	hash := &v4.ComputePayloadSHA256{}
+	_, err := stack.Finalize.Swap(hash.ID(), hash)
+	trim := func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
+		r := in.Request.(*smithyhttp.Request)
+		r.Header.Del("Accept-Encoding")
+		query := r.URL.Query()
+		query.Del("x-id")
+		r.URL.RawQuery = query.Encode()
+		return next.HandleFinalize(ctx, in)
 	}
-	return c.sign(r)
+	return cmp.Or(err, stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("Trim", trim), "Signing", middleware.Before))
 }
 
-func (c *client) sign(r *http.Request) *http.Request {
-	return signer.SignV4(*r, c.keys.AccessKeyID, c.keys.SecretAccessKey, c.keys.SessionToken, c.region)
+// newTransport returns a transport that speaks HTTP/1.1, so that the end of a stalled request closes its connection.
+func newTransport(config *tls.Config) *http.Transport {
+	return &http.Transport{
+		Proxy: proxyFor,
+		// A dial outlives the request that started it.
+		DialContext:         (&net.Dialer{Timeout: lastStallLimit}).DialContext,
+		TLSClientConfig:     config,
+		TLSHandshakeTimeout: lastStallLimit,
+		IdleConnTimeout:     lastStallLimit,
+		MaxConnsPerHost:     maxConns,
+		MaxIdleConnsPerHost: maxIdleConns,
+	}
 }
 
-// exchange sends a request. Unless the answer is a download, it is read to its end, which frees the connection.
-func (c *client) exchange(r *http.Request) (*http.Response, error) {
-	response, err := c.follow(r)
-	if err != nil {
-		return nil, err
+// proxyFor follows HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+func proxyFor(r *http.Request) (*url.URL, error) {
+	if r.Context().Value(directKey{}) == true {
+		return nil, nil
 	}
-	c.date, err = http.ParseTime(response.Header.Get("Date"))
-	if err != nil {
-		c.date = time.Now()
-	}
-	ok := response.StatusCode == http.StatusOK || response.StatusCode == http.StatusPartialContent
-	if ok && r.Method == http.MethodGet && r.URL.RawQuery == "" {
-		// minio-go fails without Last-Modified, and with an Expires that is not a date. A download needs neither.
-		response.Header.Set("Last-Modified", c.date.UTC().Format(http.TimeFormat))
-		response.Header.Del("Expires")
-		return response, nil
-	}
-	body, err := buffer(response)
-	if err != nil {
-		return nil, err
-	}
-	// minio-go takes any XML or HTML for an empty listing, and so for a location without backups.
-	if ok && r.URL.Query().Has("list-type") && !listingElement.Match(body) {
-		return nil, fmt.Errorf("the answer is not a listing; check the endpoint: %.100q", body)
-	}
-	return response, nil
-}
-
-// buffer reads and closes the body of a response, and replaces it with a copy.
-func buffer(response *http.Response) ([]byte, error) {
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
-	if len(body) > maxAnswerBytes {
-		return nil, permanent{errors.New("the answer is larger than 8 MiB; check the endpoint")}
-	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
-	return body, err
+	return http.ProxyFromEnvironment(r)
 }

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
 // issue plays STS, the portal of single sign-on, the agent of a container and the metadata service. It checks each
@@ -43,6 +45,7 @@ func issue(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/task":
 		asJSON(strings.TrimSpace("task at " + r.Host + " " + r.Header.Get("Authorization")))
 	case r.Method == "PUT" && r.URL.Path == "/latest/api/token":
+		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "300")
 		io.WriteString(w, "v2")
 	case r.URL.Path == roles && r.Header.Get("X-Aws-Ec2-Metadata-Token") == "v2":
 		io.WriteString(w, "role")
@@ -55,8 +58,8 @@ func issue(w http.ResponseWriter, r *http.Request) {
 
 const (
 	noKey        = "AWS_ACCESS_KEY_ID="
-	withInstance = "AWS_EC2_METADATA_DISABLED="
-	withTask     = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/task"
+	withInstance = "AWS_EC2_METADATA_DISABLED=" // testkit.IsolateFromAWS has moved the service to loopback
+	withTask     = "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1/task"
 )
 
 // home makes a home directory with profiles, and returns the variables that lead there.
@@ -64,40 +67,42 @@ func home(t *testing.T, token string) []string {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"credentials": "[default]\naws_access_key_id=file\naws_secret_access_key=secret of file\n" +
-			"[self]\nAWS_ACCESS_KEY_ID = own\naws_secret_access_key = secret of own\n[half]\naws_access_key_id = half",
+			"[self]\nAWS_ACCESS_KEY_ID = own\naws_secret_access_key = secret of own",
 		"config": `[default]
-			aws_access_key_id = overridden
-			[profile region]
-			region = eu-west-1
-			[profile role]
-			role_arn = first
-			source_profile = default
-			[profile chain]
-			role_arn = second
-			source_profile = role
-			external_id = !
-			[profile self]
-			role_arn = first
-			source_profile = self
-			[profile cycle]
-			role_arn = first
-			source_profile = cycle
-			[profile machine]
-			role_arn = first
-			credential_source = Ec2InstanceMetadata
-			[profile mfa]
-			role_arn = first
-			source_profile = default
-			mfa_serial = 1
-			[profile web]
-			role_arn = profile
-			web_identity_token_file = ` + token + `
-			[profile sso]
-			sso_session = work
-			sso_account_id = 1
-			sso_role_name = backups
-			[sso-session work]
-			sso_region = eu-west-1`,
+aws_access_key_id = overridden
+aws_secret_access_key = overridden
+[profile region]
+region = eu-west-1
+[profile role]
+role_arn = first
+source_profile = default
+[profile chain]
+role_arn = second
+source_profile = role
+external_id = !
+[profile self]
+role_arn = first
+source_profile = self
+[profile cycle]
+role_arn = first
+source_profile = cycle
+[profile machine]
+role_arn = first
+credential_source = Ec2InstanceMetadata
+[profile mfa]
+role_arn = first
+source_profile = default
+mfa_serial = 1
+[profile web]
+role_arn = profile
+web_identity_token_file = ` + token + `
+[profile sso]
+sso_session = work
+sso_account_id = 1
+sso_role_name = backups
+[sso-session work]
+sso_start_url = https://portal
+sso_region = eu-west-1`,
 		// The name is the SHA-1 of "work".
 		"sso/cache/e274eeff768c6396088ec6eb091f4bf4d47ab1e0.json": `{"accessToken":"login","expiresAt":"2001-01-01T00:00:00Z"}`,
 	} {
@@ -109,14 +114,14 @@ func home(t *testing.T, token string) []string {
 }
 
 func TestCredentials_Chain(t *testing.T) {
-	token := writeFile(t, "jwt\n")
+	token := writeFile(t, "jwt")
 	files := home(t, token)
 	web := []string{"AWS_WEB_IDENTITY_TOKEN_FILE=" + token, "AWS_ROLE_ARN=pod"}
 	profile := func(name string, more ...string) []string {
 		return append([]string{noKey, withInstance, "AWS_PROFILE=" + name}, more...)
 	}
 	for want, variables := range map[string][]string{
-		"env":  append(web, withTask, "AWS_PROFILE=missing"),
+		"env":  append(web, withTask, "AWS_PROFILE=role"),
 		"file": {noKey, withTask},
 		"pod for jwt at sts.us-east-1.amazonaws.com": append(web, noKey, withTask),
 		"pod for jwt at first":                       profile("machine", append(web, "AWS_ENDPOINT_URL_STS=first")...),
@@ -124,28 +129,26 @@ func TestCredentials_Chain(t *testing.T) {
 		"pod for jwt at sts.eu-west-1.amazonaws.com": profile("region", append(web, withTask)...),
 		"pod for jwt at sts":                         profile("region", append(web, "AWS_ENDPOINT_URL_STS=http://sts")...),
 		"profile for jwt at all":                     profile("web", "AWS_ENDPOINT_URL=http://all"),
-		"task at 169.254.170.2":                      profile("region", withTask),
+		"task at 127.0.0.1":                          profile("region", withTask),
 		"task at 127.0.0.1 word":                     profile("region", "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1/task", "AWS_CONTAINER_AUTHORIZATION_TOKEN=word"),
-		"task at 169.254.170.23 jwt":                 profile("region", "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://169.254.170.23/task", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="+token),
-		"instance at 169.254.169.254":                profile("region"),
-		"instance at metadata":                       profile("region", "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://metadata/"),
+		"task at 127.0.0.1 jwt":                      profile("region", withTask, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="+token),
+		"instance at 127.0.0.1:1":                    profile("region"),
+		"instance at 127.0.0.2":                      profile("region", "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://127.0.0.2/"),
 		"second by first by file!":                   profile("chain"),
 		"first by own":                               profile("self"),
-		"first by instance at 169.254.169.254":       profile("machine"),
+		"first by instance at 127.0.0.1:1":           profile("machine"),
 		"sso":                                        profile("sso"),
 
 		// A source that is configured wrongly never leads to the next one.
 		"error: set both AWS_ACCESS_KEY_ID":      {"AWS_SECRET_ACCESS_KEY="},
-		`error: no profile "missing"`:            profile("missing"),
-		"error: needs both aws_access_key_id":    profile("half"),
-		"error: leads back":                      profile("cycle"),
-		"error: needs the role of the instance":  profile("machine", withTask),
-		"error: FULL_URI must be https":          profile("region", "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://agent/task", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="+token),
-		"error: not the name of a region":        profile("web", "AWS_ENDPOINT_URL_S3=server", "AWS_REGION=example/"),
-		"error: assume role: the endpoint":       profile("role", "AWS_ENDPOINT_URL_STS=http://ann:sesame@sts:port"),
+		"error: profile, missing":                profile("missing"),
+		"error: failed to load assume role":      profile("cycle"),
+		"error: only loopback":                   profile("region", "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://0.0.0.0/task", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="+token),
+		"error: invalid input region":            profile("web", "AWS_ENDPOINT_URL_S3=server", "AWS_REGION=example/"),
+		"error: must be a URL":                   profile("role", "AWS_ENDPOINT_URL_STS=http://ann:sesame@sts:port"),
 		"error: MFA":                             profile("mfa"),
-		"error: web identity: open missing":      profile("region", "AWS_WEB_IDENTITY_TOKEN_FILE=missing"),
-		"error: role of the container: 400":      profile("region", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=/other"),
+		"error: open missing":                    profile("region", append(web, "AWS_WEB_IDENTITY_TOKEN_FILE=missing")...),
+		"error: failed to load credentials":      profile("region", "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1/other"),
 		"error: none are set: set AWS_ACCESS_KE": {noKey, "AWS_PROFILE=region"},
 	} {
 		t.Run("", func(t *testing.T) {
@@ -153,9 +156,12 @@ func TestCredentials_Chain(t *testing.T) {
 				setenv(t, files...)
 				setenv(t, variables...)
 				m.fail("credentials", always, issue)
-				_, err := m.store().Get(t.Context(), "a")
+				_, err := Open("s3://bkt/p")
+				if err == nil {
+					_, err = m.store().Get(t.Context(), "a")
+				}
 				if text, ok := strings.CutPrefix(want, "error: "); ok {
-					wantError(t, err, "get credentials", text)
+					wantError(t, err, text)
 					if m.count("get") > 0 || errors.Is(err, fs.ErrNotExist) || strings.Contains(err.Error(), "sesame") {
 						t.Errorf("%v, after %d requests", err, m.count("get"))
 					}
@@ -188,11 +194,12 @@ func TestCredentials_Refresh(t *testing.T) {
 		setenv(t, noKey, withTask)
 		m.fail("credentials", 3, issue)
 		s := m.store()
+		const stalled = -1 // the SDK decides how often it tries
 		after := func(pause time.Duration, fetches int) {
 			t.Helper()
 			time.Sleep(pause)
 			must(t, s.Delete(t.Context(), "a"))
-			if m.count("credentials") != fetches || m.last().Header.Get("X-Amz-Security-Token") != "token" {
+			if n := m.count("credentials"); n != fetches && fetches != stalled || m.last().Header.Get("X-Amz-Security-Token") != "token" {
 				t.Fatalf("%d fetches; want %d", m.count("credentials"), fetches)
 			}
 		}
@@ -202,8 +209,9 @@ func TestCredentials_Refresh(t *testing.T) {
 		m.fail("delete", 1, refuse(400, "ExpiredToken"))
 		after(0, 3)
 		m.fail("credentials", always, hang)
-		after(40*time.Minute, 4) // the old ones are still valid
-		after(time.Minute, 4)
+		after(40*time.Minute, stalled) // the old ones are still valid
+		time.Sleep(time.Minute)
+		after(time.Minute, m.count("credentials"))
 		time.Sleep(20 * time.Minute)
 		start := time.Now()
 		wantError(t, s.Delete(t.Context(), "a"), "get credentials", "no progress")
@@ -236,6 +244,7 @@ func TestCredentials_FailingServices(t *testing.T) {
 		within       time.Duration
 	}{
 		{withInstance, "none are set", hang, instanceLimit},
+		{"AWS_EC2_METADATA_DISABLED=true", "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", hang, 0},
 		{withTask, "no access key", reply("{}"), 15 * time.Second},
 	} {
 		t.Run(c.want, func(t *testing.T) {
@@ -257,14 +266,21 @@ func TestCredentials_Process(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil && runtime.GOOS == "windows" {
 		t.Skip(err)
 	}
-	file := writeFile(t, `[a "b c"]`+"\n"+`keys = {\"Version\":1,\"AccessKeyId\":\"key\",\"SecretAccessKey\":\"secret\",\"Expiration\":\"2030-01-01T00:00:00Z\"}`+"\ntext = sesame")
-	command := `git config --file="` + file + `" `
-	keys, err := fromProcess(t.Context(), command+`'a.b c.keys'`)
-	if err != nil || keys.AccessKeyID != "key" || keys.SecretAccessKey != "secret" || keys.Expiration.Year() != 2030 {
+	file := writeFile(t, "[a]\n"+`keys = {\"Version\":1,\"AccessKeyId\":\"key\",\"SecretAccessKey\":\"secret\"}`+"\ntext = sesame")
+	retrieve := func(name string) (aws.Credentials, error) {
+		setenv(t, "AWS_CONFIG_FILE="+writeFile(t, "[default]\ncredential_process = git config --file="+file+" "+name))
+		s, err := Open("s3://bkt")
+		must(t, err)
+		return s.(*store).credentials.Retrieve(t.Context())
+	}
+	if keys, err := retrieve("a.keys"); err != nil || keys.AccessKeyID != "key" || keys.SecretAccessKey != "secret" {
 		t.Errorf("%+v, %v", keys, err)
 	}
-	_, err = fromProcess(t.Context(), command+`"a.b c.text"`)
+	_, err := retrieve("a.text")
 	wantError(t, err, "did not print credentials")
-	_, err = fromProcess(t.Context(), command+"nonsense")
-	wantError(t, err, "credential_process git: exit status", "nonsense")
+	if strings.Contains(err.Error(), "sesame") {
+		t.Error(err)
+	}
+	_, err = retrieve("a.missing")
+	wantError(t, err, "credential_process: exit status")
 }

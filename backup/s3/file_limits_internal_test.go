@@ -12,14 +12,11 @@ import (
 func TestFiles_OverTheLimit(t *testing.T) {
 	large := writeFile(t, "")
 	must(t, os.Truncate(large, textfile.PEMBytesMax+1))
-	for _, variable := range []string{"AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"} {
-		withMock(t, func(t *testing.T, m *mock) {
-			store := m.store()
-			setenv(t, noKey, "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1/task", variable+"="+large)
-			_, err := store.Get(t.Context(), "a")
-			wantError(t, err, "over the limit of 1 MiB")
+	for variable, want := range map[string]string{"AWS_CONFIG_FILE": "1 MiB", "AWS_SHARED_CREDENTIALS_FILE": "1 MiB", "AWS_CA_BUNDLE": "4 MiB"} {
+		t.Run(variable, func(t *testing.T) {
+			t.Setenv(variable, large)
+			_, err := Open("s3://bkt")
+			wantError(t, err, "over the limit of "+want)
 		})
 	}
-	_, err := newTransport(large)
-	wantError(t, err, "over the limit of 4 MiB")
 }

@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"context"
 	"crypto/hmac"
+	"crypto/md5"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/xml"
 	"fmt"
 	"hash/crc32"
@@ -81,10 +83,14 @@ func withMock(t *testing.T, test func(*testing.T, *mock)) {
 	})
 }
 
+// setenv sets variables, and removes those without a value.
 func setenv(t *testing.T, settings ...string) {
 	for _, setting := range settings {
 		name, value, _ := strings.Cut(setting, "=")
 		t.Setenv(name, value)
+		if value == "" {
+			os.Unsetenv(name)
+		}
 	}
 }
 
@@ -105,7 +111,7 @@ func (m *mock) storeAt(location string, config Config) backup.Store {
 		m.t.Fatal(err)
 	}
 	s.(*store).firstPart = mockPartBytes
-	transport := s.(*store).settings.transport.(*http.Transport)
+	transport := s.(*store).transport.(*http.Transport)
 	transport.Proxy, transport.DialContext, transport.DialTLSContext = nil, m.dial, m.dial
 	m.t.Cleanup(transport.CloseIdleConnections)
 	return s
@@ -183,6 +189,8 @@ func (m *mock) fail(kind string, times int, handler http.HandlerFunc) {
 // otherRange is the key of a value in the context of a request that replaces its Range.
 type otherRange struct{}
 
+const markHeader = "X-Amz-Meta-Upload"
+
 const always = 1 << 30
 
 func kindOf(r *http.Request) string {
@@ -219,6 +227,12 @@ func (m *mock) serve(w http.ResponseWriter, r *http.Request) {
 	if !isSigned(r, body) {
 		refuse(403, "SignatureDoesNotMatch")(w, r)
 		return
+	}
+	if strings.Contains(r.Header.Get("Authorization"), "accept-encoding") || r.URL.Query().Has("x-id") || r.Header.Get("Accept-Encoding") != "identity" {
+		m.t.Errorf("not every server accepts %s %s with %v", r.Method, r.URL, r.Header)
+	}
+	if sum := md5.Sum(body); r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) {
+		m.t.Errorf("a bucket with Object Lock refuses %s without its MD5", r.URL)
 	}
 	key := r.URL.Path[1:]
 	if !strings.HasPrefix(r.Host, "bkt.") {
@@ -319,7 +333,7 @@ func signedBy(r *http.Request) (key, region string) {
 	return "", ""
 }
 
-// isSigned checks a signature of version 4, without minio-go.
+// isSigned checks a signature of version 4, without the SDK.
 func isSigned(r *http.Request, body []byte) bool {
 	match := authorization.FindStringSubmatch(r.Header.Get("Authorization"))
 	if match == nil {
@@ -333,9 +347,6 @@ func isSigned(r *http.Request, body []byte) bool {
 		canonical += name + ":" + r.Header.Get(name) + "\n"
 	}
 	payload := fmt.Sprintf("%x", sha256.Sum256(body))
-	if len(body) == 0 && r.Header.Get("X-Amz-Content-Sha256") == "UNSIGNED-PAYLOAD" {
-		payload = "UNSIGNED-PAYLOAD"
-	}
 	canonical += "\n" + signedHeaders + "\n" + payload
 	text := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", r.Header.Get("X-Amz-Date"), scope, sha256.Sum256([]byte(canonical)))
 	key := []byte("AWS4secret of " + match[1])
@@ -438,7 +449,7 @@ func must(t *testing.T, err error) {
 func wantError(t *testing.T, err error, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
-		if err == nil || !strings.Contains(err.Error(), part) || strings.Contains(err.Error(), standIn) {
+		if err == nil || !strings.Contains(err.Error(), part) || strings.Contains(err.Error(), "operation error S3") {
 			t.Fatalf("the error is %v; want one with %q", err, part)
 		}
 	}

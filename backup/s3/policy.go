@@ -4,48 +4,50 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"regexp"
 	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/quorate/quorate/backup"
 )
 
 // This file has what the policy of a bucket may demand of an upload, and how servers word their refusals.
 
-const (
-	encryptionHeader = "X-Amz-Server-Side-Encryption"
-	kmsKeyHeader     = encryptionHeader + "-Aws-Kms-Key-Id"
-	// kmsKeyBytesMax is the limit of KMS for the id of a key.
-	kmsKeyBytesMax = 2048
-)
+// kmsKeyBytesMax is the limit of KMS for the id of a key.
+const kmsKeyBytesMax = 2048
 
-// encryptionHeaders returns the headers of a request that begins an object. The parts of an upload must not have them.
-func encryptionHeaders(config Config) (http.Header, error) {
+// encryption is what the request that begins an object asks for. The zero value leaves it to the bucket's default.
+type encryption struct {
+	method types.ServerSideEncryption
+	key    *string
+}
+
+func parseEncryption(config Config) (encryption, error) {
 	method, key := config.Encryption, config.KMSKeyID
 	if method == "" && key != "" {
 		method = "aws:kms"
 	}
 	switch {
 	case method == "":
-		return nil, nil
+		return encryption{}, nil
 	case method != "AES256" && method != "aws:kms" && method != "aws:kms:dsse":
-		return nil, fmt.Errorf("the server-side encryption is %.40q: must be AES256, aws:kms or aws:kms:dsse", method)
+		return encryption{}, fmt.Errorf("the server-side encryption is %.40q: must be AES256, aws:kms or aws:kms:dsse", method)
 	case key == "":
-		return http.Header{encryptionHeader: {method}}, nil
+		return encryption{method: types.ServerSideEncryption(method)}, nil
 	case method == "AES256":
-		return nil, errors.New("the server-side encryption AES256 takes no KMS key: use aws:kms")
+		return encryption{}, errors.New("the server-side encryption AES256 takes no KMS key: use aws:kms")
 	case len(key) > kmsKeyBytesMax || strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return nil, fmt.Errorf("%.100q is not the id, alias or ARN of a KMS key", key)
+		return encryption{}, fmt.Errorf("%.100q is not the id, alias or ARN of a KMS key", key)
 	}
-	return http.Header{encryptionHeader: {method}, kmsKeyHeader: {key}}, nil
+	return encryption{types.ServerSideEncryption(method), &key}, nil
 }
 
-// encryptionAdvice returns what else may be wrong if an upload is denied. S3 does not say which
+// advice returns what else may be wrong if an upload is denied. S3 does not say which
 // condition of a policy has failed.
-func (s *settings) encryptionAdvice() string {
+func (e encryption) advice() string {
 	const names = "--backup-sse and --backup-sse-kms-key-id (Config.Encryption, Config.KMSKeyID)"
-	switch s.encryption.Get(encryptionHeader) {
+	switch e.method {
 	case "":
 		return "if the bucket's policy requires the header x-amz-server-side-encryption, set " + names
 	case "AES256":
@@ -58,12 +60,13 @@ func (s *settings) encryptionAdvice() string {
 // commit sends the request that makes an object appear. A policy may deny it without If-None-Match, while that header
 // replaces no object, and some servers reject it. So commit begins with the form that has succeeded last, and tries
 // the other form after a refusal.
-func (u *upload) commit(r *request, send func(*client) error) error {
+func (u *upload) commit(r *request, send func(ifNoneMatch *string) error) error {
 	try := func(createOnly bool) error {
-		err := u.store.do(u.ctx, r, func(c *client) error {
-			c.createOnly = createOnly
-			return send(c)
-		})
+		var ifNoneMatch *string
+		if createOnly {
+			ifNoneMatch = new("*")
+		}
+		err := r.explain(u.ctx, send(ifNoneMatch))
 		if err == nil {
 			u.store.createOnly.Store(createOnly)
 		}
@@ -91,5 +94,5 @@ var (
 
 // isLock reports whether the server protects an object on purpose.
 func (e serverError) isLock() bool {
-	return lockCode.MatchString(e.answer.Code) || lockMessage.MatchString(e.answer.Message)
+	return lockCode.MatchString(e.code) || lockMessage.MatchString(e.message)
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/minio/minio-go/v7"
-
 	"github.com/quorate/quorate/backup"
 )
 
@@ -96,7 +94,7 @@ func TestServerError_Locks(t *testing.T) {
 		fmt.Sprintf(denied, "DeleteObject", "because no identity-based policy allows the s3:DeleteObject action"): false,
 	} {
 		code, message, _ := strings.Cut(answer, " ")
-		if err := (serverError{answer: minio.ErrorResponse{Code: code, Message: message}}); errors.Is(err, backup.ErrLocked) != want {
+		if err := (serverError{code: code, message: message}); errors.Is(err, backup.ErrLocked) != want {
 			t.Errorf("%s: a lock is %v", answer, !want)
 		}
 	}

@@ -34,7 +34,7 @@ var passingFaults = map[string]fault{
 	"slow down": {"SlowDown: as the server says (status 503)", refuse(503, "SlowDown")},
 	"timeout":   {"RequestTimeout", refuse(400, "RequestTimeout")},
 	"rate":      {"status 429", refuse(429, "TooMany")},
-	"gateway":   {"502 Bad Gateway", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) }},
+	"gateway":   {"Bad Gateway (status 502)", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(502) }},
 	"closed":    {"EOF", hangUp},
 	"no answer": {"no progress for 30s", hang},
 	"stalled error": {"no progress for 30s", func(w http.ResponseWriter, r *http.Request) {
@@ -137,6 +137,20 @@ func TestStore_EndsWithItsContext(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Some servers name the region only in the body.
+func TestStore_FollowsTheRegionInAnError(t *testing.T) {
+	eachOperation(t, func(t *testing.T, m *mock, kind string, operation func() error) {
+		m.fail(kind, 1, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusBadRequest)
+			io.WriteString(w, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>garage</Region></Error>")
+		})
+		must(t, operation())
+		if _, region := signedBy(m.last()); region != "garage" {
+			t.Errorf("signed for %s", region)
+		}
+	})
 }
 
 func TestStore_FollowsTheBucketToItsRegion(t *testing.T) {

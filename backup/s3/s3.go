@@ -1,5 +1,5 @@
-// Package s3 is a backup.Store in Amazon S3, or in a server that speaks its protocol. It finds its settings and
-// credentials as the AWS tools do; docs/reference/backups.md lists them, and the rights that it needs.
+// Package s3 is a backup.Store in Amazon S3, or in a server that speaks its protocol. The AWS SDK finds its
+// settings and credentials; docs/reference/backups.md lists them, and the rights that it needs.
 //
 // A failing server consumes only a bounded amount of time, sockets and memory: each request is retried a few
 // times, and ends if it makes no progress. What is stored, and when, is left to package backup.
@@ -15,18 +15,19 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/minio/minio-go/v7"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/quorate/quorate/backup"
 )
 
 const (
-	scheme = "s3://"
+	scheme    = "s3://"
+	listRight = "s3:ListBucket"
 	// maxPages ends a listing that has no end. At 1,000 names a page, it allows a file a minute for nine years.
 	maxPages = 5000
 )
@@ -58,18 +59,15 @@ func New(location string, config Config) (backup.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings, err := loadSettings(config)
+	s := &store{bucket: bucket, prefix: prefix, firstPart: firstPartBytes}
+	s.encryption, err = parseEncryption(config)
+	if err == nil {
+		err = s.configure(config)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", location, err)
 	}
-	return &store{
-		bucket:      bucket,
-		prefix:      prefix,
-		firstPart:   firstPartBytes,
-		settings:    settings,
-		credentials: credentialCache{fetch: settings.fetchCredentials},
-		region:      settings.region,
-	}, nil
+	return s, nil
 }
 
 var bucketName = regexp.MustCompile(`^[\w.~-]+$`)
@@ -98,16 +96,18 @@ func parseLocation(location string) (bucket, prefix string, err error) {
 
 // store is a prefix in a bucket.
 type store struct {
-	bucket      string
-	prefix      string // empty, or with a slash at its end
-	firstPart   int    // firstPartBytes, but less in tests
-	settings    *settings
-	credentials credentialCache
-	sweeper     sweeper
-	createOnly  atomic.Bool // whether the last object was stored with If-None-Match
+	bucket     string
+	prefix     string // empty, or with a slash at its end
+	firstPart  int    // firstPartBytes, but less in tests
+	encryption encryption
+	sweeper    sweeper
+	createOnly atomic.Bool // whether the last object was stored with If-None-Match
 
-	mu     sync.Mutex // guards region
-	region string     // settings.region, until the server names another region
+	client      *awss3.Client
+	transport   http.RoundTripper
+	credentials *aws.CredentialsCache
+	firstRegion string                 // of the settings
+	region      atomic.Pointer[string] // firstRegion, until the server names another region
 }
 
 // String implements backup.Store.
@@ -122,33 +122,33 @@ func (s *store) List(ctx context.Context, prefix string) ([]backup.Object, error
 // directory bucket.
 func (s *store) ListFirst(ctx context.Context, prefix string, count int) ([]backup.Object, error) {
 	var objects []backup.Object
-	var token string
+	input := &awss3.ListObjectsV2Input{Bucket: &s.bucket, Prefix: new(s.prefix + prefix), Delimiter: new("/")}
 	for range maxPages {
-		var page minio.ListBucketV2Result
-		r := &request{verb: "list", key: s.prefix + prefix, right: "s3:ListBucket"}
-		err := s.do(ctx, r, func(c *client) (err error) {
-			page, err = c.ListObjectsV2(standIn, r.key, "", token, "/", count)
-			return err
-		})
+		input.MaxKeys = nil
+		if count > 0 {
+			input.MaxKeys = new(int32(count))
+		}
+		r := &request{store: s, verb: "list", key: *input.Prefix, right: listRight}
+		page, err := s.client.ListObjectsV2(ctx, input, r.send)
 		if err != nil {
-			return nil, err
+			return nil, r.explain(ctx, err)
 		}
 		for _, object := range page.Contents {
-			name, ok := s.nameOf(object.Key)
+			name, ok := s.nameOf(aws.ToString(object.Key))
 			if ok && strings.HasPrefix(name, prefix) {
-				objects = append(objects, backup.Object{Name: name, Size: object.Size})
+				objects = append(objects, backup.Object{Name: name, Size: aws.ToInt64(object.Size)})
 			}
 		}
 		if count > 0 && !slices.IsSortedFunc(objects, func(a, b backup.Object) int { return strings.Compare(a.Name, b.Name) }) {
 			count = 0
 		}
-		if !page.IsTruncated || count > 0 && len(objects) >= count {
+		if !aws.ToBool(page.IsTruncated) || count > 0 && len(objects) >= count {
 			return objects, nil
 		}
-		if page.NextContinuationToken == token {
-			return nil, fmt.Errorf("list %s: the server repeats a page", s)
+		if token := aws.ToString(page.NextContinuationToken); token == "" || token == aws.ToString(input.ContinuationToken) {
+			return nil, fmt.Errorf("list %s: the server repeats a page, or sends no continuation token", s)
 		}
-		token = page.NextContinuationToken
+		input.ContinuationToken = page.NextContinuationToken
 	}
 	return nil, fmt.Errorf("list %s: the listing has more than %d pages: give the backups a prefix of their own", s, maxPages)
 }
@@ -161,11 +161,10 @@ func (s *store) nameOf(key string) (string, bool) {
 
 // Delete implements backup.Store.
 func (s *store) Delete(ctx context.Context, name string) error {
-	r := &request{verb: "delete", key: s.prefix + name, right: "s3:DeleteObject"}
+	r := &request{store: s, verb: "delete", key: s.prefix + name, right: "s3:DeleteObject"}
 	r.advice = "if nodes are not meant to delete, set a very long --backup-keep (Schedule.Keep)"
-	err := s.do(ctx, r, func(c *client) error {
-		return c.RemoveObject(ctx, standIn, r.key, minio.RemoveObjectOptions{})
-	})
+	_, err := s.client.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &s.bucket, Key: &r.key}, r.send)
+	err = r.explain(ctx, err)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -1,107 +1,122 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
 	"regexp"
 	"strings"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/smithy-go/logging"
 
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
-const (
-	// maxConns bounds the sockets to one host. A node has a backup, a log segment and a heartbeat in flight.
-	maxConns = 32
-	// maxIdleConns is how many of them are kept for later requests.
-	maxIdleConns = 4
-)
-
-// settings are what Config, the variables and the profile say, in this order.
+// settings are what the variables and the profile say.
 type settings struct {
-	region    string
-	endpoint  *url.URL          // nil for Amazon S3
-	style     string            // "virtual" or "path", if the profile says where the name of the bucket belongs
-	sts       string            // the endpoint that gives out roles; empty for that of Amazon
-	keys      credentials.Value // of Config
-	transport http.RoundTripper
-
-	encryption http.Header // nil for the bucket's default
+	aws.Config
+	roots *x509.CertPool // the system's certificates and the CA bundle
+	style string         // "virtual" or "path", if the profile says where the name of the bucket belongs
 }
 
-var regionName = regexp.MustCompile(`^[\w-]+$`)
-
-func loadSettings(config Config) (*settings, error) {
-	files, err := readSharedFiles()
-	if err != nil {
-		return nil, err
+// loadSettings lets the SDK read the variables and the profile.
+func loadSettings(ctx context.Context, options ...func(*awsconfig.LoadOptions) error) (s settings, err error) {
+	files := []string{
+		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), awsconfig.DefaultSharedConfigFilename()),
+		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), awsconfig.DefaultSharedCredentialsFilename()),
 	}
-	profile := files.profile(profileName())
-	endpointOf := func(service string) string {
-		return cmp.Or(
-			os.Getenv("AWS_ENDPOINT_URL_"+strings.ToUpper(service)),
-			os.Getenv("AWS_ENDPOINT_URL"),
-			files["services "+profile["services"]][service+".endpoint_url"],
-			profile["endpoint_url"],
-		)
+	var endpoint string // of the last file
+	for _, file := range files {
+		text, err := readSharedFile(file)
+		if err != nil {
+			return s, err
+		}
+		// The AWS command line reads addressing_style, but the SDK does not.
+		s.style, endpoint = cmp.Or(profileSetting(text, "addressing_style"), s.style), profileSetting(text, "endpoint_url")
 	}
-	s := &settings{
-		region:    cmp.Or(config.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile["region"], "us-east-1"),
-		style:     profile["s3.addressing_style"],
-		sts:       endpointOf("sts"),
-		keys:      credentials.Value{AccessKeyID: config.AccessKeyID, SecretAccessKey: config.SecretAccessKey, SessionToken: config.SessionToken},
-		transport: config.Transport,
+	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
+		pem, err := textfile.ReadBytes(file, textfile.PEMBytesMax)
+		if err == nil {
+			pem, err = textfile.DecodePEM(pem)
+		}
+		if err != nil {
+			return s, fmt.Errorf("read AWS_CA_BUNDLE: %w", err)
+		}
+		options = append(options, awsconfig.WithCustomCABundle(bytes.NewReader(pem)))
 	}
-	if s.keys != (credentials.Value{}) && !isComplete(s.keys) {
-		return nil, errors.New("set both Config.AccessKeyID and Config.SecretAccessKey, or no credentials")
+	if s.roots, err = x509.SystemCertPool(); err != nil {
+		s.roots = x509.NewCertPool()
 	}
-	s.encryption, err = encryptionHeaders(config)
-	if err != nil {
-		return nil, err
-	}
-	if endpoint := cmp.Or(config.Endpoint, endpointOf("s3")); endpoint != "" {
-		s.endpoint, err = parseEndpoint(endpoint)
-	} else {
-		err = checkRegion(s.region)
-	}
-	if err == nil && s.transport == nil {
-		s.transport, err = newTransport(cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile["ca_bundle"]))
+	s.Config, err = awsconfig.LoadDefaultConfig(ctx, append(options,
+		awsconfig.WithSharedConfigFiles(files[:1]),
+		awsconfig.WithSharedCredentialsFiles(files[1:]),
+		awsconfig.WithDefaultRegion("us-east-1"),
+		awsconfig.WithDefaultsMode(aws.DefaultsModeStandard), // the mode "auto" would ask the metadata service
+		awsconfig.WithLogger(logging.Nop{}),
+		// The SDK adds the CA bundle to the pool of this client. The client itself must send nothing.
+		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
+			t.TLSClientConfig.RootCAs = s.roots
+			t.Proxy = func(*http.Request) (*url.URL, error) {
+				return nil, errors.New("the request bypasses the transport of the store")
+			}
+		})),
+	)...)
+	// If both files have the profile, the SDK drops the endpoint of the credentials file, and would send the backups to Amazon.
+	if err == nil && endpoint != "" && endpoint != aws.ToString(s.BaseEndpoint) && os.Getenv("AWS_ENDPOINT_URL") == "" {
+		return s, fmt.Errorf("move endpoint_url from %s to %s", files[1], files[0])
 	}
 	return s, err
 }
 
-// checkRegion refuses a region that would lead to a host outside Amazon.
-func checkRegion(region string) error {
-	if !regionName.MatchString(region) {
-		return fmt.Errorf("%.100q is not the name of a region, such as eu-central-1", region)
+// readSharedFile returns the text of ~/.aws/config or ~/.aws/credentials. It refuses a file that the SDK would skip in
+// silence, since the backups would then go to another server or use another identity. A service often cannot read the
+// home directory, so the default files may be unreadable.
+func readSharedFile(file string) (string, error) {
+	text, err := textfile.ReadBytes(file, textfile.SettingsBytesMax)
+	named := file == os.Getenv("AWS_CONFIG_FILE") || file == os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
+	switch {
+	case errors.Is(err, textfile.ErrTooLarge), err != nil && named && !errors.Is(err, fs.ErrNotExist):
+		return "", fmt.Errorf("read the settings for AWS: %w", err)
+	case bytes.HasPrefix(text, []byte("\ufeff")) || bytes.Contains(text, []byte{0}):
+		return "", fmt.Errorf("read %s: save it as UTF-8 without a byte order mark", file)
 	}
-	return nil
+	return string(text), nil
 }
 
-// resolveSTS returns the URL that gives out roles. It is checked late, since most sources of credentials do not need it.
-func resolveSTS(endpoint, region string) (string, error) {
-	if endpoint == "" {
-		return "https://" + amazonHost("sts", region), checkRegion(region)
+var (
+	profileLine = regexp.MustCompile(`^\s*\[\s*(?:profile\s+)?(.*?)\s*\]`)
+	settingLine = regexp.MustCompile(`^\s*(\w+)\s*=\s*(\S+)`)
+)
+
+// profileSetting returns a setting of the selected profile, whether it is nested or not.
+func profileSetting(text, name string) (value string) {
+	section, profile := "", cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+	for line := range strings.Lines(text) {
+		if match := profileLine.FindStringSubmatch(line); match != nil {
+			section = match[1]
+		} else if match := settingLine.FindStringSubmatch(line); match != nil && section == profile && strings.EqualFold(match[1], name) {
+			value = match[2]
+		}
 	}
-	u, err := parseEndpoint(endpoint)
-	if err != nil {
-		return "", err
-	}
-	return u.String(), nil
+	return value
 }
 
-// parseEndpoint accepts [SCHEME://]HOST[:PORT][/PATH]. Its error does not repeat the text, which may hold a password.
-func parseEndpoint(text string) (*url.URL, error) {
+// parseEndpoint accepts [SCHEME://]HOST[:PORT][/PATH], and returns nil for Amazon's endpoint. Its error does not repeat
+// the text, which may hold a password.
+func parseEndpoint(text string) (*string, error) {
+	if text == "" {
+		return nil, nil
+	}
 	if !strings.Contains(text, "://") {
 		text = "https://" + text
 	}
@@ -109,77 +124,5 @@ func parseEndpoint(text string) (*url.URL, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" {
 		return nil, errors.New("the endpoint (AWS_ENDPOINT_URL) must be a URL such as https://s3.example.com:9000")
 	}
-	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimRight(u.Path, "/")}, nil
-}
-
-func amazonHost(service, region string) string {
-	domain := "amazonaws.com"
-	switch {
-	case strings.HasPrefix(region, "cn-"):
-		domain = "amazonaws.com.cn"
-	case strings.HasPrefix(region, "eusc-"):
-		domain = "amazonaws.eu"
-	}
-	return service + "." + region + "." + domain
-}
-
-// bucketURL returns the URL to which a slash and a key are appended.
-func (s *settings) bucketURL(bucket, region string) url.URL {
-	u := url.URL{Scheme: "https", Host: amazonHost("s3", region)}
-	if s.endpoint != nil {
-		u = *s.endpoint
-	}
-	// A wildcard certificate does not cover a name with a dot.
-	fitsHost := s3utils.CheckValidBucketNameStrict(bucket) == nil && !strings.Contains(bucket, ".")
-	if s.style == "virtual" || s.style != "path" && s.endpoint == nil && fitsHost {
-		u.Host = bucket + "." + u.Host
-	} else {
-		u.Path += "/" + bucket
-	}
-	return u
-}
-
-// newTransport returns a transport that also trusts the certificates in the file caBundle. It speaks HTTP/1.1, so
-// that the end of a stalled request closes its connection.
-func newTransport(caBundle string) (*http.Transport, error) {
-	transport := &http.Transport{
-		Proxy: proxyFor,
-		// A dial outlives the request that started it.
-		DialContext:         (&net.Dialer{Timeout: lastStallLimit}).DialContext,
-		TLSHandshakeTimeout: lastStallLimit,
-		IdleConnTimeout:     lastStallLimit,
-		MaxConnsPerHost:     maxConns,
-		MaxIdleConnsPerHost: maxIdleConns,
-	}
-	if caBundle == "" {
-		return transport, nil
-	}
-	pem, err := textfile.ReadBytes(caBundle, textfile.PEMBytesMax)
-	if err != nil {
-		return nil, fmt.Errorf("read AWS_CA_BUNDLE: %w", err)
-	}
-	roots, err := x509.SystemCertPool()
-	if err != nil {
-		roots = x509.NewCertPool()
-	}
-	if !roots.AppendCertsFromPEM(textfile.PEM(pem)) {
-		return nil, fmt.Errorf("read AWS_CA_BUNDLE: %s has no certificate in PEM; %s", caBundle, textfile.PEMAdvice)
-	}
-	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
-	return transport, nil
-}
-
-type directKey struct{}
-
-// withoutProxy marks the requests for the credentials of this machine: a proxy would get those of its own machine.
-func withoutProxy(ctx context.Context) context.Context {
-	return context.WithValue(ctx, directKey{}, true)
-}
-
-// proxyFor follows HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
-func proxyFor(r *http.Request) (*url.URL, error) {
-	if r.Context().Value(directKey{}) != nil {
-		return nil, nil
-	}
-	return http.ProxyFromEnvironment(r)
+	return new(u.Scheme + "://" + u.Host + strings.TrimRight(u.EscapedPath(), "/")), nil
 }

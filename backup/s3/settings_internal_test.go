@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"net/url"
+	"os"
 	"strings"
 	"testing"
 
@@ -74,28 +76,48 @@ func TestOpen_RegionAndEndpoint(t *testing.T) {
 	}
 }
 
-func TestSettings_BucketURL(t *testing.T) {
-	endpoint, err := parseEndpoint("host")
-	must(t, err)
-	for want, u := range map[string]fmt.Stringer{
-		"https://host/bkt":                new((&settings{endpoint: endpoint}).bucketURL("bkt", "r")),
-		"https://s3.r.amazonaws.com/a.b":  new(new(settings).bucketURL("a.b", "r")),
-		"https://s3.r.amazonaws.com/Old_": new(new(settings).bucketURL("Old_", "r")),
+func TestOpen_SchemeAndBucket(t *testing.T) {
+	for _, c := range []struct{ endpoint, bucket, want string }{
+		{"host", "bkt", "https://host/bkt/a"},
+		{"", "a.b", "https://s3.us-east-1.amazonaws.com/a.b/a"},
+		{"", "Old_", "https://s3.us-east-1.amazonaws.com/Old_/a"},
 	} {
-		if u.String() != want {
-			t.Errorf("%s; want %s", u, want)
+		setenv(t, "AWS_ENDPOINT_URL="+c.endpoint)
+		var got string
+		s, err := New("s3://"+c.bucket, Config{AccessKeyID: "key", SecretAccessKey: "secret", Transport: recorder{&got}})
+		must(t, err)
+		must(t, s.Delete(t.Context(), "a"))
+		if got != c.want {
+			t.Errorf("%s; want %s", got, c.want)
 		}
 	}
 }
 
+// recorder is a transport that keeps the URL, and sends nothing.
+type recorder struct{ url *string }
+
+func (r recorder) RoundTrip(request *http.Request) (*http.Response, error) {
+	*r.url = request.URL.String()
+	return httptest.NewRecorder().Result(), nil
+}
+
 func TestOpen_BadSettings(t *testing.T) {
 	for want, variables := range map[string][]string{
-		"must be a URL":      {"AWS_ENDPOINT_URL=ftp://ann:sesame@host"},
-		"AWS_ENDPOINT_URL":   {"AWS_ENDPOINT_URL=http://ann:sesame@host:port"},
-		"name of a region":   {"AWS_ENDPOINT_URL=", "AWS_REGION=example.com/"},
-		"read AWS_CA_BUNDLE": {"AWS_CA_BUNDLE=missing"},
-		"no certificate":     {"AWS_CA_BUNDLE=" + writeFile(t, "text")},
-		"AWS_CONFIG_FILE":    {"AWS_CONFIG_FILE=" + t.TempDir()},
+		"must be a URL":       {"AWS_ENDPOINT_URL=ftp://ann:sesame@host"},
+		"AWS_ENDPOINT_URL":    {"AWS_ENDPOINT_URL=http://ann:sesame@host:port"},
+		"name of a region":    {"AWS_ENDPOINT_URL=", "AWS_REGION=example.com/"},
+		"read AWS_CA_BUNDLE":  {"AWS_CA_BUNDLE=missing"},
+		"no certificate":      {"AWS_CA_BUNDLE=" + writeFile(t, "text")},
+		"settings for AWS":    {"AWS_CONFIG_FILE=" + t.TempDir()},
+		"profile, missing":    {"AWS_PROFILE=missing"},
+		"partial credentials": {"AWS_SHARED_CREDENTIALS_FILE=" + writeFile(t, "[default]\naws_access_key_id = half")},
+		// The SDK would ignore these settings.
+		"move endpoint_url": {
+			"AWS_ENDPOINT_URL=", "AWS_CONFIG_FILE=" + writeFile(t, "[default]\nregion = a"),
+			"AWS_SHARED_CREDENTIALS_FILE=" + writeFile(t, "[default]\nendpoint_url = http://127.0.0.1:1"),
+		},
+		"save it as UTF-8":          {"AWS_CONFIG_FILE=" + writeFile(t, "\xff\xfe[\x00d\x00")},
+		"without a byte order mark": {"AWS_SHARED_CREDENTIALS_FILE=" + writeFile(t, "\ufeff[default]")},
 	} {
 		t.Run(want, func(t *testing.T) {
 			setenv(t, variables...)
@@ -110,11 +132,14 @@ func TestOpen_BadSettings(t *testing.T) {
 	wantError(t, err, "Config.SecretAccessKey")
 }
 
-// onLoopback returns a store with real sockets, which refuses all addresses but 127.0.0.1.
+// onLoopback returns a store with real sockets, which refuses all addresses but loopback unless config has a transport.
 func onLoopback(t *testing.T, location string, config Config) backup.Store {
 	s, err := New(location, config)
 	must(t, err)
-	transport := s.(*store).settings.transport.(*http.Transport)
+	if config.Transport != nil {
+		return s
+	}
+	transport := s.(*store).transport.(*http.Transport)
 	dial := transport.DialContext
 	transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if to, err := netip.ParseAddrPort(addr); err != nil || !to.Addr().IsLoopback() {
@@ -137,16 +162,28 @@ func TestOpen_CABundle(t *testing.T) {
 	t.Setenv("AWS_CA_BUNDLE", writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))))
 	_, err = onLoopback(t, "s3://bkt", config).List(t.Context(), "")
 	must(t, err)
+	setenv(t, "AWS_CONFIG_FILE="+writeFile(t, "[default]\nca_bundle = "+os.Getenv("AWS_CA_BUNDLE")), "AWS_CA_BUNDLE=")
+	_, err = onLoopback(t, "s3://bkt", config).List(t.Context(), "")
+	must(t, err)
+	config.Transport = server.Client().Transport // it replaces the bundle
+	s, err := New("s3://bkt", config)
+	must(t, err)
+	_, err = s.List(t.Context(), "")
+	must(t, err)
 }
 
 // Package net/http reads the proxy variables once, so TestMain sets them.
 func TestProxy_IsNotForTheRolesOfThisMachine(t *testing.T) {
-	for _, source := range [][]string{{withTask}, {withInstance, "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://metadata"}} {
+	for _, source := range []string{withTask, withInstance} {
 		withMock(t, func(t *testing.T, m *mock) {
-			setenv(t, append(source, noKey, "AWS_ENDPOINT_URL=http://server")...)
+			setenv(t, source, noKey, "AWS_ENDPOINT_URL=http://server")
 			m.fail("credentials", always, issue)
 			s := m.store()
-			s.(*store).settings.transport.(*http.Transport).Proxy = proxyFor // the mock is also the proxy
+			s.(*store).transport.(*http.Transport).Proxy = func(r *http.Request) (*url.URL, error) { // the mock is also the proxy
+				r = r.Clone(r.Context())
+				r.URL.Host = "server" // net/http has no proxy for loopback
+				return proxyFor(r)
+			}
 			must(t, s.Delete(t.Context(), "a"))
 			for _, r := range m.requests {
 				if proxied := r.URL.IsAbs(); proxied != (kindOf(r) == "delete") {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 	"time"
 )
 
@@ -42,9 +41,6 @@ type watchdog struct {
 	cancel context.CancelCauseFunc
 	limit  time.Duration
 	timer  *time.Timer
-	// sending is held while the body of the request is read. The transport may still read after an early answer, and
-	// the caller reuses the memory.
-	sending sync.Mutex
 }
 
 // explain replaces the error of a canceled request with the reason.
@@ -56,8 +52,6 @@ func (w *watchdog) explain(err error) error {
 }
 
 func (w *watchdog) end() {
-	w.sending.Lock()
-	defer w.sending.Unlock()
 	w.cancel(nil)
 	w.timer.Stop()
 }
@@ -67,15 +61,10 @@ type requestBody struct {
 	watchdog *watchdog
 }
 
-// Read is called when the transport has sent the previous bytes.
+// Read is called when the transport has sent the previous bytes. The transport may still read after an early answer,
+// when the caller reuses the memory, but the SDK closes the body before it returns.
 func (b requestBody) Read(p []byte) (int, error) {
-	w := b.watchdog
-	w.sending.Lock()
-	defer w.sending.Unlock()
-	if w.ctx.Err() != nil {
-		return 0, context.Cause(w.ctx)
-	}
-	w.timer.Reset(w.limit)
+	b.watchdog.timer.Reset(b.watchdog.limit)
 	return b.ReadCloser.Read(p)
 }
 

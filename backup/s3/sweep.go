@@ -7,7 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/minio/minio-go/v7"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 const (
@@ -74,38 +77,39 @@ func (s *store) abortAbandoned(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sweepLimit)
 	defer cancel()
-	var page minio.ListMultipartUploadsResult
-	var now time.Time
-	_ = s.do(ctx, &request{}, func(c *client) (err error) {
-		page, err = c.ListMultipartUploads(ctx, standIn, s.prefix, "", "", "/", 0)
-		now = c.date
-		return err
-	})
+	input := &awss3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &s.prefix, Delimiter: new("/")}
+	page, err := s.client.ListMultipartUploads(ctx, input, (&request{store: s}).send)
+	if err != nil {
+		return
+	}
+	now, ok := awsmiddleware.GetServerTime(page.ResultMetadata)
+	if !ok {
+		now = time.Now()
+	}
 	for _, u := range page.Uploads {
-		name, ok := s.nameOf(u.Key)
+		name, ok := s.nameOf(aws.ToString(u.Key))
 		if ok && scheduledName.MatchString(name) && !s.sweeper.isRunning(name) && s.isAbandoned(ctx, u, now) {
-			_ = s.do(ctx, &request{}, func(c *client) error { return c.AbortMultipartUpload(ctx, standIn, u.Key, u.UploadID) })
+			_ = s.abort(ctx, *u.Key, u.UploadId)
 		}
 	}
 }
 
 // isAbandoned reports whether an upload is known to be abandoned. now is the time of the server.
-func (s *store) isAbandoned(ctx context.Context, u minio.ObjectMultipartInfo, now time.Time) bool {
-	active := u.Initiated // zero if the server does not tell
-	page := minio.ListObjectPartsResult{IsTruncated: true}
-	for page.IsTruncated && now.Sub(active) > abandonedAfter {
-		marker := page.NextPartNumberMarker
-		err := s.do(ctx, &request{}, func(c *client) (err error) {
-			page, err = c.ListObjectParts(ctx, standIn, u.Key, u.UploadID, marker, 0)
-			return err
-		})
-		undated := slices.ContainsFunc(page.ObjectParts, func(part minio.ObjectPart) bool { return part.LastModified.IsZero() })
-		if err != nil || undated || page.IsTruncated && page.NextPartNumberMarker <= marker {
-			return !u.Initiated.IsZero() && now.Sub(u.Initiated) > maxUploadAge
+func (s *store) isAbandoned(ctx context.Context, u types.MultipartUpload, now time.Time) bool {
+	active := aws.ToTime(u.Initiated) // zero if the server does not tell
+	isAncient := !active.IsZero() && now.Sub(active) > maxUploadAge
+	pages := awss3.NewListPartsPaginator(s.client, &awss3.ListPartsInput{Bucket: &s.bucket, Key: u.Key, UploadId: u.UploadId})
+	for pages.HasMorePages() && now.Sub(active) > abandonedAfter { // sweepLimit ends a listing that has no end
+		page, err := pages.NextPage(ctx, (&request{store: s}).send)
+		if err != nil || aws.ToBool(page.IsTruncated) && !pages.HasMorePages() {
+			return isAncient
 		}
-		for _, part := range page.ObjectParts {
+		for _, part := range page.Parts {
+			if aws.ToTime(part.LastModified).IsZero() {
+				return isAncient
+			}
 			if part.LastModified.After(active) {
-				active = part.LastModified
+				active = *part.LastModified
 			}
 		}
 	}

@@ -5,15 +5,16 @@ import (
 	"context"
 	"crypto/md5"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"time"
 
-	"github.com/minio/minio-go/v7"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 const (
@@ -25,8 +26,8 @@ const (
 	assemblyPerPart = 200 * time.Millisecond
 	// abortLimit bounds the abort of a failed upload. The node may be stopping.
 	abortLimit = 5 * time.Second
-	// markHeader holds a random text that tells the object of an upload from an earlier one of the same name.
-	markHeader = "X-Amz-Meta-Upload"
+	// markKey is the metadata with a random text that tells the object of an upload from an earlier one of the same name.
+	markKey = "upload"
 )
 
 // partBytes returns the size of the part that follows some parts.
@@ -45,15 +46,16 @@ func (s *store) Put(ctx context.Context, name string, write func(io.Writer) erro
 }
 
 // upload stores one object. It holds one part in memory, and sends an object that fits into it with one request.
+// The SDK's transfer manager would hold three parts, and its parts cannot grow.
 type upload struct {
 	store *store
 	ctx   context.Context
 	name  string
 
-	pending []byte // not yet sent; at most partBytes
-	id      string // empty until the first part is sent
-	mark    string // the value of markHeader
-	parts   []minio.CompletePart
+	pending []byte  // not yet sent; at most partBytes
+	id      *string // nil until the first part is sent
+	mark    string  // the value of markKey
+	parts   []types.CompletedPart
 	sent    int64 // bytes in parts
 	err     error // of the first Write that failed
 }
@@ -64,7 +66,7 @@ func (u *upload) run(write func(io.Writer) error) error {
 	if err == nil {
 		err = u.finish()
 	}
-	if err != nil && u.id != "" {
+	if err != nil && u.id != nil {
 		return errors.Join(err, u.abort())
 	}
 	return err
@@ -89,20 +91,20 @@ func (u *upload) Write(p []byte) (n int, err error) {
 }
 
 func (u *upload) request() *request {
-	return &request{verb: "write", key: u.store.prefix + u.name, right: "s3:PutObject", advice: u.store.settings.encryptionAdvice()}
+	return &request{store: u.store, verb: "write", key: u.store.prefix + u.name, right: "s3:PutObject", advice: u.store.encryption.advice()}
 }
 
-// digests returns the checksums of the pending bytes. A bucket with Object Lock requires MD5.
-func (u *upload) digests() (md5Base64, sha256Hex string) {
-	md5Sum, sha256Sum := md5.Sum(u.pending), sha256.Sum256(u.pending)
-	return base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(sha256Sum[:])
+// contentMD5 returns the checksum of the pending bytes. Each server accepts MD5, and a bucket with Object Lock requires a checksum.
+func (u *upload) contentMD5() *string {
+	sum := md5.Sum(u.pending)
+	return new(base64.StdEncoding.EncodeToString(sum[:]))
 }
 
 func (u *upload) finish() error {
 	if u.err != nil {
 		return u.err
 	}
-	if u.id == "" {
+	if u.id == nil {
 		return u.sendWhole()
 	}
 	if err := u.sendPart(); err != nil {
@@ -112,27 +114,30 @@ func (u *upload) finish() error {
 }
 
 func (u *upload) sendWhole() error {
-	r := u.request()
-	md5Sum, sha256Sum := u.digests()
-	return u.commit(r, func(c *client) error {
-		c.header = u.store.settings.encryption
-		_, err := c.PutObject(u.ctx, standIn, r.key, bytes.NewReader(u.pending), int64(len(u.pending)), md5Sum, sha256Sum,
-			minio.PutObjectOptions{DisableContentSha256: true}) // that is, no signature for each chunk
+	s, r := u.store, u.request()
+	return u.commit(r, func(ifNoneMatch *string) error {
+		_, err := s.client.PutObject(u.ctx, &awss3.PutObjectInput{
+			Bucket: &s.bucket, Key: &r.key, Body: bytes.NewReader(u.pending), ContentMD5: u.contentMD5(), IfNoneMatch: ifNoneMatch,
+			ServerSideEncryption: s.encryption.method, SSEKMSKeyId: s.encryption.key,
+		}, r.send)
 		return err
 	})
 }
 
 func (u *upload) begin() error {
-	r := u.request()
+	s, r := u.store, u.request()
 	u.mark = rand.Text()
-	return u.store.do(u.ctx, r, func(c *client) (err error) {
-		c.header = u.store.settings.encryption
-		u.id, err = c.NewMultipartUpload(u.ctx, standIn, r.key, minio.PutObjectOptions{UserMetadata: map[string]string{markHeader: u.mark}})
-		if err == nil && u.id == "" {
-			return errors.New("the server returned no upload id")
-		}
-		return err
-	})
+	begun, err := s.client.CreateMultipartUpload(u.ctx, &awss3.CreateMultipartUploadInput{
+		Bucket: &s.bucket, Key: &r.key, Metadata: map[string]string{markKey: u.mark}, ContentType: new("application/octet-stream"),
+		ServerSideEncryption: s.encryption.method, SSEKMSKeyId: s.encryption.key,
+	}, r.send)
+	if err == nil && aws.ToString(begun.UploadId) == "" {
+		err = errors.New("the server returned no upload id")
+	}
+	if err == nil {
+		u.id = begun.UploadId
+	}
+	return r.explain(u.ctx, err)
 }
 
 // sendPart sends the pending bytes as the next part.
@@ -140,55 +145,60 @@ func (u *upload) sendPart() error {
 	if len(u.parts) == maxParts {
 		return fmt.Errorf("write %s/%s: an upload to S3 is limited to %d GiB: use a directory", u.store, u.name, u.sent>>30)
 	}
-	if u.id == "" {
+	if u.id == nil {
 		if err := u.begin(); err != nil {
 			return err
 		}
 	}
-	r := u.request()
-	md5Sum, sha256Sum := u.digests()
-	return u.store.do(u.ctx, r, func(c *client) error {
-		part, err := c.PutObjectPart(u.ctx, standIn, r.key, u.id, len(u.parts)+1, bytes.NewReader(u.pending), int64(len(u.pending)),
-			minio.PutObjectPartOptions{Md5Base64: md5Sum, Sha256Hex: sha256Sum, DisableContentSha256: true})
-		if err != nil {
-			return err
-		}
-		u.parts = append(u.parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
-		u.sent += part.Size
-		u.pending = u.pending[:0]
-		return nil
-	})
+	r, number := u.request(), int32(len(u.parts)+1)
+	part, err := u.store.client.UploadPart(u.ctx, &awss3.UploadPartInput{
+		Bucket: &u.store.bucket, Key: &r.key, UploadId: u.id, PartNumber: &number, Body: bytes.NewReader(u.pending), ContentMD5: u.contentMD5(),
+	}, r.send)
+	if err != nil {
+		return r.explain(u.ctx, err)
+	}
+	u.parts = append(u.parts, types.CompletedPart{PartNumber: &number, ETag: part.ETag})
+	u.sent += int64(len(u.pending))
+	u.pending = u.pending[:0]
+	return nil
 }
 
 func (u *upload) complete() error {
-	r := u.request()
+	s, r := u.store, u.request()
 	r.extra = time.Duration(u.sent/firstPartBytes) * assemblyPerPart
-	err := u.commit(r, func(c *client) error {
-		_, err := c.CompleteMultipartUpload(u.ctx, standIn, r.key, u.id, u.parts, minio.PutObjectOptions{})
+	err := u.commit(r, func(ifNoneMatch *string) error {
+		completed, err := s.client.CompleteMultipartUpload(u.ctx, &awss3.CompleteMultipartUploadInput{
+			Bucket: &s.bucket, Key: &r.key, UploadId: u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts}, IfNoneMatch: ifNoneMatch,
+		}, r.send)
+		// A server sends the status 200 before it joins the parts. The SDK takes an answer that ends there for a success.
+		if err == nil && completed.Bucket == nil && completed.ETag == nil {
+			return errors.New("the server did not confirm the upload")
+		}
 		return err
 	})
-	if r.failures > 1 && hasCode(err, "NoSuchUpload") { // an earlier attempt may have succeeded, and lost its answer
-		var object minio.ObjectInfo
-		_ = u.store.do(u.ctx, &request{}, func(c *client) (err error) { // if this fails too, the first error stands
-			object, err = c.StatObject(u.ctx, standIn, r.key, minio.StatObjectOptions{})
-			return err
-		})
-		if object.Metadata.Get(markHeader) == u.mark {
+	if r.attempts > 1 && hasCode(err, "NoSuchUpload") { // an earlier attempt may have succeeded, and lost its answer
+		object, headErr := s.client.HeadObject(u.ctx, &awss3.HeadObjectInput{Bucket: &s.bucket, Key: &r.key}, u.request().send)
+		if headErr == nil && object.Metadata[markKey] == u.mark {
 			return nil
 		}
 	}
 	return err
 }
 
-// abort deletes the parts, which are invisible but cost money.
+// abort deletes the parts of a failed upload, which are invisible but cost money.
 func (u *upload) abort() error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), abortLimit)
 	defer cancel()
-	r := &request{verb: "abort the upload of", key: u.store.prefix + u.name, right: "s3:AbortMultipartUpload"}
-	err := u.store.do(ctx, r, func(c *client) error { return c.AbortMultipartUpload(ctx, standIn, r.key, u.id) })
-	if err == nil || hasCode(err, "NoSuchUpload") || hasCode(err, "NoSuchKey") {
+	err := u.store.abort(ctx, u.store.prefix+u.name, u.id)
+	if err == nil || hasCode(err, "NoSuchUpload") || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	u.store.sweeper.hurry()
 	return err
+}
+
+func (s *store) abort(ctx context.Context, key string, id *string) error {
+	r := &request{store: s, verb: "abort the upload of", key: key, right: "s3:AbortMultipartUpload"}
+	_, err := s.client.AbortMultipartUpload(ctx, &awss3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: &key, UploadId: id}, r.send)
+	return r.explain(ctx, err)
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/minio/minio-go/v7"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 func TestPut_PartsOvercomeFaults(t *testing.T) {
@@ -66,6 +66,10 @@ func TestPut_FailureAbortsTheUpload(t *testing.T) {
 		},
 		"no progress": func(m *mock, _ func()) error {
 			m.fail("part", always, hang)
+			return nil
+		},
+		"did not confirm": func(m *mock, _ func()) error {
+			m.fail("complete", always, reply("\n\n"))
 			return nil
 		},
 		"InvalidPart": func(m *mock, _ func()) error {
@@ -125,7 +129,7 @@ func TestPut_Limits(t *testing.T) {
 					t.Errorf("%d bytes are held in %d", size, cap(u.pending))
 				}
 			}
-			u.parts, u.sent = make([]minio.CompletePart, maxParts), total
+			u.parts, u.sent = make([]types.CompletedPart, maxParts), total
 			return nil
 		})
 		wantError(t, err, "limited to 796 GiB")
