@@ -47,7 +47,7 @@ func complete(p platform.Platform, m staged) (hash uint64, err error) {
 		case len(m.Founders) == 1:
 			err = data.AdoptState([]transport.NodeID{id.Node})
 		default:
-			id.Legacy = &datadir.LegacyChoice{Term: m.Term, Index: m.Index}
+			id.Choice = &datadir.StateChoice{Term: m.Term, Index: m.Index}
 			err = data.AdoptState(nil)
 		}
 		if err == nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // identity is what a migration needs of node.json. The file is of release v0.1.0, of a later release, or the marker
-// of a migration. internal/cluster/datadir/legacy.go tells them apart in the same way.
+// of a migration. internal/cluster/datadir/stored_v010.go tells them apart in the same way.
 type identity struct {
 	Version   int    `json:"version"`
 	Migrating bool   `json:"migrating"`

@@ -88,7 +88,7 @@ func (n *Node) checkSurvivor(answers []peerinfo.Answer) error {
 func (n *Node) Plan(answers []peerinfo.Answer, lost []string) (Report, Action) {
 	// Until raft runs, Members has the initial members, which may all have been replaced. That takes an election timeout
 	// at most, unless the node waits for a rival to go, or for the choice of a state after a migration.
-	if n.Cluster != "" && !n.Started && !n.Frozen && !n.Stored.Rival && n.Legacy == nil {
+	if n.Cluster != "" && !n.Started && !n.Frozen && !n.Stored.Rival && n.Choice == nil {
 		return Report{}, wait("this node is starting")
 	}
 	if err := n.checkSurvivor(answers); err != nil {
@@ -123,8 +123,8 @@ func (n *Node) Plan(answers []peerinfo.Answer, lost []string) (Report, Action) {
 	report.Newest, report.Led, report.Contact, report.AtRisk = newest.Title(), newest.End.Led, newest.End.Contact, newest.End.AtRisk
 	// Without raft's configuration, learners count as voters.
 	report.LostCannotCommit = MajorityLost(voters, voters-present) && len(n.Voters) > 0
-	// Legacy(v0.1.0): after a migration, a majority needs the member whose state was chosen.
-	stranded := newest.Legacy != nil && !newest.HasChosenState()
+	// Stored(v0.1.0): after a migration, a majority needs the member whose state was chosen.
+	stranded := newest.Choice != nil && !newest.HasChosenState()
 	var err error
 	switch {
 	case newest.Damaged && len(plan.Survivors) > 1 && MajorityLost(voters, present):

@@ -105,6 +105,6 @@ func (n *Node) succeed(fresh string) Action {
 		id.Lineage = datadir.Extend(id.Lineage, parent)
 		id.Since = parent.Index + 1
 		id.InitialMembers = []datadir.InitialMember{{Node: id.Node, Peer: id.Peer}}
-		id.Recovery, id.Legacy = nil, nil
+		id.Recovery, id.Choice = nil, nil
 	}}
 }

@@ -113,7 +113,7 @@ func (h History) CheckLogEnd() error {
 	if id.Cluster == "" {
 		return nil
 	}
-	if id.Starts.Count == 0 || id.Legacy != nil { // a restore and a migration leave a snapshot
+	if id.Starts.Count == 0 || id.Choice != nil { // a restore and a migration leave a snapshot
 		if h.Data.Snapshots.Index() == 0 && h.Data.Machine.Meta().Index > 0 {
 			return h.Data.Snapshots.MissingNote()
 		}

@@ -51,8 +51,8 @@ type Identity struct {
 	Rival bool `json:"rival,omitempty"`
 	// Recovery is set while the cluster is recovered without a majority.
 	Recovery *RecoveryPlan `json:"recovery,omitempty"`
-	// Legacy(v0.1.0): Legacy is set after a migration from that release, until the node starts with the chosen state.
-	Legacy *LegacyChoice `json:"migration,omitempty"`
+	// Stored(v0.1.0): Choice is set after a migration from that release, until the node starts with the chosen state.
+	Choice *StateChoice `json:"migration,omitempty"`
 	// InitialMembers is the initial members of the cluster, with their addresses at that time, if
 	// this node is one of them.
 	InitialMembers []InitialMember `json:"initial_members,omitempty"`

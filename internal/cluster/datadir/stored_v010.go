@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/text/shellword"
 )
 
-// Legacy(v0.1.0): this file handles the data directories of that release, before and after their migration.
+// Stored(v0.1.0): this file handles the data directories of that release, before and after their migration.
 
 // checkMigrated returns an error for the node.json of a directory that package migrate has to convert
 // first, or has not finished converting. That of release v0.1.0 has version 1 too, but neither starts nor
@@ -45,8 +45,8 @@ func migrateCommand(dir string) string {
 	return shellword.Or(program, "PROGRAM") + " migrate --data-dir " + shellword.Or(dir, "DIR") + " (in Go: migrate.Directory)"
 }
 
-// LegacyChoice is the part of a member in the choice of a state after a migration from v0.1.0; see peers/legacy_election.go.
-type LegacyChoice struct {
+// StateChoice is the part of a member in the choice of a state after a migration from v0.1.0; see peers/stored_v010.go.
+type StateChoice struct {
 	// Term and Index are those of the last entry of its old log.
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
@@ -55,7 +55,7 @@ type LegacyChoice struct {
 }
 
 // Compare is above 0 if the old log of a member is newer than that of another member, and 0 unless both have one.
-func (m *LegacyChoice) Compare(other *LegacyChoice) int {
+func (m *StateChoice) Compare(other *StateChoice) int {
 	if m == nil || other == nil {
 		return 0
 	}

@@ -44,8 +44,8 @@ type Info struct {
 	Recovery *datadir.RecoveryPlan `json:"recovery,omitempty"`
 	End      raftgroup.LogEnd      `json:"end,omitzero"`
 	Frozen   bool                  `json:"frozen,omitempty"`
-	// Legacy(v0.1.0): Legacy is as in node.json.
-	Legacy *datadir.LegacyChoice `json:"migration,omitempty"`
+	// Stored(v0.1.0): Choice is as in node.json.
+	Choice *datadir.StateChoice `json:"migration,omitempty"`
 	// Join is the addresses with which a node in no cluster was started. Sees is the ids of all
 	// nodes at those addresses, and its own, if all of them answered.
 	Join []string           `json:"join,omitempty"`
@@ -93,16 +93,16 @@ func (info *Info) HighestLevel() int { return max(info.LevelMax, level.First) }
 
 // HasChosenState reports whether a member has the state that was chosen, or a later one.
 //
-// Legacy(v0.1.0): only the members of a migrated cluster choose a state.
+// Stored(v0.1.0): only the members of a migrated cluster choose a state.
 func (info *Info) HasChosenState() bool { return info.End.Index >= snapshots.AdoptedIndex }
 
 // NewerThan reports whether a node has a newer log than another one. Of two equal ones, the log of a node that may vote
 // counts as newer, and then the id decides.
 func (info *Info) NewerThan(other *Info) bool {
 	order := info.End.Compare(other.End)
-	// Legacy(v0.1.0): after a migration, the old logs decide.
+	// Stored(v0.1.0): after a migration, the old logs decide.
 	if order == 0 && !info.HasChosenState() {
-		order = info.Legacy.Compare(other.Legacy) // all provisional states end at the same entry
+		order = info.Choice.Compare(other.Choice) // all provisional states end at the same entry
 	}
 	if order == 0 && info.NeverVote != other.NeverVote {
 		return other.NeverVote

@@ -46,7 +46,7 @@ func (e *exchange) infoOf(id *datadir.Identity) peerinfo.Info {
 	info.Level = id.Version
 	info.Configuration, info.Leader, info.Profiles = e.replica.Configuration(), e.replica.Status().Leader.ID, e.memberProfiles()
 	info.Lineage, info.Recovery, info.Frozen, info.End = id.Lineage, id.Recovery, e.frozen.Load(), e.replica.LogEnd()
-	info.Legacy, info.Damaged = id.Legacy, e.replica.Data().Damage() != nil
+	info.Choice, info.Damaged = id.Choice, e.replica.Data().Damage() != nil
 	if leader := e.thawing.Load(); leader != nil {
 		info.Leader = leader.Node
 	}

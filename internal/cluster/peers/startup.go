@@ -61,9 +61,9 @@ func (p *Protocols) resume(ctx context.Context) error {
 	if err := h.BeginRecovered(); err != nil {
 		return err
 	}
-	// Legacy(v0.1.0): the members of a migrated cluster first choose one of their states.
-	if p.dir.Identity().Legacy != nil {
-		choice := legacyElection{p.exchange}
+	// Stored(v0.1.0): the members of a migrated cluster first choose one of their states.
+	if p.dir.Identity().Choice != nil {
+		choice := stateElection{p.exchange}
 		if err := choice.chooseState(ctx); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// Legacy(v0.1.0): this file chooses the state with which a migrated cluster of that release continues.
+// Stored(v0.1.0): this file chooses the state with which a migrated cluster of that release continues.
 
 // Package migrate converts the directory of each member of a cluster of release v0.1.0 separately, and applies
 // the whole old log, committed or not. So the members start with different, provisional states. Before they
@@ -21,7 +21,7 @@ import (
 //	support  a member that sees a majority supports the member with the newest old log among those that
 //	         support nobody yet. If that member supports another one later, its supporters follow
 //	win      a member that supports nobody, and is a majority with its supporters, supports itself
-//	adopt    it turns its state into the first snapshot of the group (snapshots/legacy.go), and starts raft
+//	adopt    it turns its state into the first snapshot of the group (snapshots/stored_v010.go), and starts raft
 //	follow   the others start raft when they hear of that snapshot. They have no configuration, so they vote
 //	         but never campaign, until the snapshot replaces their state
 //
@@ -31,23 +31,23 @@ import (
 // If it is lost before, a person starts a recovery (recovery.go). That cannot make the choice in every case: it
 // waits for all survivors, and then serves with one voter.
 
-// legacyElection is that protocol on one member.
-type legacyElection struct {
+// stateElection is that protocol on one member.
+type stateElection struct {
 	*exchange
 }
 
 // chooseState returns when this migrated node may take part in raft.
-func (s *legacyElection) chooseState(ctx context.Context) error {
+func (s *stateElection) chooseState(ctx context.Context) error {
 	defer s.presence.await("")
 	ticker := time.NewTicker(askInterval)
 	defer ticker.Stop()
 	for round := 1; ; round++ {
 		own := s.info()
 		if own.HasChosenState() {
-			return s.dir.Update(func(id *datadir.Identity) { id.Legacy = nil })
+			return s.dir.Update(func(id *datadir.Identity) { id.Choice = nil })
 		}
-		if own.Legacy.Supports == own.Node {
-			s.config.Log.Info("the migrated cluster continues with the state of this node", "term", own.Legacy.Term, "index", own.Legacy.Index)
+		if own.Choice.Supports == own.Node {
+			s.config.Log.Info("the migrated cluster continues with the state of this node", "term", own.Choice.Term, "index", own.Choice.Index)
 			if err := s.replica.Data().AdoptState(own.First); err != nil {
 				return err
 			}
@@ -67,16 +67,16 @@ func (s *legacyElection) chooseState(ctx context.Context) error {
 			s.config.Log.Info("the migrated cluster continues with the state of another member, which replaces the state of this node")
 			return nil
 		}
-		if next := nextSupport(own, infos); next != own.Legacy.Supports {
+		if next := nextSupport(own, infos); next != own.Choice.Supports {
 			err := s.dir.Update(func(id *datadir.Identity) {
-				id.Legacy = &datadir.LegacyChoice{Term: own.Legacy.Term, Index: own.Legacy.Index, Supports: next}
+				id.Choice = &datadir.StateChoice{Term: own.Choice.Term, Index: own.Choice.Index, Supports: next}
 			})
 			if err != nil {
 				return err
 			}
 			continue
 		}
-		missing := s.describeAwaited(own.Legacy, answers)
+		missing := s.describeAwaited(own.Choice, answers)
 		s.presence.await(missing)
 		if round%warnRounds == 0 {
 			s.config.Log.Warn("waiting for the migrated cluster", "missing", missing)
@@ -90,7 +90,7 @@ func (s *legacyElection) chooseState(ctx context.Context) error {
 }
 
 // describeAwaited says what a migrated node waits for, given some answers.
-func (s *legacyElection) describeAwaited(own *datadir.LegacyChoice, answers []peerinfo.Answer) string {
+func (s *stateElection) describeAwaited(own *datadir.StateChoice, answers []peerinfo.Answer) string {
 	missing := []string{"a majority of the members must be migrated from Quorate release v0.1.0 and running"}
 	if own.Supports != "" {
 		missing[0] = "the member " + s.describe(own.Supports) + " has the newest log from Quorate release v0.1.0, and must be running; if it is lost, run recover"
@@ -107,22 +107,22 @@ func (s *legacyElection) describeAwaited(own *datadir.LegacyChoice, answers []pe
 func nextSupport(own peerinfo.Info, infos []peerinfo.Info) transport.NodeID {
 	members := map[transport.NodeID]peerinfo.Info{own.Node: own}
 	for _, info := range infos {
-		if info.Legacy != nil && info.Node != own.Node && slices.Contains(own.First, info.Node) {
+		if info.Choice != nil && info.Node != own.Node && slices.Contains(own.First, info.Node) {
 			members[info.Node] = info
 		}
 	}
-	if supported := own.Legacy.Supports; supported != "" {
+	if supported := own.Choice.Supports; supported != "" {
 		if info, answers := members[supported]; answers {
-			return cmp.Or(info.Legacy.Supports, supported)
+			return cmp.Or(info.Choice.Supports, supported)
 		}
 		return supported
 	}
 	newest, votes := own, 1
 	for _, info := range members {
 		switch {
-		case info.Legacy.Supports == own.Node:
+		case info.Choice.Supports == own.Node:
 			votes++
-		case info.Legacy.Supports == "" && info.NewerThan(&newest):
+		case info.Choice.Supports == "" && info.NewerThan(&newest):
 			newest = info
 		}
 	}

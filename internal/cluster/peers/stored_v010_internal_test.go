@@ -24,12 +24,12 @@ func TestNextSupport(t *testing.T) {
 			ids = append(ids, transport.NodeID(fmt.Sprint(i)))
 		}
 		for i := range members {
-			members[i] = peerinfo.Info{Profile: peerinfo.Profile{Node: ids[i]}, First: ids, Legacy: &datadir.LegacyChoice{Term: random.Uint64N(3), Index: random.Uint64N(3)}}
+			members[i] = peerinfo.Info{Profile: peerinfo.Profile{Node: ids[i]}, First: ids, Choice: &datadir.StateChoice{Term: random.Uint64N(3), Index: random.Uint64N(3)}}
 		}
 		step := func(i int, heard []peerinfo.Info) {
-			if m := *members[i].Legacy; m.Supports != ids[i] {
+			if m := *members[i].Choice; m.Supports != ids[i] {
 				m.Supports = nextSupport(members[i], heard)
-				members[i].Legacy = &m
+				members[i].Choice = &m
 			}
 		}
 		said := slices.Clone(members)
@@ -47,17 +47,17 @@ func TestNextSupport(t *testing.T) {
 			}
 			for _, i := range running {
 				step(i, heard)
-				if supported := slices.Index(ids, members[i].Legacy.Supports); supported >= 0 && !slices.Contains(running, supported) {
+				if supported := slices.Index(ids, members[i].Choice.Supports); supported >= 0 && !slices.Contains(running, supported) {
 					running = append(running, supported)
 				}
 			}
 		}
-		winners := slices.DeleteFunc(slices.Clone(members), func(m peerinfo.Info) bool { return m.Legacy.Supports != m.Node })
+		winners := slices.DeleteFunc(slices.Clone(members), func(m peerinfo.Info) bool { return m.Choice.Supports != m.Node })
 		if len(winners) != 1 {
 			t.Fatalf("seed %d: %d winners", seed, len(winners))
 		}
 		notNewer := slices.DeleteFunc(slices.Clone(members), func(m peerinfo.Info) bool {
-			a, b := m.Legacy, winners[0].Legacy
+			a, b := m.Choice, winners[0].Choice
 			return a.Term > b.Term || a.Term == b.Term && a.Index > b.Index
 		})
 		if len(notNewer) <= len(members)/2 {
