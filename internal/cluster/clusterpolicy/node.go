@@ -4,6 +4,7 @@
 //	seek.go      a node in no cluster joins one, forms one, or waits
 //	leave.go     a member hears that it was removed, or that its cluster continues as another one
 //	survey.go    a member compares itself with the nodes at the addresses that it knows
+//	release.go   a node meets a release before v0.6.0
 //	plan.go      an operator asks for a recovery
 //	recovery.go  the survivors choose the one that continues
 //	rival.go     another cluster has a member at the address of this node

@@ -51,7 +51,7 @@ func TestHear_Removal_NeedsTwoMembersThatAgree(t *testing.T) {
 		want    clusterpolicy.Kind
 	}{
 		"one of two voters":          {[]peerinfo.Info{says("b", 7, "b", "c")}, clusterpolicy.Proceed},
-		"one member of v0.3.0":       {[]peerinfo.Info{says("b", 7)}, clusterpolicy.Proceed},
+		"one that names no voters":   {[]peerinfo.Info{says("b", 7)}, clusterpolicy.Proceed},
 		"a stranger and a voter":     {[]peerinfo.Info{says("b", 7, "b", "c"), says("x", 7, "b", "c")}, clusterpolicy.Proceed},
 		"two that differ":            {[]peerinfo.Info{says("b", 7, "b", "c"), says("c", 8, "b", "c")}, clusterpolicy.Proceed},
 		"two that agree":             {[]peerinfo.Info{says("b", 7, "b", "c"), says("c", 7, "b", "c")}, clusterpolicy.Leave},

@@ -24,7 +24,7 @@ import (
 //   - One is silent: it may be the rest of a cluster whose other members have lost their disks. The node waits.
 //   - One has left a cluster, and has set its data aside: that cluster has the data, wherever it runs. The node waits.
 //
-// An observer takes no part in forming. A new cluster begins at the highest level that all of its first members want. If
+// An observer takes no part in forming. A new cluster begins at the highest level that all of its first members support. If
 // any of them has Config.Restore, the one of these with the lowest id restores the backup alone, and the others join it.
 
 // MembersMax bounds the members of a cluster that are no observers: nine voters survive the loss of four, and each more
@@ -67,7 +67,7 @@ func (n *Node) onlyRemembers(addr string) bool {
 
 // counts reports whether an answer is evidence of the cluster that this node should join.
 func (n *Node) counts(a *peerinfo.Answer, all []peerinfo.Answer) bool {
-	// Legacy(v0.5.0): that release has saved only the address, so Seeks may be empty.
+	// Stored(v0.5.0): that release has saved only the address, so Seeks may be empty.
 	if !n.onlyRemembers(a.Addr) || a.Err != nil || n.Seeks == "" {
 		return true
 	}
@@ -177,8 +177,10 @@ func (n *Node) form(found []peerinfo.Info, fresh string) Action {
 	var profiles []peerinfo.Profile
 	common := n.LevelMax
 	for _, info := range found {
-		// Legacy(v0.5.0): only that release and v0.4.0 may want a lower level than they support.
-		common = min(common, cmp.Or(info.LevelWanted, info.HighestLevel()))
+		if IsTooOld(&info, n.LevelMax) {
+			return stopBeside(&info)
+		}
+		common = min(common, info.LevelMax)
 		ids = append(ids, info.Node)
 		info.Moved, info.Renamed = true, true // an initial member replaces no other member
 		profiles = append(profiles, info.Profile)

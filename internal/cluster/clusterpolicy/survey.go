@@ -41,6 +41,10 @@ func (n *Node) Survey(answers []peerinfo.Answer) Action {
 	if action := n.yieldToOthers(answers); action.Kind != Proceed {
 		return action
 	}
+	// An older member must not end a majority that can elect a leader without it.
+	if action := n.CheckReleases(n.Cluster, answers); action.Kind != Proceed && !n.hasSupportedMajority(answers) {
+		return action
+	}
 	if n.isCatchingUp() || n.checkSurvivor(answers) != nil {
 		return Action{}
 	}

@@ -42,7 +42,7 @@ type Identity struct {
 	Removed bool   `json:"removed,omitempty"`
 	// Seeks is the cluster that a removed node looks for, and JoinAt the address of a node in which that cluster continues:
 	// the addresses in node.Config.Join may all be lost or replaced. Both pass to the next identity in the directory, until
-	// that is in a cluster. Release v0.5.0 has only JoinAt, and only for an observer.
+	// that is in a cluster. Stored(v0.5.0): that release saved only JoinAt, and only for an observer.
 	Seeks  string `json:"seeks,omitempty"`
 	JoinAt string `json:"join_at,omitempty"`
 	// Keep is the folder for the data of a removed node, if that has to stay until an operator deletes it; see old_data.go.

@@ -5,7 +5,6 @@ package peerinfo
 import (
 	"slices"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/lineage"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -20,20 +19,15 @@ type Info struct {
 	Service string `json:"service"`
 	// Cluster is empty until the node is in one.
 	Cluster string `json:"cluster,omitempty"`
-	// Level is the level of that cluster, and LevelMax the highest one that the node supports. Release
-	// v0.2.0 sends neither. They are no part of the profile, because that release passes profiles on without them.
+	// Level is the level of that cluster, and LevelMax the highest one that the node supports.
 	Level    int `json:"level,omitempty"`
 	LevelMax int `json:"level_max,omitempty"`
-	// LevelWanted is the level at which the node would begin a cluster.
-	// Legacy(v0.5.0): only that release and v0.4.0 send it. Any other node wants LevelMax.
-	LevelWanted int `json:"level_wanted,omitempty"`
 	// First is the ids of the members with which the cluster was formed.
 	First []transport.NodeID `json:"first,omitempty"`
 	// Configuration is the newest one that is known to be committed.
 	Configuration raftgroup.Configuration `json:"configuration,omitzero"`
 	Leader        transport.NodeID        `json:"leader,omitempty"`
-	// Voters is those of the newest configuration. Damaged is true if the state of the node is damaged or suspect. Release
-	// v0.3.0 sends neither.
+	// Voters is those of the newest configuration. Damaged is true if the state of the node is damaged or suspect.
 	Voters  []transport.NodeID `json:"voters,omitempty"`
 	Damaged bool               `json:"damaged,omitempty"`
 	// Profiles is those of the other members.
@@ -52,7 +46,7 @@ type Info struct {
 	Sees []transport.NodeID `json:"sees,omitempty"`
 	// Restores is true if such a node has Config.Restore.
 	Restores bool `json:"restores,omitempty"`
-	// Seeks is as in the node.json of such a node. Releases up to v0.5.0 do not send it.
+	// Seeks is as in the node.json of such a node.
 	Seeks string `json:"seeks,omitempty"`
 }
 
@@ -63,7 +57,7 @@ func (info *Info) MayHave(id transport.NodeID) bool {
 
 // KnownVoters returns the voters of the cluster.
 func (info *Info) KnownVoters() []transport.NodeID {
-	// Legacy(v0.3.0): that release does not name the voters, so all of its members count.
+	// If the sender names no voters, all members count.
 	if len(info.Voters) == 0 {
 		return info.Configuration.Members
 	}
@@ -85,11 +79,6 @@ func (info *Info) ProfileOf(id transport.NodeID) Profile {
 func (info *Info) History() lineage.History {
 	return datadir.HistoryOf(info.Cluster, info.Lineage, info.End.Index)
 }
-
-// HighestLevel returns the highest level that the release of a node supports.
-//
-// Legacy(v0.2.0): that release sends no LevelMax.
-func (info *Info) HighestLevel() int { return max(info.LevelMax, level.First) }
 
 // HasChosenState reports whether a member has the state that was chosen, or a later one.
 //

@@ -26,10 +26,10 @@ type Profile struct {
 	Backups bool `json:"backups,omitempty"`
 	// Addrs is Config.Addrs.
 	Addrs Addrs `json:"addrs,omitempty"`
-	// NeverVote is Config.NeverVote. KnowsObservers is true if the release has that setting. Otherwise NeverVote is true
-	// if the member was an observer before.
-	// Legacy(v0.4.0): every later release sets KnowsObservers.
-	NeverVote      bool `json:"never_vote,omitempty"`
+	// NeverVote is Config.NeverVote.
+	NeverVote bool `json:"never_vote,omitempty"`
+	// KnowsObservers is set by every node, and only release v0.6.0 reads it. Without it, that release would admit no
+	// observer beside the member, and would not accept a change of its NeverVote.
 	KnowsObservers bool `json:"knows_observers,omitempty"`
 }
 

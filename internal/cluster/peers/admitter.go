@@ -89,7 +89,7 @@ func (a *admitter) admit(ctx context.Context, info peerinfo.Info) (since uint64,
 	if info.NeverVote { // it must never count as a learner
 		a.records.learn([]peerinfo.Profile{info.Profile}, info.Node)
 	}
-	since, err = manager.AddLearner(ctx, info.Node, info.HighestLevel())
+	since, err = manager.AddLearner(ctx, info.Node, info.LevelMax)
 	if err == nil || quorate.OutcomeUnknown(err) { // a member without a profile could be neither reached nor replaced
 		a.records.learn([]peerinfo.Profile{info.Profile}, info.Node)
 	}
@@ -122,9 +122,6 @@ func (a *admitter) checkNew(info peerinfo.Info) error {
 		if info.Name != "" && p.Name == info.Name && answers {
 			return fmt.Errorf("the name %q belongs to the member at %s, which answers: choose another name", info.Name, p.Peer)
 		}
-		if err := checkReleases(info.Profile, p); err != nil {
-			return err
-		}
 		if m.Observer {
 			continue
 		}
@@ -137,24 +134,6 @@ func (a *admitter) checkNew(info peerinfo.Info) error {
 		return fmt.Errorf("the cluster has %d members, its limit: remove one first, or start this node with --never-vote", clusterpolicy.MembersMax)
 	}
 	return nil
-}
-
-// checkReleases returns an error if a new node and a member would be an observer and a possible leader that it has to refuse.
-//
-// Legacy(v0.4.0): every later release knows observers.
-func checkReleases(joining, member peerinfo.Profile) error {
-	switch {
-	case joining.NeverVote && !member.KnowsObservers && !member.NeverVote && member.Start > 0: // without a profile, its release is unknown
-		return errOlderMember(member.Title())
-	case member.NeverVote && !joining.KnowsObservers:
-		return fmt.Errorf("member %s has --never-vote, which the release of this node does not know: upgrade this node, or remove all observers first", member.Title())
-	}
-	return nil
-}
-
-// errOlderMember is the reason for which an observer cannot join a cluster with a member of release v0.4.0 or older.
-func errOlderMember(name string) error {
-	return fmt.Errorf("member %s runs a release without --never-vote, and would give this node a vote: upgrade all members first", name)
 }
 
 // checkReachable returns an error if this node cannot reach a node at the address that it advertises.

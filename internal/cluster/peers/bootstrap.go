@@ -81,7 +81,7 @@ func (b *bootstrap) carryOut(ctx context.Context, action clusterpolicy.Action) (
 	case clusterpolicy.Join:
 		admitted, err := b.askToJoin(ctx, action.In)
 		switch {
-		case errors.Is(err, fatal.ErrOutdated), errors.Is(err, statemachine.ErrShape):
+		case errors.Is(err, fatal.ErrPermanent), errors.Is(err, statemachine.ErrShape):
 			return "", err
 		case err != nil:
 			return err.Error(), nil
@@ -104,6 +104,9 @@ func (b *bootstrap) carryOut(ctx context.Context, action clusterpolicy.Action) (
 
 // askToJoin asks the leader of another node's cluster to add this node.
 func (b *bootstrap) askToJoin(ctx context.Context, in *peerinfo.Info) (admitted admission, err error) {
+	if err := b.checkClusterOf(ctx, in); err != nil {
+		return admitted, err
+	}
 	if err := b.checkName(ctx, in); err != nil {
 		return admitted, err
 	}

@@ -107,7 +107,7 @@ func (e *exchange) serve(_ context.Context, _ transport.Member, body []byte, rep
 	}
 	e.learn(info)
 	e.noteUnstartable(info)
-	reply(json.Marshal(replyTo(info, e.info())))
+	reply(json.Marshal(e.info()))
 }
 
 // askAll exchanges peerinfo.Info with the nodes at some addresses, all at once.

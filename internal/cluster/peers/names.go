@@ -14,7 +14,7 @@ import (
 
 // A new node with the name of a silent member replaces that member. So no two members may have one name, and a node
 // that has met a running member with its name must never count as its successor. Such a node sets Renamed in
-// node.json, which release v0.2.0 understands in the same way.
+// node.json.
 
 // successors returns the members that may run in the place of another one: they have its name. Where one of the two has
 // no name, the address decides; otherwise it may have changed hands. The initial members, and a member that took the name
@@ -30,7 +30,7 @@ func (r *Roster) successors(id transport.NodeID) (ids []transport.NodeID) {
 		if p.Name != "" && all[at].Name != "" {
 			same = p.Name == all[at].Name && !p.Renamed
 		}
-		// Legacy(v0.2.0): an initial member of that release does not say that it is one.
+		// The profile of an initial member may be from before the cluster formed, and then does not say that it is one.
 		initial := slices.ContainsFunc(r.dir.Identity().InitialMembers, func(m datadir.InitialMember) bool { return m.Node == p.Node })
 		if p.Node != id && same && !initial {
 			ids = append(ids, p.Node)

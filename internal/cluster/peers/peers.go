@@ -5,6 +5,8 @@
 //	exchange.go                 the message in which two nodes describe themselves; the input and the output of a decision
 //	startup.go                  the order of the protocols after a start
 //	bootstrap.go, admitter.go   joining or forming a cluster: on the new node, and on the leader
+//	release.go                  members of a release before v0.6.0
+//	stored_v010.go              choosing among the converted states of release v0.1.0
 //	removal.go                  telling a removed member
 //	recovery*.go                a new cluster after permanent loss of quorum
 //	foreign*.go, knock.go       another cluster that has a member at this address
@@ -14,7 +16,7 @@
 //
 // Most of its tests need whole nodes, and are in node/peers_*_test.go, node/members*_test.go and node/recover*_test.go:
 //
-//	go test ./node -run 'Test(Alone|AloneAfter|Bootstrap|Join|Knock|Rival|WrongCluster)_'
+//	go test ./node -run 'Test(Alone|AloneAfter|Bootstrap|Join|Knock|OlderMember|Rival|WrongCluster)_'
 //	go test ./node -run 'Test(Addrs|Members|OneWay|Outdated|Presence|Recover|RemoveMember)_'
 package peers
 
@@ -24,6 +26,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -60,7 +63,7 @@ func New(closing context.Context, config Config, dir *datadir.Dir, r *replica.Re
 	network := config.tracedNetwork()
 	p.Port = transport.New(transport.Config{
 		Listener: listener, Dial: network.Connect, Lookup: network.Lookup,
-		Group: datadir.Group, Self: dir.Self, RollbackDetector: records, Ready: p.ready.Load, Log: config.Log,
+		Group: datadir.Group, Self: dir.Self, RollbackDetector: records, Ready: p.ready.Load, Admits: p.admits, Log: config.Log,
 		TLS: config.PeerTLS, AlsoPlain: config.AlsoPlain,
 		OnForeignDial: p.foreignDials.onForeignDial, OnHandshake: p.foreignDials.onHandshake,
 	})
@@ -92,7 +95,11 @@ func (p *Protocols) learn(info peerinfo.Info) {
 	id := p.dir.Identity()
 	var reports []peerinfo.Info
 	if id.Cluster != "" && info.Cluster == id.Cluster && info.Node != id.Node {
+		if clusterpolicy.IsTooOld(&info, p.dir.LevelMax) {
+			return // it passes profiles on without the fields that it does not know, such as NeverVote
+		}
 		p.records.learn(append(info.Profiles, info.Profile), info.Node)
+		p.records.setSupported(info.Profile)
 		p.noteNamesake(info.Profile)
 		if id.RemovedIn(info.Configuration) {
 			reports = p.removal.addReport(info)

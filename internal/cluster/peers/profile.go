@@ -6,7 +6,6 @@ import (
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
-	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -42,15 +41,8 @@ func (m *memberRecords) learn(profiles []peerinfo.Profile, from transport.NodeID
 		if p.Node != from && p.Start == a.Profile.Start {
 			// Another member may pass on a profile from before the member had formed the cluster or met a namesake.
 			p.Moved, p.Renamed = p.Moved || a.Profile.Moved, p.Renamed || a.Profile.Renamed
-			p = withObserverFields(p, a.Profile)
 		}
-		if !p.KnowsObservers {
-			// Legacy(v0.4.0): an observer that is rolled back to that release cannot say what it is. It still comes and
-			// goes, so it stays an observer. Such a release cannot ask to give up a vote either.
-			votes := slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == p.Node && m.Voter })
-			p.NeverVote = (p.NeverVote || a.Profile.NeverVote) && !votes
-		}
-		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || isCopyOf(p, a.refuted) || p == relayed(a.Profile)) {
+		if p == a.Profile || p.Node != from && (p.Start < a.Profile.Start || p == a.refuted) {
 			continue
 		}
 		if p.Start <= a.Profile.Start && p.Node == from {

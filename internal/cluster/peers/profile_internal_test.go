@@ -17,37 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
-// A member of release v0.2.0 passes profiles on without Backups and Addrs.
-func TestMemberRecords_Learn_KeepsNewerFields(t *testing.T) {
-	records := &memberRecords{
-		id: "self", members: make(map[transport.NodeID]*memberRecord), unsaved: make(chan struct{}, 1),
-		current: func() []raftgroup.Member { return nil },
-	}
-	for i, step := range []struct {
-		from          transport.NodeID
-		start         uint64
-		backups, want bool
-	}{
-		{from: "old", start: 1},
-		{from: "new", start: 1, backups: true, want: true},
-		{from: "old", start: 1, want: true},
-		{from: "old", start: 2},
-		{from: "member", start: 2, backups: true, want: true},
-		{from: "member", start: 3},
-	} {
-		told := peerinfo.Profile{Node: "member", Start: step.start, Backups: step.backups}
-		if step.backups {
-			told.Addrs = `{"grpc":"n1:7310"}`
-		}
-		records.learn([]peerinfo.Profile{told}, step.from)
-		if got := records.profile("member"); got.Backups != step.want || (got.Addrs != "") != step.want {
-			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
-		}
-	}
-}
-
-// Releases up to v0.4.0 pass profiles on without NeverVote.
-func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
+func TestMemberRecords_Learn_KeepsTheNewestProfile(t *testing.T) {
 	records := &memberRecords{
 		id: "self", members: make(map[transport.NodeID]*memberRecord), unsaved: make(chan struct{}, 1),
 		current: func() []raftgroup.Member { return nil },
@@ -57,20 +27,12 @@ func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
 		told peerinfo.Profile
 		want bool
 	}{
-		{"old", peerinfo.Profile{Start: 1}, false},
-		{"new", peerinfo.Profile{Start: 1, NeverVote: true, KnowsObservers: true}, true},
-		{"old", peerinfo.Profile{Start: 1}, true},
-		{"old", peerinfo.Profile{Start: 1, Renamed: true}, true},
-		{"new", peerinfo.Profile{Start: 2, KnowsObservers: true}, false},
-		{"new", peerinfo.Profile{Start: 2, NeverVote: true}, false}, // it has that start only from an older release
-		{"member", peerinfo.Profile{Start: 3, NeverVote: true, KnowsObservers: true}, true},
-		{"member", peerinfo.Profile{Start: 4}, true}, // it is rolled back
-		{"old", peerinfo.Profile{Start: 5}, true},
-		{"member", peerinfo.Profile{Start: 5}, true},
-		{"member", peerinfo.Profile{Start: 6, KnowsObservers: true}, false},
-		{"member", peerinfo.Profile{Start: 8}, false},
-		{"new", peerinfo.Profile{Start: 8, NeverVote: true}, true}, // this node has missed start 7
-		{"member", peerinfo.Profile{Start: 8}, true},
+		{"other", peerinfo.Profile{Start: 2, NeverVote: true}, true},
+		{"other", peerinfo.Profile{Start: 1}, true},
+		{"other", peerinfo.Profile{Start: 9}, false},
+		{"member", peerinfo.Profile{Start: 3, NeverVote: true}, true}, // the member itself is right
+		{"other", peerinfo.Profile{Start: 9}, true},
+		{"member", peerinfo.Profile{Start: 4}, false},
 	} {
 		step.told.Node = "member"
 		records.learn([]peerinfo.Profile{step.told}, step.from)
@@ -78,12 +40,12 @@ func TestMemberRecords_Learn_KeepsNeverVote(t *testing.T) {
 			t.Errorf("after step %d, %+v, the profile is %+v", i, step, got)
 		}
 	}
-	records.current = func() []raftgroup.Member {
-		return []raftgroup.Member{{Member: transport.Member{ID: "member"}, Voter: true}}
-	}
-	records.learn([]peerinfo.Profile{{Node: "member", Start: 9}}, "member")
-	if records.profile("member").NeverVote {
-		t.Error("a voter of an older release asks to give up its vote")
+}
+
+// Release v0.6.0 takes a node without this field for one that knows no observers.
+func TestProfileOf_SendsKnowsObservers(t *testing.T) {
+	if text, err := json.Marshal(ProfileOf(Config{}, &datadir.Identity{})); err != nil || !strings.Contains(string(text), `"knows_observers":true`) {
+		t.Errorf("the profile is %s, %v", text, err)
 	}
 }
 

@@ -24,19 +24,3 @@ func TestRemoval_AddReport_KeepsTheLastRecentMessageOfEachNode(t *testing.T) {
 		}
 	})
 }
-
-func TestCheckReleases_NoObserverBesideAnOlderRelease(t *testing.T) {
-	older, newer := peerinfo.Profile{Start: 1}, peerinfo.Profile{Start: 1, KnowsObservers: true}
-	observer := peerinfo.Profile{Start: 1, KnowsObservers: true, NeverVote: true}
-	for _, tt := range []struct {
-		joining, member peerinfo.Profile
-		refused         bool
-	}{
-		{observer, older, true}, {older, observer, true}, {observer, peerinfo.Profile{Start: 1, NeverVote: true}, false},
-		{observer, newer, false}, {observer, observer, false}, {observer, peerinfo.Profile{}, false}, {older, newer, false}, {newer, older, false},
-	} {
-		if err := checkReleases(tt.joining, tt.member); (err != nil) != tt.refused {
-			t.Errorf("%+v joins %+v: %v", tt.joining, tt.member, err)
-		}
-	}
-}

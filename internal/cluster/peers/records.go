@@ -51,8 +51,7 @@ type memberRecord struct {
 	ID    transport.StartID `json:"id,omitzero"`
 	// Index is a committed entry that the member has stored.
 	Index uint64 `json:"index"`
-	// Checksum is the last field in the file: the CRC-32 of the compact JSON of the record without it, in hex. Releases
-	// up to v0.4.0 ignore it, and write records without one.
+	// Checksum is the last field in the file: the CRC-32 of the compact JSON of the record without it, in hex.
 	Checksum string `json:"checksum,omitempty"`
 
 	// newer is such an entry at the last save, and newest now.
@@ -62,6 +61,8 @@ type memberRecord struct {
 	reason  string
 	// refuted is a profile that the member itself has corrected. Other nodes may still pass it on.
 	refuted peerinfo.Profile
+	// supportedStart is the start in which the member last reported a supported release. After a restart it may run another.
+	supportedStart uint64
 }
 
 // stored returns the last index that the member surely has in its log.
@@ -147,7 +148,7 @@ func decodeMembers(data []byte) (members []memberRecord, err error) {
 		if body, ok := bytes.CutSuffix(text, []byte(`,"checksum":"`+a.Checksum+`"}`)); ok {
 			intact = intact && a.Checksum == checksumOf(append(body, '}'))
 		} else {
-			// Legacy(v0.4.0): that release writes records without a checksum. The strict decoder tells such a record from
+			// Stored(v0.4.0): that release wrote records without a checksum. The strict decoder tells such a record from
 			// a record in which the name of the checksum is damaged.
 			strict := json.NewDecoder(bytes.NewReader(text))
 			strict.DisallowUnknownFields()

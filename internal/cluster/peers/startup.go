@@ -52,6 +52,9 @@ func (p *Protocols) resume(ctx context.Context) error {
 		return err
 	}
 	p.watchDirectory(ctx) // not earlier, because checkMoved writes node.json
+	if err := p.exchange.checkOwnCluster(ctx); err != nil {
+		return err
+	}
 	if p.frozen.Load() {
 		if err := p.Recovery.run(ctx); err != nil {
 			return err

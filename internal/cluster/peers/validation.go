@@ -17,8 +17,7 @@ const (
 	// knownMax bounds the nodes that a node remembers, and those that it hears of in one message: all
 	// members, and those that have left within memberSaveInterval.
 	knownMax = replacingMax + 2*membership.ObserversMax
-	// replacingMax bounds the members that are no observers, including three that each of them has replaced. Release v0.4.0
-	// has it as knownMax.
+	// replacingMax bounds the members that are no observers, including three that each of them has replaced.
 	replacingMax = 4 * clusterpolicy.MembersMax
 	// ProfileBytesMax bounds the texts of a profile. With knownMax it fits members.json. The profiles of nine voters and 32
 	// observers fit a message: 41 x (1,024 + 330 for the rest) = 55 KiB.

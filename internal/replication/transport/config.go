@@ -52,6 +52,10 @@ type Config struct {
 	// yes.
 	Ready func() bool
 
+	// Admits reports whether the release that a member runs since one of its starts is known to be supported. If
+	// not, this node neither accepts nor opens connections other than Probe with that member. The default is yes.
+	Admits func(member NodeID, start uint64) bool
+
 	// OnForeignDial, if set, is called when a node of another cluster dials this one because it
 	// takes it for a member of its own. It runs on the goroutine of the handshake and must not
 	// block.
@@ -87,6 +91,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Ready == nil {
 		c.Ready = func() bool { return true }
+	}
+	if c.Admits == nil {
+		c.Admits = func(NodeID, uint64) bool { return true }
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

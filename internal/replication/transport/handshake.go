@@ -97,6 +97,8 @@ func (t *Transport) handshake(ctx context.Context, conn net.Conn, to Member, cla
 		cluster = self.cluster // a member that does not know yet that the cluster was bootstrapped
 	}
 	switch {
+	case refused.Reason == accepted && class != Probe && !t.config.Admits(answer.node, answer.starts.Count):
+		refused.Reason, refused.Message = NotAccepting, "it has not reported a release that this node supports"
 	case refused.Reason == accepted:
 		if refused.Message = t.checkStarts(self, cluster, answer.node, class, answer.starts, stored); refused.Message == "" {
 			return nil
@@ -235,6 +237,10 @@ func (t *Transport) checkHello(conn net.Conn) (hello, helloReply, error) {
 	case accepted:
 		if request.class != Probe && !t.config.Ready() {
 			answer.status, answer.message = NotAccepting, "it is still starting"
+			return request, answer, nil
+		}
+		if request.class != Probe && !t.config.Admits(request.from.ID, request.starts.Count) {
+			answer.status, answer.message = NotAccepting, "it does not know that this node runs a release that it supports"
 			return request, answer, nil
 		}
 		if answer.message = t.checkStarts(self, request.cluster, request.from.ID, request.class, request.starts, 0); answer.message != "" {

@@ -445,6 +445,46 @@ func (j *judge) Refused(by *transport.RefusedError) {
 	j.refused = append(j.refused, by)
 }
 
+func TestHandshake_MemberThatIsNotAdmitted_SharesOnlyProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		start := func(host string, starts startNumber, admits func(transport.NodeID, uint64) bool) (*transport.Transport, transport.Member) {
+			l, err := w.network.Listen(host)
+			if err != nil {
+				t.Fatal(err)
+			}
+			self := transport.Member{ID: transport.NewNodeID(), Addr: host}
+			p := transport.New(transport.Config{
+				Listener: l, Dial: w.network.Host(host).Dial, Group: 1, RollbackDetector: starts, Admits: admits,
+				Self: func() (transport.ClusterID, transport.Member) { return w.cluster, self },
+			})
+			for _, class := range []transport.Class{transport.Control, transport.Probe} {
+				p.Handle(class, transport.Method(class), func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
+			}
+			p.Start()
+			t.Cleanup(func() { p.Close() })
+			return p, self
+		}
+		var admittedStart atomic.Uint64
+		a, first := start("a", 7, nil)
+		b, second := start("b", 3, func(id transport.NodeID, start uint64) bool { return id == first.ID && start == admittedStart.Load() })
+		for _, admitted := range []uint64{6, 7} {
+			admittedStart.Store(admitted)
+			for from, to := range map[*transport.Transport]transport.Member{a: second, b: first} {
+				for _, class := range []transport.Class{transport.Control, transport.Probe} {
+					_, err := from.Call(t.Context(), to, class, transport.Method(class), nil)
+					refused, _ := errors.AsType[*transport.RefusedError](err)
+					passes := admitted == 7 || class == transport.Probe
+					if passes && err != nil || !passes && (refused == nil || refused.Reason != transport.NotAccepting) {
+						t.Errorf("with start %d admitted, a %v call to %s returns %v", admitted, class, to.Addr, err)
+					}
+				}
+			}
+			time.Sleep(time.Minute) // the next call dials anew
+		}
+	})
+}
+
 // TestHandshake_RefusesOutdatedData checks that no call passes in either direction.
 func TestHandshake_RefusesOutdatedData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
