@@ -23,7 +23,6 @@ type wholeMember struct {
 func (wholeMember) Cluster() string     { return "c1" }
 func (wholeMember) Ended() []string     { return []string{"c0"} }
 func (wholeMember) RESPAddrs() []string { return []string{"n1:7301"} }
-func (wholeMember) OtherLeader() string { return "n2:7302" }
 func (m wholeMember) ACL() *acl.List    { return m.users }
 func (wholeMember) Health() error       { return errors.New("no leader") }
 

@@ -54,11 +54,6 @@ func (m member) Ended() []string { return fromNode(m, (*node.Node).Ended, nil) }
 // RESPAddrs implements nodeinfo.Member.
 func (m member) RESPAddrs() []string { return fromNode(m, (*node.Node).RESPAddrs, nil) }
 
-// OtherLeader implements nodeinfo.Member.
-func (m member) OtherLeader() string {
-	return fromNode(m, func(n *node.Node) string { return nodeinfo.Member(n).OtherLeader() }, "")
-}
-
 // Health implements nodeinfo.Member.
 func (m member) Health() error { return fromNode[error](m, (*node.Node).Health, errNotServing) }
 

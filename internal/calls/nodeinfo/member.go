@@ -19,7 +19,6 @@ type Member interface {
 	hasCluster
 	hasEnded
 	hasRESPAddrs
-	hasOtherLeader
 	hasAwaitRevision
 	hasACL
 	hasHealth
@@ -31,7 +30,6 @@ type (
 	hasDescent       interface{ descent() Descent }
 	hasLeaderRESP    interface{ leaderRESP() string }
 	hasRESPAddrs     interface{ RESPAddrs() []string }
-	hasOtherLeader   interface{ OtherLeader() string }
 	hasAwaitRevision interface {
 		AwaitRevision(ctx context.Context, revision uint64) (uint64, error)
 	}
@@ -74,7 +72,6 @@ func FindMember(on quorate.Executor) FoundMember {
 		hasCluster
 		hasEnded
 		hasRESPAddrs
-		hasOtherLeader
 		hasAwaitRevision
 		hasACL
 		hasHealth
@@ -82,7 +79,6 @@ func FindMember(on quorate.Executor) FoundMember {
 		find[hasCluster](on, fallback),
 		find[hasEnded](on, fallback),
 		find[hasRESPAddrs](on, fallback),
-		find[hasOtherLeader](on, fallback),
 		find[hasAwaitRevision](on, fallback),
 		users,
 		find[hasHealth](on, fallback),
@@ -122,7 +118,6 @@ func (standalone) Ended() []string     { return nil }
 func (standalone) descent() Descent    { return Descent{} }
 func (standalone) leaderRESP() string  { return "" }
 func (standalone) RESPAddrs() []string { return nil }
-func (standalone) OtherLeader() string { return "" }
 func (s standalone) ACL() *acl.List    { return s.users }
 func (standalone) Health() error       { return nil }
 
