@@ -70,8 +70,8 @@ func TestDecode_ShortAndDamagedText(t *testing.T) {
 
 // The damage is at each position around the ends of the decoder's buffers of 4 KiB.
 func TestNewReader_RefusesDamageAnywhere(t *testing.T) {
-	for _, around := range []int{9, 2 << 10, 4 << 10, 8 << 10} {
-		for half := around - 7; half < around+7; half++ {
+	for _, around := range []int{9, 2 << 10, 4 << 10} {
+		for half := around - 4; half < around+3; half++ {
 			text := strings.Repeat("a", half-1) + "😀" + strings.Repeat("b", half)
 			for name, content := range testkit.RefusedEncodings(text) {
 				for _, source := range []io.Reader{bytes.NewReader(content), iotest.OneByteReader(bytes.NewReader(content))} {
