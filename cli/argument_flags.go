@@ -45,7 +45,7 @@ type argumentFlag struct {
 	argument callargs.Argument
 	name     string
 	texts    []string // as typed
-	// convert, if not nil, returns the usual form of another spelling, such as that of the first release.
+	// convert, if not nil, returns the usual form of another spelling, such as a time for a number of milliseconds.
 	convert func(text string) string
 	// keepsDash, if not nil, reports whether a - among the texts is a plain word after all.
 	keepsDash func(texts []string) bool
@@ -277,18 +277,6 @@ func (g *argumentFlags) replaceDashes(f *argumentFlag) (err error) {
 	return nil
 }
 
-// asText decodes input that is parsed, such as JSON. A value that is stored stays exact.
-func asText(content string, err error) (string, error) {
-	if err != nil {
-		return "", err
-	}
-	text, err := textfile.Decode([]byte(content))
-	if err != nil {
-		return "", usage("%v", err)
-	}
-	return string(text), nil
-}
-
 // inputBytesMax returns the limit of an argument from standard input or from a file.
 func (g *argumentFlags) inputBytesMax() int {
 	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
@@ -304,7 +292,7 @@ func (g *argumentFlags) readInput() (string, error) {
 	return string(content), err
 }
 
-// readText is readInput with asText, without their copies.
+// readText is readInput for input that is parsed, such as JSON, and so is decoded. A value that is stored stays exact.
 func (g *argumentFlags) readText() (string, error) {
 	content, err := g.takeInput()
 	if err != nil {

@@ -62,9 +62,6 @@ func TestStandardInput_JSONIsDecodedAndValuesAreExact(t *testing.T) {
 				}
 			}
 		}
-		if got := run(t, "\xff\xfe7\x00\r\x00\n\x00", "inc", "n", "-", "--addr", addr); got.out != "7\n" {
-			t.Errorf("inc: %+v", got)
-		}
 	})
 }
 

@@ -50,12 +50,3 @@ func DecodePEM(content []byte) ([]byte, error) {
 	}
 	return text, nil
 }
-
-// PEM is DecodePEM without its error.
-func PEM(content []byte) []byte {
-	text, _ := DecodePEM(content)
-	return text
-}
-
-// PEMAdvice continues the error for a file for which PEM returns nothing.
-const PEMAdvice = "save it as UTF-8, or " + pemAdvice
