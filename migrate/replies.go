@@ -18,7 +18,7 @@ import (
 //   - The record of a session has version 2, and such an age.
 //   - An old session has a key for each reply. These stay during the replay, and then become replies under their ids.
 //
-// Fingerprints stay as they are: see internal/state/statemachine/legacy.go.
+// Fingerprints stay as they are: see internal/state/statemachine/stored_fingerprints.go.
 
 const (
 	replyVersion, sessionVersion = 1, 2

@@ -120,9 +120,7 @@ func (h *Handle) formerName(name []byte) []byte {
 	return schema.Predecessor(h.state, name)
 }
 
-// hasRenamed reports whether the route is a Rename that has begun.
-//
-// Legacy(v0.3.0): the route has no link while that release leads.
+// hasRenamed reports whether the route is a Rename that has begun. It needs no link, which a Rename of release v0.3.0 lacks.
 func (r *route) hasRenamed(view *Handle) bool { return r.renames && r.stage(view) != schema.Live }
 
 // needsLink reports whether a row gets a new key on the route, and a stored reference may mean that row.

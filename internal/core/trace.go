@@ -6,7 +6,7 @@ import "strings"
 //
 //	00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
 //	   trace id                         parent id        flags
-const TraceParentBytes, TraceIDBytes = 55, 32
+const TraceParentBytes, traceIDBytes = 55, 32
 
 // TraceParent returns a valid traceparent in version 00, or "" for any other text.
 func TraceParent(text string) string {
@@ -28,7 +28,7 @@ func TraceParent(text string) string {
 // TraceID returns the trace id in a traceparent, or "".
 func TraceID(text string) string {
 	if parent := TraceParent(text); parent != "" {
-		return parent[3:][:TraceIDBytes]
+		return parent[3:][:traceIDBytes]
 	}
 	return ""
 }

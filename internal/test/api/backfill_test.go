@@ -140,7 +140,7 @@ func TestBackfill_RollBack(t *testing.T) {
 }
 
 // The leader's Drop of the copies waits for the other voters, so it keeps the marks of that table's indexes. It does so by the
-// same code as release v0.5.0, which knows no backfills.
+// same code as a release without backfills.
 func TestBackfill_LeaderThatDropsTheTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSplit(t)

@@ -35,8 +35,7 @@ import (
 //	00 "sp/" table       ->  rows done, next key                      the progress of a migration
 //
 // Stage and version repeat the JSON, so that a write to a table that has a migration need not parse it.
-// Release v0.2.0 stores these keys without reading them, so the shapes are recorded at level 1 too. A migration
-// begins only at level 2. Release v0.3.0 likewise ignores "sh/u", "sh/f" and links.
+// A state of any level can have these keys.
 const (
 	// Prefix begins the keys of the record. Progress is not part of it.
 	Prefix          = "\x00sh/"
@@ -152,8 +151,8 @@ func Reconcile(state index.State, recorded, release *shape.Schema) (changed bool
 	return changed
 }
 
-// annotate records whether a release has renamed or omitted a table. That has keys of its own, because release v0.3.0
-// would delete further fields from the record of the table.
+// annotate records whether a release has renamed or omitted a table. That has keys of its own, outside the record of
+// the table.
 func annotate(state index.State, release *shape.Schema, name string, stored shape.Table) (changed bool) {
 	own, declared := release.Tables[name]
 	if !declared {
