@@ -10,8 +10,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/test/seeds"
@@ -20,11 +20,10 @@ import (
 	"github.com/quorate/quorate/kv"
 )
 
-// allowWindow raises the level, and merges what must precede the first entry that follows another one.
+// allowWindow merges what must precede the first entry that follows another one.
 func (r *replica) allowWindow(t *testing.T) *replica {
 	t.Helper()
-	h := entry.Header{NoOp: true, Term: r.stamp.Term, Level: 2}
-	r.merge(t, h.Append(nil))
+	r.merge(t, r.machine.NoOp(r.stamp.Term))
 	r.apply(t)
 	return r
 }
@@ -100,6 +99,11 @@ func TestMachine_ExecuteAfter_MustWait(t *testing.T) {
 			r.merge(t, noOp(r.stamp.Term))
 			return r.execute(t, inc)
 		},
+		"the level": func(r *replica) *statemachine.Execution {
+			withdraw := r.machine.ProposeLevel(r.stamp.Term, level.PretendNext())
+			defer withdraw()
+			return r.execute(t, inc)
+		},
 		"a full window": func(r *replica) *statemachine.Execution {
 			x := r.execute(t, inc)
 			for range statemachine.WindowMax - 1 {
@@ -133,10 +137,6 @@ func TestMachine_ExecuteAfter_MustWait(t *testing.T) {
 		if _, err := r.machine.ExecuteAfter(previous, r.stamp, nil); !errors.Is(err, statemachine.ErrMustWait) {
 			t.Errorf("%s: an entry follows: %v", name, err)
 		}
-	}
-	r := newReplica(t, service, statemachine.DefaultLimits)
-	if _, err := r.machine.ExecuteAfter(r.execute(t, inc), r.stamp, nil); !errors.Is(err, statemachine.ErrMustWait) {
-		t.Errorf("at level 1 an entry follows: %v", err)
 	}
 }
 
