@@ -33,7 +33,8 @@ var regionName = regexp.MustCompile(`^[\w-]+$`)
 
 // configure makes the SDK's client from config and the environment.
 func (s *store) configure(config Config) error {
-	var source aws.CredentialsProvider = &credentialChain{store: s}
+	chain := &credentialChain{store: s}
+	var source aws.CredentialsProvider = chain
 	if config.AccessKeyID != "" && config.SecretAccessKey != "" {
 		source = credentials.NewStaticCredentialsProvider(config.AccessKeyID, config.SecretAccessKey, config.SessionToken)
 	} else if config.AccessKeyID+config.SecretAccessKey+config.SessionToken != "" {
@@ -44,7 +45,7 @@ func (s *store) configure(config Config) error {
 	if err != nil {
 		return err
 	}
-	s.firstRegion = settings.Region
+	s.firstRegion, chain.endpoint = settings.Region, settings.BaseEndpoint
 	s.region.Store(&s.firstRegion)
 	s.transport = config.Transport
 	if s.transport == nil {
@@ -55,7 +56,8 @@ func (s *store) configure(config Config) error {
 		o.UsePathStyle = settings.style == "path" || settings.style != "virtual" && o.BaseEndpoint != nil
 		o.EndpointResolverV2 = regionResolver{s}
 		o.Retryer, o.RetryMaxAttempts = s.newRetryer(), maxAttempts
-		// By default the SDK sends a CRC, and over TLS in a trailer, which many servers refuse. Uploads have an MD5 instead.
+		// By default the SDK sends a CRC, and over TLS it then sends a part as one chunk, which MinIO refuses above
+		// 16 MiB. Uploads have an MD5 instead.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		o.ContinueHeaderThresholdBytes = -1

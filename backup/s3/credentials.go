@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -29,8 +30,9 @@ const (
 // credentialChain provides the credentials of the SDK's default chain. It builds the chain for each renewal, because a
 // chain reads the profile only once.
 type credentialChain struct {
-	store *store
-	last  aws.Credentials // needs no lock: aws.CredentialsCache makes one call at a time
+	store    *store
+	endpoint *string         // of all services; the SDK makes its client for STS before it has read this setting
+	last     aws.Credentials // needs no lock: aws.CredentialsCache makes one call at a time
 }
 
 // Retrieve implements aws.CredentialsProvider. Its credentials claim to expire halfway through their remaining time, so
@@ -58,12 +60,22 @@ func (c *credentialChain) fetch() (keys aws.Credentials, err error) {
 		return keys, errors.New("set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	var endpointErr error
+	withEndpoint := func(client *sts.Client) *sts.Client {
+		return sts.New(client.Options(), func(o *sts.Options) {
+			o.BaseEndpoint, endpointErr = parseEndpoint(aws.ToString(cmp.Or(o.BaseEndpoint, c.endpoint)))
+		})
+	}
 	settings, err := loadSettings(context.Background(),
 		awsconfig.WithRegion(c.store.firstRegion),
 		awsconfig.WithAPIOptions([]func(*middleware.Stack) error{c.useTransport}),
-		awsconfig.WithServiceOptions(func(_ string, options any) {
-			if o, ok := options.(*sts.Options); ok {
-				o.BaseEndpoint, endpointErr = parseEndpoint(aws.ToString(o.BaseEndpoint))
+		awsconfig.WithAssumeRoleCredentialOptions(func(o *stscreds.AssumeRoleOptions) {
+			if client, ok := o.Client.(*sts.Client); ok {
+				o.Client = withEndpoint(client)
+			}
+		}),
+		awsconfig.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) {
+			if client, ok := o.Client.(*sts.Client); ok {
+				o.Client = withEndpoint(client)
 			}
 		}))
 	if err := cmp.Or(err, endpointErr); err != nil {

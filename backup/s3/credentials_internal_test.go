@@ -135,6 +135,7 @@ func TestCredentials_Chain(t *testing.T) {
 		"instance at 127.0.0.1:1":                    profile("region"),
 		"instance at 127.0.0.2":                      profile("region", "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://127.0.0.2/"),
 		"second by first by file!":                   profile("chain"),
+		"first by file":                              profile("role", "AWS_ENDPOINT_URL=all"),
 		"first by own":                               profile("self"),
 		"first by instance at 127.0.0.1:1":           profile("machine"),
 		"sso":                                        profile("sso"),
@@ -204,8 +205,8 @@ func TestCredentials_Refresh(t *testing.T) {
 			}
 		}
 		after(0, 1)
-		after(29*time.Minute, 1)
-		after(2*time.Minute, 2)
+		after(27*time.Minute, 1) // the SDK takes five minutes off the hour
+		after(time.Minute, 2)
 		m.fail("delete", 1, refuse(400, "ExpiredToken"))
 		after(0, 3)
 		m.fail("credentials", always, hang)

@@ -32,7 +32,7 @@ func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	d := &download{ctx: ctx, cancel: cancel, request: request{store: s, verb: "read", key: s.prefix + name, right: "s3:GetObject"}}
 	if err := d.open(); err != nil {
-		cancel()
+		defer cancel()
 		return nil, d.request.explain(ctx, err)
 	}
 	return d, nil

@@ -77,6 +77,8 @@ func (r *request) explain(ctx context.Context, err error) error {
 		err = final
 	} else if unsent, ok := errors.AsType[*smithyhttp.RequestSendError](err); ok {
 		err = unsent.Err
+	} else if operation, ok := errors.AsType[*smithy.OperationError](err); ok {
+		err = operation.Err
 	}
 	switch {
 	case answer.status >= 300:

@@ -157,8 +157,11 @@ func checkServer(t *testing.T, plain Config) {
 	t.Run("contract without a prefix", func(t *testing.T) { checkContract(t, onLoopback(t, "s3://backups", plain)) })
 }
 
+// checkTransfers uploads a part of over 16 MiB, as a large backup does. With the SDK's default checksums, MinIO refuses
+// such a part over TLS.
 func checkTransfers(t *testing.T, s backup.Store) {
-	for name, data := range map[string][]byte{"small": content(1 << 20), "parts": content(firstPartBytes + 1)} {
+	s.(*store).firstPart = firstPartBytes + 1<<20
+	for name, data := range map[string][]byte{"small": content(1 << 20), "parts": content(firstPartBytes + 2<<20)} {
 		must(t, put(t.Context(), s, name, data))
 		checkResumed(t, s, name, data)
 		must(t, s.Delete(t.Context(), name))
@@ -213,16 +216,6 @@ func checkDefaultChecksums(t *testing.T, s *store) {
 		must(t, err)
 		check(t, "small")
 	})
-	for name, data := range map[string][]byte{"part of 16 MiB": content(firstPartBytes), "part of 32 MiB": content(2 * firstPartBytes)} {
-		t.Run(name, func(t *testing.T) {
-			key := s.prefix + "big"
-			begun, err := tool.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: &s.bucket, Key: &key})
-			must(t, err)
-			defer s.abort(ctx, key, begun.UploadId)
-			_, err = tool.UploadPart(ctx, &awss3.UploadPartInput{Bucket: &s.bucket, Key: &key, UploadId: begun.UploadId, PartNumber: new(int32(1)), Body: bytes.NewReader(data)})
-			must(t, err)
-		})
-	}
 	t.Run("parts", func(t *testing.T) {
 		key := s.prefix + "parts"
 		begun, err := tool.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: &s.bucket, Key: &key})
