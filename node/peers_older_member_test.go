@@ -154,11 +154,11 @@ func TestOlderMember_ThatAppearsLater_ElectsNoNewNode(t *testing.T) {
 			c.run(level.Max, 0)
 			c.run(olderLevel, 1)
 			time.Sleep(10*time.Second + delay)
-			term := c.nodes[1].Status(t.Context()).Term
+			term := c.nodes[1].Status(c.t.Context()).Term
 			c.heal()
 			c.mustStopBeside(0, 1)
-			if now := c.nodes[1].Status(t.Context()).Term; now != term {
-				t.Errorf("after %v, the term has risen from %d to %d", delay, term, now)
+			if now := c.nodes[1].Status(c.t.Context()).Term; now != term {
+				c.t.Errorf("after %v, the term has risen from %d to %d", delay, term, now)
 			}
 			c.run(olderLevel, 0, 2)
 			c.mustServe(olderLevel, 2)
@@ -178,16 +178,16 @@ func TestOlderMember_ThatLeads_IsNotFollowed(t *testing.T) {
 		c.inc(leader, "hits")
 		time.Sleep(10 * time.Second)
 		n := c.nodes[upgraded]
-		applied := n.Status(t.Context()).AppliedIndex
+		applied := n.Status(c.t.Context()).AppliedIndex
 		c.heal()
 		c.mustStopBeside(upgraded, 0, 1, 2)
-		if now := n.Status(t.Context()).AppliedIndex; now != applied {
-			t.Errorf("the new node has applied the entries %d to %d", applied+1, now)
+		if now := n.Status(c.t.Context()).AppliedIndex; now != applied {
+			c.t.Errorf("the new node has applied the entries %d to %d", applied+1, now)
 		}
 		c.run(olderLevel, upgraded)
 		c.mustServe(olderLevel, 2)
 		if after := c.describe(leader); after != before {
-			t.Errorf("the cluster has changed from %s to %s", before, after)
+			c.t.Errorf("the cluster has changed from %s to %s", before, after)
 		}
 	})
 }
@@ -206,11 +206,11 @@ func TestOlderMember_ThatWasRolledBack_ElectsNoNewNode(t *testing.T) {
 		c.isolate(0)
 		c.run(olderLevel, 1, 2)
 		time.Sleep(10 * time.Second)
-		term := c.nodes[1].Status(t.Context()).Term
+		term := c.nodes[1].Status(c.t.Context()).Term
 		c.heal()
 		c.mustStopBeside(0, 1, 2)
-		if now := c.nodes[1].Status(t.Context()).Term; now != term {
-			t.Errorf("the term has risen from %d to %d", term, now)
+		if now := c.nodes[1].Status(c.t.Context()).Term; now != term {
+			c.t.Errorf("the term has risen from %d to %d", term, now)
 		}
 		c.run(olderLevel, 0)
 		c.mustServe(olderLevel, 1)
@@ -226,7 +226,7 @@ func TestOlderMember_EmptyNewNode_DoesNotJoin(t *testing.T) {
 			c.run(level.Max, 3)
 			c.mustStopBeside(3, 0, 1, 2)
 			if after := c.describe(0); after != before {
-				t.Errorf("the cluster has changed from %s to %s", before, after)
+				c.t.Errorf("the cluster has changed from %s to %s", before, after)
 			}
 			c.run(olderLevel, 3)
 			c.mustServe(olderLevel, 1)
@@ -241,7 +241,7 @@ func TestOlderMember_EmptyNodes_FormNoCluster(t *testing.T) {
 		c.mustStopBeside(2, 0, 1)
 		time.Sleep(10 * time.Second)
 		if formed := c.nodes[0].Cluster() + c.nodes[1].Cluster(); formed != "" {
-			t.Errorf("the older nodes have formed cluster %s", formed)
+			c.t.Errorf("the older nodes have formed cluster %s", formed)
 		}
 		c.run(olderLevel, 2)
 		c.mustServe(olderLevel, 0)
@@ -259,11 +259,11 @@ func TestOlderMember_EmptyOlderNode_IsRefusedByANewCluster(t *testing.T) {
 		c.disks[2] = vfs.NewMem()
 		c.run(olderLevel, 2)
 		if err := c.awaitStop(2); !errors.Is(err, level.ErrNewer) {
-			t.Errorf("the older node has stopped with: %v", err)
+			c.t.Errorf("the older node has stopped with: %v", err)
 		}
 		c.mustServe(level.Max, 1)
 		if after := c.describe(0); after != before {
-			t.Errorf("the cluster has changed from %s to %s", before, after)
+			c.t.Errorf("the cluster has changed from %s to %s", before, after)
 		}
 	})
 }
@@ -298,7 +298,7 @@ func TestOlderMember_AfterTheLevelWasRaised_StopsNobodyButItself(t *testing.T) {
 		c.nodes[4] = older
 		c.heal()
 		if err := c.awaitStop(4); !errors.Is(err, level.ErrNewer) {
-			t.Errorf("the older member has stopped with: %v", err)
+			c.t.Errorf("the older member has stopped with: %v", err)
 		}
 		c.inc(0, "hits")
 		c.run(level.Max, 4)
@@ -313,11 +313,11 @@ func TestOlderMember_OfAnotherCluster_StopsNobody(t *testing.T) {
 		c.disks[2], c.levelMax[2] = vfs.NewMem(), olderLevel
 		config := c.config(2)
 		config.Join, config.Alone = nil, true
-		stranger, err := node.Open(t.Context(), c.service, config)
+		stranger, err := node.Open(c.t.Context(), c.service, config)
 		if err != nil {
-			t.Fatal(err)
+			c.t.Fatal(err)
 		}
-		defer stranger.Close(t.Context())
+		defer stranger.Close(c.t.Context())
 		c.run(level.Max, 0)
 		time.Sleep(10 * time.Second)
 		c.run(level.Max, 1)
