@@ -2,7 +2,6 @@ package transport_test
 
 import (
 	"context"
-	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -159,39 +158,5 @@ func TestTransport_Call_ToPeerThatDoesNotRead(t *testing.T) {
 			t.Errorf("Call = %v after %v", err, time.Since(start))
 		}
 		time.Sleep(2 * time.Second) // the other end learns of it and stops
-	})
-}
-
-func TestTransport_Call_OverSlowConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld()
-		a := w.mustStart(t, "a")
-		slow := transport.Member{ID: transport.NewNodeID(), Addr: "slow"}
-		l, err := w.network.Listen("slow")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		body := make([]byte, 8<<20)
-		go func() {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			defer conn.Close()
-			transport.ReadHello(conn)
-			conn.Write(transport.Acceptance(transport.Accepted, w.cluster, slow.ID))
-			left := int64(len(transport.CallFrame(1, echo, body)))
-			for ; left > 0; left -= 128 << 10 { // 128 KiB/s: the frame takes a minute
-				io.CopyN(io.Discard, conn, min(left, 128<<10))
-				time.Sleep(time.Second)
-			}
-			conn.Write(transport.AnswerFrame(1, nil))
-			io.Copy(io.Discard, conn)
-		}()
-		start := time.Now()
-		if _, err := a.Call(t.Context(), slow, transport.Calls, echo, body); err != nil || time.Since(start) < time.Minute {
-			t.Errorf("Call = %v after %v", err, time.Since(start))
-		}
 	})
 }

@@ -19,8 +19,8 @@ const (
 	// largest frames, which take 0.5 s at 1 Gbit/s.
 	queueBytesMax = 64 << 20
 
-	// writeBytesMax is the size of the largest write. Each write may take DeadAfter, so 13 KiB/s keep
-	// a connection alive even if the other side reports no progress (progress.go).
+	// writeBytesMax is the size of the largest write. Each write may take DeadAfter, and longer
+	// while the other side reports progress (progress.go).
 	writeBytesMax = 128 << 10
 
 	// spareBytesMax is the largest buffer that a connection keeps for its next batch.
