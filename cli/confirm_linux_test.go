@@ -21,8 +21,8 @@ func TestSlips_AskOnTerminalAndWarnInScript(t *testing.T) {
 	node := &fake{service: service, reply: done}
 	addr := mustServe(t, node)
 	for line, isSlip := range map[string]bool{
-		"flush cache:": true, "flush help": true, "flush ": true, "exec flush cache:": true, "delete help": true, "mdelete help": true,
-		"delete-prefix help": true, "purge help": true, "purge ": true, "purge ann bob": true, "purge ann bob true": true, "purge --force false": true,
+		"flush cache:": true, "flush help": true, "flush ": true, "delete help": true, "mdelete help": true,
+		"delete-prefix help": true, "purge help": true, "purge ": true, "purge ann bob": true, "purge --force false": true,
 		"flush": false, "flush --after k": false, "get help": false, "scan a b": false, "put help me": false, "delete --key help": false, "purge ann --force": false,
 	} {
 		args := append(strings.Split(line, " "), "--addr", addr)

@@ -37,6 +37,8 @@ func TestKV_OnlyTheName(t *testing.T) {
 			t.Errorf("the help has %q: %t", text, !want)
 		}
 	}
+	t.Setenv("QUORATE_TIMEOUT", "") // TestMain sets it
+	t.Setenv("KV_TIMEOUT", "1m")
 	t.Setenv("KV_ADDR", mustServe(t, &fake{service: other, reply: done}))
 	if got := runService(t.Context(), t, other, "", "call-export", "gold"); got.exit != 0 {
 		t.Errorf("with KV_ADDR: %+v", got)

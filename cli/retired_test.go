@@ -147,9 +147,9 @@ func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
 		// A service that is only named kv.
 		{service: namesake, line: "export gold", refusal: "call-export"},
 		{service: namesake, line: "import -", refusal: `"import"`},
-		{service: namesake, line: "KV_ADDR=ADDR QUORATE_ADDR=ADDR call-export gold", refusal: "QUORATE_ADDR: unset it, and use KV_ADDR"},
-		{service: namesake, line: "QUORATE_NX=1 put k v", refusal: "QUORATE_NX"},
-		{service: namesake, line: "QUORATE_ADDR=invalid put k v", want: Store{Key: "k", Value: text("v")}},
+		{service: namesake, line: "KV_ADDR=ADDR QUORATE_ADDR=ADDR call-export gold --timeout 1m", refusal: "QUORATE_ADDR: unset it, and use KV_ADDR"},
+		{service: namesake, line: "QUORATE_NX=1 put k v --timeout 1m", refusal: "QUORATE_NX"},
+		{service: namesake, line: "QUORATE_ADDR=invalid put k v --timeout 1m", want: Store{Key: "k", Value: text("v")}},
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			service := cmp.Or(c.service, kv.Service)

@@ -92,7 +92,7 @@ func TestStatus_Integrity(t *testing.T) {
 		ago := func(d time.Duration) string { return time.Now().Add(-d).UTC().Format(time.RFC3339) }
 		status := fmt.Sprintf(`{"id":"1","leader":"1","integrity":{"verified":%[1]q},"members":[
 {"id":"1","name":"n1","voter":true,"reached":true,"integrity":{"comparison":{"ended":%[1]q,"differences":[{"table":"k\nv","members":["n2"]}]},
- "repairs":[{"at":%[2]q,"damage":{"cause":"long ago"}},{"at":%[1]q,"method":"refilled","flacking":"damaged-1","damage":{"cause":"rot"}}]}},
+ "repairs":[{"at":%[2]q,"damage":{"cause":"long ago"}},{"at":%[1]q,"method":"refilled","folder":"damaged-1","damage":{"cause":"rot"}}]}},
 {"id":"2","name":"n2","voter":true,"reached":true,"integrity":{"damage":{"kind":"contents","found":%[1]q,"cause":"\u001b[2J","next":"wait"}}}]}`,
 			ago(time.Hour), ago(8*24*time.Hour))
 		addr := mustServe(t, &fake{reply: done}, withStatus(status))
