@@ -33,6 +33,7 @@ func openReplica(t *testing.T) (r *Replica, cancel func()) {
 			SaveTimeNote: func(logtime.Note) error { return nil },
 		},
 		Integrity:       integrity.Config{Journal: integrity.OpenJournal(nil, os.ErrNotExist, func([]byte) error { return nil }, nil), Interval: -1},
+		Waiting:         func() string { return "the test has not started it" },
 		ElectionTimeout: time.Second, SnapshotEntries: 8192, TrailingEntries: 4096,
 	})
 	if err := r.Open(); err != nil {
