@@ -15,12 +15,20 @@ import (
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/kv"
 )
 
-// putInSession returns a call of the session "s" that is answered with a text of a length.
-func putInSession(number, ackedBelow uint64, length int) quorate.Call {
-	call := withID(session.ID("s", number), callOf("PUT", "key", fmt.Sprint(number, "x", strings.Repeat("x", length))))
+// makeText returns a text that its arguments do not contain, so the stored reply is no echo and has the whole length.
+type makeText struct{ Number, Length int64 }
+
+func (m makeText) Apply(*quorate.Tx) (string, error) {
+	return fmt.Sprint(m.Number, "x", strings.Repeat("x", int(m.Length))), nil
+}
+
+var texts = quorate.Define("texts", quorate.Write[makeText]("TEXT", ""))
+
+// textInSession returns a call of the session "s" that is answered with a text of a length.
+func textInSession(number, ackedBelow uint64, length int) quorate.Call {
+	call := withID(session.ID("s", number), callOf("TEXT", fmt.Sprint(number), fmt.Sprint(length)))
 	bridge.Raw(&call).AckedBelow = ackedBelow
 	return call
 }
@@ -30,7 +38,7 @@ func putInSession(number, ackedBelow uint64, length int) quorate.Call {
 func TestSessions_Retry_GetsTheFirstReply(t *testing.T) {
 	for seed := range seeds.From(t, testkit.Size[uint64](3, 20)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		r := newPair(t, kv.Service, statemachine.DefaultLimits)
+		r := newPair(t, texts, statemachine.DefaultLimits)
 		first, acked := make(map[uint64]quorate.Reply), uint64(1)
 		for range 40 {
 			acked += []uint64{0, 0, 3, 17, 40, 5000}[rng.IntN(6)]
@@ -38,7 +46,7 @@ func TestSessions_Retry_GetsTheFirstReply(t *testing.T) {
 			var numbers []uint64
 			for range 1 + rng.IntN(60) {
 				number := max(acked+rng.Uint64N(80), 21) - 20
-				numbers, calls = append(numbers, number), append(calls, putInSession(number, min(acked, number), int(number*7%70)))
+				numbers, calls = append(numbers, number), append(calls, textInSession(number, min(acked, number), int(number*7%70)))
 			}
 			for i, got := range r.apply(t, calls...) {
 				want, again := first[numbers[i]]
@@ -54,7 +62,7 @@ func TestSessions_Retry_GetsTheFirstReply(t *testing.T) {
 			}
 		}
 		r.mustAgree(t)
-		must(t, r.apply(t, putInSession(acked+1000, acked+1000, 0))[0].Err)
+		must(t, r.apply(t, textInSession(acked+1000, acked+1000, 0))[0].Err)
 		if keys := r.machine.Meta().Sessions; keys != 2 {
 			t.Errorf("seed %d: %d keys are left after all calls were acknowledged, want the session and one page", seed, keys)
 		}
@@ -63,9 +71,9 @@ func TestSessions_Retry_GetsTheFirstReply(t *testing.T) {
 }
 
 func TestSessions_ShortRepliesShareKeys(t *testing.T) {
-	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
+	r := newReplica(t, texts, statemachine.DefaultLimits)
 	for number := range uint64(159) {
-		must(t, r.apply(t, putInSession(number+1, 1, 8))[0].Err)
+		must(t, r.apply(t, textInSession(number+1, 1, 8))[0].Err)
 	}
 	if keys := r.machine.Meta().Sessions; keys != 11 {
 		t.Errorf("159 replies have %d keys, want the session and 10 pages", keys)
@@ -75,10 +83,10 @@ func TestSessions_ShortRepliesShareKeys(t *testing.T) {
 // A session is too old, and too large to be evicted at once. Its client comes back in the middle of that, and sends
 // all calls again.
 func TestSessions_EvictedInPart_KeysAreCounted(t *testing.T) {
-	r := newReplica(t, kv.Service, statemachine.Limits{Window: time.Minute, CachedRepliesMax: 1 << 20})
+	r := newReplica(t, texts, statemachine.Limits{Window: time.Minute, CachedRepliesMax: 1 << 20})
 	var calls []quorate.Call
 	for number := range uint64(3500) {
-		calls = append(calls, putInSession(number+1, 1, 100))
+		calls = append(calls, textInSession(number+1, 1, 100))
 	}
 	r.apply(t, calls...)
 	all := r.machine.Meta().Sessions
@@ -98,10 +106,10 @@ func TestSessions_EvictedInPart_KeysAreCounted(t *testing.T) {
 // Long replies may have a megabyte each. None is left of a session that was closed, wherever in a page it ends.
 func TestSessions_Close_DropsLongReplies(t *testing.T) {
 	for _, next := range []uint64{47, 48, 2040} {
-		r := newReplica(t, kv.Service, statemachine.DefaultLimits)
+		r := newReplica(t, texts, statemachine.DefaultLimits)
 		var calls []quorate.Call
 		for number := uint64(1); number < next; number++ {
-			calls = append(calls, putInSession(number, 1, 100))
+			calls = append(calls, textInSession(number, 1, 100))
 		}
 		r.apply(t, calls...)
 		r.apply(t, repeated(int(next-1)/session.DropMin+1, callargs.AckCall(session.ID("s", next), next))...)
@@ -113,8 +121,8 @@ func TestSessions_Close_DropsLongReplies(t *testing.T) {
 
 // The pages of a session that another release has written cannot be searched, so its calls may have run.
 func TestSessions_OtherVersion_NoCallRunsAgain(t *testing.T) {
-	r := newReplica(t, kv.Service, statemachine.DefaultLimits)
-	must(t, r.apply(t, putInSession(1, 1, 0))[0].Err)
+	r := newReplica(t, texts, statemachine.DefaultLimits)
+	must(t, r.apply(t, textInSession(1, 1, 0))[0].Err)
 	view := r.config.Store.View()
 	batch := view.Begin()
 	batch.Set(storage.Sessions, []byte("\x01s\x00\x00\x00\x00\x00\x00\x00\x00"), []byte{0xff})
@@ -122,7 +130,7 @@ func TestSessions_OtherVersion_NoCallRunsAgain(t *testing.T) {
 	must(t, batch.Commit(view.Meta()))
 	view.Release()
 	for _, ackedBelow := range []uint64{0, 1} {
-		if err := r.apply(t, putInSession(100, ackedBelow, 0))[0].Err; !quorate.OutcomeUnknown(err) {
+		if err := r.apply(t, textInSession(100, ackedBelow, 0))[0].Err; !quorate.OutcomeUnknown(err) {
 			t.Errorf("a call that acknowledges those below %d: %v, want an unknown outcome", ackedBelow, err)
 		}
 	}
