@@ -101,7 +101,7 @@ func TestConfigFile_InAnyEncoding(t *testing.T) {
 func TestConfigCheck_RefusesFilesThatAreNotText(t *testing.T) {
 	for flag, text := range map[string]string{"--config": "name: ann\n", "--secret-file": pki.NewSecret() + "\n", "--resp-password-file": "sesame\n"} {
 		for name, content := range testkit.RefusedEncodings(text) {
-			if got := run(t, "", "config", "check", "--data-dir", t.TempDir(), flag, mustWrite(t, "file", string(content))); !isRefusedText(got) {
+			if got := run(t, "", "config", "check", "--data-dir", t.TempDir(), "--http", "127.0.0.1:1", "--peer", "127.0.0.1:2", flag, mustWrite(t, "file", string(content))); !isRefusedText(got) {
 				t.Errorf("%s in %s: %+v", flag, name, got)
 			}
 		}
