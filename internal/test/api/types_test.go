@@ -118,7 +118,7 @@ func TestTypes_Zero(t *testing.T) {
 		call.Args() != nil || tx.Revision() != 0 || tx.Caller() != "" || tx.Context().Err() != nil {
 		t.Error("a zero value has contents")
 	}
-	if text, _ := json.Marshal(call); string(text) != `{"Name":"","ID":"","Caller":"","StaleMax":0,"TraceParent":"","Read":0,"Settled":0}` {
+	if text, _ := json.Marshal(call); string(text) != `{"Name":"","ID":"","Caller":"","StaleMax":0,"TraceParent":""}` {
 		t.Errorf("the zero call is %s", text)
 	}
 	if values.CheckType(reflect.TypeOf(call)) == nil {
