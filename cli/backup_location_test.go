@@ -41,7 +41,7 @@ func TestRestore_ObjectOfAnyName(t *testing.T) {
 		"s3://b/folder":              "no regular backups",
 		"s3://b/missing":             "no regular backups",
 		"s3://b":                     "no regular backups",
-		"s3://b/missing.qbk":         "NoSuchKey",
+		"s3://b/missing.qbk":         "NotFound",
 		"s3://b/secret":              "s3:GetObject",
 		"s3://unlisted/missing":      "s3:ListBucket",
 	} {
