@@ -61,6 +61,7 @@ func (s *store) configure(config Config) error {
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		o.ContinueHeaderThresholdBytes = -1
+		o.DisableS3ExpressSessionAuth = new(true) // the request for a session would bypass the transport
 		o.APIOptions = append(o.APIOptions, signPortably)
 	})
 	if err == nil && s.client.Options().BaseEndpoint == nil && !regionName.MatchString(s.firstRegion) {

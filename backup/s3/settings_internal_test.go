@@ -79,6 +79,7 @@ func TestOpen_RegionAndEndpoint(t *testing.T) {
 func TestOpen_SchemeAndBucket(t *testing.T) {
 	for _, c := range []struct{ endpoint, bucket, want string }{
 		{"host", "bkt", "https://host/bkt/a"},
+		{"host", "b--usw2-az1--x-s3", "https://b--usw2-az1--x-s3.host/a"}, // a directory bucket has no path style
 		{"", "a.b", "https://s3.us-east-1.amazonaws.com/a.b/a"},
 		{"", "Old_", "https://s3.us-east-1.amazonaws.com/Old_/a"},
 	} {
