@@ -26,10 +26,15 @@ func TestCommand_InAnotherModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	sums, err := os.ReadFile("../go.sum") // so that the build asks no checksum database
+	if err != nil {
+		t.Fatal(err)
+	}
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod": "module example.com/tickets\n\ngo 1.26\n\nrequire github.com/quorate/quorate v0.0.0\n\n" +
 			"replace github.com/quorate/quorate => " + filepath.ToSlash(root) + "\n",
+		"go.sum":     string(sums),
 		"tickets.go": strings.Replace(string(example), "package respapi_test", "package tickets", 1),
 		"open.go": "package tickets\n\nimport \"github.com/quorate/quorate\"\n\n" +
 			"func open(*quorate.Service) quorate.Executor { return nil }\n",

@@ -166,7 +166,6 @@ func TestQuorateExecute_StaleBesideExactRead(t *testing.T) {
 	}{
 		{[]quorate.Call{aged(time.Second)}, quorate.CodeNotFound},
 		{[]quorate.Call{aged(0)}, quorate.CodeUnavailable},
-		{nil, ""},
 		{[]quorate.Call{aged(time.Second), aged(time.Second)}, quorate.CodeNotFound},
 		{[]quorate.Call{inc, inc, inc}, quorate.CodeUnavailable},
 		{[]quorate.Call{unknown}, quorate.CodeUnavailable},
@@ -290,16 +289,23 @@ func TestQuorateExecute_BatchSize_LargeFrame(t *testing.T) {
 	of := func(calls int) []byte {
 		return frameOf(slices.Repeat([]quorate.Call{bridge.Wire{Name: "TAKE", Args: args("small")}.Call()}, calls)...)
 	}
+	refused := callBytes("QUORATE", "EXECUTE", "5000", "\xff") // it has no calls
 	for _, packet := range [][]byte{
-		slices.Concat(of(1), of(100), of(1)), // at first a portion is 64 calls
-		of(0),                                // says nothing of how large answers are
-		slices.Concat(of(50), of(0), of(50)), // now it is 200
+		slices.Concat(of(1), of(100), of(1)),   // at first a portion is 64 calls
+		refused,                                // says nothing of how large answers are
+		slices.Concat(of(50), refused, of(50)), // now it is 200
 	} {
 		if _, err := c.Write(packet); err != nil {
 			t.Fatal(err)
 		}
+		errors := 0
 		for range bytes.Count(packet, []byte("EXECUTE")) {
-			c.readFrame()
+			if c.read().IsError() {
+				errors++
+			}
+		}
+		if want := bytes.Count(packet, refused); errors != want {
+			t.Errorf("%d frames were refused, want %d", errors, want)
 		}
 	}
 	if got := fmt.Sprint(on.shapes(t)); got != "[1 of 0s 100 of 0s 1 of 0s 100 of 0s]" {
