@@ -324,3 +324,20 @@ func TestOlderMember_OfAnotherCluster_StopsNobody(t *testing.T) {
 		c.mustServe(level.WrittenMin, 1)
 	})
 }
+
+// An older member passes profiles on without the fields that its release does not know.
+func TestOlderMember_ChangesNoProfile(t *testing.T) {
+	withLiar(t, func(l *liar, c *cluster, ids []string) {
+		relayed := []map[string]any{{"node": ids[2], "start": 1, "peer": addr(2), "name": "changed"}}
+		for _, levelMax := range []int{olderLevel, level.Max} {
+			l.levelMax = levelMax
+			if err := l.say(ids[1], map[string]any{"start": 1, "peer": addr(1), "profiles": relayed}); err != nil {
+				l.Fatal(err)
+			}
+			changed := slices.ContainsFunc(c.nodes[0].Members(), func(m node.Member) bool { return m.Name == "changed" })
+			if changed != (levelMax == level.Max) {
+				l.Errorf("after a message of a release with level %d, the members are %+v", levelMax, c.nodes[0].Members())
+			}
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
@@ -17,11 +18,14 @@ type liar struct {
 	*testing.T
 	port    *transport.Transport
 	cluster string
+	// levelMax is the highest level of the release that the member runs.
+	levelMax int
 }
 
 func (l *liar) say(from string, info map[string]any) error {
 	l.Helper()
 	info["node"], info["cluster"], info["service"] = from, l.cluster, "kv"
+	info["level_max"] = l.levelMax
 	body, err := json.Marshal(info)
 	if err != nil {
 		l.Fatal(err)
@@ -44,7 +48,7 @@ func withLiar(t *testing.T, f func(l *liar, c *cluster, ids []string)) {
 			Self: func() (transport.ClusterID, transport.Member) { return transport.ClusterID{}, transport.Member{} },
 		})
 		defer port.Close()
-		f(&liar{T: t, port: port, cluster: c.nodes[0].Cluster()}, c, ids)
+		f(&liar{T: t, port: port, cluster: c.nodes[0].Cluster(), levelMax: level.Max}, c, ids)
 	})
 }
 
