@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
@@ -94,7 +95,7 @@ func (u *Users) CheckAdmin(ctx context.Context) error { return checkAdmin(ctx, u
 
 // checkAdminNow is CheckAdmin after all changes that were acknowledged before.
 func (u *Users) checkAdminNow(ctx context.Context) error {
-	if err := u.Refresh(ctx); err != nil {
+	if err := inner.Of(u).Refresh(ctx); err != nil {
 		return err
 	}
 	return u.CheckAdmin(ctx)
@@ -102,7 +103,7 @@ func (u *Users) checkAdminNow(ctx context.Context) error {
 
 // Administer is called before an action such as a backup. It returns an error unless the user of ctx has
 // +@admin now. It logs the action, and adds it to the audit trail if the client has logged in.
-func (u *Users) Administer(ctx context.Context, action string) error {
+func (u innerUsers) Administer(ctx context.Context, action string) error {
 	if err := u.checkAdminNow(ctx); err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ func (u *Users) Administer(ctx context.Context, action string) error {
 
 // Record is Administer for an action that is a transaction. It returns an error unless the user of ctx has +@admin in tx,
 // and adds the action to the audit trail there. Call LogAction after the commit.
-func (u *Users) Record(ctx context.Context, tx *quorate.Tx, action string) error {
+func (u innerUsers) Record(ctx context.Context, tx *quorate.Tx, action string) error {
 	state, _ := bridge.StateOf(tx)
 	if err := checkAdmin(ctx, acl.Load(state)); err != nil {
 		return err
@@ -125,7 +126,7 @@ func (u *Users) Record(ctx context.Context, tx *quorate.Tx, action string) error
 }
 
 // LogAction logs an action of the user of ctx.
-func (u *Users) LogAction(ctx context.Context, action string) {
+func (u innerUsers) LogAction(ctx context.Context, action string) {
 	origin := acl.OriginOf(ctx)
 	u.config.Log.Info("audit", "user", origin.Login.User(), "client", origin.Address, "action", action)
 }
@@ -145,7 +146,7 @@ func (u *Users) change(ctx context.Context, fn func(core.State, *acl.List) (acti
 		return appendEvent(state, Event{Time: tx.Now().Add(-tx.ClockAhead()).UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
 	})
 	if err == nil {
-		u.LogAction(ctx, action)
+		inner.Of(u).LogAction(ctx, action)
 	}
 	return err
 }

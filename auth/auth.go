@@ -19,6 +19,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/pki"
@@ -41,6 +42,7 @@ type Config struct {
 
 // Users holds the users of a cluster, as one node sees them. It is safe for concurrent use.
 type Users struct {
+	innerPart
 	config Config
 	node   quorate.DB // nil if there is none
 	// list returns the users in the state of the node.
@@ -53,19 +55,26 @@ type Users struct {
 	delayed atomic.Int64
 }
 
+// innerUsers has the methods of Users that only the servers of this module call, through inner.Of.
+type innerUsers struct{ *Users }
+
+// innerPart has an unexported name, so that Users can embed it.
+type innerPart = inner.Part[innerUsers]
+
 // New returns the users of a *node.Node, or of a wrapper whose method Unwrap leads to a node;
 // see [quorate.Executor]. Any other Executor has only the users default and root.
 func New(on quorate.Executor, config Config) *Users {
 	config.Log, _ = logqueue.Wrap(config.Log)
 	member := nodeinfo.FindMember(on)
 	u := &Users{config: config, node: member.DB, list: member.ACL, verifier: newVerifier()}
+	u.innerPart = inner.With(innerUsers{u})
 	u.password.Store(&config.Password)
 	return u
 }
 
 // ReplacePassword replaces Config.Password for future logins. It has no effect if Config.Password
 // was empty. With an empty password no client can log in that way.
-func (u *Users) ReplacePassword(password string) {
+func (u innerUsers) ReplacePassword(password string) {
 	if u.config.Password != "" {
 		u.password.Store(&password)
 	}
@@ -85,7 +94,7 @@ func As(ctx context.Context, user string) context.Context {
 func asProcess(ctx context.Context) context.Context { return acl.WithOrigin(ctx, acl.Origin{}) }
 
 // Refresh waits until the node has applied all changes to users that were acknowledged before the call.
-func (u *Users) Refresh(ctx context.Context) error {
+func (u innerUsers) Refresh(ctx context.Context) error {
 	if u.node == nil {
 		return nil
 	}
@@ -93,14 +102,14 @@ func (u *Users) Refresh(ctx context.Context) error {
 }
 
 // Exists reports whether the state of this node has a user.
-func (u *Users) Exists(name string) bool { return u.list().Named(name) != nil }
+func (u innerUsers) Exists(name string) bool { return u.list().Named(name) != nil }
 
 var errNoState = quorate.Errorf(quorate.CodeUnavailable, "this node cannot check logins, because it cannot read its state: use another node")
 
 // Available returns an error with quorate.CodeUnavailable while the node cannot read its users, as when its state is
 // damaged and not refilled yet. Only root can log in then. A server sends this error instead of asking for a login, so
 // that the client tries another node.
-func (u *Users) Available() error {
+func (u innerUsers) Available() error {
 	if u.list().IsZero() {
 		return errNoState
 	}
@@ -109,7 +118,7 @@ func (u *Users) Available() error {
 
 // InUse reports whether there is a secret, a password or any known user other than a default user that
 // needs no login.
-func (u *Users) InUse() bool {
+func (u innerUsers) InUse() bool {
 	users := u.list()
 	return u.config.Secret != nil || u.config.Password != "" || !users.IsZero() && !users.OnlyAnonymous()
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -142,7 +143,7 @@ func TestLogin_OnOutdatedNode(t *testing.T) {
 		c.Heal()
 		ctx, cancel := context.WithTimeout(session.Context(s.Context()), time.Minute)
 		defer cancel()
-		s.wantCode(s.users.Administer(ctx, "backup"), quorate.CodeUnauthenticated)
+		s.wantCode(inner.Of(s.users).Administer(ctx, "backup"), quorate.CodeUnauthenticated)
 		_, err = quorate.Do(ctx, s.node, take{})
 		s.wantCode(err, quorate.CodeUnauthenticated)
 		_, err = quorate.Ask(ctx, s.node, kv.Get{Key: "a"})
@@ -303,7 +304,7 @@ func TestAudit_KeepsTheNewest(t *testing.T) {
 	testkit.Long(t)
 	onFollower(t, func(s *server, _ *quoratetest.Cluster) {
 		for i := range 1003 {
-			s.must(s.users.Administer(s.Context(), fmt.Sprint(i)))
+			s.must(inner.Of(s.users).Administer(s.Context(), fmt.Sprint(i)))
 		}
 		var events []auth.Event
 		s.must(s.acl("AUDIT").Into(&events))

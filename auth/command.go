@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/core"
@@ -191,7 +192,7 @@ var errDryRun = errors.New("dry run")
 
 // DryRun runs a call with the rights of a user and undoes it. It returns "OK", or which right is missing.
 // The user of ctx needs +@admin.
-func (u *Users) DryRun(ctx context.Context, name string, call quorate.Call) (string, error) {
+func (u innerUsers) DryRun(ctx context.Context, name string, call quorate.Call) (string, error) {
 	if u.node == nil {
 		return "", errNoNode
 	}
@@ -232,5 +233,5 @@ func (u *Users) dryRunText(ctx context.Context, name, operation string, words []
 	if err != nil {
 		return "", err
 	}
-	return u.DryRun(ctx, name, bridge.NewCall(op.Name(), args))
+	return inner.Of(u).DryRun(ctx, name, bridge.NewCall(op.Name(), args))
 }

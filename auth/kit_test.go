@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -62,7 +63,7 @@ func serve(t *testing.T, n *node.Node, config auth.Config) *server {
 	config.Aliases, config.Log = table.Aliases, slog.New(slog.NewTextHandler(&s.log, nil))
 	s.users = auth.New(n, config)
 	s.http = httpapi.New(httpapi.Config{
-		Executor: n, Users: s.users, Backup: n.Backup, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, ContentHash: n.ContentHash,
+		Executor: n, Users: s.users, Backup: n.Backup, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, ContentHash: inner.Of(n).ContentHash,
 		Status: func(ctx context.Context) any { return n.Status(ctx) }, Ready: n.Ready,
 		UpgradeStatus: func(ctx context.Context) any { return n.Status(ctx).Upgrade() }, FinishUpgrade: n.FinishUpgrade,
 		ChooseCopy: n.ChooseCopy,
@@ -70,7 +71,7 @@ func serve(t *testing.T, n *node.Node, config auth.Config) *server {
 	}).Handler()
 	l, err := s.network.Listen(address)
 	s.must(err)
-	testkit.Serve(t, respapi.New(respapi.Config{Executor: n, Table: table, Users: s.users, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, FinishUpgrade: n.FinishUpgrade, MarkStopping: n.MarkStopping}), l)
+	testkit.Serve(t, respapi.New(respapi.Config{Executor: n, Table: table, Users: s.users, RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, FinishUpgrade: n.FinishUpgrade, MarkStopping: inner.Of(n).MarkStopping}), l)
 	return s
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 // Session is a client that has logged in. The zero Session is a client that has not.
@@ -31,8 +32,8 @@ func (s Session) Context(ctx context.Context) context.Context {
 
 // Rights returns the user of a session in the state of this node, or nil if the session has ended: its user
 // was deleted or disabled, or its password removed. Servers use it to authorize requests that are not calls.
-func (u *Users) Rights(s Session) *acl.User {
-	if s.rootPassword != "" && !u.config.Secret.IsRootPassword(s.rootPassword) {
+func (u innerUsers) Rights(s Session) *acl.User {
+	if s.rootPassword != "" && !inner.Of(u.config.Secret).IsRootPassword(s.rootPassword) {
 		return nil
 	}
 	users := u.list()
@@ -44,7 +45,7 @@ func (u *Users) Rights(s Session) *acl.User {
 
 // Anonymous returns the session of a client at an address that has not sent a password, and false if a
 // login is required.
-func (u *Users) Anonymous(address string) (Session, bool) {
+func (u innerUsers) Anonymous(address string) (Session, bool) {
 	if u.config.Password != "" || u.config.Secret != nil && !u.config.Anonymous || u.list().LoggedIn(acl.Anonymous) == nil {
 		return Session{}, false
 	}
@@ -69,7 +70,7 @@ var errWrongPassword = quorate.Errorf(quorate.CodeUnauthenticated, "the user or 
 // at the moment. A password that the node knows needs no majority.
 func (u *Users) Login(ctx context.Context, address, name, password string) (Session, error) {
 	s := Session{origin: acl.Origin{Address: address}}
-	if (name == acl.Root || name == "") && u.config.Secret != nil && u.config.Secret.IsRootPassword(password) {
+	if (name == acl.Root || name == "") && u.config.Secret != nil && inner.Of(u.config.Secret).IsRootPassword(password) {
 		s.origin.Login, s.rootPassword = acl.Root, password
 		return s, nil
 	}
@@ -83,7 +84,7 @@ func (u *Users) Login(ctx context.Context, address, name, password string) (Sess
 		u.delayFailure(ctx)
 		refreshing, cancel := context.WithTimeout(ctx, refreshTimeout)
 		defer cancel()
-		if u.Refresh(refreshing) != nil {
+		if inner.Of(u).Refresh(refreshing) != nil {
 			err = quorate.Errorf(quorate.CodeUnavailable, "this node does not recognize the user or password, and cannot reach a leader to check them")
 		} else if newer := u.list(); newer != users {
 			login, err = u.find(ctx, newer, address, name, password)
@@ -116,7 +117,7 @@ func (u *Users) find(ctx context.Context, users *acl.List, address, name, passwo
 	if own := *u.password.Load(); user.Name == acl.Default && own != "" && equal(fast, fastHash(own)) {
 		return acl.Default, nil
 	}
-	if _, open := u.Anonymous(address); user.NoPass && name != "" && (open || name != acl.Default) {
+	if _, open := inner.Of(u).Anonymous(address); user.NoPass && name != "" && (open || name != acl.Default) {
 		return acl.LoginWith(name, ""), nil
 	}
 	hash, err := u.verifier.match(ctx, address+" "+user.Name, user.Hashes, password)

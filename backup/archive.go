@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/node"
 )
 
@@ -133,7 +134,7 @@ func (d *duty) slowMemberHas(ctx context.Context, status node.Status, index uint
 	}
 	ctx, cancel := context.WithTimeout(ctx, slowMemberWait)
 	defer cancel()
-	return d.node.ArchiveLog(ctx, io.Discard, index, index) == nil
+	return inner.Of(d.node).ArchiveLog(ctx, io.Discard, index, index) == nil
 }
 
 // freeName returns a name without a marker for a segment that has at least the wanted entries. Segments may overlap.
@@ -170,7 +171,7 @@ func (d *duty) storeSegment(ctx context.Context, wanted segment, status node.Sta
 		if err != nil {
 			return err
 		}
-		return errors.Join(d.node.ArchiveLog(ctx, packed, name.first, name.last), packed.Close())
+		return errors.Join(inner.Of(d.node).ArchiveLog(ctx, packed, name.first, name.last), packed.Close())
 	})
 	if err != nil {
 		return err

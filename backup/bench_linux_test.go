@@ -19,6 +19,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -131,7 +132,7 @@ func (r *benchRun) put(n *node.Node, first, end int, key func(int) uint64) {
 }
 
 func (r *benchRun) contentHash(n *node.Node) string {
-	hash, _, err := n.ContentHash(r.Context())
+	hash, _, err := inner.Of(n).ContentHash(r.Context())
 	r.check(err)
 	return hash
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/sys/platform"
@@ -70,7 +71,7 @@ func (s *Scheduler) newDuty(n *node.Node, status node.Status, reader *catalogRea
 
 // step does what is due.
 func (d *duty) step(ctx context.Context) {
-	if d.archives && d.node.LogBytes(d.nextEntry()-1) >= archiveBytes {
+	if d.archives && inner.Of(d.node).LogBytes(d.nextEntry()-1) >= archiveBytes {
 		d.segment = timer{}
 	} else if !d.heartbeat.due() {
 		return
@@ -172,12 +173,12 @@ func (d *duty) clockOffset(status node.Status) time.Duration {
 		}
 	}
 	now := platform.Of(d.node).Now().UTC()
-	if agreeing > d.node.Voters()/2 {
+	if agreeing > inner.Of(d.node).Voters()/2 {
 		d.agreed, d.agreedAt = now.Add(offset), time.Now()
 	} else if !d.agreed.IsZero() && now.Add(offset).Sub(d.agreed) <= time.Since(d.agreedAt)+clockLeadMax {
 		return offset // the clock of an idle cluster lags after all wall clocks were set ahead
 	}
-	if agreeing <= d.node.Voters()/2 && d.clusterOffset != nil && offset > *d.clusterOffset+clockLeadMax {
+	if agreeing <= inner.Of(d.node).Voters()/2 && d.clusterOffset != nil && offset > *d.clusterOffset+clockLeadMax {
 		return *d.clusterOffset
 	}
 	return offset
@@ -206,7 +207,7 @@ func (d *duty) refresh(ctx context.Context, r round) error {
 		return err
 	}
 	own := c.history(d.cluster)
-	own.lineage = d.node.Lineage()
+	own.lineage = inner.Of(d.node).Lineage()
 	d.noteRecordFound(own.record != nil || len(c.damaged) > 0)
 	d.recorded = ""
 	if own.record != nil {

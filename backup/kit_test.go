@@ -20,6 +20,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -316,7 +317,7 @@ func (c *cluster) makeLeader(m *member) {
 
 func (c *cluster) awaitVoters() {
 	c.t.Helper()
-	c.await("all members to vote", func() bool { return c.leader().node.Voters() == len(c.members) })
+	c.await("all members to vote", func() bool { return inner.Of(c.leader().node).Voters() == len(c.members) })
 }
 
 func (c *cluster) id() string { return c.leader().node.Cluster() }

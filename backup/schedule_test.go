@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -248,7 +249,7 @@ func TestScheduler_JoiningMemberIsNotOnDuty(t *testing.T) {
 			if joiner.scheduler.Status().Member != "" {
 				s.t.Fatalf("the new member is on duty beside the leader:\n%s", c.log.String())
 			}
-			return joiner.node.Voters() == 2
+			return inner.Of(joiner.node).Voters() == 2
 		})
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -65,7 +66,7 @@ func hasData(e entry.Archived) bool {
 	return decoder.Err() != nil
 }
 
-// logScan is what the member on duty knows about the log after a backup. It is the io.Writer of node.ArchiveLog.
+// logScan is what the member on duty knows about the log after a backup. It is the io.Writer of the node's ArchiveLog.
 type logScan struct {
 	// The entries after base, up to last, have no data. bytes is their size.
 	base, last uint64
@@ -100,7 +101,7 @@ func (d *duty) scanLog(ctx context.Context, r round) {
 		return
 	}
 	if s.last+1 >= r.status.FirstIndex {
-		_ = d.node.ArchiveLog(ctx, s, s.last+1, r.status.AppliedIndex) // after an error, last falls short
+		_ = inner.Of(d.node).ArchiveLog(ctx, s, s.last+1, r.status.AppliedIndex) // after an error, last falls short
 	}
 	s.ended = s.last < r.status.AppliedIndex || s.bytes >= upkeepBytesMax
 }

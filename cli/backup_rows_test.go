@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -96,7 +97,7 @@ func TestBackupRows_PatchThatDoesNotFit_Warns(t *testing.T) {
 	must(err)
 	defer n.Close(context.Background())
 	_, err = quorate.Do(ctx, n, kv.Append{Key: "doc", Value: values.Bytes("!")})
-	must(err, n.ArchiveLog(ctx, &state, info.Index+1, n.Status(ctx).AppliedIndex))
+	must(err, inner.Of(n).ArchiveLog(ctx, &state, info.Index+1, n.Status(ctx).AppliedIndex))
 	if got := run(t, state.String(), "backup", "rows", "-"); got.exit != 0 || !strings.Contains(got.out, "balance=100") || !strings.Contains(got.log, "that change is left out") {
 		t.Errorf("exit %d, errors %q, output:\n%.200s", got.exit, got.log, got.out)
 	}

@@ -275,7 +275,7 @@ func unmet(status node.Status, conditions []string) string {
 			return err.Error()
 		}
 		// A standby is as much of a voter as it can be: nobody should wait for more.
-		if is := status.RoleOf(m); is != role && (role != roleVoter || is == roleLearner || is == roleObserver) {
+		if is := monitor.RoleOf(status, m); is != role && (role != roleVoter || is == roleLearner || is == roleObserver) {
 			return fmt.Sprintf("%s is not %s yet, but %s", name, withArticle(role), withArticle(is))
 		}
 		if role == roleObserver && !m.Reached {
@@ -306,12 +306,12 @@ func unhealthy(status node.Status) string {
 			return m.Name + " does not answer"
 		case m.NotReady != "" && status.Leader != "":
 			return cannotServe(m)
-		case status.RoleOf(m) == roleLearner:
+		case monitor.RoleOf(status, m) == roleLearner:
 			return m.Name + " is catching up"
 		}
 	}
 	if len(status.Members) == 0 || status.Leader == "" {
-		return status.Describe()
+		return monitor.Describe(status)
 	}
 	return ""
 }
@@ -325,11 +325,11 @@ func memberCells(status node.Status, m node.Member) string {
 	if !m.Reached {
 		lag, contact = "-", lastContact(m)
 	}
-	return strings.Join([]string{escape(m.Name), m.ID, m.Peer, status.RoleOf(m), lag, contact}, "\t")
+	return strings.Join([]string{escape(m.Name), m.ID, m.Peer, monitor.RoleOf(status, m), lag, contact}, "\t")
 }
 
 func (p *program) printMembers(w io.Writer, status node.Status, access string) error {
-	fmt.Fprintf(w, "%s\n\n", escape(status.Describe()))
+	fmt.Fprintf(w, "%s\n\n", escape(monitor.Describe(status)))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprint(table, memberHeader+"\tVERSION")
 	if status.Backups != nil {

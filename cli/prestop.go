@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/sys/dial"
@@ -88,7 +89,7 @@ func delayHookFailure(cmd *cobra.Command, err error) error {
 // stoppingNode is the node that will stop.
 type stoppingNode interface {
 	readStatus(ctx context.Context) (node.Status, error)
-	// markStopping is node.Node.MarkStopping. It is called only after readStatus has succeeded.
+	// markStopping sets Member.Stopping of the node. It is called only after readStatus has succeeded.
 	markStopping(ctx context.Context, awaited []string) error
 }
 
@@ -127,7 +128,7 @@ func (o *ownNode) readStatus(ctx context.Context) (node.Status, error) {
 	}
 	if secret := o.nodes.secret; secret != nil {
 		local := *o.nodes
-		local.credentials = credentials{secret: secret, tls: secret.LocalClientTLS()}
+		local.credentials = credentials{secret: secret, tls: inner.Of(secret).LocalClientTLS()}
 		status, err := o.ask(ctx, &local)
 		if err == nil || o.nodes.ca == "" && o.nodes.password == nil {
 			return status, err

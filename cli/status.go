@@ -53,7 +53,7 @@ A leader election alone does not cause it.`,
 				err = p.printStatus(p.out, status, p.typedAccess(nodes, cmd.Flags()))
 			}
 			if err == nil && status.Tolerance() < 0 {
-				f := unavailable(false, "%s", status.Describe())
+				f := unavailable(false, "%s", monitor.Describe(status))
 				f.logged = nodes.output.value == outputTable // it is the first line
 				return f
 			}
@@ -95,7 +95,7 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	if s.Cluster != "" {
 		cluster = s.Cluster
 	}
-	fmt.Fprintf(w, "%s\n\n", escape(s.Describe()))
+	fmt.Fprintf(w, "%s\n\n", escape(monitor.Describe(s)))
 	fmt.Fprintf(w, "node     %s (%s) at %s, %s in term %d\n", escape(cmp.Or(s.Name, s.Peer)), s.ID, s.Peer, ownRole(s), s.Term)
 	fmt.Fprintf(w, "cluster  %s, service %s, leader %s\n", cluster, s.Service, leader)
 	entries := fmt.Sprintf("entries %d to %d", s.FirstIndex, s.LastIndex)
@@ -165,9 +165,9 @@ func ownRole(s node.Status) string {
 	case m.ID == "":
 		return string(s.Role)
 	case s.Role == node.Leader || s.Role == node.Follower:
-		return s.RoleOf(m)
+		return monitor.RoleOf(s, m)
 	}
-	return fmt.Sprintf("%s (%s)", s.RoleOf(m), s.Role)
+	return fmt.Sprintf("%s (%s)", monitor.RoleOf(s, m), s.Role)
 }
 
 // printLabeled prints each line after a label.

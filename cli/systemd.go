@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 
@@ -63,7 +64,7 @@ func statusLine(ctx context.Context, n *node.Node) string {
 	if err := n.Ready(waiting); err != nil {
 		line = "not ready: " + err.Error()
 	} else {
-		line = n.Status(ctx).Describe()
+		line = monitor.Describe(n.Status(ctx))
 	}
 	return strings.ReplaceAll(line, "\n", " ") // a new line would begin another assignment
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/node"
@@ -52,7 +53,7 @@ func startOnDisks(t *testing.T, disk func(i int) vfs.FS, services ...*quorate.Se
 			r.must(r.nodes[0].Update(t.Context(), func(*quorate.Tx) error { return nil }))
 		}
 	}
-	r.await("all nodes vote", func() bool { return r.nodes[0].Voters() == len(services) })
+	r.await("all nodes vote", func() bool { return inner.Of(r.nodes[0]).Voters() == len(services) })
 	return r
 }
 

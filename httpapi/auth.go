@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/sys/tlsconn"
 )
@@ -36,17 +37,17 @@ func (s *Server) login(r *http.Request) (context.Context, error) {
 	}
 	header := r.Header.Get("Authorization")
 	ours := header != "" && s.config.Users != nil
-	if ours && !s.users.InUse() { // then it is for a proxy, unless another node has just added the first user
+	if ours && !inner.Of(s.users).InUse() { // then it is for a proxy, unless another node has just added the first user
 		refreshing, cancel := context.WithTimeout(ctx, readyTimeout)
 		defer cancel()
-		ours = s.users.Refresh(refreshing) == nil && s.users.InUse()
+		ours = inner.Of(s.users).Refresh(refreshing) == nil && inner.Of(s.users).InUse()
 	}
 	if !ours {
-		unavailable := s.users.Available() // first: the users may arrive at any moment
-		if session, ok := s.users.Anonymous(address); ok {
+		unavailable := inner.Of(s.users).Available() // first: the users may arrive at any moment
+		if session, ok := inner.Of(s.users).Anonymous(address); ok {
 			return session.Context(ctx), nil
 		}
-		return nil, cmp.Or[error](unavailable, s.users.Available(), errNoLogin)
+		return nil, cmp.Or[error](unavailable, inner.Of(s.users).Available(), errNoLogin)
 	}
 	name, password, ok := r.BasicAuth()
 	if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {

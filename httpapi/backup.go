@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 const backupPath = "/v1/backup"
@@ -20,7 +21,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.closing, cancel)()
-	if err := s.users.Administer(ctx, "backup"); err != nil {
+	if err := inner.Of(s.users).Administer(ctx, "backup"); err != nil {
 		s.fail(w, nil, err)
 		return
 	}

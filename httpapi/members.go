@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 const (
@@ -44,7 +45,7 @@ func (s *Server) changeMember(action string, change func(ctx context.Context, me
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()
-		if err = s.users.Administer(ctx, fmt.Sprintf("%s %.128q", action, member)); err == nil {
+		if err = inner.Of(s.users).Administer(ctx, fmt.Sprintf("%s %.128q", action, member)); err == nil {
 			err = change(ctx, member)
 		}
 		if err != nil {

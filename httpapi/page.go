@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 // isPage reports whether a request is for Config.Page. A program that asks for / gets the list of routes.
@@ -23,7 +24,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case s.config.lacksTLS(r):
 		s.fail(w, nil, errPlain)
-	case local != nil && !local.IP.IsLoopback() && !s.users.InUse():
+	case local != nil && !local.IP.IsLoopback() && !inner.Of(s.users).InUse():
 		s.fail(w, nil, quorate.Errorf(quorate.CodeForbidden, "without a login the dashboard is served on loopback only: give the cluster a secret or users, or open it through a tunnel"))
 	default:
 		s.config.Page.ServeHTTP(w, r)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 // The path of an operation has one segment after /v1, so these paths take no name from a service.
@@ -36,7 +37,7 @@ func (s *Server) finishUpgrade(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	if err = s.users.Administer(ctx, "finish-upgrade"); err == nil {
+	if err = inner.Of(s.users).Administer(ctx, "finish-upgrade"); err == nil {
 		err = s.config.FinishUpgrade(ctx)
 	}
 	if err != nil {

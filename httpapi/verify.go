@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 // These paths have two segments after /v1, so they take no name from a service.
@@ -61,7 +63,7 @@ func (s *Server) runUnlimited(request context.Context, timeout time.Duration, ac
 	defer context.AfterFunc(s.closing, cancel)()
 	admitting, admitted := context.WithTimeout(ctx, timeout)
 	defer admitted()
-	if err := s.users.Administer(admitting, action); err != nil {
+	if err := inner.Of(s.users).Administer(admitting, action); err != nil {
 		return nil, err
 	}
 	if err := s.verifications.acquire(admitting, timeout); err != nil {
@@ -69,7 +71,7 @@ func (s *Server) runUnlimited(request context.Context, timeout time.Duration, ac
 	}
 	defer s.verifications.release()
 	// The users are unknown for a moment if the verification makes this node replace its state.
-	ctx, stop := whileAllowed(ctx, func() bool { return s.users.CheckAdmin(request) == nil || s.users.Available() != nil })
+	ctx, stop := whileAllowed(ctx, func() bool { return s.users.CheckAdmin(request) == nil || inner.Of(s.users).Available() != nil })
 	defer stop()
 	return work(ctx)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
@@ -38,7 +39,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.calls(counts)
 	s.storage(counts)
 	s.damage(status)
-	s.checks(status, platform.Of(c.Node).Now(), c.Node.VerifyOverdueAfter(), c.waits)
+	s.checks(status, platform.Of(c.Node).Now(), inner.Of(c.Node).VerifyOverdueAfter(), c.waits)
 	s.jobs(status.Jobs, counts.JobFailures)
 	s.gauge("indexes_not_ready", "Table indexes that are pending, being filled or being deleted.", float64(len(status.Indexes)))
 	s.gauge("backfills_incomplete", "Backfills that are pending, running or have failed rows.", float64(len(status.Backfills)))

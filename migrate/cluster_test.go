@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -51,7 +52,7 @@ func (c *cluster) expectSameState() {
 	time.Sleep(time.Second)
 	var hashes []string
 	for _, n := range c.nodes {
-		hash, _, err := n.ContentHash(c.t.Context())
+		hash, _, err := inner.Of(n).ContentHash(c.t.Context())
 		check(c.t, err)
 		hashes = append(hashes, hash)
 		if members := n.Members(); len(members) != 3 || slices.ContainsFunc(members, func(m node.Member) bool { return !m.Voter }) {

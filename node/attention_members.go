@@ -69,7 +69,7 @@ func noMajority(s *Status) []Concern {
 	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Unstartable }) {
 		next = unstartableAdvice
 	}
-	return []Concern{{Cause: s.Describe(), Next: next}}
+	return []Concern{{Cause: s.describe(), Next: next}}
 }
 
 func noLeader(s *Status) []Concern {

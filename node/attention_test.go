@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -506,9 +507,9 @@ func TestStatus_Redacted(t *testing.T) {
 		Findings:  []node.Finding{{Kind: "duplicate_keys", Rows: "secret"}},
 		Integrity: integrity, NotReady: "secret", Members: []node.Member{{Integrity: integrity, NotReady: "secret"}},
 	}
-	s.Attention, s.Summary = s.Concerns(), s.Describe()
+	s.Attention, s.Summary = s.Concerns(), monitor.Describe(s)
 	before, _ := json.Marshal(s)
-	redacted := s.Redacted()
+	redacted := monitor.Redacted(s)
 	if text, _ := json.Marshal(redacted); strings.Contains(string(text), "secret") || len(redacted.Attention) != len(s.Attention) {
 		t.Errorf("the redacted status is %s", text)
 	}

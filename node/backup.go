@@ -22,7 +22,7 @@ type BackupInfo struct {
 	Revision uint64 `json:"revision"`
 	// LastWrite is the time of the newest transaction, by the clock of the cluster.
 	LastWrite time.Time `json:"last_write,omitzero"`
-	// Keys is the number of keys, and ContentHash is as in Node.ContentHash. VerifyBackup sets them.
+	// Keys is the number of keys, and ContentHash a hash over all keys and values. VerifyBackup sets them.
 	Keys        uint64 `json:"keys,omitempty"`
 	ContentHash string `json:"content_hash,omitempty"`
 	// Expired and Users are set when Restore reads rows: the number of rows skipped because they had expired, and
@@ -86,7 +86,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) error {
 // ArchiveLog writes the committed log entries from first to last to w. Restore accepts them after a
 // backup, and can therefore restore the state at any entry. Entries that the log of this node lacks are read
 // from other members; Member.FirstIndex says how far back their logs reach; see Config.LogRetention.
-func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
+func (n innerNode) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) error {
 	log, err := n.replica.CommittedLog()
 	if err == nil {
 		err = log.Archive(ctx, w, first, last)
@@ -98,7 +98,7 @@ func (n *Node) ArchiveLog(ctx context.Context, w io.Writer, first, last uint64) 
 }
 
 // LogBytes returns the size of the entries after the given index in this node's log.
-func (n *Node) LogBytes(after uint64) int64 {
+func (n innerNode) LogBytes(after uint64) int64 {
 	return n.replica.Data().WAL.BytesAfter(after)
 }
 
@@ -108,7 +108,7 @@ func ReadBackupInfo(r io.Reader) (BackupInfo, error) {
 	return BackupInfo(h.Info), err
 }
 
-// ReadBackupLineage is like ReadBackupInfo, but also returns the Node.Lineage of the cluster that made the
+// ReadBackupLineage is like ReadBackupInfo, but also returns the last 16 ancestors of the cluster that made the
 // backup.
 func ReadBackupLineage(r io.Reader) (BackupInfo, []Ancestor, error) {
 	h, err := backupfile.ReadHeader(r)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -51,7 +52,7 @@ func TestNode_Backup_Memory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, _, err := n.ContentHash(testkit.Context(t)); err != nil { // fills the cache
+	if _, _, err := inner.Of(n).ContentHash(testkit.Context(t)); err != nil { // fills the cache
 		t.Fatal(err)
 	}
 	before := memoryInUse()

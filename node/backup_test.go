@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -48,7 +49,7 @@ func TestNode_Backup_IsLinearizable(t *testing.T) {
 					t.Fatal(err)
 				}
 				info := mustVerify(t, c.mustBackup(i))
-				hash, index, err := c.nodes[c.leader()].ContentHash(t.Context())
+				hash, index, err := inner.Of(c.nodes[c.leader()]).ContentHash(t.Context())
 				if err != nil || info.ContentHash != hash || info.Index != index {
 					t.Fatalf("after %d calls the backup of node %d is %+v; the leader has content %s at index %d (%v)", 2*written, i, info, hash, index, err)
 				}

@@ -114,7 +114,7 @@ type Config struct {
 	// follower that is slightly behind needs no snapshot. Default 4,096.
 	TrailingEntries uint64
 	// LogRetention is the minimum time for which entries stay in the log, so that Table.Watch can
-	// resume and Node.ArchiveLog can read them. Default 10 minutes, or none if TrailingEntries is set.
+	// resume and scheduled backups can archive them. Default 10 minutes, or none if TrailingEntries is set.
 	LogRetention time.Duration
 	// LogBytesMax limits the total size of the entries kept for LogRetention. They are also limited to a tenth
 	// of the disk space available to them. A restart reads about 500 MB of the log per second. Default 1 GiB.

@@ -138,7 +138,7 @@ func listKeys(keys []string) string {
 	return fmt.Sprintf(" (keys: %s)", strings.Join(keys, ", "))
 }
 
-// withholdKeys removes the keys of rows for Status.Redacted.
+// withholdKeys removes the keys of rows for Status.redacted.
 func (i *Integrity) withholdKeys() {
 	i.SuspectKeys = nil
 	if i.Comparison != nil {

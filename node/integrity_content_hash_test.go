@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 func TestContentHash_EndsWithItsContext(t *testing.T) {
@@ -12,7 +14,7 @@ func TestContentHash_EndsWithItsContext(t *testing.T) {
 		defer c.close()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, _, err := c.nodes[0].ContentHash(ctx); !errors.Is(err, context.Canceled) {
+		if _, _, err := inner.Of(c.nodes[0]).ContentHash(ctx); !errors.Is(err, context.Canceled) {
 			t.Errorf("err = %v", err)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -54,7 +55,7 @@ func (c *cluster) mustDispute(i int, keys ...string) node.Verification {
 			c.t.Fatalf("%s reports %+v and %+v", m.Name, d, m.Integrity.Repairs)
 		}
 	}
-	if redacted := string(must(json.Marshal(status.Redacted()))); strings.Contains(redacted, `doc\"`) {
+	if redacted := string(must(json.Marshal(monitor.Redacted(status)))); strings.Contains(redacted, `doc\"`) {
 		c.t.Errorf("the redacted status has a key: %s", redacted)
 	}
 	return found

@@ -79,7 +79,7 @@ func (i Integrity) replacedSince(t time.Time) bool {
 
 // VerifyOverdueAfter returns the time after which a verification or a comparison in the background is overdue, given the
 // settings of this node and the size of its data. It returns 0 if Config.VerifyInterval has switched them off.
-func (n *Node) VerifyOverdueAfter() time.Duration {
+func (n innerNode) VerifyOverdueAfter() time.Duration {
 	const (
 		// rateMax is about what the share of one core allows, whatever the configured rate is.
 		rateMax = 2 << 20

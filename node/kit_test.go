@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/kv"
@@ -198,7 +199,7 @@ func (c *cluster) same() error {
 		if n == nil {
 			continue
 		}
-		hash, index, err := n.ContentHash(c.t.Context())
+		hash, index, err := inner.Of(n).ContentHash(c.t.Context())
 		if err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ type Ancestor struct {
 }
 
 // Lineage returns the last 16 ancestors of the cluster, ending with its parent.
-func (n *Node) Lineage() []Ancestor { return publicLineage(n.dir.Identity().Lineage) }
+func (n innerNode) Lineage() []Ancestor { return publicLineage(n.dir.Identity().Lineage) }
 
 func publicLineage(stored []datadir.Ancestor) (lineage []Ancestor) {
 	for _, a := range stored {

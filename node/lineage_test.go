@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -96,7 +97,7 @@ func TestHistory_NumbersOnlyRise(t *testing.T) {
 				c.ready()
 			}
 			seen.token = c.token()
-			lineage := c.nodes[0].Lineage()
+			lineage := inner.Of(c.nodes[0]).Lineage()
 			if id := c.nodes[0].Cluster(); slices.Contains(ids, id) || len(lineage) != 1 || lineage[0].Cluster != first {
 				t.Errorf("%s has the id %s after %s, and the lineage %+v", history, id, ids, lineage)
 			}
@@ -117,7 +118,7 @@ func TestHistory_NumbersOnlyRise(t *testing.T) {
 		start("a copy of that directory")
 		c.restoreFirst([]byte(exportRows(t, kv.Service, backup)))
 		start("a restore of rows")
-		if !c.nodes[0].Lineage()[0].Rows {
+		if !inner.Of(c.nodes[0]).Lineage()[0].Rows {
 			t.Error("the lineage does not show that the cluster began with rows")
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"
@@ -53,7 +54,7 @@ func TestNode_ArchiveLog_FromOtherMembers(t *testing.T) {
 		}
 		archive := func(ctx context.Context, i int, first, last uint64) ([]byte, error) {
 			var log bytes.Buffer
-			err := c.nodes[i].ArchiveLog(ctx, &log, first, last)
+			err := inner.Of(c.nodes[i]).ArchiveLog(ctx, &log, first, last)
 			return log.Bytes(), err
 		}
 		compare := func(first, last uint64) {
@@ -111,10 +112,10 @@ func TestStatus_FirstIndex_EmptyLog(t *testing.T) {
 		if empty.FirstIndex != s.FirstIndex {
 			t.Errorf("the log begins at %d, and at %d while it ended at %d", s.FirstIndex, empty.FirstIndex, empty.LastIndex)
 		}
-		if err := n.ArchiveLog(t.Context(), io.Discard, s.FirstIndex, s.AppliedIndex); err != nil {
+		if err := inner.Of(n).ArchiveLog(t.Context(), io.Discard, s.FirstIndex, s.AppliedIndex); err != nil {
 			t.Errorf("from the first index: %v", err)
 		}
-		if err := n.ArchiveLog(t.Context(), io.Discard, s.FirstIndex-1, s.AppliedIndex); !hasNoSource(err) {
+		if err := inner.Of(n).ArchiveLog(t.Context(), io.Discard, s.FirstIndex-1, s.AppliedIndex); !hasNoSource(err) {
 			t.Errorf("from before the first index: %v", err)
 		}
 	})

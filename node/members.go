@@ -84,12 +84,12 @@ func memberOf(p peerinfo.Profile, voter bool) Member {
 }
 
 // The servers find these methods at run time.
-var _ nodeinfo.Member = (*Node)(nil)
+var _ nodeinfo.Member = innerNode{}
 
 // RESPAddrs returns Config.RESP of all members that have it, voters first and without observers; none until the node knows
 // them. Package respapi reports them to clients, which must learn of a new member before the last member
 // that they know is removed.
-func (n *Node) RESPAddrs() []string {
+func (n innerNode) RESPAddrs() []string {
 	if len(n.replica.Members()) == 0 {
 		return nil // those with which the cluster began may have been replaced
 	}

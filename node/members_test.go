@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -189,7 +190,7 @@ func TestMembers_Removed_AnswersItsCalls(t *testing.T) {
 		}
 		callers.Wait()
 		c.gone(leader, leaving)
-		if addrs := leaving.RESPAddrs(); len(addrs) != 3 {
+		if addrs := inner.Of(leaving).RESPAddrs(); len(addrs) != 3 {
 			t.Errorf("the removed member sends its clients to %v", addrs)
 		}
 		if got := c.read((leader+1)%4, "hits"); got != succeeded.Load() {

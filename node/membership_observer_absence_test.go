@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
@@ -192,7 +193,7 @@ func TestObserver_ManyNamesOverTime_LeaveNothingBehind(t *testing.T) {
 
 func TestObserver_IsNotOfferedToClients(t *testing.T) {
 	inObserved(t, 3, 1, func(i int, config *node.Config) { config.RESP = addrOf(i, 7301) }, func(c *observed) {
-		if got := slices.Sorted(slices.Values(c.nodes[3].RESPAddrs())); !slices.Equal(got, []string{"n0:7301", "n1:7301", "n2:7301"}) {
+		if got := slices.Sorted(slices.Values(inner.Of(c.nodes[3]).RESPAddrs())); !slices.Equal(got, []string{"n0:7301", "n1:7301", "n2:7301"}) {
 			c.t.Errorf("the addresses are %v", got)
 		}
 	})

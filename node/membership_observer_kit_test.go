@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 
@@ -51,7 +52,7 @@ func (c *observed) roles(i int) string {
 	status := c.nodes[i].Status(c.t.Context())
 	var roles []string
 	for _, m := range status.Members {
-		roles = append(roles, m.Name+":"+strings.Replace(status.RoleOf(m), "leader", "voter", 1))
+		roles = append(roles, m.Name+":"+strings.Replace(monitor.RoleOf(status, m), "leader", "voter", 1))
 	}
 	slices.Sort(roles)
 	return strings.Join(roles, " ")

@@ -27,6 +27,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
@@ -46,6 +47,7 @@ var ErrDiverged = statemachine.ErrDiverged
 
 // Node is one running copy of a service.
 type Node struct {
+	innerNodePart
 	descentFunc
 	leaderFunc
 	guardFunc
@@ -158,6 +160,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	}
 	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
 	n.declarations = declarationsOf(service)
+	n.innerNodePart = inner.With(innerNode{n})
 	n.descentFunc = n.currentDescent
 	n.leaderFunc = n.leaderAddr
 	n.ctx, n.cancel = context.WithCancel(context.Background())

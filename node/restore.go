@@ -26,7 +26,7 @@ var ErrNothingToRestore = errors.New("there is nothing to restore")
 
 // Restore initializes an empty data directory for the first member of a new cluster, with the state in a
 // backup. Only Dir, Log and ArgsBytesMax of the configuration are used. Start the node with the directory, and the
-// other nodes with Config.Join. The log from Node.ArchiveLog may follow the backup: without a gap, in
+// other nodes with Config.Join. The log that package backup has archived may follow the backup: without a gap, in
 // one or more parts, which may overlap. The result describes the state after that log has been applied.
 //
 // The state is complete, including cached replies and client sessions. Revisions and terms continue from the

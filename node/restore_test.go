@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -94,7 +95,7 @@ func TestRestore_BackupUnderLoad(t *testing.T) {
 			defer c.close()
 			c.start(0)
 			c.ready()
-			if hash, _, err := c.nodes[0].ContentHash(t.Context()); hash != info.ContentHash || err != nil {
+			if hash, _, err := inner.Of(c.nodes[0]).ContentHash(t.Context()); hash != info.ContentHash || err != nil {
 				t.Errorf("the content is %s after the restore, and was %s (%v)", hash, info.ContentHash, err)
 			}
 			for w, all := range replies {
@@ -350,13 +351,13 @@ func TestRestore_ArchivedLog(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 			leader := c.leader()
-			content, index, err := c.nodes[leader].ContentHash(t.Context())
+			content, index, err := inner.Of(c.nodes[leader]).ContentHash(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			states = append(states, state{index, content})
 			var part bytes.Buffer
-			if err := c.nodes[leader].ArchiveLog(t.Context(), &part, from, index); err != nil {
+			if err := inner.Of(c.nodes[leader]).ArchiveLog(t.Context(), &part, from, index); err != nil {
 				t.Fatalf("the leader of round %d has not all entries from %d to %d: %v", round, from, index, err)
 			}
 			parts = append(parts, part.Bytes())
@@ -385,7 +386,7 @@ func TestRestore_ArchivedLog(t *testing.T) {
 			}
 			c.start(0)
 			c.ready()
-			content, _, err := c.nodes[0].ContentHash(t.Context())
+			content, _, err := inner.Of(c.nodes[0]).ContentHash(t.Context())
 			want := state{first - 1, mustVerify(t, backup).ContentHash}
 			if n > 0 {
 				want = states[n-1]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -31,7 +32,7 @@ func TestRestore_WithoutALog_WarnsOnTheDefaultLog(t *testing.T) {
 		first := mustVerify(t, archive.Bytes()).Index + 1
 		c.appendToDoc(0, "a")
 		time.Sleep(time.Second)
-		if err := c.nodes[0].ArchiveLog(c.t.Context(), &archive, first, c.nodes[0].Status(c.t.Context()).AppliedIndex); err != nil {
+		if err := inner.Of(c.nodes[0]).ArchiveLog(c.t.Context(), &archive, first, c.nodes[0].Status(c.t.Context()).AppliedIndex); err != nil {
 			c.t.Fatal(err)
 		}
 	})

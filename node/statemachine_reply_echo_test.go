@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -81,7 +82,7 @@ func TestEcho_ValueIsStoredOnce(t *testing.T) {
 		}
 		c.converged()
 		var log bytes.Buffer
-		if err := c.nodes[0].ArchiveLog(ctx, &log, from, c.nodes[0].Status(ctx).AppliedIndex); err != nil {
+		if err := inner.Of(c.nodes[0]).ArchiveLog(ctx, &log, from, c.nodes[0].Status(ctx).AppliedIndex); err != nil {
 			t.Fatal(err)
 		}
 		for i, secret := range secrets {

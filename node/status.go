@@ -42,7 +42,9 @@ const (
 // Status describes a node and its cluster, as the node sees them. GET /v1/status returns it
 // as JSON.
 type Status struct {
-	// Summary is the result of Describe.
+	innerStatusPart `json:"-"`
+
+	// Summary is the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
 	Summary string `json:"summary,omitempty"`
 	ID      string `json:"id"`      // of the node, permanent
 	Name    string `json:"name"`    // Config.Name, or the peer address
@@ -124,11 +126,11 @@ func (n *Node) Cluster() string { return n.dir.Identity().Cluster }
 
 // Ended returns the ids of clusters that had lost their majority and were recovered as this one. Package
 // respapi reports them to clients, which then continue with this cluster.
-func (n *Node) Ended() (ids []string) { return n.dir.Identity().History().Recovered }
+func (n innerNode) Ended() (ids []string) { return n.dir.Identity().History().Recovered }
 
 // Voters returns the number of voting members, a majority of which stores each write;
 // 1 while there is no cluster yet.
-func (n *Node) Voters() int { return max(peers.Votes(n.replica.Members()), 1) }
+func (n innerNode) Voters() int { return max(peers.Votes(n.replica.Members()), 1) }
 
 // CallTimeout returns Config.CallTimeout, or its default. The servers wait for a reply 4 s longer than that.
 func (n *Node) CallTimeout() time.Duration { return n.config.CallTimeout }
@@ -164,13 +166,13 @@ type Member struct {
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
 	// NotReady says why a member that was reached cannot serve; empty if it can.
 	NotReady string `json:"not_ready,omitempty"`
-	// Stopping is true while the member has the mark of Node.MarkStopping.
+	// Stopping is true while the command prestop waits to stop the member.
 	Stopping bool `json:"stopping,omitempty"`
 	// LeaderPriority is Config.LeaderPriority of the member.
 	LeaderPriority int `json:"leader_priority,omitempty"`
 	// ElectionTimeoutMS is Config.ElectionTimeout of the member, in milliseconds.
 	ElectionTimeoutMS int64 `json:"election_timeout_ms,omitempty"`
-	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if ArchiveLog cannot get entries
+	// FirstIndex is the oldest entry in the log of the member, as in Status. It is 0 if the archive cannot get entries
 	// from the member, because it has no data yet.
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Lag is the number of entries by which the member's state trails the most up-to-date member.
@@ -252,10 +254,10 @@ func (n *Node) Status(ctx context.Context) Status {
 			m.Lag = newest - min(newest, n.peers.StoredIndex(transport.NodeID(m.ID)))
 		}
 	}
-	s.Summary, s.FinishDue = s.Describe(), s.Upgrade().FinishDue
+	s.Summary, s.FinishDue = s.describe(), s.Upgrade().FinishDue
 	s.Time, s.UptimeMS = n.config.platform.Now().UTC().Truncate(time.Millisecond), time.Since(n.started).Milliseconds()
 	if !n.maySeeErrors(ctx) {
-		return s.Redacted()
+		return s.redacted()
 	}
 	s.Attention = s.Concerns()
 	return s
@@ -405,7 +407,7 @@ func (m *Member) describeFailure(class transport.Failure, err error) string {
 
 // ContentHash reads the whole state. It returns a hash over every key and value, and the index of the last
 // entry that the state reflects. Nodes with equal states have equal hashes. It gives up when ctx ends.
-func (n *Node) ContentHash(ctx context.Context) (hash string, index uint64, err error) {
+func (n innerNode) ContentHash(ctx context.Context) (hash string, index uint64, err error) {
 	if err := n.ctx.Err(); err != nil {
 		return "", 0, n.stopped()
 	}

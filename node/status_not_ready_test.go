@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 
@@ -35,15 +36,15 @@ func TestStatus_MemberThatCannotServe_DoesNotCount(t *testing.T) {
 		{"~--", "1 of 3 voters answer: there is no majority", -1},
 	} {
 		s := statusWith(c.members)
-		if s.Describe() != c.want || s.Tolerance() != c.tolerance {
-			t.Errorf("%s: %q with the tolerance %d, want %q and %d", c.members, s.Describe(), s.Tolerance(), c.want, c.tolerance)
+		if monitor.Describe(s) != c.want || s.Tolerance() != c.tolerance {
+			t.Errorf("%s: %q with the tolerance %d, want %q and %d", c.members, monitor.Describe(s), s.Tolerance(), c.want, c.tolerance)
 		}
 		if u := s.Upgrade(); u.FinishDue != (c.members == "+++") {
 			t.Errorf("%s: %+v", c.members, u)
 		}
 	}
 	s := statusWith("+++l")
-	if role := s.RoleOf(s.Members[3]); role != "learner" {
+	if role := monitor.RoleOf(s, s.Members[3]); role != "learner" {
 		t.Errorf("a member without a vote that cannot serve is a %s", role)
 	}
 	if u := s.Upgrade(); !strings.HasSuffix(u.Summary, "until n3 can serve") {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -33,7 +34,7 @@ func TestNode_Failed_CallsGiveTheCause(t *testing.T) {
 			"RunOnLeader":   n.RunOnLeader(ctx, func(context.Context, uint64) error { return nil }),
 			"ConfirmTerm":   n.ConfirmTerm(ctx, 1),
 			"Backup":        n.Backup(ctx, io.Discard),
-			"ArchiveLog":    n.ArchiveLog(ctx, io.Discard, 1, 1),
+			"ArchiveLog":    inner.Of(n).ArchiveLog(ctx, io.Discard, 1, 1),
 		} {
 			if !errors.Is(err, n.Err()) || !strings.Contains(err.Error(), "the node has stopped: data directory data") {
 				t.Errorf("%s: got %v, want the cause %v", name, err, n.Err())

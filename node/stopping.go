@@ -41,7 +41,7 @@ func (m *stopMark) isSet() bool {
 // 10 s, so call it repeatedly while you wait. The node logs the names whenever they change, and keeps serving and voting.
 //
 // The command prestop calls it, so that voters which were all told to stop do not wait for each other.
-func (n *Node) MarkStopping(awaited ...string) {
+func (n innerNode) MarkStopping(awaited ...string) {
 	names := fmt.Sprintf("%.1024s", strings.Join(awaited, ", "))
 	if n.stopMark.renew(names) {
 		n.config.Log.Warn("the node was told to stop, and waits until other voters can serve", "awaited", names)

@@ -12,10 +12,10 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// Describe returns the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
+// describe returns the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".
 // It names the voters that answer but cannot serve, the members that are rejected or do not resolve, and a voter whose
 // election timeout delays a failover.
-func (s Status) Describe() string {
+func (s Status) describe() string {
 	parts := []string{s.describeVoters()}
 	for _, class := range []Failure{FailureUnresolved, FailureRejected} {
 		if names := s.failing(class); names != nil {
@@ -124,10 +124,10 @@ func (s Status) countVoters() (voters, reached int) {
 // asked for its status.
 const standbyLagMax = 1000
 
-// RoleOf returns the role of a member in its cluster: "leader", "voter", "observer", "learner" or "standby". A learner is
+// roleOf returns the role of a member in its cluster: "leader", "voter", "observer", "learner" or "standby". A learner is
 // a standby if it has caught up and the cluster does not promote it: with an odd number of voters, three or
 // more, learners are promoted only in pairs.
-func (s Status) RoleOf(m Member) string {
+func (s Status) roleOf(m Member) string {
 	if m.Voter && m.Reached && m.ID == s.Leader {
 		return "leader"
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv"
@@ -178,7 +179,7 @@ func TestLevel_NewerFormat_IsNotCalledDamaged(t *testing.T) {
 		time.Sleep(time.Minute) // for a snapshot
 		backup := c.mustBackup(0)
 		var archive bytes.Buffer
-		if last := c.nodes[0].Status(t.Context()).AppliedIndex; c.nodes[0].ArchiveLog(t.Context(), &archive, last, last) != nil {
+		if last := c.nodes[0].Status(t.Context()).AppliedIndex; inner.Of(c.nodes[0]).ArchiveLog(t.Context(), &archive, last, last) != nil {
 			t.Fatal("the log cannot be archived")
 		}
 		c.close()

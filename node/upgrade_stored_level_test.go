@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/kv"
@@ -80,7 +81,7 @@ func TestLevel_StoredLevel_IsRaisedByTheFirstLeader(t *testing.T) {
 		// The archived log leads from the backup to a moment before the raise, and to one after it.
 		for last, hits := range map[uint64]int64{lastStored: 2, c.nodes[0].Status(t.Context()).AppliedIndex: 3} {
 			withLog := bytes.NewBuffer(bytes.Clone(backup))
-			if err := c.nodes[0].ArchiveLog(t.Context(), withLog, mustVerify(t, backup).Index+1, last); err != nil {
+			if err := inner.Of(c.nodes[0]).ArchiveLog(t.Context(), withLog, mustVerify(t, backup).Index+1, last); err != nil {
 				t.Fatal(err)
 			}
 			again := restored(t, 1, withLog.Bytes())

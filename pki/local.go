@@ -13,7 +13,7 @@ const localProtocol = "quorate-secret"
 // LocalServerTLS returns a copy of the configuration of an API server that also accepts clients with LocalClientTLS
 // from the same machine. Such a client and the server prove to each other that they have the secret, so neither
 // depends on the names, the expiry or the CAs of the certificates in config. All other clients get config.
-func (s *Secret) LocalServerTLS(config *tls.Config) *tls.Config {
+func (s innerSecret) LocalServerTLS(config *tls.Config) *tls.Config {
 	local := s.ServerTLS()
 	local.SessionTicketsDisabled = true // no session is resumed under the other configuration
 	local.ClientAuth = tls.RequireAnyClientCert
@@ -35,7 +35,7 @@ func (s *Secret) LocalServerTLS(config *tls.Config) *tls.Config {
 }
 
 // LocalClientTLS is ClientTLS that also reaches a server with LocalServerTLS on the same machine.
-func (s *Secret) LocalClientTLS() *tls.Config {
+func (s innerSecret) LocalClientTLS() *tls.Config {
 	config := s.ClientTLS()
 	config.NextProtos = []string{localProtocol}
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

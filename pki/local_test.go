@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/pki"
@@ -43,7 +44,7 @@ func TestSecret_LocalServerTLS(t *testing.T) {
 		mutual := own.Clone()
 		mutual.ClientAuth = tls.RequireAnyClientCert
 		chosen := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return own, nil }}
-		holder, stranger, anonymous := secret.LocalClientTLS(), other.LocalClientTLS(), secret.LocalClientTLS()
+		holder, stranger, anonymous := inner.Of(secret).LocalClientTLS(), inner.Of(other).LocalClientTLS(), inner.Of(secret).LocalClientTLS()
 		stranger.VerifyConnection, anonymous.GetClientCertificate = nil, nil
 		for name, c := range map[string]struct {
 			host           string
@@ -61,7 +62,7 @@ func TestSecret_LocalServerTLS(t *testing.T) {
 			"ordinary, with a callback":    {"127.0.0.1", ordinary, chosen, true},
 			"ordinary, no certificate":     {"127.0.0.1", ordinary, mutual, false},
 		} {
-			if got := connects(t, c.host, c.client, secret.LocalServerTLS(c.server)); got != c.want {
+			if got := connects(t, c.host, c.client, inner.Of(secret).LocalServerTLS(c.server)); got != c.want {
 				t.Errorf("%s: connects is %v", name, got)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
@@ -46,7 +47,16 @@ func formatSecret(secret []byte) string {
 //
 // A CA for nodes, a CA for API servers and the password of the user root are derived from it. During a
 // rotation the file has several lines: the first line is used, and all are trusted.
-type Secret struct{ file *reloader[*derived] }
+type Secret struct {
+	innerPart
+	file *reloader[*derived]
+}
+
+// innerSecret has the methods of a Secret that only the packages of this module call, through inner.Of.
+type innerSecret struct{ *Secret }
+
+// innerPart has an unexported name, so that a Secret can embed it.
+type innerPart = inner.Part[innerSecret]
 
 // derived is what follows from the lines of a file, in their order.
 type derived struct {
@@ -65,7 +75,9 @@ func OpenSecret(name string, log *slog.Logger) (*Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the secret in %s: %w", name, err)
 	}
-	return &Secret{file}, nil
+	s := &Secret{file: file}
+	s.innerPart = inner.With(innerSecret{s})
+	return s, nil
 }
 
 func parseSecrets(contents [][]byte) (*derived, error) {
@@ -174,7 +186,7 @@ func (s *Secret) Login() (user, password string) { return acl.Root, s.file.curre
 
 // IsRootPassword reports whether a password is derived from one of the lines. It is cheap enough for each
 // request, and notices a change of the file within a second.
-func (s *Secret) IsRootPassword(password string) bool {
+func (s innerSecret) IsRootPassword(password string) bool {
 	return slices.ContainsFunc(s.file.current(time.Second).passwords, func(right string) bool {
 		return subtle.ConstantTimeCompare([]byte(right), []byte(password)) == 1
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/node"
 )
 
@@ -66,7 +67,7 @@ func (c *Cluster) sameState() (same bool, err error) {
 		if l == nil {
 			continue
 		}
-		hash, index, err := l.node.ContentHash(context.Background())
+		hash, index, err := inner.Of(l.node).ContentHash(context.Background())
 		if c.isOutdated(l.service, l.node.Err()) {
 			return false, nil // it is about to be upgraded
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/quoratetest"
@@ -27,7 +28,7 @@ func TestCluster_AddObserver_CountsTowardsNoMajority(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second) // other nodes would be promoted
 			observers := c.All()[voters:]
-			if got := observers[0].Node().Voters(); got != voters || len(observers) != 4 {
+			if got := inner.Of(observers[0].Node()).Voters(); got != voters || len(observers) != 4 {
 				t.Fatalf("there are %d voters and %d observers", got, len(observers))
 			}
 			c.Kill(observers[0])

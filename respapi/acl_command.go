@@ -2,6 +2,7 @@ package respapi
 
 import (
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/values"
 )
@@ -68,5 +69,5 @@ func (c *conn) dryRun(user string, args [][]byte) (verdict string, err error) {
 	}
 	ctx, cancel := c.callContext(c.server.config.Timeout)
 	defer cancel()
-	return c.server.config.Users.DryRun(ctx, user, one.call)
+	return inner.Of(c.server.config.Users).DryRun(ctx, user, one.call)
 }

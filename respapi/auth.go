@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 // authCommand answers AUTH [user] <password>.
@@ -35,10 +36,10 @@ func authCommand(c *conn, args [][]byte) {
 
 // isOpen reports whether clients need no password. Another node may just have set one.
 func (c *conn) isOpen() bool {
-	_, open := c.server.config.Users.Anonymous(c.address)
+	_, open := inner.Of(c.server.config.Users).Anonymous(c.address)
 	if open {
 		c.refreshUsers()
-		_, open = c.server.config.Users.Anonymous(c.address)
+		_, open = inner.Of(c.server.config.Users).Anonymous(c.address)
 	}
 	return open
 }
@@ -49,12 +50,12 @@ const refreshTimeout = 300 * time.Millisecond
 func (c *conn) refreshUsers() {
 	ctx, cancel := context.WithTimeout(c.server.base, refreshTimeout)
 	defer cancel()
-	_ = c.server.config.Users.Refresh(ctx)
+	_ = inner.Of(c.server.config.Users).Refresh(ctx)
 }
 
 // authenticate logs the client in. After an error it stays who it was, as in Redis.
 func (c *conn) authenticate(user, password []byte) error {
-	if _, open := c.server.config.Users.Anonymous(c.address); open && string(user) == acl.Default {
+	if _, open := inner.Of(c.server.config.Users).Anonymous(c.address); open && string(user) == acl.Default {
 		c.refreshUsers() // or a new password would admit the client as anonymous, for a moment
 	}
 	session, err := c.server.config.Users.Login(c.server.base, c.address, string(user), string(password))
@@ -79,10 +80,10 @@ func (c *conn) setSession(session auth.Session, authenticated bool) {
 // setAnonymous makes the client one that has sent no password.
 func (c *conn) setAnonymous() {
 	users := c.server.config.Users
-	unavailable := users.Available() // first: the users may arrive at any moment
-	c.setSession(users.Anonymous(c.address))
+	unavailable := inner.Of(users).Available() // first: the users may arrive at any moment
+	c.setSession(inner.Of(users).Anonymous(c.address))
 	if !c.authenticated {
-		c.usersUnavailable = cmp.Or(unavailable, users.Available())
+		c.usersUnavailable = cmp.Or(unavailable, inner.Of(users).Available())
 	}
 }
 
@@ -95,7 +96,9 @@ func (c *conn) retryAnonymous() {
 
 // rights returns the user of a client in the state of this node, nil if it has no valid login. Any
 // goroutine may call it.
-func (c *conn) rights() *acl.User { return c.server.config.Users.Rights(*c.info.session.Load()) }
+func (c *conn) rights() *acl.User {
+	return inner.Of(c.server.config.Users).Rights(*c.info.session.Load())
+}
 
 // revoked reports whether a client has no valid login. Any goroutine may call it.
 func (c *conn) revoked() bool { return c.rights() == nil }
@@ -121,7 +124,7 @@ func (c *conn) endRevoked() bool {
 		return false
 	}
 	c.setSession(auth.Session{}, false)
-	c.usersUnavailable = c.server.config.Users.Available()
+	c.usersUnavailable = inner.Of(c.server.config.Users).Available()
 	return true
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -172,7 +173,7 @@ func readKill(filters [][]byte, users *auth.Users) (kill, error) {
 		case "LADDR":
 			which.local = string(value)
 		case "USER":
-			if which.user = string(value); !users.Exists(which.user) {
+			if which.user = string(value); !inner.Of(users).Exists(which.user) {
 				return which, errorf("No such user '%s'", cstring(value, unknownBytesMax))
 			}
 		case "SKIPME":

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/text/glob"
 )
@@ -29,7 +30,7 @@ type setting struct{ name, value string }
 // settings returns all parameters.
 func (s *Server) settings() []setting {
 	password := ""
-	if _, open := s.config.Users.Anonymous(""); !open {
+	if _, open := inner.Of(s.config.Users).Anonymous(""); !open {
 		password = "(set)" // never send the password
 	}
 	return []setting{

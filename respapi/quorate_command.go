@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/lineage"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/resp"
@@ -189,7 +190,7 @@ func (c *conn) administer(action string, rest [][]byte, run func(context.Context
 	}
 	ctx, cancel := c.callContext(timeout)
 	defer cancel()
-	err := c.server.config.Users.Administer(ctx, action)
+	err := inner.Of(c.server.config.Users).Administer(ctx, action)
 	if err == nil {
 		err = run(ctx)
 	}
@@ -214,7 +215,7 @@ func recoverCluster(c *conn, args [][]byte) {
 	ctx, cancel := c.callContext(c.server.config.Timeout)
 	defer cancel()
 	if confirmed {
-		c.server.config.Users.LogAction(ctx, "recover")
+		inner.Of(c.server.config.Users).LogAction(ctx, "recover")
 	}
 	found, err := c.server.config.Recover(ctx, confirmed, lost)
 	text, bad := json.Marshal(found)

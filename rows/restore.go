@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
@@ -229,10 +230,10 @@ func (e *Editor) restoreBatch(ctx context.Context, id quorate.CallID, batch []it
 		if at.left > 0 {
 			action += fmt.Sprintf(", and up to %d more in later transactions", at.left)
 		}
-		return result, e.users.Record(ctx, tx, action)
+		return result, inner.Of(e.users).Record(ctx, tx, action)
 	})
 	if result.Action != "" {
-		e.users.LogAction(ctx, result.Action)
+		inner.Of(e.users).LogAction(ctx, result.Action)
 	}
 	return result.Report, err
 }

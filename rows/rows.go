@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
@@ -82,7 +83,7 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 		return err
 	})
 	if err == nil {
-		e.users.LogAction(ctx, "get "+e.name(at))
+		inner.Of(e.users).LogAction(ctx, "get "+e.name(at))
 	}
 	return line, err
 }
@@ -182,7 +183,7 @@ func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key
 	}
 	action := verb + " " + e.name(at)
 	previous, err := quorate.UpdateOnce(ctx, e.db, id, func(tx *quorate.Tx) ([]byte, error) {
-		if err := e.users.Record(ctx, tx, action); err != nil {
+		if err := inner.Of(e.users).Record(ctx, tx, action); err != nil {
 			return nil, err
 		}
 		line, err := write(tx, at)
@@ -192,7 +193,7 @@ func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key
 		return line, err
 	})
 	if err == nil {
-		e.users.LogAction(ctx, action)
+		inner.Of(e.users).LogAction(ctx, action)
 	}
 	if len(previous) == 0 {
 		return nil, err
@@ -202,7 +203,7 @@ func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key
 
 // admit returns an error unless the user of ctx is an administrator now.
 func (e *Editor) admit(ctx context.Context) error {
-	if err := e.users.Refresh(ctx); err != nil {
+	if err := inner.Of(e.users).Refresh(ctx); err != nil {
 		return err
 	}
 	return e.users.CheckAdmin(ctx)

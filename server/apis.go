@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/metrics"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
@@ -27,7 +28,7 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 		FinishUpgrade: n.FinishUpgrade,
 		Verify:        func(ctx context.Context) (any, error) { return verify(ctx, n) },
 		ChooseCopy:    n.ChooseCopy,
-		ContentHash:   n.ContentHash,
+		ContentHash:   inner.Of(n).ContentHash,
 		Backup:        n.Backup,
 		View:          n.View,
 		Rows:          rows.New(n, in.users),
@@ -71,14 +72,14 @@ func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 		RemoveMember:  n.RemoveMember,
 		MakeLeader:    n.MakeLeader,
 		FinishUpgrade: n.FinishUpgrade,
-		MarkStopping:  n.MarkStopping,
+		MarkStopping:  inner.Of(n).MarkStopping,
 		Recover: func(ctx context.Context, confirmed bool, lost []string) (any, error) {
 			if confirmed {
 				return n.Recover(ctx, lost...)
 			}
 			return n.PlanRecovery(ctx, lost...)
 		},
-		Voters:  n.Voters,
+		Voters:  inner.Of(n).Voters,
 		Version: s.version(),
 		Log:     s.config.Log,
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -47,7 +48,7 @@ func TestDB_BeforeAndAfterRun(t *testing.T) {
 		wantUnavailable(t, s, "call Server.Run", context.DeadlineExceeded)
 		api := httpapi.New(httpapi.Config{Executor: s}).Handler()
 		expect(t, api, request("POST", "/inc", `{"key":"a"}`), 503, "")
-		if _, admitted := auth.New(s, auth.Config{}).Anonymous("192.0.2.1"); admitted {
+		if _, admitted := inner.Of(auth.New(s, auth.Config{})).Anonymous("192.0.2.1"); admitted {
 			t.Error("a client is admitted while the users are unknown")
 		}
 

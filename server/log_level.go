@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/base/inner"
 )
 
 // addLogLevel adds the routes that read and change Config.LogLevel. They need no majority, because a cluster without one is
@@ -40,7 +41,7 @@ func changeLogLevel(level *slog.LevelVar, r *http.Request, users *auth.Users) er
 		return quorate.Errorf(quorate.CodeInvalid, "level is %.40q, not debug, info, warn or error", args.Level)
 	}
 	level.Set(min(wanted, slog.LevelInfo)) // neither the old nor the new level may hide the audit line
-	users.LogAction(r.Context(), "log-level "+name)
+	inner.Of(users).LogAction(r.Context(), "log-level "+name)
 	level.Set(wanted)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
@@ -49,10 +50,14 @@ func (member) Unwrap() quorate.Executor { return nil }
 func (m member) Cluster() string { return fromNode(m, (*node.Node).Cluster, "") }
 
 // Ended implements nodeinfo.Member.
-func (m member) Ended() []string { return fromNode(m, (*node.Node).Ended, nil) }
+func (m member) Ended() []string {
+	return fromNode(m, func(n *node.Node) []string { return inner.Of(n).Ended() }, nil)
+}
 
 // RESPAddrs implements nodeinfo.Member.
-func (m member) RESPAddrs() []string { return fromNode(m, (*node.Node).RESPAddrs, nil) }
+func (m member) RESPAddrs() []string {
+	return fromNode(m, func(n *node.Node) []string { return inner.Of(n).RESPAddrs() }, nil)
+}
 
 // Health implements nodeinfo.Member.
 func (m member) Health() error { return fromNode[error](m, (*node.Node).Health, errNotServing) }

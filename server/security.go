@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/pki"
@@ -65,7 +66,7 @@ func (s *Server) redisTLS() *tls.Config {
 	if s.config.Secret == nil {
 		return s.tls
 	}
-	return s.config.Secret.LocalServerTLS(s.tls)
+	return inner.Of(s.config.Secret).LocalServerTLS(s.tls)
 }
 
 // certificateNames returns the host names and IP addresses at which clients may reach this node.
@@ -131,6 +132,6 @@ func (s *Server) ReplacePassword(password string) {
 	defer s.mu.Unlock()
 	s.password = password
 	if s.current != nil {
-		s.current.users.ReplacePassword(password)
+		inner.Of(s.current.users).ReplacePassword(password)
 	}
 }

@@ -32,7 +32,7 @@ type Config struct {
 	// Status returns the status of the cluster, as Node.Status does.
 	Status func(context.Context) node.Status
 	// CheckAdmin returns nil if the user of a request is an administrator, as auth.Users.CheckAdmin does. Other users
-	// get Status.Redacted, and events without details. Without it, all users do.
+	// get the status without the errors that may quote rows, and events without details. Without it, all users do.
 	CheckAdmin func(context.Context) error
 	// CommandLine describes the command line of the program, which the page shows beside each action. Without
 	// it, the page shows curl.
@@ -114,7 +114,7 @@ func (d *Dashboard) Run(ctx context.Context) {
 			return // the members were not asked to the end
 		}
 		now := time.Now()
-		next := &state{View: full.Observe(now, status), redacted: redacted.Observe(now, status.Redacted()), replaced: make(chan struct{})}
+		next := &state{View: full.Observe(now, status), redacted: redacted.Observe(now, monitor.Redacted(status)), replaced: make(chan struct{})}
 		if d.config.Demo != nil {
 			next.Demo = d.config.Demo()
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
@@ -259,7 +260,7 @@ func (c *Cluster) Status(ctx context.Context) node.Status {
 	for _, m := range seen.Members {
 		status.Members = append(status.Members, node.Member{ID: m.ID, Name: m.Name, Peer: m.Peer, Voter: m.Voter})
 	}
-	status.Summary, status.Attention = status.Describe(), status.Concerns()
+	status.Summary, status.Attention = monitor.Describe(status), status.Concerns()
 	return status
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/demo"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/values"
@@ -62,7 +63,7 @@ func (r run) awaitHealthy() (leader string) {
 	r.await("all is well", func() bool {
 		status := r.Status(r.Context())
 		for _, m := range status.Members {
-			if status.RoleOf(m) == "leader" {
+			if monitor.RoleOf(status, m) == "leader" {
 				leader = m.Name
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/core"
 )
@@ -95,10 +96,10 @@ func FindMember(on quorate.Executor) FoundMember {
 // wrappersMax bounds a chain of Unwrap, which may be a cycle.
 const wrappersMax = 100
 
-// find returns the first Executor in a chain of Unwrap that implements T, or fallback if none does.
+// find returns the first Executor in a chain of Unwrap that implements T, also by its inner methods, or fallback if none does.
 func find[T any](on quorate.Executor, fallback T) T {
 	for range wrappersMax {
-		if found, ok := on.(T); ok {
+		if found, ok := inner.As[T](on); ok {
 			return found
 		}
 		wrapper, ok := on.(interface{ Unwrap() quorate.Executor })

@@ -18,7 +18,7 @@ const (
 // health concerns only the members, because scripts wait for OK before they continue an upgrade.
 func health(s node.Status) string {
 	isImpaired := func(m node.Member) bool {
-		return !IsObserver(m) && (!Serves(m) || s.RoleOf(m) == "learner" || m.Integrity.Damage != nil)
+		return !IsObserver(m) && (!Serves(m) || RoleOf(s, m) == "learner" || m.Integrity.Damage != nil)
 	}
 	switch {
 	case slices.ContainsFunc(s.Attention, isOutage):

@@ -41,7 +41,7 @@ type Sample struct {
 // Member is a member as it is shown.
 type Member struct {
 	node.Member
-	// Duty is the result of Status.RoleOf.
+	// Duty is the result of RoleOf.
 	Duty string `json:"duty"`
 	// Rate is the calls a second through the member.
 	Rate float32 `json:"rate"`
@@ -79,7 +79,7 @@ type Monitor struct {
 func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	if m.sampledAt.IsZero() {
 		m.sampled, m.sampledAt = status, now
-		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + status.Describe()})
+		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + Describe(status)})
 	} else {
 		m.note(changes(now, m.last, status)...)
 	}
@@ -89,9 +89,9 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 		m.sample(now, status)
 	}
 	m.last = status
-	m.view.Summary, m.view.Health, m.view.Members = status.Describe(), health(status), nil
+	m.view.Summary, m.view.Health, m.view.Members = Describe(status), health(status), nil
 	for _, member := range status.Members {
-		shown := Member{member, status.RoleOf(member), m.rates[member.ID]}
+		shown := Member{member, RoleOf(status, member), m.rates[member.ID]}
 		shown.Calls = node.Calls{}
 		m.view.Members = append(m.view.Members, shown)
 	}

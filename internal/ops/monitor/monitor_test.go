@@ -40,7 +40,7 @@ func observe(m *monitor.Monitor, now time.Time, s node.Status) monitor.View {
 func TestMonitor_Events(t *testing.T) {
 	var m monitor.Monitor
 	const noLeader = "there is no leader, so calls wait or fail"
-	noMajority := cluster(2, "n1x", "n2v", "n3x").Describe()
+	noMajority := monitor.Describe(cluster(2, "n1x", "n2v", "n3x"))
 	seen := 0
 	for i, step := range []struct {
 		status node.Status

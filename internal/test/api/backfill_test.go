@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/quoratetest"
 	"github.com/quorate/quorate/rows"
@@ -273,7 +274,7 @@ func TestBackfill_FailingRows(t *testing.T) {
 		if !slices.ContainsFunc(status.Attention, func(c node.Concern) bool { return strings.Contains(c.Detail, "4 rows fail, such as row 1 ") }) {
 			t.Errorf("the items of attention are %+v", status.Attention)
 		}
-		if redacted := fmt.Sprint(status.Redacted()); strings.Contains(redacted, "no good") {
+		if redacted := fmt.Sprint(monitor.Redacted(status)); strings.Contains(redacted, "no good") {
 			t.Errorf("the redacted status has the error of a row: %s", redacted)
 		}
 		s.write(observer, func(tx *quorate.Tx) {

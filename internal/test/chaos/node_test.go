@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/procs"
 	"github.com/quorate/quorate/kv/redis"
@@ -100,7 +101,7 @@ func (c nodeConfig) run() error {
 	api := httpapi.New(httpapi.Config{
 		Service: service, Executor: n, Log: log,
 		Status:      func(ctx context.Context) any { return n.Status(ctx) },
-		ContentHash: n.ContentHash, Ready: n.Ready,
+		ContentHash: inner.Of(n).ContentHash, Ready: n.Ready,
 	})
 	served := make(chan error, 1)
 	go func() { served <- api.Serve(listener) }()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/sim/plan"
 	"github.com/quorate/quorate/internal/test/sim/world"
 )
@@ -21,7 +22,7 @@ type DisplacedEntries struct {
 
 func (d *DisplacedEntries) observe(o *world.Observation) {
 	for l, s := range o.Statuses {
-		d.Note(l.Machine.Index, s.FirstIndex, l.Node.LogBytes(0), l.Machine.Hardware.Free.Load())
+		d.Note(l.Machine.Index, s.FirstIndex, inner.Of(l.Node).LogBytes(0), l.Machine.Hardware.Free.Load())
 	}
 }
 

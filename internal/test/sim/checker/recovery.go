@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/fault"
 	"github.com/quorate/quorate/internal/test/sim/plan"
@@ -115,7 +116,7 @@ func compareContents(w *world.World) (done bool) {
 		if w.Ctx.Err() != nil || l == nil {
 			break
 		}
-		got, index, err := l.Node.ContentHash(context.Background())
+		got, index, err := inner.Of(l.Node).ContentHash(context.Background())
 		if err == nil && hash != "" && index != at && w.Plan.Product != nil {
 			return false
 		}

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/sim/draw"
 	"github.com/quorate/quorate/internal/test/sim/feature"
 )
@@ -26,7 +27,7 @@ var _ = feature.Register(feature.Feature{
 		if marked == nil || asked == nil {
 			return // the check of liveness reports that
 		}
-		marked.Node.MarkStopping("another voter")
+		inner.Of(marked.Node).MarkStopping("another voter")
 		members := asked.Node.Status(a.Ctx).Members
 		if machine.Running() != marked {
 			return // a restart clears the mark
