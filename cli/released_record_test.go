@@ -42,7 +42,7 @@ func (r recording) record(t *testing.T) {
 	in := func(name string) string { return filepath.Join(stored, name) }
 	run := func(args ...string) []byte {
 		cmd := exec.Command(program, args...)
-		cmd.Env = slices.Concat(os.Environ(), testkit.EnvAt(r.level), []string{"QUORATE_TIMEOUT=" + testkit.Timeout.String()})
+		cmd.Env = slices.Concat(os.Environ(), testkit.EnvAt(r.limitLevel()), []string{"QUORATE_TIMEOUT=" + testkit.Timeout.String()})
 		cmd.Stderr = t.Output()
 		out, err := cmd.Output()
 		must(t, err)
@@ -58,10 +58,10 @@ func (r recording) record(t *testing.T) {
 	}
 	live := in("live")
 	if r.founder != "" {
-		_, kill := serveRelease(t, testkit.ReleaseNamed(t, r.founder).Program(t), live, r.level)
+		_, kill := serveRelease(t, testkit.ReleaseNamed(t, r.founder).Program(t), live, r.limitLevel())
 		kill()
 	}
-	addr, kill := serveRelease(t, program, live, r.level, "--snapshot-entries", "24", "--backup-to", in("backups"))
+	addr, kill := serveRelease(t, program, live, r.limitLevel(), "--snapshot-entries", "24", "--backup-to", in("backups"))
 
 	// The writes come after the regular backup, and the last write after the snapshot, so that both logs are needed.
 	run("put", "first-write", "yes", "--addr", addr)
@@ -80,7 +80,7 @@ func (r recording) record(t *testing.T) {
 	must(t, os.CopyFS(in("data"), os.DirFS(live))) // before a backup flushes the state
 
 	httpAddr := testkit.FreeAddr(t)
-	addr, kill = serveRelease(t, program, live, r.level, "--http", httpAddr)
+	addr, kill = serveRelease(t, program, live, r.limitLevel(), "--http", httpAddr)
 	if r.plainBackup {
 		download(t, "http://"+httpAddr+"/v1/backup", in("backup.qbk"))
 	} else {

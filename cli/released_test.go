@@ -65,6 +65,14 @@ func (r recording) file(name string) string {
 	return filepath.Join("testdata", "released", r.name, name)
 }
 
+// limitLevel returns the level whose size limit the nodes have: see testkit.SizeLimitAt. A raised limit rules out format 1.
+func (r recording) limitLevel() int {
+	if r.plainBackup {
+		return level.First
+	}
+	return r.level
+}
+
 // rawKeys returns the lines of raw.jsonl.
 func (r recording) rawKeys(t *testing.T) string {
 	lines, err := os.ReadFile(r.file("raw.jsonl"))
@@ -194,6 +202,9 @@ func (r recording) open(t *testing.T) {
 	must(t, errors.Join(os.CopyFS(stored, archive), archive.Close()))
 	backup, err := os.ReadFile(filepath.Join(stored, "backup.qbk"))
 	must(t, err)
+	if r.plainBackup && !bytes.HasPrefix(backup, []byte("QBACKUP\x01")) {
+		t.Fatalf("the backup begins with %.8q, and does not have format 1", backup)
+	}
 	info, err := node.VerifyBackup(bytes.NewReader(backup))
 	must(t, err)
 	for name, reads := range map[string][]string{
@@ -205,9 +216,9 @@ func (r recording) open(t *testing.T) {
 			if name == "data" {
 				dir = source
 			} else if name != "export.jsonl" {
-				mustRunStored(t, "restore", source, "--data-dir", dir, sizeLimitFlag(r.level))
+				mustRunStored(t, "restore", source, "--data-dir", dir, sizeLimitFlag(r.limitLevel()))
 			}
-			n, addr := openStored(t, dir, r.level, info.MadeAt) // replies are kept for an hour
+			n, addr := openStored(t, dir, r.limitLevel(), info.MadeAt) // replies are kept for an hour
 			if name == "export.jsonl" {
 				mustRunStored(t, "import", source, "--addr", addr, "--timeout", testkit.Timeout.String())
 			} else {
@@ -251,7 +262,7 @@ func rowsOf(t *testing.T, backup string, clusterLevel int) string {
 
 func (r recording) mustHaveRawKeys(t *testing.T, n *node.Node) {
 	t.Helper()
-	if want := r.rawKeys(t); want != "" && !strings.Contains(rowsOf(t, backUp(t, n), r.level), want) {
+	if want := r.rawKeys(t); want != "" && !strings.Contains(rowsOf(t, backUp(t, n), r.limitLevel()), want) {
 		t.Errorf("stored data has changed: the rows lack the raw keys\n%s", want)
 	}
 }
