@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,7 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 	kvredis "github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/lease"
+	"github.com/quorate/quorate/migrate/v010"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
@@ -176,9 +178,6 @@ func sizeLimitFlag(clusterLevel int) string {
 	return fmt.Sprint("--size-limit=", testkit.SizeLimitAt(clusterLevel))
 }
 
-// lowestWrittenLevel is the level to which the first leader of this release raises an older cluster.
-const lowestWrittenLevel = 4
-
 func TestReleased_EachReleaseIsRecorded(t *testing.T) {
 	for _, release := range testkit.Releases(t)[1:] {
 		if !slices.ContainsFunc(recordings, func(r recording) bool { return r.release == release.Name }) {
@@ -229,7 +228,7 @@ func (r recording) open(t *testing.T) {
 				must(t, err)
 				mustMatch(t, converse(t, addr, r.file(file)), string(want))
 			}
-			wantLevel := max(r.level, lowestWrittenLevel)
+			wantLevel := max(r.level, level.WrittenMin)
 			if filepath.Ext(name) == ".jsonl" { // an export has no level, and goes into a new cluster
 				wantLevel = level.Max
 			}
@@ -260,10 +259,27 @@ func rowsOf(t *testing.T, backup string, clusterLevel int) string {
 	return rows.out
 }
 
+// mustHaveRawKeys checks that a program reads each raw key, with its expiry, and that backup rows lists it.
 func (r recording) mustHaveRawKeys(t *testing.T, n *node.Node) {
 	t.Helper()
-	if want := r.rawKeys(t); want != "" && !strings.Contains(rowsOf(t, backUp(t, n), r.limitLevel()), want) {
-		t.Errorf("stored data has changed: the rows lack the raw keys\n%s", want)
+	for line := range strings.Lines(r.rawKeys(t)) {
+		var want struct {
+			Key     []byte `json:"stored_key"`
+			Value   []byte `json:"stored_row"`
+			Expires time.Time
+		}
+		must(t, json.Unmarshal([]byte(line), &want))
+		must(t, n.View(testkit.Context(t), func(view *quorate.View) error {
+			value, _ := v010.Get(view, want.Key)
+			if expires := v010.Expiry(view, want.Key); !bytes.Equal(value, want.Value) || !expires.Equal(want.Expires) {
+				t.Errorf("stored data has changed: the raw key is %q until %v, want %s", value, expires, line)
+			}
+			return nil
+		}))
+		row, _, _ := strings.Cut(strings.TrimSpace(line), `,"expires"`) // an export corrects it by the clock, which the test sets back
+		if !strings.Contains(rowsOf(t, backUp(t, n), r.limitLevel()), row) {
+			t.Errorf("stored data has changed: the rows lack %s", row)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -48,7 +49,7 @@ func shareHistory(t *testing.T, founder testkit.Release, clusterLevel int) {
 		}
 		c.mustHaveLarge(old, largeKeys...)
 		c.waitConverged()
-		c.mustBeAtLevel(1, max(clusterLevel, lowestWrittenLevel))
+		c.mustBeAtLevel(1, max(clusterLevel, level.WrittenMin))
 		s, err := c.status(0, "")
 		c.must(err)
 		if s.AppliedIndex < max(index+1000, 1<<50) {

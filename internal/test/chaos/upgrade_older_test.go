@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -21,7 +22,7 @@ const exitPermanent = 9
 // whole, although they are killed while they raise its level and one member is forgotten at first.
 func TestUpgrade_FromAnOlderRelease(t *testing.T) {
 	testkit.ForReleases(t, 1, func(t *testing.T, r testkit.Release) {
-		if r.Level >= lowestWrittenLevel {
+		if r.Level >= level.WrittenMin {
 			t.Skip("its nodes can share a cluster with this release")
 		}
 		old := r.Program(t)
@@ -76,16 +77,16 @@ func TestUpgrade_FromAnOlderRelease(t *testing.T) {
 		load.progress()
 		load.stop()
 		c.waitConverged()
-		c.mustBeAtLevel(forgotten, lowestWrittenLevel)
+		c.mustBeAtLevel(forgotten, level.WrittenMin)
 		load.mustCount(binary)
 	})
 }
 
-// anyRecordsLevel reports whether a node has begun to record lowestWrittenLevel.
+// anyRecordsLevel reports whether a node has begun to record level.WrittenMin.
 func (c *cluster) anyRecordsLevel() bool {
 	return slices.ContainsFunc(c.nodes, func(p *process) bool {
 		begun, _ := os.ReadFile(filepath.Join(p.config.Dir, "node.json.new"))
 		done, _ := os.ReadFile(filepath.Join(p.config.Dir, "node.json"))
-		return strings.Contains(string(begun)+string(done), fmt.Sprintf(`"version": %d`, lowestWrittenLevel))
+		return strings.Contains(string(begun)+string(done), fmt.Sprintf(`"version": %d`, level.WrittenMin))
 	})
 }

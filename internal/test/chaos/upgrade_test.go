@@ -130,9 +130,6 @@ func (c *cluster) mustBeAtLevel(i, want int) {
 	}
 }
 
-// lowestWrittenLevel is the level to which the first leader of this release raises an older cluster.
-const lowestWrittenLevel = 4
-
 // newPreviousCluster starts a cluster of the previous release at a level. If another release has formed it, its upgrade is
 // not finished.
 func newPreviousCluster(t *testing.T, founder testkit.Release, clusterLevel int, s settings) *cluster {
@@ -180,7 +177,7 @@ func TestUpgrade_FromThePreviousRelease(t *testing.T) {
 				largeKeys = append(largeKeys, key)
 			}
 			load.install(i, program)
-			c.mustBeAtLevel(i, max(clusterLevel, lowestWrittenLevel))
+			c.mustBeAtLevel(i, max(clusterLevel, level.WrittenMin))
 			c.mustHaveLarge(old, largeKeys...)
 			putAndRetry()
 		}
