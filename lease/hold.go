@@ -196,7 +196,6 @@ func (h *Hold) startRelease() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.holds, h)
-		delete(s.claims, h.claim.Claim)
 		if s.ctx.Err() != nil {
 			h.releaseErr = s.closedErr()
 			close(h.released)
@@ -212,6 +211,13 @@ func (h *Hold) release() {
 	for {
 		_, err := quorate.Do(s.ctx, s.on, Release{h.claim.Name, h.claim.Session, h.claim.Claim, h.uncertain})
 		if err == nil || !isTransient(err) {
+			// A renewal releases the claims that it does not list. A user who may not release keeps this one listed, since
+			// a refused renewal would end the session, with all its other holds.
+			if quorate.CodeOf(err) != quorate.CodeForbidden {
+				s.mu.Lock()
+				delete(s.claims, h.claim.Claim)
+				s.mu.Unlock()
+			}
 			h.releaseErr = err
 			return
 		}

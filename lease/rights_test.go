@@ -44,6 +44,31 @@ func TestRights(t *testing.T) {
 	})
 }
 
+func TestRights_RefusedRelease_KeepsTheSession(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
+		db := c.Leader().Node()
+		rules := strings.Fields("SETUSER locker on nopass ~* +@read +@write -lease.release")
+		if _, err := auth.New(db, auth.Config{}).Command(t.Context(), rules...); err != nil {
+			t.Fatal(err)
+		}
+		ctx := auth.As(t.Context(), "locker")
+		session, err := lease.Keep(ctx, db, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer session.Close(ctx)
+		kept := mustHold(t, startLock(ctx, session))
+		other := mustHold(t, start(func() (*lease.Hold, error) { return session.Lock(ctx, "other") }))
+		if err := other.Release(ctx); quorate.CodeOf(err) != quorate.CodeForbidden {
+			t.Fatalf("the release returns %v", err)
+		}
+		time.Sleep(time.Minute)
+		if kept.Context().Err() != nil {
+			t.Errorf("the other hold has ended: %v", session.Err())
+		}
+	})
+}
+
 func TestRights_ByLockName(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *quoratetest.Cluster) {
 		db := c.Leader().Node()
