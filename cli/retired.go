@@ -128,7 +128,7 @@ func (p *program) checkShortForm(given *argumentFlags, form shortForm, words []s
 
 // checkStringWords refuses the words to which --string gave another meaning, whether the flag was true or false.
 func checkStringWords(given *argumentFlags, words []string) error {
-	if given.escaped {
+	if given.escaped || given.op.Name() == "CAS" { // two words after cas have always been text
 		return nil
 	}
 	isPairs, flag := given.op.Name() == "MPUT", "--value"

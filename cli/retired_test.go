@@ -74,7 +74,7 @@ func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
 		{line: "cas --string k 1 2 --ttl 1s", refusal: "write cas KEY NEW --expect OLD"},
 		{line: "put k @seven --string", refusal: "write - and redirect standard input; for the text, pass it with --value"},
 		{line: "put k @nowhere --string=false --ttl 1m --nx", refusal: "no longer names a file"},
-		{line: "cas k @seven --string", refusal: "no longer names a file"},
+		{line: "cas k @seven --string", want: kv.Cas{Key: "k", Value: text("@seven")}},
 		{line: "mput a 1 b @seven --string", refusal: "pass it with --pairs"},
 		{line: "mput - 1 --string", refusal: "add --escaped"},
 		{line: "put k --value @seven --string", want: kv.Put{Key: "k", Value: text("@seven")}},
