@@ -24,6 +24,11 @@ const (
 	rereadEvery = 5 * time.Minute
 	// instanceLimit is how long the metadata service may take. Outside EC2, its address often does not answer.
 	instanceLimit = 5 * time.Second
+	// tokenLimit is the SDK's own limit for the token of the metadata service. The answer may never reach a container, and
+	// the SDK then asks without a token.
+	tokenLimit = 500 * time.Millisecond
+	// sessionName names the session of a role, unless the settings do. Policies and audit trails may rely on it.
+	sessionName   = "quorate"
 	noCredentials = "none are set: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give this machine or pod a role"
 )
 
@@ -69,11 +74,13 @@ func (c *credentialChain) fetch() (keys aws.Credentials, err error) {
 		awsconfig.WithRegion(c.store.firstRegion),
 		awsconfig.WithAPIOptions([]func(*middleware.Stack) error{c.useTransport}),
 		awsconfig.WithAssumeRoleCredentialOptions(func(o *stscreds.AssumeRoleOptions) {
+			o.RoleSessionName = cmp.Or(o.RoleSessionName, sessionName)
 			if client, ok := o.Client.(*sts.Client); ok {
 				o.Client = withEndpoint(client)
 			}
 		}),
 		awsconfig.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) {
+			o.RoleSessionName = cmp.Or(o.RoleSessionName, sessionName)
 			if client, ok := o.Client.(*sts.Client); ok {
 				o.Client = withEndpoint(client)
 			}
@@ -106,8 +113,12 @@ func (c *credentialChain) fetch() (keys aws.Credentials, err error) {
 func (c *credentialChain) useTransport(stack *middleware.Stack) error {
 	// These operations ask the agent of the container or the metadata service. A proxy would get its own machine's role.
 	isLocal := stack.ID() == "GetCredentials" || stack.ID() == "GetMetadata" || stack.ID() == "getToken"
+	limit := firstStallLimit
+	if stack.ID() == "getToken" {
+		limit = tokenLimit
+	}
 	handler := smithyhttp.NewClientHandler(smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
-		response, err := sendWatched(c.store.transport, r.WithContext(context.WithValue(r.Context(), directKey{}, isLocal)), firstStallLimit)
+		response, err := sendWatched(c.store.transport, r.WithContext(context.WithValue(r.Context(), directKey{}, isLocal)), limit)
 		if err == nil {
 			_, err = buffer(response)
 		}

@@ -36,9 +36,9 @@ func issue(w http.ResponseWriter, r *http.Request) {
 	}
 	const roles = "/latest/meta-data/iam/security-credentials/"
 	switch caller, _ := signedBy(r); {
-	case form.Get("Action") == "AssumeRole" && isSigned(r, body):
+	case form.Get("Action") == "AssumeRole" && form.Get("RoleSessionName") == "quorate" && isSigned(r, body):
 		asXML(form.Get("RoleArn") + " by " + caller + form.Get("ExternalId"))
-	case form.Get("Action") == "AssumeRoleWithWebIdentity" && form.Get("RoleSessionName") != "":
+	case form.Get("Action") == "AssumeRoleWithWebIdentity" && form.Get("RoleSessionName") == "quorate":
 		asXML(form.Get("RoleArn") + " for " + strings.TrimSpace(form.Get("WebIdentityToken")) + " at " + r.Host)
 	case r.Header.Get("X-Amz-Sso_bearer_token") == "login":
 		fmt.Fprintf(w, `{"roleCredentials":{"accessKeyId":"sso","secretAccessKey":"secret of sso","expiration":%d}}`, expiry.UnixMilli())
@@ -175,6 +175,22 @@ func TestCredentials_Chain(t *testing.T) {
 			})
 		})
 	}
+}
+
+// With a hop limit of 1, the token of the metadata service never reaches a container.
+func TestCredentials_InstanceWithoutAToken(t *testing.T) {
+	withMock(t, func(t *testing.T, m *mock) {
+		setenv(t, noKey, withInstance)
+		m.fail("credentials", always, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPut {
+				hang(w, r)
+				return
+			}
+			r.Header.Set("X-Aws-Ec2-Metadata-Token", "v2")
+			issue(w, r)
+		})
+		must(t, m.store().Delete(t.Context(), "a"))
+	})
 }
 
 func TestCredentials_Config(t *testing.T) {

@@ -40,8 +40,8 @@ type Config struct {
 	Region string
 	// AccessKeyID and SecretAccessKey are the credentials, and SessionToken is needed for temporary credentials.
 	AccessKeyID, SecretAccessKey, SessionToken string
-	// Transport makes all requests, including requests for credentials. It replaces AWS_CA_BUNDLE and the proxy
-	// variables.
+	// Transport makes all requests, including requests for credentials. The certificates in AWS_CA_BUNDLE and the
+	// proxy variables do not apply to it.
 	Transport http.RoundTripper
 	// Encryption is the server-side encryption that uploads request: AES256, aws:kms or aws:kms:dsse. By default they
 	// request none, and the bucket's default applies.

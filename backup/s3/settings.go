@@ -35,14 +35,21 @@ func loadSettings(ctx context.Context, options ...func(*awsconfig.LoadOptions) e
 		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), awsconfig.DefaultSharedConfigFilename()),
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), awsconfig.DefaultSharedCredentialsFilename()),
 	}
-	var endpoint string // of the last file
+	var endpoint, services string // of the last file
 	for _, file := range files {
 		text, err := readSharedFile(file)
 		if err != nil {
 			return s, err
 		}
 		// The AWS command line reads addressing_style, but the SDK does not.
-		s.style, endpoint = cmp.Or(profileSetting(text, "addressing_style"), s.style), profileSetting(text, "endpoint_url")
+		s.style = cmp.Or(profileSetting(text, "addressing_style"), s.style)
+		endpoint, services = profileSetting(text, "endpoint_url"), profileSetting(text, "services")
+		if value, isSet := os.LookupEnv("AWS_ENDPOINT_URL"); services != "" && isSet && value == "" {
+			return s, fmt.Errorf("unset the empty AWS_ENDPOINT_URL: it hides the services in %s", file)
+		}
+	}
+	if services != "" { // the SDK may drop it, and would send the backups to Amazon
+		return s, fmt.Errorf("move services from %s to %s", files[1], files[0])
 	}
 	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
 		pem, err := textfile.ReadBytes(file, textfile.PEMBytesMax)
@@ -82,6 +89,9 @@ func loadSettings(ctx context.Context, options ...func(*awsconfig.LoadOptions) e
 // silence, since the backups would then go to another server or use another identity. A service often cannot read the
 // home directory, so the default files may be unreadable.
 func readSharedFile(file string) (string, error) {
+	if info, err := os.Stat(file); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+		return "", fmt.Errorf("read %s: it is read more than once, so it cannot be a pipe", file)
+	}
 	text, err := textfile.ReadBytes(file, textfile.SettingsBytesMax)
 	named := file == os.Getenv("AWS_CONFIG_FILE") || file == os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
 	switch {

@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -117,6 +118,7 @@ func TestOpen_BadSettings(t *testing.T) {
 			"AWS_ENDPOINT_URL=", "AWS_CONFIG_FILE=" + writeFile(t, "[default]\nregion = a"),
 			"AWS_SHARED_CREDENTIALS_FILE=" + writeFile(t, "[default]\nendpoint_url = http://127.0.0.1:1"),
 		},
+		"move services":             {"AWS_ENDPOINT_URL=", "AWS_SHARED_CREDENTIALS_FILE=" + writeFile(t, "[default]\nservices = local")},
 		"save it as UTF-8":          {"AWS_CONFIG_FILE=" + writeFile(t, "\xff\xfe[\x00d\x00")},
 		"without a byte order mark": {"AWS_SHARED_CREDENTIALS_FILE=" + writeFile(t, "\ufeff[default]")},
 	} {
@@ -131,6 +133,26 @@ func TestOpen_BadSettings(t *testing.T) {
 	}
 	_, err := New("s3://bkt", Config{AccessKeyID: "half"})
 	wantError(t, err, "Config.SecretAccessKey")
+}
+
+func TestOpen_RefusesAnEmptyEndpointBesideServices(t *testing.T) {
+	setenv(t, "AWS_CONFIG_FILE="+writeFile(t, configFile), "AWS_PROFILE=services")
+	t.Setenv("AWS_ENDPOINT_URL", "")
+	_, err := Open("s3://bkt")
+	wantError(t, err, "unset the empty AWS_ENDPOINT_URL")
+}
+
+func TestOpen_RefusesAPipe(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("it names a pipe as a shell does on Linux")
+	}
+	from, to, err := os.Pipe()
+	must(t, err)
+	defer from.Close()
+	must(t, to.Close())
+	setenv(t, fmt.Sprint("AWS_CONFIG_FILE=/proc/self/fd/", from.Fd()))
+	_, err = Open("s3://bkt")
+	wantError(t, err, "cannot be a pipe")
 }
 
 // onLoopback returns a store with real sockets, which refuses all addresses but loopback unless config has a transport.
