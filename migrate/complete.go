@@ -35,7 +35,7 @@ func complete(p platform.Platform, m staged) (hash uint64, err error) {
 		id.InitialMembers = append(id.InitialMembers, datadir.InitialMember{Node: transport.NodeID(f.Node), Peer: f.Peer})
 	}
 	if m.Cluster != "" {
-		// Release v0.2.0 must not start here: it would drop the field "migration", and cannot read the longest raw keys.
+		// All members are converted, so none runs an older release. The level keeps one from starting here.
 		id.RaiseLevel(p.LevelMax)
 		id.RaisedBy = m.Service.ProgramVersion()
 	}

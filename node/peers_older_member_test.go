@@ -3,6 +3,7 @@ package node_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 )
 
@@ -22,6 +24,8 @@ const olderLevel = level.WrittenMin - 1
 type mixed struct {
 	*observed
 	levelMax []int
+	// log has the lines of all nodes.
+	log testkit.Buffer
 }
 
 // inMixed runs f in a bubble, with nodes that have not started yet. The nodes after the voters are observers.
@@ -29,7 +33,10 @@ func inMixed(t *testing.T, voters, observers int, f func(c *mixed)) {
 	t.Helper()
 	inBubble(t, func(t *testing.T) {
 		c := &mixed{levelMax: make([]int, voters+observers)}
-		c.observed = newObserved(t, voters, observers, func(i int, config *node.Config) { platform.Of(config).LevelMax = c.levelMax[i] })
+		c.observed = newObserved(t, voters, observers, func(i int, config *node.Config) {
+			platform.Of(config).LevelMax = c.levelMax[i]
+			config.Log = slog.New(slog.NewTextHandler(&c.log, nil))
+		})
 		defer c.close()
 		f(c)
 	})
@@ -280,6 +287,9 @@ func TestOlderMember_AfterTheLevelWasRaised_StopsNobodyButItself(t *testing.T) {
 		time.Sleep(5 * time.Second) // node 0 no longer leads
 		c.run(olderLevel, 4)
 		time.Sleep(10 * time.Second)
+		if count := strings.Count(c.log.String(), `cannot follow a leader of this release: upgrade it"`); count != 1 {
+			c.t.Errorf("the log names the older member %d times, want once:\n%s", count, c.log.String())
+		}
 
 		c.stop(0)
 		c.run(level.Max, 0) // with only the older member beside it

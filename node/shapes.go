@@ -13,7 +13,7 @@ var ErrShape = statemachine.ErrShape
 // MigrationStatus describes a quorate.Migrate, Move, Rename or Drop that has not finished.
 type MigrationStatus struct {
 	Table string `json:"table"`
-	// Phase is "waiting" until every running voter has the declaration, the cluster is at level 2 or above and
+	// Phase is "waiting" until every running voter has the declaration and
 	// the rehearsal has succeeded, and then "converting", "moving" or "deleting".
 	Phase string `json:"phase"`
 	// Done is the number of rows that the phase has processed.

@@ -15,7 +15,7 @@ import (
 //   - An older member may be silent at that time. So a node below that level shares no raft connection with a member until
 //     the member has reported a supported release (see package peers). It can neither win an older member's vote nor
 //     follow an older leader, and stops once it finds the member, unless a majority of the voters is supported.
-//   - Once the cluster has reached that level, an older node stops nobody. It cannot read the log, and is not admitted.
+//   - Once the cluster has reached that level, an older node stops nobody. It cannot read the log, and stops itself.
 
 // IsTooOld reports whether a node runs a release that cannot share a cluster with a release that supports a level.
 func IsTooOld(other *peerinfo.Info, levelMax int) bool {

@@ -9,8 +9,8 @@ import (
 //
 //   - A node records the level in node.json before its state reaches it. An older release does not start there.
 //   - A node that is in no cluster yet learns the level from the first member that it asks, and stops.
-//   - The leader adds no member that is too old (package membership), and raises the level only if all members
-//     support it (node/upgrade.go).
+//   - The leader adds no member that is too old (package membership), and raises the level beyond level.WrittenMin only
+//     if all members support it (node/upgrade.go). clusterpolicy/release.go has the rules for the raise to that level.
 //   - A member that goes back to an older release while the level is being raised can read neither the entry
 //     that raises it nor a later snapshot. It stays behind until it is upgraded again.
 

@@ -96,6 +96,7 @@ func (p *Protocols) learn(info peerinfo.Info) {
 	var reports []peerinfo.Info
 	if id.Cluster != "" && info.Cluster == id.Cluster && info.Node != id.Node {
 		if clusterpolicy.IsTooOld(&info, p.dir.LevelMax) {
+			p.records.noteTooOld(info.Profile)
 			return // it passes profiles on without the fields that it does not know, such as NeverVote
 		}
 		p.records.learn(append(info.Profiles, info.Profile), info.Node)

@@ -63,6 +63,8 @@ type memberRecord struct {
 	refuted peerinfo.Profile
 	// supportedStart is the start in which the member last reported a supported release. After a restart it may run another.
 	supportedStart uint64
+	// tooOldStart is the last start for which the log has named the member's unsupported release.
+	tooOldStart uint64
 }
 
 // stored returns the last index that the member surely has in its log.

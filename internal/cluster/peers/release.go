@@ -55,6 +55,16 @@ func (m *memberRecords) setSupported(p peerinfo.Profile) {
 	m.of(p.Node).supportedStart = p.Start
 }
 
+// noteTooOld logs an unsupported release, once for each start of the member. Beside a sound majority, such a member stops no node.
+func (m *memberRecords) noteTooOld(p peerinfo.Profile) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if record := m.of(p.Node); record.tooOldStart != p.Start {
+		record.tooOldStart = p.Start
+		m.log.Warn("a member runs a release of Quorate before v0.6.0, and cannot follow a leader of this release: upgrade it", "member", p.Title())
+	}
+}
+
 // isSupported reports whether a member has reported a supported release since a start.
 func (m *memberRecords) isSupported(id transport.NodeID, start uint64) bool {
 	m.mu.Lock()
