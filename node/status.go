@@ -42,6 +42,7 @@ const (
 // Status describes a node and its cluster, as the node sees them. GET /v1/status returns it
 // as JSON.
 type Status struct {
+	//lint:ignore U1000 package monitor reaches it through inner.Of
 	innerStatusPart `json:"-"`
 
 	// Summary is the state of the cluster in a sentence, such as "3 of 3 voters answer, n2 leads, 1 more may fail".

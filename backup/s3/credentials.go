@@ -117,7 +117,7 @@ func (c *credentialChain) useTransport(stack *middleware.Stack) error {
 	if stack.ID() == "getToken" {
 		limit = tokenLimit
 	}
-	handler := smithyhttp.NewClientHandler(smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+	handler := smithyhttp.NewClientHandlerWithOptions(smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
 		response, err := sendWatched(c.store.transport, r.WithContext(context.WithValue(r.Context(), directKey{}, isLocal)), limit)
 		if err == nil {
 			_, err = buffer(response)
