@@ -68,11 +68,17 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Snapshot struct {
 	view       *View
 	blocks     blockReader
-	encoder    *zstd.Encoder
+	encoder    blockEncoder
 	freeCache  func()
 	compressed []byte       // reused
 	buffered   bytes.Buffer // encoded, but not read yet
 	err        error        // returned after buffered; nil while there is more
+}
+
+// blockEncoder is a zstd.Encoder, whose generic types must not reach a user's package: see pebble.go.
+type blockEncoder interface {
+	EncodeAll(raw, dst []byte) []byte
+	Close() error
 }
 
 // checksumWriter counts and hashes records.

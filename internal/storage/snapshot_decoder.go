@@ -29,9 +29,15 @@ type decoder struct {
 	spaces map[Space]uint64
 
 	// zstd is nil before the first block.
-	zstd *zstd.Decoder
+	zstd blockDecoder
 	// compressed and raw are reused for every block.
 	compressed, raw []byte
+}
+
+// blockDecoder is a zstd.Decoder, hidden as blockEncoder is.
+type blockDecoder interface {
+	DecodeAll(compressed, dst []byte) ([]byte, error)
+	Close()
 }
 
 const (
@@ -229,13 +235,14 @@ func (d *decoder) readCompressed(n int) error {
 }
 
 // decompress decompresses d.compressed into d.raw, which must become n bytes long.
-func (d *decoder) decompress(n int) (err error) {
+func (d *decoder) decompress(n int) error {
 	if d.zstd == nil {
-		d.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+		blocks, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxMemory(blockBytesMax), zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
 			return err
 		}
+		d.zstd = blocks
 	}
 	if n > cap(d.raw) {
 		// At least double it: blocks that grow by a byte each would need a new buffer every time.
