@@ -57,7 +57,7 @@ func Main(service *quorate.Service, options ...Option) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	var ran *program
-	options = append(slices.Clip(options), func(p *program) { ran, p.ownsSignals = p, true })
+	options = append(slices.Clip(options), newOption(func(p *program) { ran, p.ownsSignals = p, true }))
 	code := Run(ctx, service, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, options...)
 	if ran.interrupted {
 		job.DieOfInterrupt()
@@ -70,7 +70,7 @@ func Main(service *quorate.Service, options ...Option) {
 func Run(ctx context.Context, service *quorate.Service, args []string, in io.Reader, out, log io.Writer, options ...Option) int {
 	p := newProgram(service, programName(), in, out, log)
 	for _, option := range options {
-		option(p)
+		option(&optionTarget{p})
 	}
 	defer p.network.Close()
 	return p.run(ctx, args)

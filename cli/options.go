@@ -13,26 +13,38 @@ import (
 )
 
 // Option configures the program.
-type Option func(*program)
+type Option func(*optionTarget)
+
+// optionTarget holds the *program of an Option without naming its type. That type leads to every part of a node, and Go would
+// compile their generic code again in a user's package main, for a second after each edit.
+type optionTarget struct{ program any }
+
+func newOption(configure func(*program)) Option {
+	return func(target *optionTarget) { configure(target.program.(*program)) }
+}
 
 // Redis adds Redis commands to the service, such as redis.Table of package kv/redis.
-func Redis(table respapi.Table) Option { return func(p *program) { p.table = table } }
+func Redis(table respapi.Table) Option {
+	return newOption(func(p *program) { p.table = table })
+}
 
 // Task runs a function alongside the node in the serve and dev commands. If the function fails, the node stops
 // with exit code 1.
-func Task(task server.Task) Option { return func(p *program) { p.tasks = append(p.tasks, task) } }
+func Task(task server.Task) Option {
+	return newOption(func(p *program) { p.tasks = append(p.tasks, task) })
+}
 
 // Wrap puts a wrapper around the calls of the APIs in the serve and dev commands: see server.Config.Wrap. Of several
 // wrappers, the first one sees a call first.
 func Wrap(wrap func(next quorate.Executor) quorate.Executor) Option {
-	return func(p *program) {
+	return newOption(func(p *program) {
 		outer := p.wrap
 		if outer == nil {
 			p.wrap = wrap
 		} else if wrap != nil {
 			p.wrap = func(next quorate.Executor) quorate.Executor { return outer(wrap(next)) }
 		}
-	}
+	})
 }
 
 // Listener adds a port for your own protocol to the serve and dev commands. A listener with the name grpc has the
@@ -41,7 +53,7 @@ func Wrap(wrap func(next quorate.Executor) quorate.Executor) Option {
 // The name may contain only lower-case letters and digits. Each flag that a later release adds has a dash in
 // its name, so it does not collide.
 func Listener(listener server.Listener) Option {
-	return func(p *program) { p.listeners = append(p.listeners, listener) }
+	return newOption(func(p *program) { p.listeners = append(p.listeners, listener) })
 }
 
 // Flags adds your own settings to the serve and dev commands. Like the built-in flags, a flag with the name zone is written
@@ -50,9 +62,9 @@ func Listener(listener server.Listener) Option {
 //
 // The command config check prints the values, so let a flag name the file of a secret instead of holding it.
 func Flags(flags *flag.FlagSet) Option {
-	return func(p *program) {
+	return newOption(func(p *program) {
 		flags.VisitAll(func(f *flag.Flag) { p.ownFlags = append(p.ownFlags, f) })
-	}
+	})
 }
 
 var ownName = regexp.MustCompile(`^[a-z][a-z0-9]*$`)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -39,6 +40,32 @@ func TestRoot_CompilesOnlyConversionsForEachType(t *testing.T) {
 	}
 }
 
+// Go also compiles the generic types that a package can reach through fields and signatures, unexported ones included.
+func TestEntryPoints_LeadToFewGenerics(t *testing.T) {
+	testkit.Sequential(t)
+	const compression, machinery = "github.com/klauspost/", module + "/internal/base/rangeindex"
+	for _, c := range []struct {
+		pkg, use        string
+		present, absent string
+	}{
+		{pkg: "cli", use: "func Main() { cli.Main(nil) }", absent: machinery},
+		{pkg: "quoratetest", use: "var Local = quoratetest.NewLocal(nil, nil)", present: machinery, absent: compression},
+		{pkg: "node", use: "var Node *node.Node", present: machinery, absent: compression},
+	} {
+		object, _ := compileSource(t, fmt.Sprintf("package user\nimport %q\n%s\n", module+"/"+c.pkg, c.use))
+		functions := compiledFunctions(t, object)
+		compiles := func(prefix string) bool {
+			return slices.ContainsFunc(functions, func(f compiledFunction) bool { return strings.HasPrefix(f.name, prefix) })
+		}
+		if !compiles(c.present) {
+			t.Errorf("%s: the check finds no function of %s", c.use, c.present)
+		}
+		if compiles(c.absent) {
+			t.Errorf("%s compiles generic code of %s: hide the type that leads there behind an interface", c.use, c.absent)
+		}
+	}
+}
+
 // BenchmarkCompile measures the CPU time for compiling a package with some tables after an edit.
 func BenchmarkCompile(b *testing.B) {
 	for _, tables := range []int{1, 20} {
@@ -62,6 +89,11 @@ func compile(t testing.TB, kind string, types int, edit int64) (object string, s
 	for i := range types {
 		source += strings.ReplaceAll("type Row@ struct{ Count@ int; Name string }\n"+declarations[kind]+"\n", "@", strconv.Itoa(i))
 	}
+	return compileSource(t, source)
+}
+
+func compileSource(t testing.TB, source string) (object string, spent time.Duration) {
+	t.Helper()
 	name := filepath.Join(t.TempDir(), "user.go")
 	if err := os.WriteFile(name, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
@@ -74,13 +106,26 @@ func compile(t testing.TB, kind string, types int, edit int64) (object string, s
 func codeBytes(t *testing.T, kind string, types int) (total int) {
 	t.Helper()
 	object, _ := compile(t, kind, types, 0)
+	for _, f := range compiledFunctions(t, object) {
+		total += f.bytes
+	}
+	return total
+}
+
+type compiledFunction struct {
+	name  string
+	bytes int
+}
+
+func compiledFunctions(t *testing.T, object string) (functions []compiledFunction) {
+	t.Helper()
 	for line := range strings.Lines(outputOf(t, exec.Command("go", "tool", "nm", "-size", object))) {
 		if fields := strings.Fields(line); len(fields) > 3 && fields[2] == "T" {
 			size, _ := strconv.Atoi(fields[1]) // a total of 0 fails the test
-			total += size
+			functions = append(functions, compiledFunction{fields[3], size})
 		}
 	}
-	return total
+	return functions
 }
 
 func outputOf(t testing.TB, command *exec.Cmd) string {
