@@ -183,10 +183,8 @@ func (a *admitter) checkNew(info peerinfo.Info) error {
 
 // checkReachable returns an error if this node cannot reach a node at the address that it advertises.
 func (a *admitter) checkReachable(ctx context.Context, info peerinfo.Info) error {
-	body, err := json.Marshal(a.info())
-	if err == nil {
-		_, err = a.port.Call(ctx, transport.Member{ID: info.Node, Addr: info.Peer}, transport.Probe, transport.MethodMemberInfo, body)
-	}
+	to := transport.Member{ID: info.Node, Addr: info.Peer}
+	_, err := callProbe[json.RawMessage](ctx, a.port, to, transport.MethodMemberInfo, a.info())
 	if err != nil {
 		return fmt.Errorf("the leader cannot reach this node at %s (%w): name an address with --advertise at which the others reach it", info.Peer, peerinfo.Cause(err))
 	}

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -138,20 +137,13 @@ func (b *bootstrap) askToJoin(ctx context.Context, in *peerinfo.Info) (admitted 
 	if err := b.replica.ShapeGuard().CheckLeader(ctx, b.port, leader); err != nil {
 		return admitted, peerinfo.Cause(err)
 	}
-	body, err := json.Marshal(b.info())
-	if err != nil {
-		return admitted, err
-	}
 	// A leader that knows no observers (members that never vote) does not know their method either, and so cannot add
 	// an observer as a future voter.
 	method := transport.MethodJoin
 	if b.config.NeverVote {
 		method = transport.MethodJoinObserver
 	}
-	answer, err := b.port.Call(ctx, leader, transport.Probe, method, body)
-	if err == nil {
-		err = json.Unmarshal(answer, &admitted)
-	}
+	admitted, err = callProbe[admission](ctx, b.port, leader, method, b.info())
 	if err != nil {
 		return admitted, peerinfo.Cause(err)
 	}

@@ -98,13 +98,12 @@ func askAll(ctx context.Context, port *transport.Transport, addrs []string, ques
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answers := make([]peerinfo.Answer, len(addrs))
-	body, encodeErr := json.Marshal(question)
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
 		asking.Go(func() {
-			info, err := peerinfo.Info{}, encodeErr
+			info, err := callProbe[peerinfo.Info](ctx, port, transport.Member{Addr: addr}, transport.MethodMemberInfo, question)
 			if err == nil {
-				info, err = askForInfo(ctx, port, transport.Member{Addr: addr}, body)
+				err = checkInfo(&info)
 			}
 			answers[i] = peerinfo.Answer{Addr: addr, Err: err}
 			if err == nil {
@@ -117,14 +116,16 @@ func askAll(ctx context.Context, port *transport.Transport, addrs []string, ques
 	return answers
 }
 
-// askForInfo sends an encoded Info to one node, and returns the checked reply.
-func askForInfo(ctx context.Context, port *transport.Transport, to transport.Member, body []byte) (info peerinfo.Info, err error) {
-	answer, err := port.Call(ctx, to, transport.Probe, transport.MethodMemberInfo, body)
-	if err == nil {
-		err = json.Unmarshal(answer, &info)
+// callProbe sends a request to one node on a probe connection, and returns the reply. Both are encoded as JSON.
+func callProbe[Reply any](ctx context.Context, port *transport.Transport, to transport.Member, method transport.Method, request any) (reply Reply, err error) {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return reply, err
 	}
-	if err == nil {
-		err = checkInfo(&info)
+	answer, err := port.Call(ctx, to, transport.Probe, method, body)
+	if err != nil {
+		return reply, err
 	}
-	return info, err
+	err = json.Unmarshal(answer, &reply)
+	return reply, err
 }

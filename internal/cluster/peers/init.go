@@ -109,13 +109,7 @@ func (p *Protocols) TryInit(ctx context.Context, attempt InitAttempt) (progress 
 func SendInit(ctx context.Context, port *transport.Transport, to transport.Member, attempt InitAttempt) (progress InitProgress, err error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	body, err := json.Marshal(attempt)
-	if err == nil {
-		body, err = port.Call(ctx, to, transport.Probe, transport.MethodInit, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &progress)
-	}
+	progress, err = callProbe[InitProgress](ctx, port, to, transport.MethodInit, attempt)
 	if err != nil {
 		return InitProgress{Waits: (&peerinfo.Answer{Addr: to.Addr, Err: err}).DescribeError()}, err
 	}
