@@ -101,10 +101,8 @@ func (c *Changes) Request(ctx context.Context, do, member string) error {
 		hasLeft := wasCommitted && !c.replica.Configuration().Has(id)
 		return isOwnRemoval || hasLeft
 	}
-	err = retry.Change(func() error {
-		deadline, _ := ctx.Deadline()
-		return c.askLeader(ctx, memberChange{Do: do, Member: id, Within: time.Until(deadline).Milliseconds()})
-	}, func() bool { return c.Pause(ctx) && !isRemoved() })
+	attempt := func() error { return c.askLeader(ctx, memberChange{Do: do, Member: id}) }
+	err = retry.Change(attempt, func() bool { return c.Pause(ctx) && !isRemoved() })
 	switch {
 	case err == nil, isRemoved():
 		return nil
@@ -127,8 +125,7 @@ func (c *Changes) RequestVoters(ctx context.Context, count int) error {
 		if reached := c.dir.Level(); reached < level.Voters && c.dir.Identity().Cluster != "" {
 			return membership.LevelTooLow(reached)
 		}
-		deadline, _ := ctx.Deadline()
-		return c.askLeader(ctx, memberChange{Do: setVoters, Voters: count, Within: time.Until(deadline).Milliseconds()})
+		return c.askLeader(ctx, memberChange{Do: setVoters, Voters: count})
 	}, func() bool { return c.Pause(ctx) })
 }
 
@@ -166,7 +163,7 @@ func (c *Changes) findMember(ctx context.Context, text string) (transport.NodeID
 	return "", quorate.Errorf(quorate.CodeInvalid, "%q matches several members: use a member id", text)
 }
 
-// askLeader makes a change if this node leads, and otherwise asks the leader once.
+// askLeader makes a change if this node leads, and otherwise asks the leader once. ctx must have a deadline.
 func (c *Changes) askLeader(ctx context.Context, change memberChange) error {
 	leader := c.replica.Status().Leader
 	if leader.ID == c.dir.Identity().Node {
@@ -175,6 +172,8 @@ func (c *Changes) askLeader(ctx context.Context, change memberChange) error {
 	if leader.ID == "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "cannot change the members: there is no leader")
 	}
+	deadline, _ := ctx.Deadline()
+	change.Within = time.Until(deadline).Milliseconds()
 	return c.forward(ctx, leader, transport.MethodChangeMembers, change)
 }
 
@@ -237,20 +236,24 @@ func (c *Changes) dismiss(ctx context.Context, observer transport.Member) {
 }
 
 // serveChange makes a change for another node.
-func (c *Changes) serveChange(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
-	accepted := c.replica.Calls().RunUntilClosing(func(ctx context.Context) {
-		var change memberChange
-		if err := json.Unmarshal(body, &change); err != nil {
-			answer(quorate.Errorf(quorate.CodeInternal, "decode the membership change: %v", err))
+func (c *Changes) serveChange(ctx context.Context, change memberChange) error {
+	// The leader gives up before the caller does, so that the caller learns what the leader was waiting for.
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(change.Within)*time.Millisecond-answerMargin)
+	defer cancel()
+	return c.makeChange(ctx, change)
+}
+
+// serveForwarded returns the handler for one type of the requests that forward sends.
+func serveForwarded[Request any](c *Changes, serve func(context.Context, Request) error) transport.Handler {
+	return func(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
+		answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
+		var request Request
+		if err := json.Unmarshal(body, &request); err != nil {
+			answer(quorate.Errorf(quorate.CodeInternal, "decode a request to the leader: %v", err))
 			return
 		}
-		// The leader gives up before the caller does, so that the caller learns what the leader was waiting for.
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(change.Within)*time.Millisecond-answerMargin)
-		defer cancel()
-		answer(c.makeChange(ctx, change))
-	})
-	if !accepted {
-		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
+		if !c.replica.Calls().RunUntilClosing(func(ctx context.Context) { answer(serve(ctx, request)) }) {
+			answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
+		}
 	}
 }

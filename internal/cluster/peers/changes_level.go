@@ -2,12 +2,10 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -59,17 +57,4 @@ func (c *Changes) raiseLevel(ctx context.Context, request levelRequest) error {
 		c.config.Log.Info(fmt.Sprintf("the upgrade is finished: the cluster is at level %d", request.Level))
 	}
 	return err
-}
-
-// serveRaiseLevel raises the level for another node.
-func (c *Changes) serveRaiseLevel(_ context.Context, _ transport.Member, body []byte, reply func([]byte, error)) {
-	answer := func(err error) { reply(entry.AppendReplies(nil, []quorate.Reply{{Err: err}}), nil) }
-	var request levelRequest
-	if err := json.Unmarshal(body, &request); err != nil {
-		answer(quorate.Errorf(quorate.CodeInternal, "read a request to raise the level: %v", err))
-		return
-	}
-	if !c.replica.Calls().RunUntilClosing(func(ctx context.Context) { answer(c.raiseLevel(ctx, request)) }) {
-		answer(quorate.Errorf(quorate.CodeUnavailable, "the leader is closing"))
-	}
 }

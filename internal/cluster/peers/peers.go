@@ -124,8 +124,8 @@ func (p *Protocols) register() {
 	p.Port.Handle(transport.Probe, transport.MethodJoinObserver, joins.serveJoin)
 	p.Port.Handle(transport.Probe, transport.MethodInit, p.serveInit)
 	p.Port.Handle(transport.Control, transport.MethodDismiss, p.removal.serveDismiss)
-	p.Port.Handle(transport.Calls, transport.MethodChangeMembers, p.Changes.serveChange)
-	p.Port.Handle(transport.Calls, transport.MethodRaiseLevel, p.Changes.serveRaiseLevel)
+	p.Port.Handle(transport.Calls, transport.MethodChangeMembers, serveForwarded(p.Changes, p.Changes.serveChange))
+	p.Port.Handle(transport.Calls, transport.MethodRaiseLevel, serveForwarded(p.Changes, p.Changes.raiseLevel))
 	p.Port.Handle(transport.Control, transport.MethodPing, p.servePing)
 }
 
