@@ -213,17 +213,11 @@ func (c *Changes) makeChange(ctx context.Context, change memberChange) error {
 	case setVoters:
 		return manager.SetVoters(ctx, change.Voters)
 	}
-	// The remaining kind is RemoveMember. The address is read first, because former members are forgotten.
-	addr := c.locate(change.Member)
+	// The remaining kind is RemoveMember. Once it is committed, each member tells the removed node (removal.go).
 	if c.neverVotes(change.Member) {
-		c.dismiss(ctx, transport.Member{ID: change.Member, Addr: addr})
+		c.dismiss(ctx, transport.Member{ID: change.Member, Addr: c.locate(change.Member)})
 	}
-	if err := manager.Remove(ctx, change.Member); err != nil {
-		return err
-	}
-	// Raft sends a removed member nothing more. The question carries the new configuration to it.
-	c.replica.Calls().RunUntilClosing(func(ctx context.Context) { c.askAll(ctx, []string{addr}) })
-	return nil
+	return manager.Remove(ctx, change.Member)
 }
 
 // dismiss tells an observer (a member that never votes) that an operator is about to remove it, so that it stays

@@ -62,7 +62,6 @@ type Protocols struct {
 	Foreign  *ForeignGuard
 
 	exchange  *exchange
-	removal   *removal
 	bootstrap *bootstrap
 	// ready makes Port accept connections other than probes. A member sets it when its checks have passed. A new node
 	// sets it immediately, because it has no data that could be outdated.
@@ -107,7 +106,6 @@ func New(closing context.Context, config Config, dir *datadir.Dir, r *replica.Re
 		Recovery:  &Recovery{exchange: e, closing: closing},
 		Foreign:   foreign,
 		exchange:  e,
-		removal:   &removal{exchange: e, unnotified: make(chan []transport.NodeID, 1)},
 		bootstrap: &bootstrap{exchange: e, founding: make(chan clusterpolicy.Action)},
 		ready:     ready,
 	}
@@ -123,7 +121,7 @@ func (p *Protocols) register() {
 	p.Port.Handle(transport.Probe, transport.MethodJoin, joins.serveJoin)
 	p.Port.Handle(transport.Probe, transport.MethodJoinObserver, joins.serveJoin)
 	p.Port.Handle(transport.Probe, transport.MethodInit, p.serveInit)
-	p.Port.Handle(transport.Control, transport.MethodDismiss, p.removal.serveDismiss)
+	p.Port.Handle(transport.Control, transport.MethodDismiss, p.exchange.serveDismiss)
 	p.Port.Handle(transport.Calls, transport.MethodChangeMembers, serveForwarded(p.Changes, p.Changes.serveChange))
 	p.Port.Handle(transport.Calls, transport.MethodRaiseLevel, serveForwarded(p.Changes, p.Changes.raiseLevel))
 	p.Port.Handle(transport.Control, transport.MethodPing, p.servePing)
@@ -142,7 +140,7 @@ func (p *Protocols) forReplica() replica.Members {
 		Cluster: id.Cluster, InitialVoters: statemachine.VoterCount(id.InitialVoters),
 		Self: id.Node, Locate: p.locate, Successors: p.successors, ReplaceAfter: p.config.ReplaceAfter,
 		StoredIndex: p.records.StoredIndex, SetStoredIndex: p.records.setStoredIndex, KnownCommit: p.records.knownCommit(),
-		Missing: p.presence.describeMissing, Unheard: p.presence.describeUnheard, Removed: p.removal.noteRemoved, NotReady: p.config.NotReady,
+		Missing: p.presence.describeMissing, Unheard: p.presence.describeUnheard, Removed: p.exchange.tellRemoved, NotReady: p.config.NotReady,
 		Name:       func(id transport.NodeID) string { return p.Profile(id).Title() },
 		NeverVotes: p.neverVotes, HasProfile: func(id transport.NodeID) bool { return p.Profile(id).Start > 0 },
 	}

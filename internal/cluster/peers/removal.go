@@ -20,13 +20,6 @@ import (
 // clusterpolicy.Node.Hear judges them. A lost notice costs only time, because a node without a leader asks the members
 // by itself.
 
-// removal tells other members that they were removed.
-type removal struct {
-	*exchange
-	// unnotified passes the ids of removed members from noteRemoved to tellRemoved.
-	unnotified chan []transport.NodeID
-}
-
 // removalReports collects the evidence that this node was removed. The zero value is ready for use.
 type removalReports struct {
 	// mu guards reports.
@@ -55,28 +48,14 @@ func (r *removalReports) addReport(info peerinfo.Info) (recent []peerinfo.Info) 
 	return recent
 }
 
-// noteRemoved takes the members that a committed configuration no longer has. It must not block.
-func (r *removal) noteRemoved(ids []transport.NodeID) {
-	select {
-	case r.unnotified <- ids:
-	default: // they notice by themselves, only later
-	}
-}
-
-// tellRemoved sends the notices until ctx ends. The question itself is the notice, so the answers are not needed here.
-func (r *removal) tellRemoved(ctx context.Context) {
-	for {
-		select {
-		case ids := <-r.unnotified:
-			var addrs []string
-			for _, id := range ids {
-				if addr := r.locate(id); addr != "" {
-					addrs = append(addrs, addr)
-				}
-			}
-			r.askAll(ctx, addrs)
-		case <-ctx.Done():
-			return
+// tellRemoved sends the notices to the members that a committed configuration no longer has. It must not block. The
+// question itself is the notice, so the answers are not needed here.
+func (e *exchange) tellRemoved(ids []transport.NodeID) {
+	for _, id := range ids {
+		// The address is read immediately, because former members are forgotten. Each id is removed once, and only known
+		// addresses are asked, which bounds the goroutines of a node that replays many removals.
+		if addr := e.locate(id); addr != "" {
+			e.replica.Calls().RunUntilClosing(func(ctx context.Context) { e.askAll(ctx, []string{addr}) })
 		}
 	}
 }
@@ -84,7 +63,7 @@ func (r *removal) tellRemoved(ctx context.Context) {
 // serveDismiss notes the leader's word that an operator is about to remove this node, which is an observer (a member
 // that never votes). That is no proof of a removal. It only decides what follows the proof: a dismissed observer stays
 // stopped, while an observer that was removed for its silence joins again under a new id.
-func (r *removal) serveDismiss(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
-	r.dismissed.Store(new(time.Now()))
+func (e *exchange) serveDismiss(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
+	e.dismissed.Store(new(time.Now()))
 	reply(nil, nil)
 }

@@ -29,7 +29,6 @@ import (
 func (p *Protocols) Run(ctx context.Context) {
 	defer p.background.Wait()
 	p.background.Go(func() { p.records.run(ctx) })
-	p.background.Go(func() { p.removal.tellRemoved(ctx) })
 	if err := p.takePart(ctx); err != nil && !errors.Is(err, context.Canceled) {
 		p.config.Fail(err)
 	}
