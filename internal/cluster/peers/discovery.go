@@ -153,7 +153,7 @@ func (d *discovery) reportLeaderless(since time.Time, named transport.NodeID) {
 	if cause := d.presence.describeMissing(); cause != "" {
 		log = log.With("error", cause)
 	}
-	if command := d.advice(); command != "" {
+	if command := d.RecoveryAdvice(); command != "" {
 		log = log.With("if_lost_for_good", command)
 	}
 	switch refusal := d.replica.LeaderRefusal(); {

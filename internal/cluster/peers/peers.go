@@ -161,6 +161,3 @@ func (p *Protocols) CanServe() error {
 	}
 	return p.replica.Ready()
 }
-
-// RecoveryAdvice returns Config.RecoverCommand while a majority of the voters is lost, and otherwise "".
-func (p *Protocols) RecoveryAdvice() string { return p.advice() }

@@ -54,12 +54,7 @@ func (r *Roster) StoredIndex(id transport.NodeID) uint64 { return r.records.Stor
 func (r *Roster) Own() peerinfo.Profile { return ProfileOf(r.config, r.dir.Identity()) }
 
 // neverVotes reports whether a member, which may be this node, has Config.NeverVote.
-func (r *Roster) neverVotes(id transport.NodeID) bool {
-	if id == r.dir.Identity().Node {
-		return r.config.NeverVote
-	}
-	return r.records.profile(id).NeverVote
-}
+func (r *Roster) neverVotes(id transport.NodeID) bool { return r.Profile(id).NeverVote }
 
 // memberProfiles returns the profiles that this node passes on. It leaves out former members, or the nodes would keep
 // teaching each other their profiles. While this node knows no configuration that includes it, it cannot tell who has
@@ -102,31 +97,20 @@ func (r *Roster) addresses() []string {
 }
 
 // locate returns the address of a member's peer port, "" if it is not known.
-func (r *Roster) locate(id transport.NodeID) string {
-	own := r.dir.Identity()
-	if id == own.Node {
-		return own.Peer
-	}
-	if p := r.records.profile(id); p.Peer != "" {
-		return p.Peer
-	}
-	// The profiles may be lost with members.json.
-	for _, m := range own.InitialMembers {
-		if m.Node == id {
-			return m.Peer
-		}
-	}
-	return ""
-}
+func (r *Roster) locate(id transport.NodeID) string { return r.Profile(id).Peer }
 
 // Profile returns the newest profile of a member, which may be this node.
 func (r *Roster) Profile(id transport.NodeID) peerinfo.Profile {
-	if own := r.Own(); own.Node == id {
-		return own
+	own := r.dir.Identity()
+	if id == own.Node {
+		return ProfileOf(r.config, own)
 	}
 	p := r.records.profile(id)
-	if p.Peer == "" {
-		p.Peer = r.locate(id)
+	// The profiles may be lost with members.json.
+	for _, m := range own.InitialMembers {
+		if m.Node == id && p.Peer == "" {
+			p.Peer = m.Peer
+		}
 	}
 	return p
 }
@@ -134,8 +118,8 @@ func (r *Roster) Profile(id transport.NodeID) peerinfo.Profile {
 // describe returns the name and the address of a member, or the address alone.
 func (r *Roster) describe(id transport.NodeID) string { return r.Profile(id).Describe() }
 
-// advice returns Config.RecoverCommand while clusterpolicy advises a recovery, and otherwise "".
-func (r *Roster) advice() string {
+// RecoveryAdvice returns Config.RecoverCommand while clusterpolicy advises a recovery, and otherwise "".
+func (r *Roster) RecoveryAdvice() string {
 	if !r.advised.Load() {
 		return ""
 	}
