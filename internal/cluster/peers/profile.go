@@ -67,10 +67,8 @@ func (m *memberRecords) learn(profiles []peerinfo.Profile, from transport.NodeID
 
 // profile returns the newest profile of another member, with empty fields if none is known.
 func (m *memberRecords) profile(id transport.NodeID) peerinfo.Profile {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if a := m.members[id]; a != nil && a.Profile.Node != "" {
-		return a.Profile
+	if p := m.read(id).Profile; p.Node != "" {
+		return p
 	}
 	return peerinfo.Profile{Node: id}
 }

@@ -218,14 +218,20 @@ func (d rollbackDetector) Refused(by *transport.RefusedError) {
 	d.local.act(d.local.node().Outdated(err))
 }
 
-// StoredIndex returns the last index that a member surely has in its log; 0 if none is known.
-func (m *memberRecords) StoredIndex(member transport.NodeID) uint64 {
+// read returns a copy of the record of a member. It is empty if there is none.
+func (m *memberRecords) read(id transport.NodeID) memberRecord {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if a := m.members[member]; a != nil {
-		return a.stored()
+	if a := m.members[id]; a != nil {
+		return *a
 	}
-	return 0
+	return memberRecord{}
+}
+
+// StoredIndex returns the last index that a member surely has in its log; 0 if none is known.
+func (m *memberRecords) StoredIndex(member transport.NodeID) uint64 {
+	a := m.read(member)
+	return a.stored()
 }
 
 // Check runs at each handshake with a member. It returns an error if the data of the member is outdated, and otherwise
@@ -259,12 +265,7 @@ func (m *memberRecords) saveSoon() {
 }
 
 // HasMet reports whether a node has connected to this node as a member that takes part in the cluster.
-func (m *memberRecords) HasMet(id transport.NodeID) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	a := m.members[id]
-	return a != nil && a.Start > 0
-}
+func (m *memberRecords) HasMet(id transport.NodeID) bool { return m.read(id).Start > 0 }
 
 // of returns the record of a member. If there are too many, the one it returns is not kept. The caller
 // holds mu.

@@ -81,8 +81,6 @@ func (m *memberRecords) noteTooOld(p peerinfo.Profile) {
 
 // isSupported reports whether a member has reported a supported release during a given start.
 func (m *memberRecords) isSupported(id transport.NodeID, start uint64) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	a := m.members[id]
-	return a != nil && a.supportedStart == start
+	a := m.read(id)
+	return a.Node != "" && a.supportedStart == start
 }
