@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/cadence"
@@ -177,16 +176,11 @@ func (d *discovery) pingAll(ctx context.Context) (metOtherCluster bool) {
 		return m.ID == d.dir.Identity().Node || areBothObservers
 	})
 	errs := slices.Repeat([]error{peerinfo.ErrNoAddress}, len(others))
-	var elsewhere atomic.Bool
 	var calls sync.WaitGroup
 	for i, m := range others {
 		if m.Addr != "" {
 			calls.Go(func() {
-				_, err := d.port.Call(asked, m.Member, transport.Control, transport.MethodPing, nil)
-				errs[i] = err
-				if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.Reason == transport.WrongCluster {
-					elsewhere.Store(true)
-				}
+				_, errs[i] = d.port.Call(asked, m.Member, transport.Control, transport.MethodPing, nil)
 			})
 		}
 	}
@@ -195,5 +189,8 @@ func (d *discovery) pingAll(ctx context.Context) (metOtherCluster bool) {
 	if ctx.Err() == nil {
 		d.presence.note(others, errs)
 	}
-	return elsewhere.Load()
+	return slices.ContainsFunc(errs, func(err error) bool {
+		refused, ok := errors.AsType[*transport.RefusedError](err)
+		return ok && refused.Reason == transport.WrongCluster
+	})
 }
