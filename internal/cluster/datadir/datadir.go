@@ -13,6 +13,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/integrity"
@@ -69,8 +71,8 @@ type Dir struct {
 	// LevelMax is the highest level that this release supports.
 	LevelMax int
 	saved    atomic.Pointer[Identity]
-	// updating is held while Update writes. It is a channel, because that takes time.
-	updating chan struct{}
+	// updating is held while Update writes.
+	updating chanmutex.Mutex
 	// known has a *knownFile for each name.
 	known   sync.Map
 	Journal *integrity.Journal
@@ -80,7 +82,7 @@ type Dir struct {
 // unless Open or OpenJournal is called.
 func At(path string, p platform.Platform, log *slog.Logger) *Dir {
 	p.FS = reread.Classify(p.FS, p.FS.PathJoin(path, IdentityFile), p.FS.PathJoin(path, localdata.LogDir, "vote"))
-	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: make(chan struct{}, 1)}
+	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: chanmutex.New()}
 }
 
 // ErrInUse is wrapped by the error of Lock if the lock has another holder.
@@ -223,12 +225,7 @@ func (d *Dir) Check(id Identity, service string) error {
 // has returns true if the directory has a file whose name begins with prefix.
 func (d *Dir) has(prefix string) bool {
 	names, _ := d.fs.List(d.path)
-	for _, name := range names {
-		if strings.HasPrefix(name, prefix) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // prepare makes an empty directory for a new node. An incomplete directory is made again: its node has

@@ -9,14 +9,15 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/logtime"
 )
 
 // Write replaces a file, durably and atomically.
 func (d *Dir) Write(name string, data []byte) error {
 	file := d.knownFile(name, nil)
-	file.lock <- struct{}{}
-	defer func() { <-file.lock }()
+	file.lock.Lock()
+	defer file.lock.Unlock()
 	file.data = nil
 	err := d.replace(name, data)
 	if err == nil {
@@ -97,12 +98,12 @@ func (d *Dir) Read(name string, bytesMax int64) ([]byte, error) {
 // knownFile is a file of the directory, as this process has last written it, or else has first read it.
 type knownFile struct {
 	// lock is held while the file is written or reread, and guards data, which is nil while its content is not known.
-	lock chan struct{}
+	lock chanmutex.Mutex
 	data []byte
 }
 
 // knownFile returns the record of a file. A new record has the given data.
 func (d *Dir) knownFile(name string, data []byte) *knownFile {
-	file, _ := d.known.LoadOrStore(name, &knownFile{lock: make(chan struct{}, 1), data: data})
+	file, _ := d.known.LoadOrStore(name, &knownFile{lock: chanmutex.New(), data: data})
 	return file.(*knownFile)
 }

@@ -144,8 +144,8 @@ func (d *Dir) parseIdentity(data []byte) (Identity, error) {
 
 // Update changes node.json, durably and atomically.
 func (d *Dir) Update(change func(*Identity)) error {
-	d.updating <- struct{}{}
-	defer func() { <-d.updating }()
+	d.updating.Lock()
+	defer d.updating.Unlock()
 	id := *d.Identity()
 	if id.Starts.Count > 0 { // it was saved before
 		if _, err := d.fs.Stat(d.join(IdentityFile)); err != nil {

@@ -33,8 +33,8 @@ func (d *Dir) VerifyFiles() (rewritten []string, err error) {
 
 func (d *Dir) verifyFile(name string) (damaged bool, err error) {
 	file := d.knownFile(name, nil)
-	file.lock <- struct{}{}
-	defer func() { <-file.lock }()
+	file.lock.Lock()
+	defer file.lock.Unlock()
 	if file.data == nil {
 		return false, nil
 	}
