@@ -109,16 +109,21 @@ func (t *headerTime) UnmarshalText(text []byte) error {
 	return nil
 }
 
+// digitsOf returns a whole number of JSON in plain digits. For any other value, it returns text that strconv refuses.
+func digitsOf(raw []byte) string {
+	if !jsonwire.IsNumber(raw) {
+		return ""
+	}
+	digits, _ := jsonwire.Integer(raw)
+	return string(digits)
+}
+
 // headerRevision is a whole number in any notation: some programs write 1846 as 1846.0.
 type headerRevision uint64
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (r *headerRevision) UnmarshalJSON(raw []byte) error {
-	var digits []byte
-	if jsonwire.IsNumber(raw) {
-		digits, _ = jsonwire.Integer(raw) // ParseUint refuses what an error leaves
-	}
-	n, err := strconv.ParseUint(string(digits), 10, 64)
+	n, err := strconv.ParseUint(digitsOf(raw), 10, 64)
 	if err != nil {
 		return fmt.Errorf(`field "revision" is %s, not a non-negative integer`, jsonwire.Describe(raw))
 	}
@@ -131,11 +136,7 @@ type headerVoters int
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (v *headerVoters) UnmarshalJSON(raw []byte) error {
-	var digits []byte
-	if jsonwire.IsNumber(raw) {
-		digits, _ = jsonwire.Integer(raw) // Atoi refuses what an error leaves
-	}
-	n, err := strconv.Atoi(string(digits))
+	n, err := strconv.Atoi(digitsOf(raw))
 	if err != nil {
 		return fmt.Errorf(`field "voters" is %s, not a number of voters`, jsonwire.Describe(raw))
 	}
