@@ -137,13 +137,7 @@ func (b *bootstrap) askToJoin(ctx context.Context, in *peerinfo.Info) (admitted 
 	if err := b.replica.ShapeGuard().CheckLeader(ctx, b.port, leader); err != nil {
 		return admitted, peerinfo.Cause(err)
 	}
-	// A leader that knows no observers (members that never vote) does not know their method either, and so cannot add
-	// an observer as a future voter.
-	method := transport.MethodJoin
-	if b.config.NeverVote {
-		method = transport.MethodJoinObserver
-	}
-	admitted, err = callProbe[admission](ctx, b.port, leader, method, b.info())
+	admitted, err = callProbe[admission](ctx, b.port, leader, transport.MethodJoin, b.info())
 	if err != nil {
 		return admitted, peerinfo.Cause(err)
 	}

@@ -78,7 +78,7 @@ const (
 	MethodChangeMembers Method = 17
 	MethodPing          Method = 19 // has no body and no reply
 	MethodRaiseLevel    Method = 20
-	MethodJoinObserver  Method = 61 // MethodJoin for a node that never votes
+	MethodJoinObserver  Method = 61 // MethodJoin as an observer of release v0.6.0 sends it
 	MethodDismiss       Method = 62 // has no body and no reply
 	MethodInit          Method = 70
 )
