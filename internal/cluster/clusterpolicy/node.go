@@ -146,6 +146,11 @@ func (n *Node) profileOf(id transport.NodeID) peerinfo.Profile {
 	return profile
 }
 
+// votingMembers returns the Members that have a vote.
+func (n *Node) votingMembers() []raftgroup.Member {
+	return slices.DeleteFunc(slices.Clone(n.Members), func(m raftgroup.Member) bool { return !m.Voter })
+}
+
 func (n *Node) hasMember(id transport.NodeID) bool {
 	return slices.ContainsFunc(n.Members, func(m raftgroup.Member) bool { return m.ID == id })
 }

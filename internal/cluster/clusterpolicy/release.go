@@ -43,17 +43,13 @@ func (n *Node) CheckReleases(cluster string, answers []peerinfo.Answer) (action 
 
 // hasSupportedMajority reports whether a majority of the voters answers, and runs a supported release.
 func (n *Node) hasSupportedMajority(answers []peerinfo.Answer) bool {
-	voters, supported := 0, 0
-	for _, m := range n.Members {
-		if !m.Voter {
-			continue
-		}
-		voters++
+	voters, supported := n.votingMembers(), 0
+	for _, m := range voters {
 		if a := n.answerOf(m, answers); a.Node == m.ID && a.Cluster == n.Cluster && !IsTooOld(&a.Info, n.LevelMax) {
 			supported++
 		}
 	}
-	return supported > voters/2
+	return supported > len(voters)/2
 }
 
 // stopBeside stops a node that has met an older one.

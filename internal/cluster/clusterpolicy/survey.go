@@ -49,12 +49,8 @@ func (n *Node) Survey(answers []peerinfo.Answer) Action {
 	if n.isCatchingUp() || n.checkSurvivor(answers) != nil {
 		return Action{}
 	}
-	voters, present := 0, 0
-	for _, m := range n.Members {
-		if !m.Voter {
-			continue
-		}
-		voters++
+	voters, present := n.votingMembers(), 0
+	for _, m := range voters {
 		a := n.answerOf(m, answers)
 		if class, _ := transport.FailureOf(a.Err); class == transport.Rejected {
 			return Action{} // the credentials are the cause, whoever runs there
@@ -64,7 +60,7 @@ func (n *Node) Survey(answers []peerinfo.Answer) Action {
 		}
 	}
 	isLed := slices.ContainsFunc(answers, func(a peerinfo.Answer) bool { return a.Cluster == n.Cluster && a.Leader != "" })
-	if isLed || !MajorityLost(voters, present) {
+	if isLed || !MajorityLost(len(voters), present) {
 		return Action{}
 	}
 	return Action{Kind: AdviseRecovery}
