@@ -27,7 +27,7 @@ import (
 //
 //   - A password that this node knows needs no majority. The password of root does not even need a readable state.
 //   - A password is called wrong only after the node has caught up. If it cannot, the error is CodeUnavailable.
-//   - The answer to a wrong password is delayed. Its error does not say whether the user exists.
+//   - The answer to a wrong password is delayed. Neither its error nor its time says whether the user exists.
 //   - The zero Session has no rights, although a context without any identity has all rights.
 
 // Session is a client that has logged in. The zero Session is a client that has not.
@@ -154,7 +154,9 @@ func (u *Users) find(ctx context.Context, users *acl.List, address, name, passwo
 		user = cmp.Or(users.WithHash(fast), users.Named(acl.Default))
 	}
 	if user == nil || !user.On {
-		return "", errWrongPassword
+		// No password matches, but the refusal must take as long as for any user.
+		_, err := u.verifier.match(ctx, address, u.verifier.accountOf(users, name, nil), password)
+		return "", err
 	}
 
 	// The state does not know Config.Password. So this login is the name alone, which means that the node vouches for it.
@@ -173,8 +175,7 @@ func (u *Users) find(ctx context.Context, users *acl.List, address, name, passwo
 		}
 	}
 
-	// The verifier slows down guesses for each pair of an address and a user.
-	hash, err := u.verifier.match(ctx, address+" "+user.Name, user.Hashes, password)
+	hash, err := u.verifier.match(ctx, address, u.verifier.accountOf(users, name, user.Hashes), password)
 	if err != nil {
 		return "", err
 	}

@@ -8,10 +8,13 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"fmt"
 	"hash/maphash"
 	"math"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -28,12 +31,15 @@ import (
 // A slow hash takes about 100 ms of a processor, and anybody who can connect can ask for one. The verifier must keep such
 // guesses from exhausting the node, and must still let the right password through. A login passes three stages:
 //
-//  1. It is answered immediately if fast hashes and remembered results decide it. That is the usual case.
-//  2. It waits in the queue for its address and user. After a wrong password, that queue pauses.
+//  1. It is answered immediately if a fast hash or a remembered result decides it. That is the usual case.
+//  2. It waits in the queue for its address. After a wrong password, that queue pauses.
 //  3. It waits for the node's single turn to compute slow hashes.
 //
 // Invariants:
 //
+//   - The work and the waits for a wrong password do not depend on the user, or they would reveal that the user exists. Each
+//     name costs as many slow hashes as the user with the most of them, also if the right password is remembered. So a
+//     cluster with only generated passwords computes none.
 //   - The verifier computes one slow hash at a time. One queue's guesses get about a tenth of a processor, and only one
 //     login of each queue competes for the turn. So they delay the first login of another client by about one guess.
 //   - The right password may share a queue with guesses. Two rules let it through: a wrong password is hashed only once,
@@ -99,7 +105,8 @@ func matches(hash, password string) bool {
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
 const (
-	// queuesMax is the number of queues. Clients are spread over them by a hash of their address and user.
+	// queuesMax is the number of queues. Clients are spread over them by a hash of their address. The name has no part in it,
+	// because a client can invent names, and would get all queues.
 	queuesMax = 256
 	// After a wrong password, a queue pauses for wrongRest times as long as its hashes take on an idle processor.
 	wrongRest = 9
@@ -124,14 +131,16 @@ type verifier struct {
 	queues  [queuesMax]queue
 	// seed is random, so a client cannot choose with whom it shares a queue.
 	seed maphash.Seed
+	// census belongs to the list of users of the last login; nil at first.
+	census atomic.Pointer[census]
 
 	// mu guards the maps below. A full map is cleared, which only costs hashes or places in a queue.
 	mu sync.Mutex
 	// known maps a slow hash to the fast hash of its password, once a client has shown that password.
 	known map[string]string
-	// wrong has the passwords that were found not to match a slow hash.
+	// wrong has the tries that have failed.
 	wrong map[try]struct{}
-	// waiting maps a password that has not been hashed yet to the time at which it first came.
+	// waiting maps a try that has not been hashed yet to the time at which it first came.
 	waiting map[try]time.Time
 }
 
@@ -142,11 +151,71 @@ type queue struct {
 	next time.Time
 }
 
-// try identifies one password that is tried against one slow hash.
+// account is what the password for one name is compared with. A name without an enabled user has an account too.
+type account struct {
+	// hashes are the stored hashes of the user, of both kinds.
+	hashes []string
+	// cost is the number of slow hashes that a wrong password takes. It is the same for all names.
+	cost int
+	// id is census.digest and the name. With only the user's own hashes in it, a repeated guess
+	// would become slow again just when that user is created or changed.
+	id string
+}
+
+// census is what the accounts of one list of users have in common. It is immutable.
+type census struct {
+	users *acl.List
+	// cost is the largest number of slow hashes that an enabled user has, and digest identifies all those hashes.
+	cost   int
+	digest string
+}
+
+func newCensus(users *acl.List) *census {
+	c := &census{users: users}
+	digest := sha256.New()
+	for _, name := range append(users.Names(), acl.Root) {
+		user := users.Named(name)
+		if slow := slowOnes(user.Hashes); user.On && len(slow) > 0 {
+			c.cost = max(c.cost, len(slow))
+			fmt.Fprintln(digest, name, slow)
+		}
+	}
+	c.digest = string(digest.Sum(nil))
+	return c
+}
+
+// accountOf returns the account for a name, which has some stored hashes among the given users.
+func (v *verifier) accountOf(users *acl.List, name string, hashes []string) account {
+	c := v.census.Load()
+	if c == nil || c.users != users {
+		c = newCensus(users)
+		v.census.Store(c)
+	}
+	return account{hashes: hashes, cost: c.cost, id: c.digest + name}
+}
+
+// slowOnes returns the slow hashes among some stored hashes.
+func slowOnes(hashes []string) []string {
+	return slices.DeleteFunc(slices.Clone(hashes), func(hash string) bool { return !strings.HasPrefix(hash, slowPrefix) })
+}
+
+// decoyHash takes as long to compare as any slow hash. No password matches it, because its HASH is empty.
+const decoyHash = slowPrefix + "decoy:"
+
+// slowHashes returns the slow hashes of the account, and then as many decoys as its cost requires.
+func (a account) slowHashes() []string {
+	slow := slowOnes(a.hashes)
+	for len(slow) < a.cost {
+		slow = append(slow, decoyHash)
+	}
+	return slow
+}
+
+// try identifies one password that is tried against one account.
 type try [sha256.Size]byte
 
-// newTry returns the try for a slow hash and the fast hash of a password.
-func newTry(hash, fast string) try { return sha256.Sum256([]byte(hash + fast)) }
+// newTry returns the try for an account and the fast hash of a password.
+func newTry(a account, fast string) try { return sha256.Sum256([]byte(a.id + fast)) }
 
 func newVerifier() *verifier {
 	return &verifier{
@@ -157,27 +226,26 @@ func newVerifier() *verifier {
 
 var errBusy = quorate.Errorf(quorate.CodeUnavailable, "too many passwords are waiting to be checked; try again")
 
-// match returns which of a user's stored hashes belongs to a password. client names the address and the user, and selects the
-// queue. The error is errWrongPassword if no hash matches, and errBusy if the password could not be checked within waitMax.
-func (v *verifier) match(ctx context.Context, client string, hashes []string, password string) (string, error) {
+// match returns which of the stored hashes of an account belongs to a password. The address of the client selects the queue.
+// The error is errWrongPassword if no hash matches, and errBusy if the password could not be checked within waitMax.
+func (v *verifier) match(ctx context.Context, address string, a account, password string) (string, error) {
 	fast := fastHash(password)
-	hash, undecided, err := v.matchKnown(hashes, fast)
-	if len(undecided) == 0 {
+	t := newTry(a, fast)
+	if hash, decided, err := v.recall(a, t, fast); decided {
 		return hash, err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
-	since, returning := v.firstCame(newTry(undecided[0], fast))
-	q := v.queueOf(client)
+	since, returning := v.firstCame(t)
+	q := v.queueOf(address)
 	if !q.lock(ctx, since) {
 		return "", errBusy
 	}
 	defer q.unlock()
 	// Each wait is followed by another look, because another login may have decided the password meanwhile. So a pool of
 	// connections with the same password costs one hash.
-	hash, undecided, err = v.matchKnown(hashes, fast)
-	if len(undecided) == 0 {
+	if hash, decided, err := v.recall(a, t, fast); decided {
 		return hash, err
 	}
 	if !backoff.Sleep(ctx, time.Until(q.next)) {
@@ -193,48 +261,44 @@ func (v *verifier) match(ctx context.Context, client string, hashes []string, pa
 		return "", errBusy
 	}
 	defer v.turn.unlock()
-	hash, undecided, err = v.matchKnown(hashes, fast)
-	for _, slow := range undecided {
+	if hash, decided, err := v.recall(a, t, fast); decided {
+		return hash, err
+	}
+	for _, slow := range a.slowHashes() {
 		began := time.Now()
 		right := v.matches(slow, password)
 		v.fastest = min(v.fastest, time.Since(began))
-		v.remember(slow, fast, right)
 		if right {
+			v.rememberRight(t, slow, fast)
 			return slow, nil
 		}
 	}
-	// Either all the computed hashes were wrong, or matchKnown has decided, and the pause is zero. In both cases the result
-	// of matchKnown stands.
-	pause := wrongRest * time.Duration(len(undecided)) * v.fastest
-	q.next = time.Now().Add(pause)
-	return hash, err
+	v.rememberWrong(t)
+	q.next = time.Now().Add(wrongRest * time.Duration(a.cost) * v.fastest)
+	return "", errWrongPassword
 }
 
-// queueOf returns the queue of a client.
-func (v *verifier) queueOf(client string) *queue {
-	return &v.queues[maphash.String(v.seed, client)%queuesMax]
+// queueOf returns the queue of an address.
+func (v *verifier) queueOf(address string) *queue {
+	return &v.queues[maphash.String(v.seed, address)%queuesMax]
 }
 
-// matchKnown compares the fast hash of a password with a user's stored hashes, without computing a slow hash. If one matches,
-// it returns that stored hash. Otherwise it returns errWrongPassword, and the slow hashes that only a computation can decide.
-// The error is final if there are none.
-func (v *verifier) matchKnown(hashes []string, fast string) (hash string, undecided []string, err error) {
+// recall returns the result of match for the password with a fast hash, if it is decided without a slow hash.
+//
+// A password that differs from the known password of a slow hash is surely wrong. But it is not decided, because the quick
+// refusal would reveal the user.
+func (v *verifier) recall(a account, t try, fast string) (hash string, decided bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, hash := range hashes {
-		// Once the password of a slow hash is known, its fast hash decides for the right password and for all wrong ones.
-		expected := cmp.Or(v.known[hash], hash)
-		if equal(expected, fast) {
-			return hash, nil, nil
-		}
-		if isSlow := strings.HasPrefix(expected, slowPrefix); !isSlow {
-			continue
-		}
-		if _, knownWrong := v.wrong[newTry(hash, fast)]; !knownWrong {
-			undecided = append(undecided, hash)
+	for _, hash := range a.hashes {
+		if equal(cmp.Or(v.known[hash], hash), fast) {
+			return hash, true, nil
 		}
 	}
-	return "", undecided, errWrongPassword
+	if _, knownWrong := v.wrong[t]; knownWrong || a.cost == 0 {
+		return "", true, errWrongPassword
+	}
+	return "", false, nil
 }
 
 // firstCame notes that a password waits to be hashed, and returns since when. returning is true if an earlier login has
@@ -253,19 +317,22 @@ func (v *verifier) firstCame(t try) (since time.Time, returning bool) {
 	return since, returning
 }
 
-// remember stores the result of comparing a slow hash with the password that has a fast hash, and ends that password's wait.
-func (v *verifier) remember(hash, fast string, right bool) {
+// rememberRight notes that a slow hash belongs to the password with a fast hash, and ends the wait of its try.
+func (v *verifier) rememberRight(t try, hash, fast string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	t := newTry(hash, fast)
 	delete(v.waiting, t)
-	if right {
-		if len(v.known) >= knownMax {
-			clear(v.known)
-		}
-		v.known[hash] = fast
-		return
+	if len(v.known) >= knownMax {
+		clear(v.known)
 	}
+	v.known[hash] = fast
+}
+
+// rememberWrong notes that a try has failed, and ends its wait.
+func (v *verifier) rememberWrong(t try) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	delete(v.waiting, t)
 	if len(v.wrong) >= triesMax {
 		clear(v.wrong)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 )
 
+var oneSlowHash = account{hashes: []string{slowPrefix + "salt:hash"}, cost: 1}
+
 // While others try wrong passwords for a user without a pause, a client repeats its login with the right one.
 func TestVerifier_WrongPasswords_DoNotLockOutTheRightOne(t *testing.T) {
 	const hashTime, span = 100 * time.Millisecond, time.Minute
@@ -27,7 +29,7 @@ func TestVerifier_WrongPasswords_DoNotLockOutTheRightOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				hashes, v := []string{slowPrefix + "salt:hash"}, newVerifier()
+				v := newVerifier()
 				for sharesQueue(v, c.address, c.guess) {
 					v.seed = maphash.MakeSeed()
 				}
@@ -50,7 +52,7 @@ func TestVerifier_WrongPasswords_DoNotLockOutTheRightOne(t *testing.T) {
 						time.Sleep(time.Duration(g) * waitMax / 100)
 						for n := 0; ctx.Err() == nil; n++ {
 							client, password := c.guess(g, n)
-							if _, err := v.match(ctx, client, hashes, password); err == nil {
+							if _, err := v.match(ctx, client, oneSlowHash, password); err == nil {
 								t.Errorf("the password %q is accepted", password)
 							}
 							time.Sleep(time.Second)
@@ -59,7 +61,7 @@ func TestVerifier_WrongPasswords_DoNotLockOutTheRightOne(t *testing.T) {
 				}
 				time.Sleep(10*time.Second + 333*time.Millisecond) // so that its logins do not time out just when a pause ends
 				for logins := 1; ; logins++ {
-					_, err := v.match(ctx, c.address, hashes, "right")
+					_, err := v.match(ctx, c.address, oneSlowHash, "right")
 					if err == nil {
 						break
 					}
@@ -96,7 +98,7 @@ func TestVerifier_Pause_IsThatOfAnIdleProcessor(t *testing.T) {
 				time.Sleep(hashTime)
 				return false
 			}
-			if _, err := v.match(t.Context(), "client", []string{slowPrefix + "salt:hash"}, fmt.Sprint(i)); err != errWrongPassword {
+			if _, err := v.match(t.Context(), "client", oneSlowHash, fmt.Sprint(i)); err != errWrongPassword {
 				t.Errorf("guess %d: %v", i, err)
 			}
 		}
