@@ -63,6 +63,26 @@ func TestModel_LockedBucketDamagesUploads(t *testing.T) {
 	})
 }
 
+// After an outage that has outlasted the window, the clocks may be wrong. Deletion pauses, and then continues.
+func TestModel_OutageOutlastsTheWindow(t *testing.T) {
+	testkit.Sequential(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRun(t, 1, make(map[string]bool))
+		r.every = time.Hour
+		r.found()
+		r.pass(2 * time.Hour)
+		r.someWrites()
+		r.stopCleanly(r.current)
+		r.passWindow()
+		r.restart(r.current)
+		r.someWrites()
+		if deleted := r.current.used().deleted; len(deleted) > 0 {
+			r.fail("pause", "%v were deleted immediately after the outage", deleted)
+		}
+		r.quietWeeks()
+	})
+}
+
 // run is one seed of TestModel.
 type run struct {
 	*site
@@ -76,6 +96,8 @@ type run struct {
 	every time.Duration
 	// strict is true while the bucket refuses to replace some files, and locks while it also refuses to delete them.
 	strict, locks bool
+	// deletionPaused is true from a restart after an outage that has outlasted the window until passWindow.
+	deletionPaused bool
 	// settled is the time of the bubble before which all writes are promised to be in the location.
 	settled time.Time
 	// reader is the client of the bucket with which the checks restore. It has no faults.
@@ -217,6 +239,9 @@ func (r *run) lag() time.Duration { return min(r.every, time.Minute) + r.heartbe
 // silence is how long a cluster waits before it takes over from one that has not stopped cleanly.
 func (r *run) silence() time.Duration { return 5*r.heartbeat() + 2*time.Second }
 
+// deletionPause is how long a cluster deletes nothing after an outage that has outlasted the window.
+func (r *run) deletionPause() time.Duration { return min(r.every, time.Hour) }
+
 // pass lets a quiet time pass.
 func (r *run) pass(d time.Duration) {
 	r.note("%v pass", d.Round(time.Second))
@@ -224,7 +249,14 @@ func (r *run) pass(d time.Duration) {
 }
 
 // passWindow lets more time pass than backups are kept.
-func (r *run) passWindow() { r.pass(r.keep + r.between(2*time.Hour, 3*week)) }
+func (r *run) passWindow() {
+	if r.deletionPaused {
+		// Real weeks would end the pause. Skipped weeks do not, because the timers of a scheduler follow the time of the bubble.
+		time.Sleep(r.deletionPause())
+		r.deletionPaused = false
+	}
+	r.pass(r.keep + r.between(2*time.Hour, 3*week))
+}
 
 // settle waits until all that the running rightful clusters have done so far must be restorable, and checks it.
 func (r *run) settle() {
@@ -354,6 +386,9 @@ func (r *run) restart(h *history) { r.restartWith(h, healthy) }
 
 func (r *run) restartWith(h *history, f fault) {
 	r.note("%s starts again", h.name)
+	if h.rightful && r.now().Sub(h.safe()) > r.keep {
+		r.deletionPaused = true
+	}
 	h.runs = append(h.runs, span{r.now(), never})
 	for _, m := range h.members {
 		h.launch(m)
