@@ -74,6 +74,12 @@ func TestPageWhere_RejectedRowsCountTowardTheLimitsOfAPage(t *testing.T) {
 					t.Fatalf("a page has read %d rows, and leads from %q to %q: %v", read, after, page.Next, err)
 				}
 				got = append(got, page.Keys...)
+				if len(page.Keys) > 0 { // its cursor may be handed to a caller, so it must not name a rejected row
+					last, err := quorate.PageOf(tx, notes.Range, "", 1, quorate.Equal(page.Keys[len(page.Keys)-1]))
+					if err != nil || page.Next != last.Next {
+						t.Errorf("the page with the keys %v has the cursor %q, want %q: %v", page.Keys, page.Next, last.Next, err)
+					}
+				}
 			}
 			if !slices.Equal(got, want) {
 				t.Errorf("got %v, want %v", got, want)
