@@ -123,7 +123,7 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	}
 	printLabeled(w, "repair", monitor.DescribeRepairs(s, time.Now().Add(-repairsShown)))
 	for _, x := range s.Indexes {
-		fmt.Fprintf(w, "index    %s of table %s is not ready: %s\n", x.Name, x.Table, monitor.DescribeProgress(x.Phase, x.Done, x.Total))
+		fmt.Fprintf(w, "%-8s %s of table %s is not ready: %s\n", cmp.Or(x.Kind, "index"), x.Name, x.Table, monitor.DescribeProgress(x.Phase, x.Done, x.Total))
 	}
 	for _, b := range s.Backfills {
 		printLabeled(w, "backfill", monitor.DescribeBackfill(b))

@@ -86,9 +86,10 @@ func migrationsWaiting(s *Status) (all []Concern) {
 	}
 	for _, x := range s.Indexes {
 		if x.Phase == "waiting" {
+			kind := cmp.Or(x.Kind, "index")
 			all = append(all, Concern{
-				Cause: fmt.Sprintf("index %s of table %s is waiting to be filled", x.Name, x.Table),
-				Next:  "Deploy the release that has the index, with the same function, on every voter.",
+				Cause: fmt.Sprintf("%s %s of table %s is waiting to be filled", kind, x.Name, x.Table),
+				Next:  "Deploy the release that has the " + kind + ", with the same function, on every voter.",
 			})
 		}
 	}

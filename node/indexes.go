@@ -2,8 +2,10 @@ package node
 
 import "github.com/quorate/quorate/internal/replication/replica"
 
-// IndexStatus describes a quorate.Index that is not ready.
+// IndexStatus describes a quorate.Index or quorate.Totals that is not ready.
 type IndexStatus struct {
+	// Kind is "totals", or empty for an index.
+	Kind  string `json:"kind,omitempty"`
 	Name  string `json:"name"`
 	Table string `json:"table"`
 	// Phase is "waiting" (for a leader whose release has the index with this node's function), "dropping" (under a leader whose
@@ -17,7 +19,11 @@ type IndexStatus struct {
 
 func unreadyIndexes(r *replica.Replica) (all []IndexStatus) {
 	for _, task := range r.UnreadyIndexes() {
-		all = append(all, IndexStatus{task.Name, task.Table, task.Phase.String(), task.Done, totalOf(task.Done, task.Total)})
+		s := IndexStatus{Name: task.Name, Table: task.Table, Phase: task.Phase.String(), Done: task.Done, Total: totalOf(task.Done, task.Total)}
+		if r.IsTotals(task.ID) {
+			s.Kind = "totals"
+		}
+		all = append(all, s)
 	}
 	return all
 }

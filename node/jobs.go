@@ -10,9 +10,9 @@ import (
 
 // JobStatus describes a background job of the leader that has work or is failing.
 type JobStatus struct {
-	// Kind is "backfill", "collection", "expiry", "index", "inspection", "migration" or "trigger".
+	// Kind is "backfill", "collection", "expiry", "index", "inspection", "migration", "totals" or "trigger".
 	Kind string `json:"kind"`
-	// Name is the index, backfill, table or trigger; empty for a job that serves its whole kind.
+	// Name is the index, totals, backfill, table or trigger; empty for a job that serves its whole kind.
 	Name string `json:"name,omitempty"`
 	// Phase says what the job does, and Done how many rows, runs or steps that phase has completed.
 	Phase string `json:"phase,omitempty"`

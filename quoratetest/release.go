@@ -1,6 +1,7 @@
 package quoratetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,7 +149,7 @@ func (c *Cluster) unfinished() (left []string) {
 			}
 		}
 		for _, index := range s.Indexes {
-			left = append(left, fmt.Sprintf("index %s is %s after %d rows", index.Name, index.Phase, index.Done))
+			left = append(left, fmt.Sprintf("%s %s is %s after %d rows", cmp.Or(index.Kind, "index"), index.Name, index.Phase, index.Done))
 		}
 		for _, b := range s.Backfills {
 			left = append(left, fmt.Sprintf("backfill %s is %s after %d rows", b.Name, b.Phase, b.Done))

@@ -13,8 +13,8 @@ func TestMonitor_Facts(t *testing.T) {
 	busy := node.Status{
 		Time: at.Add(90 * time.Second), Cluster: "c", Level: 2, LeaderReason: "n2 stopped",
 		Members:    []node.Member{{Usage: node.Usage{Blocked: 1, Watchers: 2}}, {Usage: node.Usage{Watchers: 3}}},
-		Jobs:       []node.JobStatus{{Kind: "index", Name: "city", Phase: "filling", Done: 7, Error: "no"}},
-		Indexes:    []node.IndexStatus{{Name: "city", Phase: "filling", Done: 6}},
+		Jobs:       []node.JobStatus{{Kind: "index", Name: "city", Phase: "filling", Done: 7, Error: "no"}, {Kind: "index", Name: "old", Phase: "dropping"}},
+		Indexes:    []node.IndexStatus{{Name: "city", Phase: "filling", Done: 6}, {Kind: "totals", Name: "old", Phase: "dropping"}, {Kind: "totals", Name: "spent", Phase: "waiting"}},
 		Migrations: []node.MigrationStatus{{Table: "tags", Phase: "waiting"}},
 		Backups:    &node.BackupStatus{Member: "n1", Oldest: at.Add(-time.Hour), Last: at, Archived: at.Add(time.Minute), EveryMS: 60e3, Location: "/b"},
 	}
@@ -24,6 +24,8 @@ func TestMonitor_Facts(t *testing.T) {
 		"backups: none known\n":                                {Backups: &node.BackupStatus{Error: "nobody"}},
 		`waiting: 1 blocked call, 5 watchers
 job: index city (filling, 7 done)
+job: index old (dropping, 0 done)
+job: totals spent (waiting, 0 done)
 job: migration tags (waiting, 0 done)
 backups: made by n1, up to date at 2026-12-21T14:00:03Z, log archived up to 2026-12-21T14:01:03Z
 window: restorable from 2026-12-21T13:00:03Z to 30s ago, a backup every 1m0s, in /b

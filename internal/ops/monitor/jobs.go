@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,7 +38,7 @@ func OtherJobs(s node.Status) []node.JobStatus {
 // fillsOf returns the unfinished indexes, backfills and migrations of a status as jobs.
 func fillsOf(s node.Status) (fills []node.JobStatus) {
 	for _, x := range s.Indexes {
-		fills = append(fills, node.JobStatus{Kind: "index", Name: x.Name, Phase: x.Phase, Done: x.Done, Total: x.Total})
+		fills = append(fills, node.JobStatus{Kind: cmp.Or(x.Kind, "index"), Name: x.Name, Phase: x.Phase, Done: x.Done, Total: x.Total})
 	}
 	for _, b := range s.Backfills {
 		fills = append(fills, node.JobStatus{Kind: "backfill", Name: b.Name, Phase: b.Phase, Done: b.Done, Total: b.Total})
@@ -49,7 +50,15 @@ func fillsOf(s node.Status) (fills []node.JobStatus) {
 }
 
 func hasJob(jobs []node.JobStatus, job node.JobStatus) bool {
-	return slices.ContainsFunc(jobs, func(j node.JobStatus) bool { return j.Kind == job.Kind && j.Name == job.Name })
+	return slices.ContainsFunc(jobs, func(j node.JobStatus) bool { return namespace(j) == namespace(job) && j.Name == job.Name })
+}
+
+// namespace returns the kind within which the name of a job is unique. A node whose release lacks some totals may take them for an index.
+func namespace(job node.JobStatus) string {
+	if job.Kind == "totals" {
+		return "index"
+	}
+	return job.Kind
 }
 
 // DescribeBackfill returns a line for a backfill that is not complete, and one for each failed row that the status names.

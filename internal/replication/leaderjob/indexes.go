@@ -6,7 +6,9 @@ import (
 
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/shape"
 )
 
 // reconcileRetry is the wait after an entry that has left the record or the indexes unreconciled.
@@ -24,7 +26,8 @@ func (s *Set) indexJobs() (jobs []Job, changed <-chan struct{}) {
 		if task.IsBackfill() {
 			jobs = append(jobs, s.backfillJob(task.ID))
 		} else {
-			jobs = append(jobs, Job{ID: ID{Kind: Index, Name: task.Name, Scope: task.Table}, Step: s.newFiller(core.Fill{ID: task.ID}).step})
+			id := ID{Kind: KindOf(machine, task.ID), Name: task.Name, Scope: task.Table}
+			jobs = append(jobs, Job{ID: id, Step: s.newFiller(core.Fill{ID: task.ID}).step})
 		}
 	}
 	for _, id := range bridge.Service(s.leader.Service).Info().Backfills {
@@ -33,6 +36,22 @@ func (s *Set) indexJobs() (jobs []Job, changed <-chan struct{}) {
 		}
 	}
 	return jobs, changed
+}
+
+// KindOf returns Index or Totals. The stored task does not say which, so totals that neither the release of the machine nor the
+// recorded schema has any longer count as an index while they are deleted.
+func KindOf(machine *statemachine.Machine, id index.ID) Kind {
+	for _, known := range []*shape.Schema{machine.Release(), machine.RecordedSchema()} {
+		if known == nil {
+			continue
+		}
+		if x, found := known.Indexes[id.Name]; found && x.Kind == shape.Totals {
+			return Totals
+		} else if found {
+			break
+		}
+	}
+	return Index
 }
 
 // backfillJob returns the job of a backfill. If that was complete for an empty table, the job waits for rows to sample.

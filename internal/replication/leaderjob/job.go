@@ -30,15 +30,16 @@ const (
 	Index      Kind = "index"
 	Inspection Kind = "inspection"
 	Migration  Kind = "migration"
+	Totals     Kind = "totals"
 	Trigger    Kind = "trigger"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Backfill, Collection, Expiry, Index, Inspection, Migration, Trigger}
+	return []Kind{Backfill, Collection, Expiry, Index, Inspection, Migration, Totals, Trigger}
 }
 
-// ID identifies a job. Name is its index, backfill, table or trigger, and empty for a job that serves its whole kind.
+// ID identifies a job. Name is its index, totals, backfill, table or trigger, and empty for a job that serves its whole kind.
 type ID struct {
 	Kind Kind
 	Name string

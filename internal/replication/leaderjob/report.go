@@ -100,7 +100,7 @@ func (c *record) fail(log *slog.Logger, progress Progress, err error) {
 // logFailure uses the messages and attributes for which operators of released versions search.
 func (c *record) logFailure(log *slog.Logger) {
 	switch c.Kind {
-	case Index:
+	case Index, Totals:
 		log.Error("index is stuck; retrying", "index_name", c.Name)
 	case Migration:
 		log.Error("migration is stuck; retrying", "table", c.Name)

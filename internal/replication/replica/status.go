@@ -118,6 +118,15 @@ func (r *Replica) UnreadyIndexes() []index.Task {
 	return tasks
 }
 
+// IsTotals reports whether an index is known to be totals.
+func (r *Replica) IsTotals(id index.ID) bool {
+	if !r.calls.Add() {
+		return false
+	}
+	defer r.calls.Done()
+	return leaderjob.KindOf(r.data.Machine, id) == leaderjob.Totals
+}
+
 // Backfill is the task of a backfill, with the errors of its first failed rows.
 type Backfill struct {
 	index.Task

@@ -199,6 +199,9 @@ func TestFill_ShowsItsProgressOnce_WithATotal(t *testing.T) {
 		"index": func(table quorate.Table[int, string]) quorate.Part {
 			return quorate.NewIndex(table, "x", func(int, string) (int, bool) { slowly(); return 0, true })
 		},
+		"totals": func(table quorate.Table[int, string]) quorate.Part {
+			return quorate.NewTotals(table, "t", func(int, string) (int, int64, bool) { slowly(); return 0, 1, true })
+		},
 		"backfill": func(table quorate.Table[int, string]) quorate.Part {
 			return quorate.NewBackfill(table, "b", func(*quorate.Tx, int, string) error { slowly(); return nil })
 		},
@@ -223,6 +226,9 @@ func TestFill_ShowsItsProgressOnce_WithATotal(t *testing.T) {
 			listed := fmt.Sprintf("%+v %+v %+v", status.Indexes, status.Backfills, status.Migrations)
 			if status.Jobs[0].Total != count || !strings.Contains(listed, fmt.Sprint("Total:", count)) || len(monitor.OtherJobs(status)) > 0 {
 				t.Errorf("the status of the %s has %s and %+v", kind, listed, status.Jobs)
+			}
+			if strings.Contains(listed, "Kind:totals") != (kind == "totals") {
+				t.Errorf("the %s is listed as %s", kind, listed)
 			}
 			c.WaitMigrated()
 		})
