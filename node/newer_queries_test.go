@@ -2,12 +2,20 @@ package node_test
 
 import (
 	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/test/memnet"
+	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
+	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/values"
 )
 
 var (
@@ -58,14 +66,24 @@ type canaryCommand struct{}
 
 func (canaryCommand) Apply(*quorate.Tx) (bool, error) { return true, nil }
 
-func TestNewerQuery_NeverMovesTheLeadership(t *testing.T) {
-	older := quorate.Define("canary", canaryJobs, quorate.Write[canaryPut]("PUT", ""), quorate.Write[canaryFill]("FILL", ""))
-	newer := quorate.Define("canary", indexedJobs, canaryByState, quorate.Write[canaryPut]("PUT", ""), quorate.Write[canaryFill]("FILL", ""),
+// canaryNoop is a command of both releases that needs no table.
+type canaryNoop struct{}
+
+func (canaryNoop) Apply(*quorate.Tx) (bool, error) { return true, nil }
+
+var (
+	canaryOlder = quorate.Define("canary", canaryJobs, quorate.Write[canaryPut]("PUT", ""), quorate.Write[canaryFill]("FILL", ""),
+		quorate.Write[canaryNoop]("NOOP", ""))
+	canaryNewer = quorate.Define("canary", indexedJobs, canaryByState, quorate.Write[canaryPut]("PUT", ""), quorate.Write[canaryFill]("FILL", ""),
+		quorate.Write[canaryNoop]("NOOP", ""),
 		quorate.Read[canaryAwait]("AWAIT", ""), quorate.Read[canaryCount]("COUNT", ""), quorate.Write[canaryCommand]("COMMAND", ""))
+)
+
+func TestNewerQuery_NeverMovesTheLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, c := t.Context(), quoratetest.NewCluster(t, older, 3)
+		ctx, c := t.Context(), quoratetest.NewCluster(t, canaryOlder, 3)
 		upgraded := c.Follower()
-		c.Upgrade(upgraded, newer)
+		c.Upgrade(upgraded, canaryNewer)
 		leader, canary := c.Leader(), upgraded.Node()
 		keepsLeader := func(after string) {
 			t.Helper()
@@ -91,7 +109,7 @@ func TestNewerQuery_NeverMovesTheLeadership(t *testing.T) {
 
 		var calls []quorate.Call
 		for _, operation := range []any{canaryAwait{"b"}, canaryPut{"b"}, canaryAwait{"b"}, canaryPut{"c"}} {
-			call, err := newer.Call(operation)
+			call, err := canaryNewer.Call(operation)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -117,4 +135,97 @@ func TestNewerQuery_NeverMovesTheLeadership(t *testing.T) {
 			t.Errorf("a newer command ends with %v, and %s leads", err, c.Leader().Name())
 		}
 	})
+}
+
+func canaryTxn(t *testing.T, on quorate.Executor, body string, options ...quorate.Option) quorate.Reply {
+	call, err := canaryNewer.ParseCall("TXN", []byte(body), options...)
+	if err != nil {
+		t.Error(err)
+	}
+	return on.Execute(t.Context(), []quorate.Call{call})[0]
+}
+
+func TestNewerQuery_InATransaction_NeverMovesTheLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, c := t.Context(), quoratetest.NewCluster(t, canaryOlder, 3)
+		upgraded := c.Follower()
+		c.Upgrade(upgraded, canaryNewer)
+		leader, canary := c.Leader(), upgraded.Node()
+		put := func(job string) {
+			if _, err := quorate.Do(ctx, leader.Node(), canaryPut{job}); err != nil {
+				t.Error(err)
+			}
+		}
+		put("a")
+		check := func(reply quorate.Reply, what, want string) {
+			t.Helper()
+			text, _ := reply.Value.MarshalJSON()
+			if got := string(text) + string(quorate.CodeOf(reply.Err)); !strings.Contains(got, want) {
+				t.Errorf("%s gets %s, %v; want %s", what, text, reply.Err, want)
+			}
+			time.Sleep(2 * time.Second)
+			if c.Leader() != leader {
+				t.Fatalf("the leadership has moved after %s", what)
+			}
+		}
+		const present, absent = `{"await":{"job":"a"}}`, `{"await":{"job":"b"}}`
+		for i, txn := range []struct{ body, want string }{
+			{`{"then":[` + present + `,{"count":{}}]}`, "done"},
+			{`{"if":[{"await":{"job":"a"},"equals":"done"}]}`, `"held":true`},
+			{`{"if":[{"await":{"job":"a"},"equals":"no"}],"else":[` + present + `]}`, "done"},
+			{`{"then":[` + absent + `]}`, "not_found"},
+			{`{"then":[` + absent + `,` + present + `],"each":true}`, "done"},
+		} {
+			check(canaryTxn(t, canary, txn.body), txn.body, txn.want)
+			check(canaryTxn(t, canary, txn.body, quorate.Once(quorate.CallID(fmt.Sprint("id", i)))), txn.body+" with an id", txn.want)
+		}
+
+		check(canaryTxn(t, canary, `{"then":[`+absent+`]}`, quorate.Wait(3*time.Second)), "a wait that runs out", "not_found")
+		time.AfterFunc(10*time.Second, func() { put("b") })
+		check(canaryTxn(t, canary, `{"then":[`+absent+`]}`, quorate.Wait(time.Minute)), "a wait", "done")
+
+		network := memnet.New()
+		listener, err := network.Listen("canary:7301")
+		if err != nil {
+			t.Fatal(err)
+		}
+		testkit.Serve(t, respapi.New(respapi.Config{Executor: canary}), listener)
+		conn, err := network.Host("client").Dial(ctx, "canary:7301")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprint(conn, "MULTI\r\nAWAIT a\r\nEXEC\r\nQUIT\r\n")
+		replies, _ := io.ReadAll(conn)
+		check(quorate.Reply{Value: values.Bytes(string(replies))}, "MULTI", "done")
+	})
+}
+
+// A transaction with a command needs the newer leader, however often transactions without one are refused.
+func TestNewerQuery_BesideACommandInATransaction_MovesTheLeadership(t *testing.T) {
+	for _, body := range []string{
+		`{"then":[{"count":{}},{"noop":{}}]}`,
+		`{"if":[{"count":{},"equals":0}],"else":[{"noop":{}}]}`,
+		`{"then":[{"count":{}},{"command":{}}]}`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := quoratetest.NewCluster(t, canaryOlder, 3)
+			upgraded := c.Follower()
+			c.Upgrade(upgraded, canaryNewer)
+			var reader sync.WaitGroup
+			var done atomic.Bool
+			reader.Go(func() {
+				for !done.Load() {
+					canaryTxn(t, upgraded.Node(), `{"then":[{"count":{}}]}`)
+					time.Sleep(time.Millisecond)
+				}
+			})
+			time.Sleep(100 * time.Millisecond)
+			if reply := canaryTxn(t, upgraded.Node(), body); reply.Err != nil || c.Leader() != upgraded {
+				t.Errorf("%s ends with %v, and %s leads", body, reply.Err, c.Leader().Name())
+			}
+			done.Store(true)
+			reader.Wait()
+		})
+	}
 }

@@ -44,6 +44,11 @@ func IsWatch(s *quorate.Service, calls []quorate.Call) bool {
 	return ok && Operation(op).Info().WatchedTable != ""
 }
 
+// OnlyReads reports whether a call is a query of a service, or a TXN that has only its queries.
+func OnlyReads(s *quorate.Service, call *quorate.Call) bool {
+	return len(Service(s).PossibleCommands(call.Name, Call(call))) == 0
+}
+
 // RunsUserCode reports whether a call may run code of the user. The service may be nil.
 func RunsUserCode(s *quorate.Service, call *quorate.Call) bool {
 	if s == nil {

@@ -88,6 +88,24 @@ func (s *Service) callsOf(t args.Txn) (all []TxnCall) {
 	return all
 }
 
+// PossibleCommands returns the names of the operations that may write when a call runs: the commands, and the operations that
+// the service lacks. For a TXN these are the operations in it, sorted and without repetition. Without any, a call only reads.
+func (s *Service) PossibleCommands(name string, call *Call) (names []string) {
+	parts := []args.Call{call.InTxn(name)}
+	if name == args.TxnName {
+		if t, err := args.DecodeTxn(call.Raw.Args); err == nil {
+			parts = allCalls(t)
+		}
+	}
+	for _, part := range parts {
+		if op := s.Qualified(part.Name); op == nil || op.writes {
+			names = append(names, part.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 func allCalls(t args.Txn) (conditions []args.Call) {
 	for _, c := range t.If {
 		conditions = append(conditions, c.Call)

@@ -14,6 +14,9 @@ import (
 // A command of that kind moves the leadership to a newer release (successor.go). A query never does: one reader would
 // make an untried release execute all writes. It need not either, because its own node can answer it. Most queries never leave
 // that node. The exceptions are a query that waits, which is below, and a query among commands (router.routeCommands).
+//
+// A TXN that has only queries is a third exception. It goes to the leader like any command. If the leader does not know one
+// of its queries, it counts as a query: it has no log entry, and its reply is not cached under its id.
 
 // newerPollInterval is how often such a query runs while it is blocked.
 const newerPollInterval = 100 * time.Millisecond

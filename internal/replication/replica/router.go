@@ -97,7 +97,7 @@ func (r *router) routeCommands(ctx context.Context, calls []quorate.Call, change
 		return refuse(len(calls), r.peers.noLeader())
 	}
 	replies := r.forward(ctx, leader, calls, changed)
-	if isUnknownToLeader(replies[0]) && !writes(r.service, &calls[0]) {
+	if isUnknownToLeader(replies[0]) && bridge.OnlyReads(r.service, &calls[0]) {
 		// The leader has executed none of the calls, and keeps its office for a query. So this node answers the query, and
 		// the next attempt has the other calls.
 		return r.routeLinearizable(ctx, calls[:1], changed)

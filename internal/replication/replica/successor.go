@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,20 +26,22 @@ import (
 // A query never moves the leadership (newer_queries.go). The leader cannot tell whether an unknown operation is a query, so
 // the voter decides.
 //
-// Each voter is asked about an operation by at most one goroutine at a time, and at most once in askAgainAfter, however many
-// calls are refused. router.askedVoters enforces that.
+// Each voter is asked about the same operations by at most one goroutine at a time, and at most once in askAgainAfter, however
+// many calls are refused. router.askedVoters enforces that.
 //
 // The request of MethodKnowsCall is entry.AppendCalls of one call, which is not executed. The reply is empty if the member's
-// release of the service knows the operation and all its arguments, and the operation is a command. Otherwise it is an error. The
+// release of the service knows the operation and all its arguments, and the call has a command. Otherwise it is an error. The
 // request also tells the member that the leader does not know the call.
 
 // askAgainAfter is the pause between two such requests to a voter. It is shorter than the time for which a suggestion counts.
 const askAgainAfter = 500 * time.Millisecond
 
-// question is what a voter is asked. With the operation in it, frequent queries cannot take the turn of a command.
+// question is what a voter is asked. With the operations in it, frequent queries cannot take the turn of a command, even if both
+// come in a TXN.
 type question struct {
-	voter     transport.NodeID
-	operation string
+	voter transport.NodeID
+	// operations are those of the call that may be commands, as far as the leader knows.
+	operations string
 }
 
 // suggestSuccessor suggests the voters that know a forwarded call which this leader does not know. It returns immediately.
@@ -47,8 +50,8 @@ type question struct {
 // A sender that votes is asked too, although it knows the call: the handover may overtake the refusal, and a successor that has
 // not learned which operation is new would hand back for a migration while that operation is in use.
 func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
-	op, known := bridge.Lookup(r.service, &call)
-	if !r.group.IsLeader() || known && !op.Writes() {
+	commands := bridge.Service(r.service).PossibleCommands(call.Name, bridge.Call(&call))
+	if !r.group.IsLeader() || len(commands) == 0 {
 		return
 	}
 	senderVotes := slices.Contains(r.group.Voters(), string(sender))
@@ -57,7 +60,7 @@ func (r *router) suggestSuccessor(sender transport.NodeID, call quorate.Call) {
 		if senderVotes && voter.ID != sender {
 			continue
 		}
-		q := question{voter.ID, call.Name}
+		q := question{voter.ID, strings.Join(commands, " ")}
 		_, asked := r.askedVoters.LoadOrStore(q, true)
 		if asked {
 			continue
@@ -84,7 +87,7 @@ func (s *server) serveKnowsCall(_ context.Context, _ transport.Member, body []by
 	if err == nil && (len(calls) != 1 || !knowsCall(s.service, &calls[0])) {
 		err = errors.New("this release of the service does not know the call")
 	}
-	if err == nil && !writes(s.service, &calls[0]) {
+	if err == nil && bridge.OnlyReads(s.service, &calls[0]) {
 		err = errors.New("the call is a query, which needs no other leader")
 	}
 	if run, notRunning := s.running(); err == nil && notRunning == nil {

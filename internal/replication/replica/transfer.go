@@ -79,7 +79,7 @@ func (t *transferReasons) noteForwarded(service *quorate.Service, calls []quorat
 			continue
 		}
 		// The leader gives the same error to all later calls, to keep their order, although it may know them.
-		if writes(service, &calls[i]) {
+		if !bridge.OnlyReads(service, &calls[i]) {
 			t.noteNewer(&calls[i])
 		}
 		return

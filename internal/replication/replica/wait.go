@@ -86,7 +86,7 @@ func (r *Replica) waitWithRetry(ctx context.Context, call quorate.Call) []quorat
 		if err == nil {
 			replies[0] = run.attemptWaiting(ctx, calls[0], wait.Since(ctx, began), changed)
 		}
-		if isUnknownToLeader(replies[0]) && !writes(r.service, &call) {
+		if isUnknownToLeader(replies[0]) && bridge.OnlyReads(r.service, &call) {
 			if polled := r.pollWhileBlocked(ctx, calls, wait.Since(ctx, began).Max, changed); polled != nil {
 				return polled
 			}
@@ -118,7 +118,11 @@ func isMistake(err error) bool {
 func (r *Replica) readBeforeWaiting(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, askerKey{}, ctx), r.config.ElectionTimeout)
 	defer cancel()
-	return r.attempt(ctx, calls, r.leaderChanged())
+	changed := r.leaderChanged()
+	if run, err := r.running(); err == nil && writes(r.service, &calls[0]) {
+		return run.routeLinearizable(ctx, calls, changed) // a TXN of queries, which attempt would send to the leader
+	}
+	return r.attempt(ctx, calls, changed)
 }
 
 // attemptWaiting lets a call wait on the current leader, until there may be another one.

@@ -28,7 +28,7 @@ const repliesBytesMax = 80 << 20
 
 // Read answers queries, all on the same current state. The caller has made sure that it is recent
 // enough. Clock is log time now, as far as the node knows. View.Now returns it, but no key is
-// hidden because of it. Each query has the time limit of a call.
+// hidden because of it. Each query has the time limit of a call. A TXN that has only queries counts as a query.
 func (m *Machine) Read(calls []quorate.Call, clock logtime.Time) []quorate.Reply {
 	replies, _ := m.ReadFor(Asker{}, calls, clock)
 	return replies
@@ -128,7 +128,7 @@ func (q *queries) answerAll() {
 		switch {
 		case !q.state.nextQuery() || q.repliesBytes >= repliesBytesMax:
 			q.refuseRest(q.overloaded())
-		case !ok || op.Writes():
+		case !ok || op.Writes() && !bridge.OnlyReads(q.machine.service, call):
 			err := quorate.Errorf(quorate.CodeUnknownOperation, "service %s has no query %.64q", q.machine.service.Name(), call.Name)
 			q.replies = append(q.replies, quorate.Reply{Err: err})
 		case q.state.run == nil && bridge.Operation(op).Info().UserCode != 0:
