@@ -29,11 +29,11 @@ type loopbackCluster struct {
 
 func startOnLoopback(t *testing.T, credentials pki.Peers) *loopbackCluster {
 	c, addrs := &loopbackCluster{t: t}, testkit.FreeAddrs(t, 4)
-	t.Cleanup(func() { c.stop(0, 1, 2, 3) })
 	for i := range c.configs {
 		config := node.Config{Name: host(i), Dir: t.TempDir(), Peer: addrs[i], Join: addrs[:3], NeverVote: i == 3, PeerTLS: credentials}
 		c.configs[i] = platform.With(config, platform.Platform{SegmentBytes: 128 << 10})
 	}
+	t.Cleanup(func() { c.stop(0, 1, 2, 3) }) // after TempDir, so that the nodes stop before their directories are removed
 	c.start(0, 1, 2, 3)
 	_, err := c.nodes[0].Init(testkit.Context(t), node.InitOptions{})
 	noError(t, err)
