@@ -91,7 +91,7 @@ func (c *credits) checkExportGoesBack() {
 }
 
 // withoutDecodedRows takes the changelog's step for a restore by v0.6.0: it removes row and row_sum from each line with stored_row.
-func (c *credits) withoutDecodedRows(exported []byte) (edited []byte) {
+func (c *cluster) withoutDecodedRows(exported []byte) (edited []byte) {
 	for line := range bytes.Lines(exported) {
 		var members map[string]json.RawMessage
 		c.must(json.Unmarshal(line, &members))
