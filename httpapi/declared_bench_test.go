@@ -3,10 +3,12 @@ package httpapi_test
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -18,7 +20,8 @@ import (
 )
 
 // BenchmarkHandle compares the rate of a declared route under ServeHandler with that of the built-in route of the same node. Both
-// have 16 connections, and take turns, so that they share the noise of the machine. An iteration is one turn of each.
+// have 16 connections, and take turns, so that they share the noise of the machine. An iteration is one turn of each. The
+// figures are medians of the iterations, because one slow sync would shift a ratio of sums by several percent.
 func BenchmarkHandle(b *testing.B) {
 	builtIn, declared := startWarehouse(b)
 	for _, c := range []struct {
@@ -30,13 +33,15 @@ func BenchmarkHandle(b *testing.B) {
 				newRouteLoad(b, builtIn, c.path, `{"item":"a"}`, c.withKey),
 				newRouteLoad(b, declared, c.path, `{}`, c.withKey),
 			}
+			var ratios []float64
 			for turn := 0; b.Loop(); turn++ {
 				loads[turn%2].run(b)
 				loads[1-turn%2].run(b)
+				ratios = append(ratios, loads[1].rates[turn]/loads[0].rates[turn])
 			}
-			b.ReportMetric(loads[0].rate(), "built-in/s")
-			b.ReportMetric(loads[1].rate(), "declared/s")
-			b.ReportMetric(loads[1].rate()/loads[0].rate(), "ratio")
+			b.ReportMetric(median(loads[0].rates), "built-in/s")
+			b.ReportMetric(median(loads[1].rates), "declared/s")
+			b.ReportMetric(median(ratios), "ratio")
 		})
 	}
 }
@@ -87,8 +92,7 @@ type routeLoad struct {
 	conns      []net.Conn
 	path, body string
 	withKey    bool
-	requests   int
-	took       time.Duration
+	rates      []float64 // of its turns, in requests per second
 }
 
 func newRouteLoad(b *testing.B, addr, path, body string, withKey bool) *routeLoad {
@@ -108,13 +112,13 @@ func (l *routeLoad) run(b *testing.B) {
 	const each = 50
 	began := time.Now()
 	var callers sync.WaitGroup
-	for i, conn := range l.conns {
+	for _, conn := range l.conns {
 		callers.Go(func() {
 			answers := bufio.NewReader(conn)
-			for k := range each {
+			for range each {
 				var key string
 				if l.withKey {
-					key = fmt.Sprintf("Idempotency-Key: %d-%d-%d\r\n", began.UnixNano(), i, k)
+					key = "Idempotency-Key: " + rand.Text() + "\r\n" // random, as clients make them
 				}
 				if err := exchange(conn, answers, l.path, key, l.body); err != nil {
 					b.Error(err)
@@ -124,11 +128,10 @@ func (l *routeLoad) run(b *testing.B) {
 		})
 	}
 	callers.Wait()
-	l.took += time.Since(began)
-	l.requests += each * len(l.conns)
+	l.rates = append(l.rates, float64(each*len(l.conns))/time.Since(began).Seconds())
 }
 
-func (l *routeLoad) rate() float64 { return float64(l.requests) / l.took.Seconds() }
+func median(figures []float64) float64 { return slices.Sorted(slices.Values(figures))[len(figures)/2] }
 
 // exchange sends a request, and reads its answer.
 func exchange(conn net.Conn, answers *bufio.Reader, path, header, body string) error {
