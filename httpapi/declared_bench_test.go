@@ -9,10 +9,12 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
@@ -24,14 +26,25 @@ import (
 // figures are medians of the iterations, because one slow sync would shift a ratio of sums by several percent.
 func BenchmarkHandle(b *testing.B) {
 	builtIn, declared := startWarehouse(b)
+	lines := `"lines":[` + strings.Repeat(`{"item":"a bolt of 8 mm","amount":12,"tags":["steel","new"]},`, 499) + `{"item":"a nut","amount":1,"tags":[]}]`
 	for _, c := range []struct {
 		name, path string
-		withKey    bool
-	}{{"command", "/restock", false}, {"command-with-key", "/restock", true}, {"query", "/inspect", false}} {
+		// fields is the JSON that both routes get.
+		fields  string
+		withKey bool
+		// each is the number of requests of a connection in a turn.
+		each int
+	}{
+		{name: "command", path: "/restock", each: 50},
+		{name: "command-with-key", path: "/restock", withKey: true, each: 50},
+		{name: "query", path: "/inspect", each: 50},
+		{name: "command-with-500-lines", path: "/deliver", fields: lines, each: 4},
+	} {
 		b.Run(c.name, func(b *testing.B) {
+			withItem := strings.TrimSuffix(`"item":"a",`+c.fields, ",")
 			loads := [2]*routeLoad{
-				newRouteLoad(b, builtIn, c.path, `{"item":"a"}`, c.withKey),
-				newRouteLoad(b, declared, c.path, `{}`, c.withKey),
+				{conns: dialMany(b, builtIn), path: c.path, body: "{" + withItem + "}", withKey: c.withKey, each: c.each},
+				{conns: dialMany(b, declared), path: c.path, body: "{" + c.fields + "}", withKey: c.withKey, each: c.each},
 			}
 			var ratios []float64
 			for turn := 0; b.Loop(); turn++ {
@@ -46,6 +59,25 @@ func BenchmarkHandle(b *testing.B) {
 	}
 }
 
+// Deliver is a command with large arguments.
+type Deliver struct {
+	Item  string
+	Lines []DeliveredLine
+}
+
+type DeliveredLine struct {
+	Item   string
+	Amount int64
+	Tags   []string
+}
+
+func (d Deliver) Apply(tx *quorate.Tx) (int, error) {
+	deliveries.Put(tx, d.Item, d.Lines)
+	return len(d.Lines), nil
+}
+
+var deliveries = quorate.NewTable[string, []DeliveredLine]("deliveries")
+
 // startWarehouse runs a node, and returns the addresses of its built-in routes and of its declared ones.
 func startWarehouse(b *testing.B) (builtIn, declared string) {
 	builtIn, declared = testkit.FreeAddr(b), testkit.FreeAddr(b)
@@ -59,6 +91,10 @@ func startWarehouse(b *testing.B) (builtIn, declared string) {
 			op.Item = r.Header.Get("User")
 			return op.Item, nil
 		}, "Item")
+		httpapi.Handle(routes, "POST /deliver", func(r *http.Request, op *Deliver) (string, error) {
+			op.Item = r.Header.Get("User")
+			return op.Item, nil
+		}, "Item")
 		return server.ServeHandler(ctx, port, mux)
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -67,8 +103,9 @@ func startWarehouse(b *testing.B) (builtIn, declared string) {
 		Node: node.Config{Dir: b.TempDir(), Peer: testkit.FreeAddr(b), Alone: true}, HTTP: builtIn,
 		Listeners: []server.Listener{{Name: "web", Addr: declared, Serve: serve}},
 	}
+	service := quorate.Define("depot", warehouse, deliveries, quorate.Write[Deliver]("DELIVER", ""))
 	running.Go(func() {
-		if err := server.Run(ctx, warehouse, config); err != nil {
+		if err := server.Run(ctx, service, config); err != nil {
 			b.Error(err)
 		}
 	})
@@ -92,30 +129,29 @@ type routeLoad struct {
 	conns      []net.Conn
 	path, body string
 	withKey    bool
+	each       int       // requests of a connection in a turn
 	rates      []float64 // of its turns, in requests per second
 }
 
-func newRouteLoad(b *testing.B, addr, path, body string, withKey bool) *routeLoad {
-	l := &routeLoad{path: path, body: body, withKey: withKey}
+func dialMany(b *testing.B, addr string) (conns []net.Conn) {
 	for range 16 {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			b.Fatal(err)
 		}
 		b.Cleanup(func() { conn.Close() })
-		l.conns = append(l.conns, conn)
+		conns = append(conns, conn)
 	}
-	return l
+	return conns
 }
 
 func (l *routeLoad) run(b *testing.B) {
-	const each = 50
 	began := time.Now()
 	var callers sync.WaitGroup
 	for _, conn := range l.conns {
 		callers.Go(func() {
 			answers := bufio.NewReader(conn)
-			for range each {
+			for range l.each {
 				var key string
 				if l.withKey {
 					key = "Idempotency-Key: " + rand.Text() + "\r\n" // random, as clients make them
@@ -128,7 +164,7 @@ func (l *routeLoad) run(b *testing.B) {
 		})
 	}
 	callers.Wait()
-	l.rates = append(l.rates, float64(each*len(l.conns))/time.Since(began).Seconds())
+	l.rates = append(l.rates, float64(l.each*len(l.conns))/time.Since(began).Seconds())
 }
 
 func median(figures []float64) float64 { return slices.Sorted(slices.Values(figures))[len(figures)/2] }
