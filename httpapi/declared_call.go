@@ -32,10 +32,9 @@ type declaredCall struct {
 	server  *Server
 	at      location
 	op      *quorate.Operation
-	kind    reflect.Type
 	prepare prepareFunc // may be nil
 	codec   *args.Partial
-	// inJSON and inPath are copies of op that read only those of its arguments. They are never executed.
+	// inJSON and inPath are copies of op that have only those of its arguments. They are never executed.
 	inJSON, inPath *quorate.Operation
 	// pathNames has the wildcard for each argument of inPath.
 	pathNames []string
@@ -61,7 +60,7 @@ func newDeclaredCall(s *Server, pattern string, kind reflect.Type, prepare prepa
 	if !ok {
 		return nil, fmt.Errorf("%s can run any operation: declare a route for each of those", op.Name())
 	}
-	d := &declaredCall{server: s, at: at, kind: kind, prepare: prepare}
+	d := &declaredCall{server: s, at: at, prepare: prepare}
 	d.op, _ = bridge.OperationIn(s.config.Service, op.Name(), op.Database()) // the service has it
 	if d.codec, err = args.NewPartial(whole, kind, sets, at.wildcards); err != nil {
 		return nil, err
@@ -71,7 +70,7 @@ func newDeclaredCall(s *Server, pattern string, kind reflect.Type, prepare prepa
 			return nil, fmt.Errorf("with %s the arguments are query parameters, but %w: use POST", at.method, err)
 		}
 	}
-	d.inJSON, d.inPath = withCodec(*d.op, d.codec), withCodec(*d.op, d.codec.Path)
+	d.inJSON, d.inPath = withCodec(*d.op, d.codec.StructCodec), withCodec(*d.op, d.codec.Path)
 	for _, argument := range d.codec.Path.Arguments() {
 		d.pathNames = append(d.pathNames, argument.Name)
 	}
@@ -132,14 +131,20 @@ func (d *declaredCall) object(r *http.Request, body []byte) ([]byte, error) {
 	return object, core.ArgsError(err)
 }
 
+// read begins the command or query of a request with the arguments in its JSON.
+func (d *declaredCall) read(object []byte) (args.Draft, error) {
+	draft, err := d.codec.Read(d.op.Name(), object)
+	return draft, core.ArgsError(err)
+}
+
 var errKeyWithoutCaller = quorate.Errorf(quorate.CodeInvalid, "this route names no caller, so the header %s of one visitor could collide with that of "+
 	"another: send the request without it, or let the function of httpapi.Handle return a caller", idHeader)
 
-// complete gives a call its remaining arguments, its caller and its id. invalid is why the request is refused so far, or nil, and
-// object is nil unless it has been read. Like readArgs, it sets the refusal of a call that may be a retry.
+// complete gives a call its remaining arguments, its caller and its id. invalid is why the request is refused so far, or nil if
+// draft has its JSON. object is nil unless it has been read. Like readArgs, it sets the refusal of a call that may be a retry.
 //
 // It returns the command or query, which is valid unless there is an error.
-func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *quorate.Call, object []byte, invalid error) (args.Draft, error) {
+func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *quorate.Call, draft args.Draft, object []byte, invalid error) (args.Draft, error) {
 	if object != nil && r.ContentLength != 0 {
 		// A handler in front of this one may have read the body, so that the server has not ended the deadline for it.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
@@ -152,7 +157,10 @@ func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *qu
 		mayBeRetry = true
 	}
 	raw.Refusal, raw.Guessed = nil, false // without the right id, there must be no lookup
-	draft, invalid := d.decode(r, call, object, invalid)
+	if invalid != nil {
+		draft = d.codec.Salvage(object)
+	}
+	invalid = cmp.Or(invalid, d.addPath(r, call, draft))
 
 	var caller string
 	var refusal error
@@ -204,24 +212,17 @@ func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *qu
 	return draft, refusal
 }
 
-// decode returns the command or query of a request, as far as it is valid, and the first error.
-func (d *declaredCall) decode(r *http.Request, call *quorate.Call, object []byte, invalid error) (args.Draft, error) {
-	fromJSON := bridge.Raw(call).Args
-	if invalid != nil {
-		fromJSON = d.codec.Salvage(object)
-	}
+// addPath completes a draft with the arguments in the path, as far as they are valid, and with its defaults.
+func (d *declaredCall) addPath(r *http.Request, call *quorate.Call, draft args.Draft) (invalid error) {
 	var fromPath [][]byte
 	if len(d.pathNames) > 0 {
 		words := make([][]byte, len(d.pathNames))
 		for i, name := range d.pathNames {
 			words[i] = []byte(r.PathValue(name))
 		}
-		var err error
-		fromPath, err = d.server.guard.ArgsFromText(d.inPath, call, words)
-		invalid = cmp.Or(invalid, err)
+		fromPath, invalid = d.server.guard.ArgsFromText(d.inPath, call, words)
 	}
-	draft, err := d.codec.Draft(d.kind, fromJSON, fromPath)
-	return draft, cmp.Or(invalid, core.ArgsError(err))
+	return cmp.Or(invalid, core.ArgsError(draft.Complete(fromPath)))
 }
 
 // recallFromHandler returns the reply to a call whose id belongs to another call, unless that is the same request as a handler

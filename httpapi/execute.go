@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/sys/httpserver"
@@ -175,41 +176,52 @@ func (s *Server) readCall(w http.ResponseWriter, r *http.Request, e endpoint, ca
 	buffer := s.buffer()
 	defer s.release(buffer)
 	var object []byte
+	var draft args.Draft
 	if invalid == nil {
-		object, invalid = s.readArgs(r, e, call, buffer)
+		object, invalid = s.readObject(r, e, call, buffer)
+	}
+	if invalid == nil {
+		draft, invalid = s.readArgs(r, e, call, object)
 	}
 	if e.declared == nil {
-		return args.Draft{}, invalid
+		return draft, invalid
 	}
-	return e.declared.complete(w, r, call, object, invalid)
+	return e.declared.complete(w, r, call, draft, object, invalid)
 }
 
-// readArgs sets the arguments of a call to those in the request, and returns their JSON if it could be read. After an error,
-// it sets the refusal of a call that may be a retry.
-func (s *Server) readArgs(r *http.Request, e endpoint, call *quorate.Call, buffer *bytes.Buffer) (object []byte, err error) {
-	raw, op := bridge.Raw(call), e.op
-	object, err = readBody(buffer, r, bodyLimit(s.config.Service), raw.Memory)
+// readObject returns the JSON of the arguments of a request, or nil with an error. After an error, it sets the refusal of a call
+// that may be a retry.
+func (s *Server) readObject(r *http.Request, e endpoint, call *quorate.Call, buffer *bytes.Buffer) ([]byte, error) {
+	object, err := readBody(buffer, r, bodyLimit(s.config.Service), bridge.Raw(call).Memory)
 	if call.ID != "" && mayHaveBeenRead(err) {
 		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	}
 	if err == nil && e.declared != nil {
-		op = e.declared.inJSON
 		object, err = e.declared.object(r, object)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if op == nil {
+	return object, nil
+}
+
+// readArgs sets the arguments of a call to those in a JSON object, or for a declared route begins a draft with them. After an error,
+// it sets the refusal of a call that may be a retry.
+func (s *Server) readArgs(r *http.Request, e endpoint, call *quorate.Call, object []byte) (draft args.Draft, err error) {
+	switch {
+	case e.op == nil:
 		err = s.noRoute(r)
-	} else {
-		raw.Args, err = s.guard.ArgsFromJSON(op, call, object)
+	case e.declared != nil:
+		draft, err = usercode.FromJSON(s.guard, e.op, call, object, e.declared.read)
+	default:
+		bridge.Raw(call).Args, err = s.guard.ArgsFromJSON(e.op, call, object)
 	}
 	if quorate.CodeOf(err) == quorate.CodeTooSlow && call.ID != "" { // a guess would run the same unmarshaler
 		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	} else if err != nil && call.ID != "" {
-		callargs.RefuseJSON(call, op, object, err)
+		callargs.RefuseJSON(call, e.op, object, err)
 	}
-	return object, err
+	return draft, err
 }
 
 // readSettings sets the id and the staleness of the call, and returns its timeout and how long it may wait.

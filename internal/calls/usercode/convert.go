@@ -81,12 +81,15 @@ func (g *Guard) check(run *Run, s *quorate.Service, call *quorate.Call, budget *
 
 // ArgsFromJSON is callargs.FromJSON for a call.
 func (g *Guard) ArgsFromJSON(op *quorate.Operation, call *quorate.Call, body []byte) ([][]byte, error) {
+	return FromJSON(g, op, call, body, func(body []byte) ([][]byte, error) { return callargs.FromJSON(op, body) })
+}
+
+// FromJSON guards a function that reads the arguments of a call from a body.
+func FromJSON[T any](g *Guard, op *quorate.Operation, call *quorate.Call, body []byte, read func(body []byte) (T, error)) (T, error) {
 	if !g.covers(op, core.InArguments) {
-		return callargs.FromJSON(op, body)
+		return read(body)
 	}
-	return g.parse(op, *call, [][]byte{body}, func(op *quorate.Operation, input [][]byte) ([][]byte, error) {
-		return callargs.FromJSON(op, input[0])
-	})
+	return parse(g, op, *call, [][]byte{body}, func(input [][]byte) (T, error) { return read(input[0]) })
 }
 
 // ArgsFromText is callargs.FromText for a call.
@@ -94,19 +97,20 @@ func (g *Guard) ArgsFromText(op *quorate.Operation, call *quorate.Call, text [][
 	if !g.covers(op, core.InArguments) {
 		return callargs.FromText(op, text)
 	}
-	return g.parse(op, *call, text, callargs.FromText)
+	return parse(g, op, *call, text, func(input [][]byte) ([][]byte, error) { return callargs.FromText(op, input) })
 }
 
-func (g *Guard) parse(op *quorate.Operation, call quorate.Call, input [][]byte, parse func(*quorate.Operation, [][]byte) ([][]byte, error)) ([][]byte, error) {
+func parse[T any](g *Guard, op *quorate.Operation, call quorate.Call, input [][]byte, read func([][]byte) (T, error)) (T, error) {
 	own := make([][]byte, len(input)) // the server reuses its buffers while an abandoned call continues
 	for i := range input {
 		own[i] = slices.Clone(input[i])
 	}
 	bridge.Raw(&call).Args = own
 	if err := g.Admit(op, &call); err != nil {
-		return nil, err
+		var zero T
+		return zero, err
 	}
-	return convert(g, call, func() ([][]byte, error) { return parse(op, own) })
+	return convert(g, call, func() (T, error) { return read(own) })
 }
 
 // Shown is callreply.Shown for the result of a call. The operation may be nil.

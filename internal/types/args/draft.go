@@ -6,35 +6,111 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
-// Draft is a command or query that the application may still change.
+// Draft is a command or query that the application may still change. Partial.Read or Partial.Salvage begins it, and Complete
+// makes its struct ready for the application.
 type Draft struct {
 	// Operation points to the struct.
 	Operation any
 
 	codec *Partial
 	value reflect.Value
-	// given has the argument from the request for each field, or nil.
+	// given has the argument from the request for each field. It is nil for a field that is missing, or was decoded in place.
 	given [][]byte
+	// fromStruct is true at the position of each field whose argument always comes from the struct: the application sets the
+	// field, or it was decoded in place.
+	fromStruct []bool
 }
 
-// Draft returns a struct of the type t with the arguments from the JSON and from Path, and with its defaults.
-func (p *Partial) Draft(t reflect.Type, fromJSON, fromPath [][]byte) (Draft, error) {
-	pointer := reflect.New(t)
-	d := Draft{Operation: pointer.Interface(), codec: p, value: pointer.Elem(), given: p.padded(fromJSON)}
+func (p *Partial) newDraft() Draft {
+	pointer := reflect.New(p.typ)
+	return Draft{Operation: pointer.Interface(), codec: p, value: pointer.Elem(), fromStruct: slices.Clone(p.set)}
+}
+
+// Read begins a draft with the arguments in a JSON object. It has the errors of FromJSON, and also refuses reserved fields.
+func (p *Partial) Read(operation string, body []byte) (Draft, error) {
+	object, err := jsonwire.ParseObject(body)
+	if err != nil {
+		return Draft{}, objectError(err)
+	}
+	defer object.Release()
+	if err := p.checkWithheld(operation, object); err != nil {
+		return Draft{}, err
+	}
+	d := p.newDraft()
+	list, err := p.fromObject(operation, object, d.readMember)
+	if err != nil {
+		return Draft{}, err
+	}
+	d.given = p.padded(list)
+	for _, i := range p.withheld {
+		d.given[i] = nil // an unmarshaler may know further spellings, so whatever it has made of a reserved field is dropped
+	}
+	return d, nil
+}
+
+// readMember is StructCodec.argOf, except that it decodes a plain list, map or struct into the draft and returns no argument.
+// Such a field can be large. Args encodes it once, whether or not the application has changed it, so it costs what it
+// costs in FromJSON.
+//
+// The application must see the value that the operation will get. Otherwise a check for a nil list would let an empty list pass,
+// which then arrives as nil.
+func (d *Draft) readMember(position int, value jsonwire.Value) ([]byte, error) {
+	encoding, inPlace := d.codec.inPlace[position]
+	if !inPlace {
+		return d.codec.argOf(position, value)
+	}
+	d.fromStruct[position] = true
+	f := &d.codec.fields[position]
+	field := d.value.FieldByIndex(f.index)
+	if err := new(jsonDecoder).decodeAs(f.plan, field, value); err != nil {
+		return nil, err
+	}
+	if staysEmpty := f.collection && field.Len() == 0; !staysEmpty { // see keepingEmpty
+		encoding.Normalize(field)
+	}
+	return nil, nil
+}
+
+// Salvage begins a draft with the valid arguments in JSON that Read has refused. It runs no code of the user.
+func (p *Partial) Salvage(body []byte) Draft {
+	d := p.newDraft()
+	d.given = make([][]byte, len(p.fields))
+	if len(body) > guessBytesMax {
+		return d
+	}
+	members, _ := jsonwire.Object(body) // nil for what is no object
+	for _, i := range p.shown {
+		f := &p.fields[i]
+		if f.grouped || gotype.CallsUser(f.typ) {
+			continue
+		}
+		if value, err := f.member(jsonwire.Value{Raw: members[f.name]}); err == nil && value.Raw != nil {
+			if arg, err := f.codec.fromJSON(value); err == nil {
+				d.given[i] = arg
+			}
+		}
+	}
+	return d
+}
+
+// Complete sets the fields of the struct from the arguments in the JSON and from Partial.Path, and from the defaults.
+func (d Draft) Complete(fromPath [][]byte) error {
 	for i, arg := range fromPath {
 		if arg != nil {
 			d.given[i] = arg
 		}
 	}
-	for i := range p.fields {
-		f := &p.whole.fields[i]
+	for i := range d.codec.whole.fields {
+		// This leaves a field alone that was decoded in place, since it has neither an argument nor defaults.
+		f := &d.codec.whole.fields[i]
 		if err := f.set(refTo(d.value.FieldByIndex(f.index)), d.given[i], nil); err != nil {
-			return d, argumentError(f.name, err)
+			return argumentError(f.name, err)
 		}
 	}
-	return d, nil
+	return nil
 }
 
 // Args returns the arguments of the struct as it is now.
@@ -70,7 +146,7 @@ func (d Draft) Guess(body []byte) (list [][]byte, ok bool) {
 	return list, true
 }
 
-// over replaces the arguments in list whose fields the application sets or has changed. list has one for each field.
+// over replaces the arguments in list that come from the struct, or whose fields the application has changed. list has one for each field.
 func (d Draft) over(list [][]byte) (_ [][]byte, err error) {
 	defer gotype.Recover(&err)
 	whole := d.codec.whole
@@ -81,7 +157,7 @@ func (d Draft) over(list [][]byte) (_ [][]byte, err error) {
 		if err != nil {
 			return nil, argumentError(f.name, err)
 		}
-		if d.codec.set[i] || !sameArg(now, d.given[i]) && !f.isMadeOf(v.Type(), d.given[i], now) {
+		if d.fromStruct[i] || !sameArg(now, d.given[i]) && !f.isMadeOf(v.Type(), d.given[i], now) {
 			list[i] = now
 		}
 	}

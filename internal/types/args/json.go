@@ -15,11 +15,16 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 		return nil, objectError(err)
 	}
 	defer object.Release()
-	return c.fromObject(operation, object)
+	return c.fromObject(operation, object, c.argOf)
 }
 
-// fromObject is FromJSON for a body that is parsed.
-func (c *StructCodec) fromObject(operation string, object jsonwire.Value) ([][]byte, error) {
+// argOf returns the argument for the JSON of the field at a position.
+func (c *StructCodec) argOf(position int, value jsonwire.Value) ([]byte, error) {
+	return c.fields[position].codec.fromJSON(value)
+}
+
+// fromObject is FromJSON for a body that is parsed. argOf converts the member of each field that is in no group.
+func (c *StructCodec) fromObject(operation string, object jsonwire.Value, argOf func(int, jsonwire.Value) ([]byte, error)) ([][]byte, error) {
 	given := c.newMembers(make([]jsonwire.Value, len(c.fields)), true)
 	if err := given.addAll(object); err != nil {
 		return nil, objectError(err)
@@ -34,7 +39,7 @@ func (c *StructCodec) fromObject(operation string, object jsonwire.Value) ([][]b
 		switch {
 		case err != nil:
 		case value.Raw != nil:
-			args[i], err = f.codec.fromJSON(value)
+			args[i], err = argOf(i, value)
 		case f.optional:
 		case f.omittable:
 			args[i], err = f.codec.tryFormat(reflect.New(f.typ).Elem())

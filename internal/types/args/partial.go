@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
@@ -15,16 +16,21 @@ import (
 // Partial is the codec of an operation whose caller gives only some of the fields in JSON. The others are reserved: they come
 // from the path of a request, or a function of the application sets them.
 //
-// A reserved field never gets a value from the JSON, under any spelling. To FromJSON, Usage and Schema it is like a
+// A reserved field never gets a value from the JSON, under any spelling. To Read, Usage and Schema it is like a
 // hidden field.
 type Partial struct {
+	// StructCodec describes the fields that are left for the JSON. Never call its FromJSON, which lets an unmarshaler set
+	// a reserved field: use Read.
 	*StructCodec
 	// Path reads the fields that come from the path, with FromText, in the order of their names in NewPartial.
 	Path *StructCodec
 
+	typ   reflect.Type
 	whole *StructCodec
 	// set is true at the position of each field that the application sets, as a whole or in part.
 	set []bool
+	// inPlace has the encoding of each field that a draft decodes directly from JSON, by its position. See Draft.readMember.
+	inPlace map[int]codec.Value
 	// withheld has the positions of the reserved fields that an unmarshaler can reach.
 	withheld []int
 }
@@ -32,7 +38,7 @@ type Partial struct {
 // NewPartial returns the partial codec of the struct type t. set names the fields that the application sets, as Go
 // does: Tenant or Key.Env. A wildcard of the path supplies the field with that name in JSON, if there is one and it is not set.
 func NewPartial(whole *StructCodec, t reflect.Type, set, wildcards []string) (*Partial, error) {
-	p := &Partial{StructCodec: whole.clone(), whole: whole, set: make([]bool, len(whole.fields))}
+	p := &Partial{StructCodec: whole.clone(), typ: t, whole: whole, set: make([]bool, len(whole.fields))}
 	for _, name := range set {
 		index, err := indexOf(t, name)
 		if err == nil {
@@ -64,7 +70,20 @@ func NewPartial(whole *StructCodec, t reflect.Type, set, wildcards []string) (*P
 		p.Path.shown = append(p.Path.shown, position)
 		p.hide(position)
 	}
+	p.inPlace = make(map[int]codec.Value)
+	for _, i := range p.shown {
+		if f := &p.fields[i]; f.isPlainComposite() {
+			p.inPlace[i] = codec.ValueOf(f.plan.typ)
+		}
+	}
 	return p, nil
+}
+
+// isPlainComposite reports whether a field is a list, map or struct that is encoded as it was decoded: neither a default nor the
+// user's code can change it in between, and no part of it is reserved.
+func (f *field) isPlainComposite() bool {
+	hasDefaults := f.defaultArg != nil || f.applyDefaults != nil
+	return !gotype.ClassOf(f.typ).IsScalar() && !hasDefaults && !gotype.CallsUser(f.typ) && f.partial == nil
 }
 
 // checkUnrelated refuses a wildcard that supplies no field, but is another spelling of one. An application would authorize the
@@ -156,7 +175,7 @@ func (c *StructCodec) reserveInside(position int, index []int) error {
 		}
 		f.partial = inner.clone()
 	}
-	inner, codec := f.partial, f.codec
+	inner, wholeCodec := f.partial, f.codec
 	// The struct is encoded before the application sets its part, so that part must be valid while it is zero.
 	part := reflect.New(f.typ.FieldByIndex(index).Type).Elem()
 	if check := checkKinds.visitor(part.Type()); len(inner.groups) > 0 || check != nil && check(part) != nil {
@@ -177,7 +196,7 @@ func (c *StructCodec) reserveInside(position int, index []int) error {
 		if err := new(jsonDecoder).decodeStruct(inner, v, value); err != nil {
 			return nil, err
 		}
-		return codec.tryFormat(v)
+		return wholeCodec.tryFormat(v)
 	}
 	return nil
 }
@@ -215,19 +234,14 @@ func (p *Partial) TakesNothing() bool {
 	return hasReserved && len(p.shown) == 0
 }
 
-// FromJSON implements Codec. The arguments of the reserved fields are missing.
-func (p *Partial) FromJSON(operation string, body []byte) ([][]byte, error) {
+// checkWithheld refuses a member that names a reserved field which an unmarshaler can reach.
+func (p *Partial) checkWithheld(operation string, object jsonwire.Value) error {
 	if len(p.withheld) == 0 {
-		return p.StructCodec.FromJSON(operation, body)
+		return nil
 	}
-	object, err := jsonwire.ParseObject(body)
-	if err != nil {
-		return nil, objectError(err)
-	}
-	defer object.Release()
 	given, err := object.Fields()
 	if err != nil {
-		return nil, objectError(err)
+		return objectError(err)
 	}
 	// An unmarshaler gets all members that no other field takes, and encoding/json ignores case.
 	for _, name := range slices.Sorted(maps.Keys(given)) {
@@ -235,19 +249,10 @@ func (p *Partial) FromJSON(operation string, body []byte) ([][]byte, error) {
 			return strings.EqualFold(name, p.fields[i].name) || strings.EqualFold(name, p.fields[i].standardName)
 		}
 		if slices.ContainsFunc(p.withheld, namesField) && !slices.ContainsFunc(p.shown, namesField) {
-			return nil, errorf(name, "field %.64q is not known: %s takes %s", name, operation, p.Usage())
+			return errorf(name, "field %.64q is not known: %s takes %s", name, operation, p.Usage())
 		}
 	}
-	list, err := p.fromObject(operation, object)
-	if err != nil {
-		return nil, err
-	}
-	// The unmarshaler may know further spellings, so whatever it has made of a reserved field is dropped.
-	list = p.padded(list)
-	for _, i := range p.withheld {
-		list[i] = nil
-	}
-	return p.finish(list), nil
+	return nil
 }
 
 // padded returns a copy of arguments with one element for each field.
@@ -255,25 +260,4 @@ func (p *Partial) padded(list [][]byte) [][]byte {
 	all := make([][]byte, len(p.fields))
 	copy(all, withoutMark(list))
 	return all
-}
-
-// Salvage returns the valid arguments in JSON that FromJSON has refused. It runs no code of the user.
-func (p *Partial) Salvage(body []byte) [][]byte {
-	if len(body) > guessBytesMax {
-		return nil
-	}
-	given, _ := jsonwire.Object(body) // nil for what is no object
-	list := make([][]byte, len(p.fields))
-	for _, i := range p.shown {
-		f := &p.fields[i]
-		if f.grouped || gotype.CallsUser(f.typ) {
-			continue
-		}
-		if value, err := f.member(jsonwire.Value{Raw: given[f.name]}); err == nil && value.Raw != nil {
-			if arg, err := f.codec.fromJSON(value); err == nil {
-				list[i] = arg
-			}
-		}
-	}
-	return list
 }
