@@ -43,7 +43,7 @@ func deriveID(key quorate.CallID, caller string, scope []string) quorate.CallID 
 		text = append(strconv.AppendQuote(text, part), ' ')
 	}
 	hash := sha256.Sum256(strconv.AppendQuote(text, session.Unquote(string(key))))
-	return quorate.CallID(hex.EncodeToString(hash[:]))
+	return quorate.CallID(hex.AppendEncode(text[:0], hash[:]))
 }
 
 // readKey is the only reader of the header Idempotency-Key. It returns "" if there is none. The key keeps its quotes if it fits

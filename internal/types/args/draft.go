@@ -20,13 +20,13 @@ type Draft struct {
 	// given has the argument from the request for each field. It is nil for a field that is missing, or was decoded in place.
 	given [][]byte
 	// fromStruct is true at the position of each field whose argument always comes from the struct: the application sets the
-	// field, or it was decoded in place.
+	// field, or it was decoded in place. It may be shared with the codec.
 	fromStruct []bool
 }
 
 func (p *Partial) newDraft() Draft {
 	pointer := reflect.New(p.typ)
-	return Draft{Operation: pointer.Interface(), codec: p, value: pointer.Elem(), fromStruct: slices.Clone(p.set)}
+	return Draft{Operation: pointer.Interface(), codec: p, value: pointer.Elem(), fromStruct: p.set}
 }
 
 // Read begins a draft with the arguments in a JSON object. It has the errors of FromJSON, and also refuses reserved fields.
@@ -40,11 +40,9 @@ func (p *Partial) Read(operation string, body []byte) (Draft, error) {
 		return Draft{}, err
 	}
 	d := p.newDraft()
-	list, err := p.fromObject(operation, object, d.readMember)
-	if err != nil {
+	if d.given, err = p.readMembers(operation, object, d.readMember); err != nil {
 		return Draft{}, err
 	}
-	d.given = p.padded(list)
 	for _, i := range p.withheld {
 		d.given[i] = nil // an unmarshaler may know further spellings, so whatever it has made of a reserved field is dropped
 	}
@@ -62,6 +60,7 @@ func (d *Draft) readMember(position int, value jsonwire.Value) ([]byte, error) {
 	if !inPlace {
 		return d.codec.argOf(position, value)
 	}
+	d.fromStruct = slices.Clone(d.fromStruct)
 	d.fromStruct[position] = true
 	f := &d.codec.fields[position]
 	field := d.value.FieldByIndex(f.index)
@@ -117,7 +116,9 @@ func (d Draft) Complete(fromPath [][]byte) error {
 //
 // A field that the application has left alone keeps the argument from the request. So a default that the caller has left out is
 // not sent, and an older release accepts the call as it would from the built-in route.
-func (d Draft) Args() ([][]byte, error) { return d.over(slices.Clone(d.given)) }
+//
+// The result overwrites the arguments from the request, so Guess may follow only after an error.
+func (d Draft) Args() ([][]byte, error) { return d.over(d.given) }
 
 // Guess is GuessFromJSON, with the arguments that the path and the application supply.
 func (d Draft) Guess(body []byte) (list [][]byte, ok bool) {
@@ -166,6 +167,9 @@ func (d Draft) over(list [][]byte) (_ [][]byte, err error) {
 
 // isMadeOf reports whether arg is what the field, of the type t, is encoded as once it is set from given and from defaults.
 func (f *field) isMadeOf(t reflect.Type, given, arg []byte) bool {
+	if given == nil && sameArg(arg, f.defaultArg) {
+		return true // the usual case needs no decoding
+	}
 	v := reflect.New(t).Elem()
 	if f.set(refTo(v), given, nil) != nil {
 		return false

@@ -15,7 +15,16 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 		return nil, objectError(err)
 	}
 	defer object.Release()
-	return c.fromObject(operation, object, c.argOf)
+	return c.fromObject(operation, object)
+}
+
+// fromObject is FromJSON for a body that is parsed.
+func (c *StructCodec) fromObject(operation string, object jsonwire.Value) ([][]byte, error) {
+	args, err := c.readMembers(operation, object, c.argOf)
+	if err != nil {
+		return nil, err
+	}
+	return c.finish(args), nil
 }
 
 // argOf returns the argument for the JSON of the field at a position.
@@ -23,8 +32,8 @@ func (c *StructCodec) argOf(position int, value jsonwire.Value) ([]byte, error) 
 	return c.fields[position].codec.fromJSON(value)
 }
 
-// fromObject is FromJSON for a body that is parsed. argOf converts the member of each field that is in no group.
-func (c *StructCodec) fromObject(operation string, object jsonwire.Value, argOf func(int, jsonwire.Value) ([]byte, error)) ([][]byte, error) {
+// readMembers returns an argument, or nil, for each field. argOf converts the member of each field that is in no group.
+func (c *StructCodec) readMembers(operation string, object jsonwire.Value, argOf func(int, jsonwire.Value) ([]byte, error)) ([][]byte, error) {
 	given := c.newMembers(make([]jsonwire.Value, len(c.fields)), true)
 	if err := given.addAll(object); err != nil {
 		return nil, objectError(err)
@@ -59,7 +68,7 @@ func (c *StructCodec) fromObject(operation string, object jsonwire.Value, argOf 
 	if name, found := given.firstOther(); found {
 		return nil, errorf(name, "field %.64q is not known: %s takes %s", name, operation, c.Usage())
 	}
-	return c.finish(args), nil
+	return args, nil
 }
 
 // ReadJSON sets the fields of a command or query from a JSON object, and then its defaults. The fields that JSON can set must

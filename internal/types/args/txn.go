@@ -403,7 +403,7 @@ func (d *txnJSONDecoder) onlyCall(fields map[string]jsonwire.Value) (Call, error
 // fromParsed is Codec.FromJSON for a part of a body that is parsed.
 func fromParsed(codec Codec, operation string, body jsonwire.Value) ([][]byte, error) {
 	if c, ok := codec.(*StructCodec); ok {
-		return c.fromObject(operation, body, c.argOf)
+		return c.fromObject(operation, body)
 	}
 	return codec.FromJSON(operation, body.Raw)
 }
