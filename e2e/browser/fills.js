@@ -9,7 +9,7 @@ module.exports = {
     const { page, visit } = t;
     await visit('cluster');
     await says(page.locator('#facts'), /Job\s+index by-domain \(filling/);
-    await says(page.locator('#facts'), /Job\s+index offered \(filling/);
+    await says(page.locator('#facts'), /Job\s+totals offered \(filling/);
     await pictures(page, 'fills');
 
     let dialog = await openRow(t, 'tenants', 'squatter');
