@@ -139,7 +139,10 @@ func (f *fleet) send(tenant, request, body, id string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.Header = http.Header{"X-Tenant": {tenant}, "X-User": {"ann"}, "Idempotency-Key": {id}}
+		r.Header = http.Header{"X-Tenant": {tenant}, "X-User": {"ann"}}
+		if id != "" {
+			r.Header.Set("Idempotency-Key", id)
+		}
 		reply, err := procs.Send(f.client, r)
 		if err == nil {
 			in.answered.Add(1)
