@@ -386,6 +386,30 @@ func TestInit_ObserverWithData_BlocksAllButARestore(t *testing.T) {
 	}
 }
 
+func TestInit_ObserverThatStillNamesItsLeader_BlocksNoRestore(t *testing.T) {
+	var restore func() (io.ReadCloser, error)
+	inWaitingCluster(t, 4, func(i int, config *node.Config) {
+		threeAndObservers(i, config)
+		if config.Restore = restore; config.NeverVote {
+			config.ElectionTimeout = time.Minute // so it notices late that its leader is gone
+		}
+	}, func(t *testing.T, c *cluster) {
+		c.ready()
+		c.inc(3, "hits")
+		restore = opener(c.mustBackup(0))
+		time.Sleep(15 * time.Second) // the observer's searches after its start have ended
+		for i := range 3 {
+			loseDisk(c, i)
+		}
+		for i := range 3 {
+			c.start(i)
+		}
+		if result, err := c.tryInit(1, 0); err != nil || !result.Restored || c.read(1, "hits") != 1 {
+			t.Errorf("the restore returned %+v, %v", result, err)
+		}
+	})
+}
+
 func TestInit_Restore_CommitsNothingWithoutTheOtherVoters(t *testing.T) {
 	backup := backupOfOneHit(t)
 	var duringRestore func()

@@ -181,6 +181,11 @@ func (d *discovery) pingAll(ctx context.Context) (metOtherCluster bool) {
 		if m.Addr != "" {
 			calls.Go(func() {
 				_, errs[i] = d.port.Call(asked, m.Member, transport.Control, transport.MethodPing, nil)
+				// A node with an empty disk takes this dial for a voter's, which rules out a restore. The observer corrects that
+				// now, because it searches only after it has missed its leader for some election timeouts.
+				if d.config.NeverVote && isRefused(errs[i], transport.NoCluster) {
+					d.askAll(asked, []string{m.Addr})
+				}
 			})
 		}
 	}
@@ -189,8 +194,11 @@ func (d *discovery) pingAll(ctx context.Context) (metOtherCluster bool) {
 	if ctx.Err() == nil {
 		d.presence.note(others, errs)
 	}
-	return slices.ContainsFunc(errs, func(err error) bool {
-		refused, ok := errors.AsType[*transport.RefusedError](err)
-		return ok && refused.Reason == transport.WrongCluster
-	})
+	return slices.ContainsFunc(errs, func(err error) bool { return isRefused(err, transport.WrongCluster) })
+}
+
+// isRefused reports whether a handshake was refused for a reason.
+func isRefused(err error, reason transport.Reason) bool {
+	refused, ok := errors.AsType[*transport.RefusedError](err)
+	return ok && refused.Reason == reason
 }

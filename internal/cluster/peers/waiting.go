@@ -23,7 +23,8 @@ import (
 //   - A dialer is reported until it has been silent for DialInterval. A running member dials more often than that.
 //   - The time of listening begins again when a handshake shows a new dialer. A handshake does not say whether the dialer
 //     is an observer (a member that never votes), so the dialer gets time to say so in a question: a request for this
-//     node's Info, which carries the sender's Info. A dialer that is first seen in a question has already said so.
+//     node's Info, which carries the sender's Info. An observer asks after each ping that this node refuses. A dialer that
+//     is first seen in a question has already said so.
 
 // DialInterval is the time within which a member that runs dials each voter: a round of watchMembers takes 2 s at most.
 const DialInterval = 3 * time.Second
