@@ -72,11 +72,11 @@ func (s *slowAppends) maybe(op errorfs.Op) error {
 	return nil
 }
 
-// failingAppends fails every write of log entries once it is armed. Votes can be written.
+// failingAppends fails every write of log entries once it is armed. Votes and the log's marker can be written.
 type failingAppends struct{ armed atomic.Bool }
 
 func (f *failingAppends) maybe(op errorfs.Op) error {
-	if f.armed.Load() && op.Kind == errorfs.OpFileWriteAt && strings.Contains(op.Path, "wal") && !strings.HasSuffix(op.Path, "vote") {
+	if f.armed.Load() && op.Kind == errorfs.OpFileWriteAt && strings.HasSuffix(op.Path, ".wal") {
 		return errorfs.ErrInjected
 	}
 	return nil
