@@ -127,11 +127,10 @@ func TestInit_NumberOfVoters(t *testing.T) {
 	}
 }
 
-// The founder runs release v0.6.0, which says less.
 func TestSeek_HalfFormedCluster_IsAdopted(t *testing.T) {
 	n, answers := newNodes()
 	answers[0] = answer("b", "half")
-	answers[0].First, answers[0].Level, answers[0].End.Index = ids{"b", "a", "c"}, level.WrittenMin, 0
+	answers[0].First, answers[0].Began, answers[0].Level, answers[0].End.Index = ids{"b", "a", "c"}, 1, level.WrittenMin, 0
 	n.Seek(answers, "fresh").Save(n.Stored)
 	if id := n.Stored; id.Cluster != "half" || id.Since != 1 || len(id.InitialMembers) != 3 || id.InitialMembers[0].Node != "b" || id.InitialVoters.Count != 0 {
 		t.Errorf("got %+v", id)

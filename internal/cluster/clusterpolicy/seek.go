@@ -216,7 +216,7 @@ func (n *Node) choose(members []peerinfo.Info, answers []peerinfo.Answer) Action
 	for _, id := range in.First {
 		first = append(first, in.ProfileOf(id))
 	}
-	enter := Enter(in.Cluster, max(in.Began, 1), in.Level, in.Lineage) // release v0.6.0 sends no Began
+	enter := Enter(in.Cluster, in.Began, in.Level, in.Lineage)
 	return Action{Kind: Adopt, Profiles: append(slices.Clone(in.Profiles), in.Profile), Save: enterFirst(enter, first, in.FirstVoters)}
 }
 

@@ -29,9 +29,6 @@ type Profile struct {
 	Addrs Addrs `json:"addrs,omitempty"`
 	// NeverVote is Config.NeverVote.
 	NeverVote bool `json:"never_vote,omitempty"`
-	// KnowsObservers is set by every node, and only release v0.6.0 reads it. Without it, that release would admit no
-	// observer beside the member, and would not accept a change of its NeverVote.
-	KnowsObservers bool `json:"knows_observers,omitempty"`
 }
 
 // Size returns the bytes of the texts of the profile.

@@ -6,8 +6,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// Waiting is what init needs to know of a node in no cluster. Release v0.6.0 does not send it. That release founds a cluster
-// only with nodes that send a field "sees", so that name must not return.
+// Waiting is what init needs to know of a node in no cluster.
 type Waiting struct {
 	// Finds is the result of clusterpolicy.Node.Finds for the last round of questions.
 	Finds []transport.NodeID `json:"finds,omitempty"`

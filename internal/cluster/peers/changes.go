@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -118,15 +116,8 @@ func (c *Changes) Request(ctx context.Context, do, member string) error {
 func (c *Changes) RequestVoters(ctx context.Context, count int) error {
 	ctx, cancel := WithChangeTimeout(ctx)
 	defer cancel()
-	return retry.Change(func() error {
-		// A leader of v0.6.0 would take the request for a removal. The level of a cluster is the version of its
-		// formats, and that release cannot lead at level.Voters, so the request is sent only from that level on. A node
-		// in no cluster does not know the level, and has no leader to send to.
-		if reached := c.dir.Level(); reached < level.Voters && c.dir.Identity().Cluster != "" {
-			return membership.LevelTooLow(reached)
-		}
-		return c.askLeader(ctx, memberChange{Do: setVoters, Voters: count})
-	}, func() bool { return c.Pause(ctx) })
+	attempt := func() error { return c.askLeader(ctx, memberChange{Do: setVoters, Voters: count}) }
+	return retry.Change(attempt, func() bool { return c.Pause(ctx) })
 }
 
 // leaving returns the members whose removal is in the log of this node, and is not known to be committed.

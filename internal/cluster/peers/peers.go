@@ -119,7 +119,6 @@ func (p *Protocols) register() {
 	joins := &admitter{exchange: p.exchange, refusal: p.Foreign.Refusal, lone: &p.bootstrap.lone, admitting: make(chan struct{}, 1)}
 	p.Port.Handle(transport.Probe, transport.MethodMemberInfo, p.exchange.serve)
 	p.Port.Handle(transport.Probe, transport.MethodJoin, joins.serveJoin)
-	p.Port.Handle(transport.Probe, transport.MethodJoinObserver, joins.serveJoin)
 	p.Port.Handle(transport.Probe, transport.MethodInit, p.serveInit)
 	p.Port.Handle(transport.Control, transport.MethodDismiss, p.exchange.serveDismiss)
 	p.Port.Handle(transport.Calls, transport.MethodChangeMembers, serveForwarded(p.Changes, p.Changes.serveChange))

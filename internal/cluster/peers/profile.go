@@ -28,7 +28,7 @@ func ProfileOf(c Config, id *datadir.Identity) peerinfo.Profile {
 	return peerinfo.Profile{
 		Node: id.Node, Start: id.Starts.Count, Name: c.Name, Peer: id.Peer, HTTP: c.HTTP, RESP: c.RESP, Version: c.Platform.Version,
 		Moved: id.Moved || initial, Renamed: id.Renamed || initial, Backups: c.Backups, Addrs: c.Addrs,
-		NeverVote: c.NeverVote, KnowsObservers: true,
+		NeverVote: c.NeverVote,
 	}
 }
 

@@ -42,13 +42,6 @@ func TestMemberRecords_Learn_KeepsTheNewestProfile(t *testing.T) {
 	}
 }
 
-// Release v0.6.0 takes a node without this field for one that knows no observers.
-func TestProfileOf_SendsKnowsObservers(t *testing.T) {
-	if text, err := json.Marshal(ProfileOf(Config{}, &datadir.Identity{})); err != nil || !strings.Contains(string(text), `"knows_observers":true`) {
-		t.Errorf("the profile is %s, %v", text, err)
-	}
-}
-
 // A node reads only membersBytesMax of the file, and 64 KiB of a message.
 func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	byName := make(map[string]string)
@@ -63,7 +56,7 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	records := &memberRecords{dir: dir, members: make(map[transport.NodeID]*memberRecord)}
 	for range knownMax {
 		p := peerinfo.Profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
-		p.NeverVote, p.KnowsObservers = true, true
+		p.NeverVote = true
 		p.Name = strings.Repeat("n", ProfileBytesMax-p.Size())
 		records.members[p.Node] = &memberRecord{Node: p.Node, Profile: p, Start: math.MaxUint64, ID: transport.NewStartID(), Index: math.MaxUint64}
 	}

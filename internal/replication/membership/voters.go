@@ -23,11 +23,6 @@ func CheckVoters(count int) error {
 	return nil
 }
 
-// LevelTooLow returns the error for setting the number of voters of a cluster below level.Voters.
-func LevelTooLow(reached int) error {
-	return quorate.Errorf(quorate.CodeFailed, "the number of voters needs cluster level %d, and the cluster is at level %d: run upgrade finish first", level.Voters, reached)
-}
-
 // SetVoters sets the number of voters, if this node leads. It then waits until no voter is in excess, and no standby is due for
 // a promotion. If ctx ends first, the number stays set, and the error says what the change waits for.
 func (m *Manager) SetVoters(ctx context.Context, count int) error {
@@ -62,7 +57,7 @@ func (m *Manager) storeVoters(ctx context.Context, count int) error {
 	}
 	reached := m.config.Machine.Meta().Level()
 	if reached < level.Voters {
-		return LevelTooLow(reached)
+		return quorate.Errorf(quorate.CodeFailed, "the number of voters needs cluster level %d, and the cluster is at level %d: run upgrade finish first", level.Voters, reached)
 	}
 	// The entry is needed even if the state has this number: an earlier request may have left an entry with another number in
 	// flight, and a deposed leader must not report success.

@@ -219,7 +219,7 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	g.contact.note(leader.ID, serves, time.Since(sent), err)
 }
 
-// handleCheckIn answers a follower. It must return no error: a follower of v0.6.0 takes any error to mean that its leader serves.
+// handleCheckIn answers a follower.
 func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byte, reply func([]byte, error)) {
 	d := wire.Decode(body)
 	priority := d.U64()

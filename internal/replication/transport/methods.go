@@ -4,12 +4,11 @@ package transport
 // and documents its body.
 //
 // The number is the version of the request and the reply, and never changes. JSON may gain fields. Any other new form gets
-// a number above all these. The numbers 11, 13 and 18 belonged to methods that are gone, and are never used again.
+// a number above all these. The numbers 11, 13, 18 and 61 belonged to methods that are gone, and are never used again.
 //
 // A node registers all its handlers before it accepts a connection, so it serves every method of its release even while it
-// starts or stops. Release v0.6.0 depends on that: if its leader answers that a method is not served, it falls back to one of
-// the methods that are gone, for the rest of the term. A new method may be sent only if the sender can do without it, or if
-// the cluster level shows that every member serves it.
+// starts or stops. A new method may be sent only if the sender can do without it, or if the cluster level shows that every
+// member serves it.
 type Method uint8
 
 // The methods of package raftgroup.
@@ -78,7 +77,6 @@ const (
 	MethodChangeMembers Method = 17
 	MethodPing          Method = 19 // has no body and no reply
 	MethodRaiseLevel    Method = 20
-	MethodJoinObserver  Method = 61 // MethodJoin as an observer of release v0.6.0 sends it
 	MethodDismiss       Method = 62 // has no body and no reply
 	MethodInit          Method = 70
 )
