@@ -97,7 +97,7 @@ func copyExamples(t *testing.T, from, to string) {
 // takeUpgradeSteps changes the copied examples as the changelog tells their authors to.
 func takeUpgradeSteps(t *testing.T, dir string) {
 	steps := filepath.Join(thisModule(t), "internal/test/api/testdata/upgrade-steps.patch")
-	cmd := exec.Command("git", "apply", "--unidiff-zero", steps)
+	cmd := exec.Command("git", "apply", "--unidiff-zero", "--allow-empty", steps)
 	// Inside a repository, git would take the paths from its root, and skip them all.
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
