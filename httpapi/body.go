@@ -41,7 +41,7 @@ func readBody(buffer *bytes.Buffer, r *http.Request, limit int64, memory *share.
 	return decodeBody(r, buffer.Bytes())
 }
 
-// decodeBody returns the text of a body in UTF-8. Its error wraps textfile.ErrEncoding.
+// decodeBody returns the text of a body in UTF-8.
 func decodeBody(r *http.Request, body []byte) ([]byte, error) {
 	if err := checkCharset(r, body); err != nil {
 		return nil, err
@@ -54,9 +54,9 @@ func decodeBody(r *http.Request, body []byte) ([]byte, error) {
 }
 
 // mayHaveBeenRead reports whether another node may have accepted a body that readBody has refused, so that the
-// request may be a retry. That node may have had more room, or may run v0.6.0, which reads more encodings.
+// request may be a retry. That node may have had more room.
 func mayHaveBeenRead(err error) bool {
-	return err == callreply.ErrNoMemory || quorate.CodeOf(err) == quorate.CodeTooLarge || errors.Is(err, textfile.ErrEncoding)
+	return err == callreply.ErrNoMemory || quorate.CodeOf(err) == quorate.CodeTooLarge
 }
 
 // bodyError returns the refusal for an error while a body is read.

@@ -55,23 +55,6 @@ func TestHandler_BodyThatIsNotText_IsRefused(t *testing.T) {
 	})
 }
 
-// A node of v0.6.0 accepts UTF-16 without a mark, so the retry of a call that has taken effect may have such a body.
-func TestHandler_BodyThatIsNotText_MayBeARetry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		api := httpapi.New(httpapi.Config{Executor: quoratetest.NewCluster(t, kv.Service, 1).Leader().Node()}).Handler()
-		const body = `{"key":"k"}`
-		if response := ask(api, "POST /inc "+body, "Idempotency-Key: used"); response.Code != http.StatusOK {
-			t.Fatal(response.Body)
-		}
-		for id, outcome := range map[string]string{"used": "unknown", "new": "not_applied"} {
-			response := ask(api, "POST /inc "+string(testkit.RefusedEncodings(body)["UTF-16LE"]), "Idempotency-Key: "+id)
-			if !strings.Contains(response.Body.String(), `"outcome":"`+outcome+`"`) {
-				t.Errorf("the id %s: %d %s", id, response.Code, response.Body)
-			}
-		}
-	})
-}
-
 func TestHandler_LargestArgumentsInTheLongestSpelling(t *testing.T) {
 	testkit.Long(t)
 	api := httpapi.New(httpapi.Config{Executor: inmem.New(kv.Service)}).Handler()

@@ -229,7 +229,7 @@ func (d *declaredCall) addPath(r *http.Request, call *quorate.Call, draft args.D
 // with ReadArgs, CallID and Do has executed it. Such a handler sends the defaults of the arguments, and may name no caller. It only
 // looks up replies, and the id contains the caller.
 //
-// Stored(v0.6.0): that release has no declared routes, and its replies stay cached during an upgrade.
+// Stored(v0.6.0): that release has no declared routes, so its data has such replies in the cache.
 func (d *declaredCall) recallFromHandler(ctx context.Context, call quorate.Call, draft args.Draft, reused quorate.Reply) quorate.Reply {
 	list, err := bridge.Operation(d.op).Encode(reflect.ValueOf(draft.Operation).Elem())
 	if err != nil {

@@ -258,7 +258,7 @@ func TestHandle_CallersHaveTheirOwnIDsAndShares(t *testing.T) {
 	}
 	wantAnswer(t, mux, restock, 200, `{"value":2,`, "Idempotency-Key: 1", "User: bob")
 	wantAnswer(t, mux, restock, 200, `{"value":3,`, "Idempotency-Key: 1", "User: ann")
-	// The id is the SHA-256 of `"ann" "1"`, as in v0.6.0.
+	// The id is the SHA-256 of `"ann" "1"`, in every release.
 	if share := bridge.CallerOf(&last); share != "ann" || last.ID != "5ce23d71d2ff98fa5012974cf058c57b7d6e72e12be1b5593947303a651e6e8b" {
 		t.Errorf("ann has the share of %q, and the id %s", share, last.ID)
 	}

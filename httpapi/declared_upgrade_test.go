@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// The handlers of v0.6.0 have executed four requests: with and without a caller, and with and without a default.
+// Stored(v0.6.0): the data has the cached replies to four requests: with and without a caller, and with and without a default.
 func TestHandle_RetryAcrossTheUpgrade(t *testing.T) {
 	dir, peer := t.TempDir(), testkit.FreeAddr(t)
 	program := testkit.ReleaseNamed(t, "v0.6.0").Build(t, "testdata/handlers/main.go")
