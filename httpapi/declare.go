@@ -77,9 +77,12 @@ func NewRoutes(mux interface{ Handle(string, http.Handler) }, on quorate.Executo
 // a code, or a panic, is logged and gets the status 500. A 401 has the header WWW-Authenticate: Bearer, unless a handler in
 // front has set that header.
 //
-// The route sets its own deadlines, whatever the timeouts of the server are. It refuses pages of other origins, also with
-// GET, unless a handler in front has set Access-Control-Allow-Origin. For a POST without the content type application/json,
-// that header must name the origin of the page.
+// The route sets its own deadlines, whatever the timeouts of the server are, unless a middleware wraps the ResponseWriter in a
+// type without Unwrap.
+//
+// It refuses pages of other origins, unless server.ServeHandler trusts the origin, or a handler in front has set
+// Access-Control-Allow-Origin. For a POST without the content type application/json, that header must name the origin of the
+// page. Any site may link to a GET.
 //
 // The route can replace a handler that uses CallID(r, caller) and quorate.WithCaller while requests are being retried, if
 // their keys have at most 96 bytes. If the handler has derived its ids in another way, a request that is repeated across

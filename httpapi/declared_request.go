@@ -16,9 +16,6 @@ import (
 // This file has what the declared routes of operations and of watches share. It takes the place of the built-in port, and of
 // its login.
 
-// crossOriginWrites refuses the writes that a browser sends for a page of another origin.
-var crossOriginWrites = http.NewCrossOriginProtection()
-
 // admitDeclared does for a declared route what the built-in port does before its routes. If it returns true, release must be
 // called after the request.
 func (s *Server) admitDeclared(w http.ResponseWriter, r *http.Request, isUpkeep bool) (release func(), ok bool) {
@@ -30,27 +27,10 @@ func (s *Server) admitDeclared(w http.ResponseWriter, r *http.Request, isUpkeep 
 	}
 	_ = control.SetWriteDeadline(now.Add(responseTimeout))
 
-	onlyReads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if onlyReads && s.refuseCrossSite(w, r) {
-		return nil, false
-	}
-	if crossOriginWrites.Check(r) != nil && !allowsCrossOriginWrite(w, r) {
-		s.refuseCrossOrigin(w, r)
-		return nil, false
-	}
-	if s.refuseOtherCluster(w, r) {
+	if refuseForeignPage(w, r) || s.refuseOtherCluster(w, r) {
 		return nil, false
 	}
 	return s.admitOverflowOf(w, r, isUpkeep)
-}
-
-// allowsCrossOriginWrite reports whether a handler in front has allowed a write from a page of another origin.
-//
-// A browser checks Access-Control-Allow-Origin before it sends any write except a form, which it sends with the user's cookies
-// for every site. A route without a body would execute that form, so the header must name its origin.
-func allowsCrossOriginWrite(w http.ResponseWriter, r *http.Request) bool {
-	namesOrigin := w.Header().Get("Access-Control-Allow-Origin") == r.Header.Get("Origin")
-	return allowsOtherOrigins(w) && (namesOrigin || !isForm(r))
 }
 
 // guarded calls a function of the application, and returns its panic as an error.

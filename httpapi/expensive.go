@@ -2,11 +2,9 @@ package httpapi
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/sys/crosssite"
 )
 
 // Limits of the requests that read much. A node makes one backup at a time, and paces watches, by itself.
@@ -37,27 +35,3 @@ func (s slots) acquire(ctx context.Context, timeout time.Duration) error {
 }
 
 func (s slots) release() { <-s }
-
-// refuseCrossSite refuses a request from a page of another origin, unless a handler in front of this server has
-// allowed that page to read the response.
-func (s *Server) refuseCrossSite(w http.ResponseWriter, r *http.Request) (refused bool) {
-	if !crosssite.Is(r) || allowsOtherOrigins(w) {
-		return false
-	}
-	s.refuseCrossOrigin(w, r)
-	return true
-}
-
-// allowsOtherOrigins reports whether a handler in front of this server has allowed the page that has sent the request.
-func allowsOtherOrigins(w http.ResponseWriter) bool {
-	return w.Header().Get("Access-Control-Allow-Origin") != ""
-}
-
-// sameOrigin applies refuseCrossSite to all requests of a route.
-func (s *Server) sameOrigin(next http.HandlerFunc) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if !s.refuseCrossSite(w, r) {
-			next(w, r)
-		}
-	}
-}

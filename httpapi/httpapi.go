@@ -192,12 +192,10 @@ func New(config Config) *Server {
 	if s.users = config.Users; s.users == nil {
 		s.users = auth.New(config.Executor, auth.Config{Log: config.Log})
 	}
-	foreign := http.NewCrossOriginProtection()
-	foreign.SetDenyHandler(http.HandlerFunc(s.refuseCrossOrigin))
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.overtime = s.checkOvertime
 	s.mux, s.routes = s.newMux()
-	s.handler = s.harden(foreign.Handler(http.HandlerFunc(s.route)), false)
+	s.handler = s.harden(http.HandlerFunc(s.route), false)
 	s.http = s.newHTTPServer(s.member.Memory.Connections())
 	return s
 }

@@ -56,7 +56,7 @@ func RegisterStatus(code quorate.Code, status int) {
 }
 
 func isBuiltInCode(code quorate.Code) bool {
-	return code == "" || code == methodNotAllowed || code == crossOrigin ||
+	return code == "" || code == methodNotAllowed ||
 		builtInStatus(code) != http.StatusConflict || slices.Contains(builtInConflicts, code)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/sys/crosssite"
 	"github.com/quorate/quorate/internal/sys/httpserver"
 	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
@@ -51,7 +52,7 @@ func builtInStatus(code quorate.Code) int {
 		return http.StatusNotFound
 	case quorate.CodeUnauthenticated:
 		return http.StatusUnauthorized
-	case quorate.CodeForbidden:
+	case quorate.CodeForbidden, crossOrigin:
 		return http.StatusForbidden
 	case quorate.CodeIDReused:
 		return http.StatusUnprocessableEntity
@@ -63,10 +64,10 @@ func builtInStatus(code quorate.Code) int {
 	return http.StatusConflict
 }
 
-// Codes of this API alone. No Executor returns them, so StatusOf does not have them.
+// Codes of this API alone. No Executor returns them.
 const (
 	methodNotAllowed quorate.Code = "method_not_allowed"
-	crossOrigin      quorate.Code = "foreign_origin"
+	crossOrigin      quorate.Code = crosssite.Code
 )
 
 // failure is the response to a request that failed.
@@ -239,14 +240,6 @@ func send(w http.ResponseWriter, status int, body []byte) {
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // an error means that the client is gone
-}
-
-// refuseCrossOrigin refuses a request that a browser sends for a page of another site.
-func (s *Server) refuseCrossOrigin(w http.ResponseWriter, r *http.Request) {
-	sendFailure(w, failure{
-		status: http.StatusForbidden,
-		err:    quorate.Error{Code: crossOrigin, Message: "cross-site requests are refused; see the headers Origin and Sec-Fetch-Site"},
-	})
 }
 
 // sendPanic sends an internal error if the handler panicked. The outcome of the call is unknown.

@@ -105,6 +105,9 @@ const (
 // route serves one request.
 func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	defer s.sendPanic(w, r)
+	if refuseForeignWrite(w, r) {
+		return
+	}
 	release, admitted := s.admitOverflow(w, r)
 	if !admitted {
 		return

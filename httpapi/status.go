@@ -60,7 +60,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, nil, err)
 		return
 	}
-	if hashed && s.refuseCrossSite(w, r) {
+	if hashed && refuseForeignRead(w, r) {
 		return
 	}
 	timeout, err := readTimeout(r.Header)

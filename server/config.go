@@ -42,6 +42,10 @@ type Config struct {
 	// in the addresses and the name of the machine are included. HTTP and Server.ServeHTTP refuse other
 	// names. See httpapi.Config.Hosts.
 	Hosts []string
+	// TrustedOrigins lists the other origins whose pages may write through ServeHandler, such as "https://app.example.com" for
+	// a front end, or the origin of a login that posts a form to its callback. It adds no CORS headers, and does not apply to
+	// the port HTTP. See also WithTrusted.
+	TrustedOrigins []string
 	// RESP is the address of the Redis protocol, which the Go client and the command line use. Default: no port.
 	RESP string
 	// Redis adds Redis commands to the service, such as redis.Table of package kv/redis.

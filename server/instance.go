@@ -58,7 +58,7 @@ func (s *Server) runNode(ctx context.Context) error {
 	defer s.retire()
 	apis := listeners.Serve(map[string]ports.Server{ports.HTTP: in.http, ports.RESP: in.resp})
 	stopBackground := s.runBackground(ctx, in)
-	own := s.startTasks(s.withUsers(s.withHosts(ctx), in.users), in.node, listeners)
+	own := s.startTasks(s.withUsers(WithTrusted(s.withHosts(ctx), s.trusted), in.users), in.node, listeners)
 
 	select {
 	case <-own.serving.Done():

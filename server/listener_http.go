@@ -47,8 +47,11 @@ const (
 // /readyz or /healthz, and a few small requests that may write, so that sessions are renewed. A port that you open yourself shares
 // the process's file descriptors with the other ports, so its clients cannot stop the node either.
 //
-// It keeps foreign web pages out: it refuses host names other than Hosts(ctx), and what http.CrossOriginProtection refuses. A
-// client must send its header within 10 s and its request within a minute. A response has no time limit, and an idle connection is
+// It keeps foreign web pages out: it refuses host names other than Hosts(ctx), and writes from pages of other origins, as
+// http.CrossOriginProtection does. Config.TrustedOrigins and WithTrusted make exceptions. A front end on such an origin also
+// needs CORS headers, which a middleware in handler must set.
+//
+// A client must send its header within 10 s and its request within a minute. A response has no time limit, and an idle connection is
 // closed after 2 minutes. For other rules, run your own http.Server in Listener.Serve.
 func ServeHandler(ctx context.Context, port net.Listener, handler http.Handler) error {
 	if handler == nil {
@@ -57,10 +60,11 @@ func ServeHandler(ctx context.Context, port net.Listener, handler http.Handler) 
 	if _, isLimited := port.(*clientport.Listener); !isLimited { // the caller has opened or wrapped it
 		port = clientport.New(port, clientport.Config{Places: share.NewPlaces(share.BudgetOf(0).Connections()), AddrMayBlock: true})
 	}
+	log := cmp.Or(httpserver.LogOf(ctx), slog.Default())
 	s := httpserver.New(httpserver.Config{
-		Handler:           limitOverflow(httpapi.CheckHost(http.NewCrossOriginProtection().Handler(handler), Hosts(ctx)...)),
+		Handler:           limitOverflow(httpapi.CheckHost(&originCheck{next: handler, trust: trustOf(ctx), log: log}, Hosts(ctx)...)),
 		Base:              ctx,
-		Log:               cmp.Or(httpserver.LogOf(ctx), slog.Default()),
+		Log:               log,
 		ReadHeaderTimeout: headerWaitMax,
 		ReadTimeout:       requestWaitMax,
 	})

@@ -18,6 +18,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net/http"
 	"sync"
 
 	"github.com/quorate/quorate"
@@ -40,6 +41,8 @@ type Server struct {
 	tls       *tls.Config       // of the ports for clients; nil without TLS
 	scheduler *backup.Scheduler // nil without a schedule
 	logQueues []*logqueue.Queue // of the loggers in config
+	// trusted accepts config.TrustedOrigins.
+	trusted *http.CrossOriginProtection
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -72,6 +75,10 @@ func New(service *quorate.Service, config Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{service: service, config: config, password: config.Password, changed: make(chan struct{})}
+	var err error
+	if s.trusted, err = trustOrigins(config.TrustedOrigins); err != nil {
+		return nil, err
+	}
 	s.queueLogs()
 	if err := s.schedule(); err != nil {
 		return nil, err
