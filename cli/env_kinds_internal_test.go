@@ -19,7 +19,7 @@ var flagsWithVariable = map[string]string{
 	"node": `advertise allow-anonymous alone backup-every backup-keep backup-replaces backup-sse backup-sse-kms-key-id backup-to
 		call-timeout config data-dir debug-addr election-timeout http http-host insecure join leader-priority log-file log-format
 		log-level log-retention name never-vote no-repair peer peer-ca peer-cert peer-key replace-after resp resp-max-clients
-		resp-password-file restore size-limit snapshot-entries tls-also-plain tls-cert tls-key trailing-entries verify-interval verify-rate`,
+		resp-password-file restore size-limit snapshot-entries tls-also-plain tls-cert tls-key trailing-entries trusted-origin verify-interval verify-rate`,
 	"connection": "addr http-addr password-file secret-file tls-ca username",
 	"timeout":    "timeout",
 	"output":     "output",

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/internal/sys/crosssite"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/server"
@@ -28,7 +29,9 @@ type serverFlags struct {
 	restore string // location of the backup for a new cluster
 	// httpHosts is names of the HTTP API, besides those in other flags.
 	httpHosts []string
-	resp      respFlags
+	// origins is server.Config.TrustedOrigins.
+	origins []string
+	resp    respFlags
 	// listeners is the listeners of the program, with the addresses in their flags.
 	listeners []server.Listener
 	security  securityFlags
@@ -55,6 +58,7 @@ func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp
 	flags.StringVar(&s.config.Advertise, "advertise", "", "address at which the other nodes reach this one (default: --peer)")
 	flags.StringVar(&s.config.Name, "name", "", "name of this node, unique in its cluster (default: its address)")
 	flags.StringSliceVar(&s.httpHosts, "http-host", nil, "more host names at which clients reach this node, such as the name of a proxy")
+	flags.StringSliceVar(&s.origins, "trusted-origin", nil, "other origins whose pages may write to the program's own web application, such as https://app.example.com")
 	flags.StringVar(&s.debug, "debug-addr", "", "address for go tool pprof, such as 127.0.0.1:7303; it has no login")
 	sizeLimitVar(flags, &s.config.ArgsBytesMax)
 	s.security.addTo(cmd)
@@ -107,6 +111,12 @@ func (s *serverFlags) check() (err error) {
 			return usage("--http-host: %v", err)
 		}
 	}
+	s.origins = slices.DeleteFunc(s.origins, func(text string) bool { return text == "" })
+	for i, text := range s.origins {
+		if s.origins[i], err = crosssite.ParseOrigin(text); err != nil {
+			return usage("--trusted-origin: %v", err)
+		}
+	}
 	return checkPorts(s.ports())
 }
 
@@ -129,7 +139,7 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 	}
 	p := s.program
 	config = server.Config{
-		Node: s.config, HTTP: s.http, Hosts: s.httpHosts,
+		Node: s.config, HTTP: s.http, Hosts: s.httpHosts, TrustedOrigins: s.origins,
 		RESP: s.resp.addr, Redis: p.table, RESPMaxClients: int(s.resp.maxClients),
 		Tasks: p.tasks, Listeners: s.listeners, Wrap: p.wrap,
 		CommandLine: func(resp string) *web.CommandLine {
