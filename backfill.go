@@ -31,7 +31,7 @@ type Backfill struct{ impl *core.Backfill }
 //   - the new form is a field in the backfill's own table;
 //   - the release that wrote them lacks the last fields of their table, and so counts as an earlier release;
 //   - their transaction also wrote the backfill's table, even if it wrote an unrelated row;
-//   - they are in a table of package kv or lease, or their release was built with Quorate v0.6.0 or earlier.
+//   - they are in a table of package kv or lease, or their release was built with a version of Quorate before v0.7.0.
 func NewBackfill[K, V any](table Table[K, V], name string, fn func(tx *Tx, key K, row V) error) Backfill {
 	return Backfill{core.NewBackfill(table.impl, name, backfillFunc(fn))}
 }

@@ -23,7 +23,7 @@ func Once(id CallID) Option { return func(c *Call) { c.ID = id } }
 // Idempotency-Key of a request. It can be up to 96 bytes long.
 //
 // An id belongs to the login and the caller (WithCaller) of its call, so a retry must have both unchanged.
-// In a cluster of v0.6.0 whose upgrade is not finished, all users share one space of ids.
+// Below cluster level 5, all users share one space of ids.
 type CallID string
 
 // Stale lets any node answer a query from its own state, without asking the leader, if that state

@@ -144,8 +144,6 @@ func (c *Client) reroute(ctx context.Context, calls []quorate.Call, replies []qu
 			replies[i].Err = again
 		case unreached != "":
 			replies[i].Err = withUnreached(err, unreached)
-		case quorate.CodeOf(err) == quorate.CodeInvalid && args.IsMarked(bridge.Raw(&calls[i]).Args):
-			replies[i].Err = withUpgradeAdvice(err)
 		}
 	}
 	// Each node can save the call only one pause, so repeated refusals cannot make the retry loop spin.
@@ -162,18 +160,6 @@ func withUnreached(err error, addr string) error {
 	noted := *refused
 	noted.Message += "; the member at " + addr + " could not be asked"
 	return core.WithCause(&noted, core.ErrMemberUnreached)
-}
-
-// withUpgradeAdvice explains the refusal of a marked call. Package args appends a mark to the arguments of a call that Quorate
-// v0.6.0 would misread, so that v0.6.0 refuses it. The error of v0.6.0 only lists the arguments that it expects.
-func withUpgradeAdvice(err error) error {
-	refused, ok := errors.AsType[*quorate.Error](err)
-	if !ok {
-		return err
-	}
-	noted := *refused
-	noted.Message += "; a node of Quorate v0.6.0 refuses this call because it could replace a zero by a default: upgrade such nodes first"
-	return &noted
 }
 
 // awaitOtherMember dials the members that have no connection, and waits until some connected node may accept the calls, no dial

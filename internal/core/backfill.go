@@ -116,8 +116,7 @@ func DeclareBackfills(tx *Handle, declare func(key []byte)) {
 	}
 }
 
-// declaration returns the key that declares a backfill. A repair has another key, so that a leader of release v0.6.0, which
-// does not know RepairedPrefix, restarts the backfill.
+// declaration returns the key that declares a backfill. A repair has another key, which is part of the stored format.
 func declaration(id index.ID, repairs bool) []byte {
 	if repairs {
 		return append(id.DeclaredKey(), 0)

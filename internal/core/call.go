@@ -56,11 +56,7 @@ func (c *Call) Decode(name string) (operation any) {
 	if c.Op == nil || c.Op.decode == nil || c.Raw.Guessed || c.Op.service.CheckShapes(name, c) != nil {
 		return nil
 	}
-	list, err := c.Op.ArgsOf(c)
-	if err != nil {
-		return nil
-	}
-	operation, err = c.Op.decode(list)
+	operation, err := c.Op.decode(c.Raw.Args)
 	if err != nil {
 		return nil
 	}
@@ -104,11 +100,7 @@ func (s *Service) CheckAndDecode(name, id, caller string, call *Call) (*Operatio
 	if err := s.checkCallSize(call); err != nil {
 		return op, nil, err
 	}
-	list, err := op.ArgsOf(call)
-	if err != nil {
-		return op, nil, err
-	}
-	decoded, err := op.checkArgs(list)
+	decoded, err := op.checkArgs(call.Raw.Args)
 	return op, decoded, err
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // A row with a hidden field is exported as its stored bytes, which have no names. So the first such line of a table has the shape
-// of the table, in a member that release v0.6.0 skips:
+// of the table, in the member note:
 //
 //	{"table":"users","key":"ann","row":{…},"stored_row":"AQNhbm4=","row_sum":"…","note":{"shape":{"version":1,"key":{…},"row":{…}}}}
 const shapeNote = `,"note":{"shape":`

@@ -79,9 +79,6 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 		op.err = err
 		return op
 	}
-	if !isBuiltIn(op.kind) { // no built-in field has become a pointer
-		codec = codec.WithMarks(op.kind)
-	}
 	binder := args.NewBinder(kind, codec)
 	op.info.Signature = args.NewSignature(codec, result, schema)
 	op.info.UserCode = userCodeOf(op.kind, result, binder.Validates())

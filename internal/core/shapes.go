@@ -97,24 +97,6 @@ func (s *Service) CheckShapes(name string, call *Call) error {
 	return ShapeConflict(name, call.Raw.Args, sent, shape.Untold, s.CallShapes())
 }
 
-// ArgsOf returns the arguments of a call as this release encodes them. The call keeps those of its sender, because they
-// identify a retry, and because this node may forward the call to a leader of the sender's release.
-func (o *Operation) ArgsOf(call *Call) ([][]byte, error) {
-	sent := call.Raw.Shapes
-	if sent == nil {
-		return call.Raw.Args, nil
-	}
-	plain := sent.PlainArguments(o.service.CallShapes())
-	if len(plain) == 0 {
-		return call.Raw.Args, nil
-	}
-	list, err := args.FromPreviousRelease(o.info.Signature.Codec, o.name, call.Raw.Args, func(qualified string) *shape.Type {
-		name, _ := SplitName(qualified)
-		return plain[name]
-	})
-	return list, ArgsError(err)
-}
-
 // ShapeConflict returns why an executor would misread the call with a name and some arguments, or nil. An operation that the
 // shapes of its sender lack is taken to have the assumed ones.
 func ShapeConflict(operation string, list [][]byte, sent, assumed, executor *shape.Calls) error {

@@ -48,7 +48,7 @@ const (
 	// ForInput loses nothing, whether the line is restored or its JSON is typed again.
 	ForInput
 	// ForExportOfParts is ForExport for the rows in which the library keeps a part of a key, such as a large collection. They have
-	// no fields that a reader could use, so they get no JSON beside their stored bytes, and release v0.6.0 restores them.
+	// no fields that a reader could use, so they get no JSON beside their stored bytes.
 	ForExportOfParts
 )
 

@@ -14,7 +14,6 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
-	"github.com/quorate/quorate/internal/types/args"
 )
 
 // Below level.UserReplies, all users share one space of ids: a reply is in the Replies space under its id alone, and no session
@@ -78,7 +77,7 @@ func (r *runner) mayBeEncodedAnew(call *quorate.Call) bool {
 		return false // the call cannot run
 	}
 	info := bridge.Operation(op).Info()
-	return info.UserCode&core.InArguments != 0 || args.MayDifferFromPreviousRelease(info.Signature.Codec, bridge.Raw(call).Args)
+	return info.UserCode&core.InArguments != 0
 }
 
 // mayContainCaller reports whether an id has the form of httpapi.CallID, a hash that covers its caller. The reply under such an

@@ -35,10 +35,8 @@ func (m *Machine) ReadIn(tx *core.Handle, calls []quorate.Call) []quorate.Reply 
 				return err
 			}
 			view.At().ResultMax = callreply.ResultMax(call, false) // the limit of the transaction is for its own reply
-			args, err := bridge.Operation(op).ArgsOf(bridge.Call(call))
-			if err == nil {
-				value, err = bridge.Operation(op).Run(view, args)
-			}
+			var err error
+			value, err = bridge.Operation(op).Run(view, bridge.Raw(call).Args)
 			return err
 		})
 		replies[i] = m.newReply(call, tx.At().RevisionBefore(), value, err)

@@ -196,10 +196,7 @@ func (q *queries) abortRest(err error) {
 
 // runQuery runs a query with a new handle. It does not return if the call is abandoned.
 func (q *queries) runQuery(op *quorate.Operation, call *quorate.Call) (quorate.Value, error) {
-	args, err := bridge.Operation(op).ArgsOf(bridge.Call(call))
-	if err != nil {
-		return quorate.Value{}, err
-	}
+	args := bridge.Raw(call).Args
 	view := q.handles.next(op, len(q.calls)-len(q.replies))
 	q.at.Guard, q.at.Operation = q.machine.guard, call.Name
 	q.at.ResultMax = callreply.ResultMax(call, false)

@@ -361,10 +361,7 @@ func (r *runner) conclude(call *quorate.Call, value quorate.Value, err error) qu
 
 // runOperation runs an operation with a new handle. It does not return if the call is abandoned.
 func (r *runner) runOperation(op *quorate.Operation, call *quorate.Call) (value quorate.Value, err error) {
-	args, err := bridge.Operation(op).ArgsOf(bridge.Call(call))
-	if err != nil {
-		return quorate.Value{}, err
-	}
+	args := bridge.Raw(call).Args
 	state := core.State(r.guard)
 	if r.waiter != nil {
 		state = r.waiter.state // also records the keys that the waiter reads, so that a write to them can wake it

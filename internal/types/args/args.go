@@ -139,8 +139,6 @@ type StructCodec struct {
 	// defaulted is the number of fields up to the last one with a default. They are set even if
 	// a call has fewer arguments.
 	defaulted int
-	// marking is zero unless the codec is a result of WithMarks.
-	marking marking
 }
 
 // field is one argument of an operation.
@@ -224,7 +222,7 @@ func (c *StructCodec) lastShown() *field {
 	return &c.fields[c.shown[len(c.shown)-1]]
 }
 
-// ErrNoUnit refuses the default of a time.Duration that is a bare number. Releases up to v0.6.0 read it as nanoseconds.
+// ErrNoUnit refuses the default of a time.Duration that is a bare number, which could mean nanoseconds as well as seconds.
 var ErrNoUnit = errors.New("its default has no unit")
 
 func fieldOf(from jsonwire.Field) (field, error) {
@@ -281,7 +279,7 @@ func (c *StructCodec) FromStruct(operation reflect.Value) (_ [][]byte, err error
 		}
 		args = append(args, arg)
 	}
-	return append([][]byte{}, c.finish(args)...), nil
+	return append([][]byte{}, trim(args)...), nil
 }
 
 // format returns the argument for a value of the field, or nil if it is missing.
@@ -323,6 +321,17 @@ func trim(args [][]byte) [][]byte {
 		args = args[:len(args)-1]
 	}
 	return args
+}
+
+// withoutMark returns arguments without the mark that may follow the last field: an empty collection, and then a missing argument.
+// No other list of arguments ends with a missing one.
+//
+// Mixed(v0.7.0): callers of that release append the mark to some calls that have a pointer with a default.
+func withoutMark(list [][]byte) [][]byte {
+	if n := len(list); n >= 2 && list[n-1] == nil && string(list[n-2]) == emptyCollection {
+		return trim(list[:n-2])
+	}
+	return list
 }
 
 // checkCount checks that no required argument is missing, and that there are not too many.
@@ -376,7 +385,7 @@ func (c *StructCodec) FromText(operation string, text [][]byte) ([][]byte, error
 			return nil, err
 		}
 	}
-	return c.finish(args), nil
+	return trim(args), nil
 }
 
 // listFromText returns the argument of a list from the text of its elements. It ignores nil ones.

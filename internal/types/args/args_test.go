@@ -17,7 +17,6 @@ import (
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
 
@@ -90,9 +89,7 @@ func FuzzArgs(f *testing.F) {
 			}
 			return
 		}
-		if isMarked(args) {
-			args = args[:len(args)-2]
-		} else if len(args) > 0 && args[len(args)-1] == nil {
+		if len(args) > 0 && args[len(args)-1] == nil {
 			t.Fatalf("%q ends with omitted arguments: %q", body, args)
 		}
 		first := mustFill(t, args)
@@ -372,6 +369,3 @@ func TestArgs_FromJSON_Whitespace(t *testing.T) {
 		}
 	}
 }
-
-// isMarked reports whether arguments end with the mark of an explicit zero.
-func isMarked(list [][]byte) bool { return args.IsMarked(list) }

@@ -59,8 +59,8 @@ func validationOf(t reflect.Type) validation {
 	return noValidation
 }
 
-// HasOnlyCheck reports whether a type has a method Check() error and no Validate. Releases up to v0.6.0 called that method in
-// place of Validate, so accepting the type would drop a check of arguments without a word.
+// HasOnlyCheck reports whether a type has a method Check() error and no Validate. That method is never called, so accepting
+// the type would drop a check of arguments without a word.
 func HasOnlyCheck(t reflect.Type) bool {
 	checker := reflect.TypeFor[interface{ Check() error }]()
 	return validationOf(t) == noValidation && (t.Implements(checker) || reflect.PointerTo(t).Implements(checker))

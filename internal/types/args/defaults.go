@@ -25,8 +25,8 @@ func (c *StructCodec) CheckDefaults() error {
 	return nil
 }
 
-// checkDefaultText refuses a default that would be refused, or be another value, if a caller typed it. Releases up to v0.6.0
-// read a default in the plain form first, so following the unmarshaler would change the value in silence.
+// checkDefaultText refuses a default that would be refused, or be another value, if a caller typed it. A default is read in
+// the plain form first, so it could otherwise differ from the same text in a call.
 func (f *field) checkDefaultText() error {
 	onlyMarksOptional := !f.tellsAbsent() && !f.hasDefaultOtherThanZero()
 	if f.defaultArg == nil || onlyMarksOptional || !gotype.HasUnmarshalers(f.typ) {

@@ -162,7 +162,7 @@ func (d Draft) over(list [][]byte) (_ [][]byte, err error) {
 			list[i] = now
 		}
 	}
-	return whole.finish(list), nil
+	return trim(list), nil
 }
 
 // isMadeOf reports whether arg is what the field, of the type t, is encoded as once it is set from given and from defaults.

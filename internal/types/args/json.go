@@ -24,7 +24,7 @@ func (c *StructCodec) fromObject(operation string, object jsonwire.Value) ([][]b
 	if err != nil {
 		return nil, err
 	}
-	return c.finish(args), nil
+	return trim(args), nil
 }
 
 // argOf returns the argument for the JSON of the field at a position.

@@ -115,7 +115,7 @@ func TestPlan_OtherType_Panics(t *testing.T) {
 	}
 }
 
-// BenchmarkRow compares the plans with the codec of v0.6.0.
+// BenchmarkRow compares the plans with the reference codec.
 func BenchmarkRow(b *testing.B) {
 	for _, row := range []any{int64(300), anOrder, aProfile, lines(500)} {
 		v, plan, encoded := stored(row)

@@ -138,16 +138,6 @@ func (d drawer) edited(t reflect.Type) reflect.Type {
 	return structOf(pick(d, types, types[:d.IntN(len(types))], append(slices.Clip(types), d.typ(1), d.typ(1))))
 }
 
-// withoutPointers returns the type without some of the pointers in its fields.
-func (d drawer) withoutPointers(t reflect.Type) reflect.Type {
-	return rebuilt(t, func(inner reflect.Type) reflect.Type {
-		if t.Kind() == reflect.Struct && inner.Kind() == reflect.Pointer && d.IntN(3) > 0 {
-			inner = inner.Elem()
-		}
-		return d.withoutPointers(inner)
-	})
-}
-
 // text draws lengths around those at which the encoding or the sharing of memory changes.
 func (d drawer) text() string {
 	text := make([]byte, pick(d, 0, 0, 1, 2, d.IntN(20), d.IntN(20), 63+d.IntN(3), 126+d.IntN(4)))

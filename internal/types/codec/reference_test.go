@@ -16,11 +16,10 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/codec/testdata/reference"
-	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/values"
 )
 
-// These tests compare the plans with the codec of v0.6.0, which also reads the rows of all earlier releases.
+// These tests compare the plans with a codec that reads and writes through package reflect.
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -156,23 +155,20 @@ func TestRow_RandomTypes_AsReference(t *testing.T) {
 func TestValue_RandomTypes_AsReference(t *testing.T) {
 	eachDrawer(t, func(d drawer) {
 		typ := d.typ(d.IntN(4))
-		sentType := d.withoutPointers(typ)
-		v := d.value(sentType)
-		if rowPairOf(sentType).mustWriteAlike(t, v, []byte{0}) == nil {
+		v := d.value(typ)
+		if rowPairOf(typ).mustWriteAlike(t, v, []byte{0}) == nil {
 			return // an adapter refuses it
 		}
-		own, old := codec.ValueOf(sentType), reference.ValueOf(sentType)
+		own, old := codec.ValueOf(typ), reference.ValueOf(typ)
 		sent := old.Append(nil, v)
 		if got := own.Append(nil, v); !bytes.Equal(got, sent) || own.IsZero(v) != old.IsZero(v) {
-			t.Fatalf("the %s %+v is written as %x and IsZero is %v, want %x", sentType, v, got, own.IsZero(v), sent)
+			t.Fatalf("the %s %+v is written as %x and IsZero is %v, want %x", typ, v, got, own.IsZero(v), sent)
 		}
-		sentShape := shape.Of(sentType)
-		own, old = codec.ValueWithoutPointers(typ, sentShape), reference.ValueWithoutPointers(typ, sentShape)
 		for _, b := range [][]byte{sent, sent, d.damaged(sent), d.damaged(sent)} {
 			got, want, elementsMax := reflect.New(typ).Elem(), reflect.New(typ).Elem(), pick(d, 3, 1<<20, 1<<20)
 			err, wantErr := own.Read(b, got, elementsMax), old.Read(b, want, elementsMax)
 			if fmt.Sprint(err) != fmt.Sprint(wantErr) || err == nil && !same(got, want) {
-				t.Fatalf("the %s %x is read as the %s\n%+v, %v, want\n%+v, %v", sentType, b, typ, got, err, want, wantErr)
+				t.Fatalf("the %s %x is read as\n%+v, %v, want\n%+v, %v", typ, b, got, err, want, wantErr)
 			}
 		}
 	})

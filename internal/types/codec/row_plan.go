@@ -20,8 +20,6 @@ type plan struct {
 	hasText bool
 	// hasMaps is true if the zero value contains a map, which must be made if the value is missing.
 	hasMaps bool
-	// nilIfZero is true for a pointer that is read from the bytes of its element: see ValueWithoutPointers.
-	nilIfZero bool
 
 	// element is the plan for the elements of a list or map, the target of a pointer, or what an adapter stores.
 	element *plan

@@ -93,14 +93,12 @@ func (p *plan) readStruct(r *Reader, to unsafe.Pointer) {
 }
 
 func (p *plan) readPointer(r *Reader, to unsafe.Pointer) {
-	if !p.nilIfZero && !r.flag() {
+	if !r.flag() {
 		return
 	}
 	target := reflect.New(p.element.typ).UnsafePointer()
 	p.element.read(r, target)
-	if !p.nilIfZero || !p.element.isZero(target) {
-		*(*unsafe.Pointer)(to) = target
-	}
+	*(*unsafe.Pointer)(to) = target
 }
 
 // readElements decodes the elements of an array from one index up to another.

@@ -31,7 +31,7 @@ type Position struct {
 	// next is the key at which the pass continues. end follows the last key that existed at its first step, and is empty before that
 	// step. Neither has the prefix of the keys.
 	next, end []byte
-	// inherited is true if release v0.6.0 or an earlier one has led since the pass began.
+	// Stored(v0.6.0): inherited is true if that release or an earlier one has led since the pass began.
 	inherited bool
 }
 
@@ -133,7 +133,7 @@ func (w Walker) Advance(state State, prefix string, p *Position) (reachedEnd, wa
 
 func successor(key []byte) []byte { return append(slices.Clone(key), 0) }
 
-// Release v0.6.0 stores only Done and next, in formats that leave no room for more. The rest of a position is its extent:
+// Stored(v0.6.0): that release stores only Done and next, in formats that leave no room for more. The rest of a position is its extent:
 //
 //	00 "ix/r" 00 00 owner  ->  inherited u8, total, end
 //

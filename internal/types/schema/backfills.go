@@ -12,7 +12,7 @@ import (
 
 // A backfill derives a new form of data from an old form. If a later release writes only the new form and is rolled back, the
 // backfill would replace those writes by what it derives from the outdated old form. The record of a backfill has the evidence
-// for that, and outlives the releases that declare the backfill. Release v0.6.0 ignores it:
+// for that, and outlives the releases that declare the backfill:
 //
 //	00 "sh/b" table 00 name  ->  Backfill as JSON
 const backfillPrefix = Prefix + "b"

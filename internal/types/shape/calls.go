@@ -26,8 +26,6 @@ type Calls struct {
 	schema  *Schema
 	encoded []byte
 	digest  string
-	// plainDefaults is true for shapes that may be those of v0.6.0, in which a field with a default needs no pointer.
-	plainDefaults bool
 	// compared caches the last result of Conflicts.
 	compared atomic.Pointer[comparison]
 }
@@ -35,19 +33,15 @@ type Calls struct {
 type comparison struct {
 	executor  string // its digest
 	conflicts map[string]error
-	// plain has the sent arguments of each operation in which the executor has added pointers.
-	plain map[string]*Type
 }
 
 // sentCalls is the JSON of Calls.
 type sentCalls struct {
 	Schema
-	// Marked has the operations whose arguments have pointers with defaults. v0.6.0 ignores this member. It would refuse
-	// their calls for the changed shape, which is final. Instead it refuses them for the mark that they all have, and
-	// then hands over the leadership: see package args.
+	// Mixed(v0.7.0): that release sends the operations whose arguments have pointers with defaults under this name.
 	Marked map[string]Operation `json:"marked,omitempty"`
-	// PointerDefaults tells these shapes from those of v0.6.0. It is set only if an argument contains a struct, since nothing
-	// else is ever converted.
+	// Mixed(v0.7.0): without this flag, that release converts a nested field that is a pointer only in its own shapes, and
+	// replaces the field's zero by its default. The flag is set if an argument contains a struct.
 	PointerDefaults bool `json:"pointer_defaults,omitempty"`
 }
 
@@ -56,19 +50,18 @@ var Untold = NewCalls(new(Schema))
 
 // NewCalls returns the calls of the operations and the watches of the tables in a schema.
 func NewCalls(s *Schema) *Calls {
-	sent := sentCalls{Schema: *s, Marked: make(map[string]Operation)}
-	sent.Operations = maps.Clone(s.Operations)
-	for name, op := range s.Operations {
+	sent := sentCalls{Schema: *s}
+	for _, op := range s.Operations {
 		if slices.ContainsFunc(op.Arguments.Fields, func(f Field) bool { return f.Type.containsStruct() }) {
 			sent.PointerDefaults = true
-		}
-		if op.Arguments.HasPointersWithDefaults() {
-			sent.Marked[name] = op
-			delete(sent.Operations, name)
 		}
 	}
 	encoded, _ := json.Marshal(sent) // a schema has nothing that JSON lacks
 	return &Calls{schema: s, encoded: encoded, digest: digestOf(encoded)}
+}
+
+func (t *Type) containsStruct() bool {
+	return t.Kind == Struct || t.Elem != nil && t.Elem.containsStruct()
 }
 
 // DecodeCalls is the reverse of Digest and Encoded.
@@ -89,7 +82,7 @@ func DecodeCalls(digest string, encoded []byte) (*Calls, error) {
 	if !s.validWith(func(t *Type) bool { return t.fits(sentDepthMax) }) {
 		return nil, fmt.Errorf("the shapes have a type that is nested more than %d deep, or a name of more than %d bytes", sentDepthMax, sentNameBytesMax)
 	}
-	return &Calls{schema: s, encoded: slices.Clone(encoded), digest: digest, plainDefaults: !sent.PointerDefaults}, nil
+	return &Calls{schema: s, encoded: slices.Clone(encoded), digest: digest}, nil
 }
 
 func digestOf(encoded []byte) string {
@@ -128,15 +121,6 @@ func (c *Calls) Conflicts(executor *Calls) map[string]error {
 	return c.compareWith(executor).conflicts
 }
 
-// PlainArguments returns the shapes of the arguments that an executor must convert, by operation, because it has added
-// pointers to them since v0.6.0. The map is usually empty, and must not be modified.
-func (c *Calls) PlainArguments(executor *Calls) map[string]*Type {
-	if !c.plainDefaults {
-		return nil
-	}
-	return c.compareWith(executor).plain
-}
-
 var noDifference = new(comparison)
 
 func (c *Calls) compareWith(executor *Calls) *comparison {
@@ -146,20 +130,14 @@ func (c *Calls) compareWith(executor *Calls) *comparison {
 	if known := c.compared.Load(); known != nil && known.executor == executor.digest {
 		return known
 	}
-	result := &comparison{executor: executor.digest, conflicts: make(map[string]error), plain: make(map[string]*Type)}
+	result := &comparison{executor: executor.digest, conflicts: make(map[string]error)}
 	for name, own := range executor.schema.Operations {
 		sent, ok := c.schema.Operations[name]
 		if !ok {
 			continue
 		}
-		arguments := sent.Arguments
-		if c.plainDefaults {
-			sent.Arguments = arguments.withPointersOf(own.Arguments)
-		}
 		if err := compareCalls(sent, own); err != nil {
 			result.conflicts[name] = fmt.Errorf("operation %s differs between the caller's release and the one that would execute it: %w", name, err)
-		} else if sent.Arguments != arguments {
-			result.plain[name] = arguments
 		}
 	}
 	c.compared.Store(result)

@@ -9,8 +9,8 @@ import (
 // CompareRows and CompareKeys decide whether a release can decode stored bytes. This file decides whether the values then mean
 // what they meant: a field continues only under one of its two names, and a number or a string keeps its unit or syntax.
 //
-// The meaning of a type is marked inside its record, and not under a key of its own. A leader of v0.6.0 may change the type, and
-// then removes the mark, which would otherwise be wrong.
+// The meaning of a type is marked inside its record, and not under a key of its own. A leader that does not know a mark may change
+// the type, and then removes the mark, which would otherwise be wrong.
 
 // plainMeaning is the Type.Means of a type that is not in fixedMeanings.
 const plainMeaning = "plain"
@@ -119,7 +119,9 @@ func (f Field) takesOver(old Field) bool {
 	return f.Name == "" || old.lastName() == "" || bothEmbedded || f.continues(old)
 }
 
-// mayBeEmbedded is isEmbedded, and also true for a struct in a shape without marks: that of a watcher, or a record of v0.6.0.
+// mayBeEmbedded is isEmbedded, and also true for a struct in a shape without marks, such as the shape of a watcher.
+//
+// Stored(v0.6.0): the records of that release have no marks either.
 func (f Field) mayBeEmbedded() bool {
 	return f.isEmbedded() || f.Type.Kind == Struct && f.Type.meaning() == ""
 }

@@ -188,15 +188,14 @@ func compareTables(stored, own Table) error {
 	return nil
 }
 
-// ChangedOperations returns an error for each operation whose arguments a release reads otherwise. It accepts the
-// pointers that a default needs since v0.6.0.
+// ChangedOperations returns an error for each operation whose arguments a release reads otherwise.
 func (s *Schema) ChangedOperations(release *Schema) (changes []error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Operations)) {
 		own, declared := release.Operations[name]
 		if !declared {
 			continue
 		}
-		if err := CompareArguments(s.Operations[name].Arguments.withPointersOf(own.Arguments), own.Arguments); err != nil {
+		if err := CompareArguments(s.Operations[name].Arguments, own.Arguments); err != nil {
 			changes = append(changes, fmt.Errorf("operation %s: in its arguments, %w: restore the field, or give the operation a new name", name, err))
 		}
 	}

@@ -27,8 +27,9 @@ const (
 	marshalsOther  = "json"
 )
 
-// FieldSource is like TypeSource, for a field. The record of a table or index has Hidden and Embedded too, unless a leader of
-// release v0.6.0 has written it.
+// FieldSource is like TypeSource, for a field. The record of a table or index has Hidden and Embedded too.
+//
+// Stored(v0.6.0): a record of that release has neither.
 type FieldSource struct {
 	// Neither a Hidden nor an Embedded field is a member in JSON, but the fields of an embedded struct are.
 	Hidden   bool `json:"hidden,omitempty"`

@@ -48,7 +48,7 @@ type Type struct {
 	Elem      *Type  `json:"elem,omitempty"`
 	Form      string `json:"form,omitempty"` // of an adapted type: see gotype.Adapter
 	// Means occurs only in the record of a table or index, for an integer, a string, a struct or an adapted type. It is the name
-	// of the type if that is one of fixedMeanings, and otherwise plainMeaning. A leader of release v0.6.0 removes it.
+	// of the type if that is one of fixedMeanings, and otherwise plainMeaning.
 	Means string `json:"means,omitempty"`
 	TypeSource
 	Fields []Field `json:"fields,omitempty"`

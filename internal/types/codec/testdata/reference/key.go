@@ -1,4 +1,4 @@
-// Package reference is the codec of v0.6.0, which reads and writes through package reflect. Tests compare package codec
+// Package reference is a codec that reads and writes through package reflect. Tests compare package codec
 // with it, so it does not follow changes of that package.
 package reference
 
