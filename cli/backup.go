@@ -9,12 +9,10 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/sys/atomicfile"
 	"github.com/quorate/quorate/node"
 )
@@ -170,8 +168,6 @@ func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.Read
 	if err != nil {
 		return nil, failed("%v", err)
 	}
-	// Without this header, a node of release v0.6.0 scans its keys first, and sends the lowest format that they allow.
-	request.Header.Set(level.Header, strconv.Itoa(level.Max))
 	response, err := r.sendHTTP(m, request, r.timeout)
 	if err != nil {
 		return nil, unavailable(false, "%s did not send a backup: %v", m.Name, err)

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -45,11 +44,6 @@ func changeQuestion(words ...string) question {
 	}
 }
 
-// isUnknownSubcommand reports whether a node runs a release that lacks the subcommand of QUORATE.
-func isUnknownSubcommand(r *refusal) bool {
-	return strings.HasPrefix(r.answer.Text(), "ERR "+resp.UnknownSubcommandText)
-}
-
 // attemptError converts an error of askEach. It has CodeUnavailable if another attempt may help.
 func attemptError(err error, unknown bool) *quorate.Error {
 	e := &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: unknown, Message: err.Error()}
@@ -61,9 +55,6 @@ func attemptError(err error, unknown bool) *quorate.Error {
 		e.Message = strings.TrimPrefix(refused.answer.Text(), prefix+" ")
 		if prefix != "UNKNOWN" && prefix != "TRYAGAIN" {
 			e.Code = quorate.CodeFailed
-		}
-		if isUnknownSubcommand(refused) {
-			e.Message = fmt.Sprintf("the node at %s runs an older release, which lacks this command: upgrade the cluster first", refused.addr)
 		}
 	}
 	return e

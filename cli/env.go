@@ -69,9 +69,6 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 			}
 			return err
 		}
-		if err := p.refuseRetiredCertificate(cmd.Flags()); err != nil {
-			return err
-		}
 		if check == nil {
 			return cobra.ArbitraryArgs(cmd, words)
 		}
@@ -129,9 +126,6 @@ func (p *program) fromEnvironment(cmd *cobra.Command, words []string) (err error
 
 func (p *program) setFromVariable(f *pflag.Flag) error {
 	variable := p.variable(f.Name)
-	if err := p.refuseBuiltInVariable(f.Name, variable); err != nil {
-		return err
-	}
 	value := os.Getenv(variable)
 	if value == "" {
 		return nil
@@ -162,7 +156,7 @@ func (p *program) refuseVariable(name, replacement string) error {
 	if value := os.Getenv(variable); value != "" && !isServiceLink(variable, value) {
 		return refusedVariable(variable, replacement)
 	}
-	return p.refuseBuiltInVariable(name, replacement)
+	return nil
 }
 
 func refusedVariable(variable, replacement string) error {

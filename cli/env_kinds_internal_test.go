@@ -182,3 +182,9 @@ func TestUnknownVariables(t *testing.T) {
 		})
 	}
 }
+
+// isField reports whether a flag sets a field of an operation.
+func isField(f *pflag.Flag) bool {
+	_, ok := f.Value.(*argumentFlag)
+	return ok
+}

@@ -180,11 +180,7 @@ func (in *initFlags) askRedisPort(ctx context.Context, addr string, timeout time
 		return result, false, nil
 	}
 	unknown := mayHaveArrived(err)
-	refused, isRefusal := errors.AsType[*refusal](err)
-	if isRefusal && isUnknownSubcommand(refused) {
-		return result, false, quorate.Errorf(quorate.CodeFailed, "the node at %s runs an older release, which has no init: "+
-			"an existing cluster needs none, and all first nodes of a new cluster must run this release", addr)
-	}
+	_, isRefusal := errors.AsType[*refusal](err)
 	kind := d.kindOf(addr)
 	if kind == closedPort {
 		return result, false, quorate.Errorf(quorate.CodeUnavailable, "nothing answers at %s: start the nodes with serve --join, and check --addr", addr)

@@ -2,14 +2,11 @@ package cli_test
 
 import (
 	"context"
-	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
 )
@@ -46,41 +43,6 @@ func TestInit_SaysTheOutcome(t *testing.T) {
 			}
 		})
 	}
-}
-
-// serveOlderNode answers like a node of v0.6.0.
-func serveOlderNode(l net.Listener) {
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
-		commands := resp.NewReplyReader(conn, resp.DefaultReplyLimits())
-		for command, err := commands.Read(); err == nil; command, err = commands.Read() {
-			reply := "-ERR unknown subcommand. Try QUORATE HELP.\r\n"
-			if command.List()[1].Text() == "CLUSTER" {
-				reply = "*1\r\n$2\r\nc1\r\n"
-			}
-			_, _ = conn.Write([]byte(reply)) // the next Read fails too
-		}
-		conn.Close()
-	}
-}
-
-func TestInit_OlderRelease(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		l := listen(t)
-		var serving sync.WaitGroup
-		serving.Go(func() { serveOlderNode(l) })
-		defer serving.Wait()
-		defer l.Close()
-		for _, line := range []string{"init", "members set-voters 5"} {
-			got := runWithoutRetries(t, append(strings.Fields(line), "--addr", l.Addr().String())...)
-			if got.exit != 1 || !strings.Contains(got.log, "runs an older release") {
-				t.Errorf("%s: %+v", line, got)
-			}
-		}
-	})
 }
 
 // Init is an operation with the name of the built-in command.

@@ -21,9 +21,6 @@ func (p *program) refuseMistakes(given *argumentFlags) {
 		if err := given.refuseSlips(words); err != nil {
 			return err
 		}
-		if err := p.refuseStringForm(given, words); err != nil {
-			return err
-		}
 		return run(cmd, words)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A file gives the password that v0.6.0 reads in it, or is refused: the hash of a user is of those bytes.
+// A file gives the password that every release reads in it, or is refused: the hash of a user is of those bytes.
 func TestReadPassword_SameBytesOrRefused(t *testing.T) {
 	const notText, empty = "save it as UTF-8", "is empty"
 	file := filepath.Join(t.TempDir(), "password")

@@ -13,8 +13,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/text/textfile"
 	repair "github.com/quorate/quorate/rows"
 	"github.com/quorate/quorate/values"
@@ -93,7 +91,7 @@ func (p *program) rowCommand(change *repair.Change, cmd *cobra.Command) *cobra.C
 		if len(words) > len(names) {
 			return unexpected(cmd, words[len(names)])
 		}
-		body, err := p.rowRequest(cmd.Name(), words, names, change)
+		body, err := p.rowRequest(words, names, change)
 		if err != nil {
 			return err
 		}
@@ -124,7 +122,7 @@ func (p *program) rowCommand(change *repair.Change, cmd *cobra.Command) *cobra.C
 }
 
 // rowRequest returns the body of the request for TABLE KEY [ROW]. names has the names of the words.
-func (p *program) rowRequest(verb string, words, names []string, change *repair.Change) ([]byte, error) {
+func (p *program) rowRequest(words, names []string, change *repair.Change) ([]byte, error) {
 	key, err := keyJSON(words[1])
 	if err != nil {
 		return nil, err
@@ -146,25 +144,13 @@ func (p *program) rowRequest(verb string, words, names []string, change *repair.
 		}
 	}
 	// The row may be large, so it is copied only once.
-	body := bytes.NewBuffer(make([]byte, 0, len(head)+len(completeGuard)+len(`,"row":`)+len(row)))
+	body := bytes.NewBuffer(make([]byte, 0, len(head)+len(`,"row":`)+len(row)))
 	body.Write(head[:len(head)-1])
-	if verb == "put" && !change.Overwrite && !change.IfAbsent && p.mayOmitFields(words[0], row) {
-		body.WriteString(completeGuard)
-	}
 	body.WriteString(`,"row":`)
 	if err := json.Compact(body, row); err != nil {
 		return nil, usage("%s is not JSON: %v", names[2], err)
 	}
 	return append(body.Bytes(), '}'), nil
-}
-
-// completeGuard is a field of a request that has no effect, but that a node of release v0.6.0 refuses, as it does any condition.
-// That release would set the omitted fields of a row to zero.
-const completeGuard = `,"if_absent":false`
-
-// mayOmitFields reports whether the JSON of a row may have a struct. Each release refuses an incomplete row of package kv.
-func (p *program) mayOmitFields(table string, row []byte) bool {
-	return bytes.ContainsRune(row, '{') && !core.HasRecords(bridge.Service(p.service), table)
 }
 
 // keyJSON returns the JSON of a typed key.

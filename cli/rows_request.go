@@ -61,14 +61,6 @@ func (r *clientFlags) sendRows(ctx context.Context, post rowsPost) (answer []byt
 			last.Message = "the HTTP API of " + members[0].Name + " does not serve this request: upgrade its program, or set httpapi.Config.Rows there"
 			continue
 		}
-		// Release v0.6.0 refuses a condition or completeGuard with these words. A member that is upgraded already takes them.
-		if last.Code == quorate.CodeInvalid && strings.Contains(last.Message, `json: unknown field "if`) {
-			last.Message = members[0].Name + " runs a release that checks no conditions on rows, and sets omitted fields to zero: upgrade one member"
-			if post.route == "put" {
-				last.Message += ", or give all fields and pass --overwrite, without a condition"
-			}
-			continue
-		}
 		if _, stranger := errors.AsType[strangerError](last); stranger {
 			continue
 		}

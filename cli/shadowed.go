@@ -155,9 +155,3 @@ func (p *program) reserveShadowing(root *cobra.Command) {
 		}
 	}
 }
-
-// isField reports whether a flag sets a field of the operation.
-func isField(f *pflag.Flag) bool {
-	_, ok := f.Value.(*argumentFlag)
-	return ok
-}

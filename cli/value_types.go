@@ -14,11 +14,7 @@ import (
 // addTypeFlags adds the flags that say of which type the values of a key-value command are. Without them, a value that
 // looks like an integer is one.
 func (g *argumentFlags) addTypeFlags() {
-	asString := "values are strings, even if they look like integers"
-	if g.op.Name() == "CAS" {
-		asString += "; give the current value with --expect"
-	}
-	g.addSwitch(&g.asStrings, "string", asString)
+	g.addSwitch(&g.asStrings, "string", "values are strings, even if they look like integers")
 	g.addSwitch(&g.asJSON, "json", `values are JSON, such as "7" or the output of get -o json`)
 }
 

@@ -239,7 +239,7 @@ func unknownCommand(args [][]byte, known bool) error {
 }
 
 func unknownSubcommand(cmd *command, args [][]byte) error {
-	return errorf(resp.UnknownSubcommandText+" '%s'. Try %s HELP.", cstring(args[1], unknownBytesMax), strings.ToUpper(cmd.name))
+	return errorf("unknown subcommand '%s'. Try %s HELP.", cstring(args[1], unknownBytesMax), strings.ToUpper(cmd.name))
 }
 
 // cstring returns what C would print of text: up to a zero byte, and at most n bytes.

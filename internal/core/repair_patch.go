@@ -61,12 +61,6 @@ func CheckComplete(s *Service, row Row, raw json.RawMessage, replaced Row) error
 	return patcher.CheckComplete(raw, old)
 }
 
-// HasRecords reports whether the rows of a table are keys of package kv.
-func HasRecords(s *Service, table string) bool {
-	t, _ := s.storedTable(table)
-	return t.hasTextRows()
-}
-
 // DecodeShown is DecodeLine for a line of ShowRow, which may have bytes that the table cannot decode.
 func DecodeShown(s *Service, line []byte) (Row, error) {
 	row, err := DecodeLine(s, line, 1)

@@ -7,6 +7,4 @@ const (
 	NotJoinedText = "has not joined a cluster yet"
 	// RequiresTLSText ends the reply to a client that connects without the TLS that the port requires.
 	RequiresTLSText = "requires TLS"
-	// UnknownSubcommandText follows the prefix ERR in the reply to a subcommand that the node's release lacks.
-	UnknownSubcommandText = "unknown subcommand"
 )

@@ -35,10 +35,6 @@ const (
 	Max = 5
 )
 
-// Header is the HTTP header in which the backup command declares the highest level whose backups it reads. This release
-// ignores it, but without it a node of v0.6.0 labels its backup with a lower level.
-const Header = "Quorate-Level-Max"
-
 // ErrNewer is wrapped by the errors for data of a newer release. Such data is not damaged, and must be
 // kept as it is.
 var ErrNewer = errors.New("written by a newer version of the program")

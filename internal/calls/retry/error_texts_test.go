@@ -20,7 +20,6 @@ func TestErrorTexts_AreThoseOfOlderReleases(t *testing.T) {
 		{retry.Unknown("why").Error(), "it is not known whether the call was applied: why"},
 		{resp.NotJoinedText, "has not joined a cluster yet"},
 		{resp.RequiresTLSText, "requires TLS"},
-		{resp.UnknownSubcommandText, "unknown subcommand"},
 	} {
 		if text.got != text.want {
 			t.Errorf("got the text %q, but v0.6.0 has %q", text.got, text.want)

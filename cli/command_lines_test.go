@@ -2,8 +2,6 @@ package cli_test
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"os"
 	"slices"
 	"strings"
@@ -51,8 +49,8 @@ func runLine(t *testing.T, service *quorate.Service, addr, line string) result {
 	return runService(t.Context(), t, service, "12", words...)
 }
 
-// Each form that release v0.6.0 accepted for older scripts is refused before any call, or means what it meant there.
-func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
+// Each command line makes the call that it says, or is refused before any call.
+func TestCommandLines_MeanWhatTheySay(t *testing.T) {
 	text, number := values.Bytes[string], values.Int
 	t.Chdir(t.TempDir())
 	for name, content := range map[string]string{"seven": "7", "txn": `{"then":[{"delete":{"key":"a"}}]}`} {
@@ -68,15 +66,9 @@ func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
 		refusal string // or a part of the error
 	}{
 		// Words with --string.
-		{line: "cas --string k 1 2", refusal: "write cas KEY NEW --expect OLD"},
-		{line: "cas --string=false k 1 2", refusal: "write cas KEY NEW --expect OLD"},
-		{line: "cas --string k 1 2 --escaped", refusal: "write cas KEY NEW --expect OLD"},
-		{line: "cas --string k 1 2 --ttl 1s", refusal: "write cas KEY NEW --expect OLD"},
-		{line: "put k @seven --string", refusal: "write - and redirect standard input; for the text, pass it with --value"},
-		{line: "put k @nowhere --string=false --ttl 1m --nx", refusal: "no longer names a file"},
-		{line: "cas k @seven --string", want: kv.Cas{Key: "k", Value: text("@seven")}},
-		{line: "mput a 1 b @seven --string", refusal: "pass it with --pairs"},
-		{line: "mput - 1 --string", refusal: "add --escaped"},
+		{line: "cas --string k 2 1", want: kv.Cas{Key: "k", Value: text("2"), Expect: new(text("1"))}},
+		{line: "put k @seven --string", want: kv.Put{Key: "k", Value: text("@seven")}},
+		{line: "mput a @seven --string", want: kv.MPut{Pairs: []quorate.Value{text("a"), text("@seven")}}},
 		{line: "put k --value @seven --string", want: kv.Put{Key: "k", Value: text("@seven")}},
 		{line: "put k @seven --string --escaped", want: kv.Put{Key: "k", Value: text("@seven")}},
 		{line: "put k @seven --string --keepttl", want: kv.Put{Key: "k", Value: text("@seven"), KeepTTL: yes}},
@@ -126,7 +118,6 @@ func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
 		{line: "QUORATE_LIMIT=2 scan", refusal: "QUORATE_LIMIT: unset it, and use --limit"},
 		{line: "QUORATE_VALUES=1 scan p --limit 1", refusal: "QUORATE_VALUES"},
 		{service: shop, line: "SHOP_NX=1 put k v", refusal: "SHOP_NX"},
-		{service: stock, line: "STOCK_STRING=1 put k 7", refusal: "STOCK_STRING"},
 		{line: "QUORATE_TTL=1h put k v --ttl 1m", want: kv.Put{Key: "k", Value: text("v"), TTL: minute}},
 		{line: "QUORATE_TTL=1h put k 7 1m", want: kv.Put{Key: "k", Value: number(7), TTL: minute}},
 		{line: "QUORATE_TTL=1h put k v --keepttl", refusal: "QUORATE_TTL"},
@@ -149,8 +140,6 @@ func TestRetiredForms_FailOrKeepTheirMeaning(t *testing.T) {
 		// A service that is only named kv.
 		{service: namesake, line: "export gold", refusal: "call-export"},
 		{service: namesake, line: "import -", refusal: `"import"`},
-		{service: namesake, line: "KV_ADDR=ADDR QUORATE_ADDR=ADDR call-export gold --timeout 1m", refusal: "QUORATE_ADDR: unset it, and use KV_ADDR"},
-		{service: namesake, line: "QUORATE_NX=1 put k v --timeout 1m", refusal: "QUORATE_NX"},
 		{service: namesake, line: "QUORATE_ADDR=invalid put k v --timeout 1m", want: Store{Key: "k", Value: text("v")}},
 	} {
 		t.Run(c.line, func(t *testing.T) {
@@ -184,43 +173,6 @@ func TestTypeFlags_InvalidCommandLines(t *testing.T) {
 	} {
 		if got := runLine(t, kv.Service, nobody(t), line); got.exit != 2 || !strings.Contains(got.log, want) {
 			t.Errorf("%s: exit %d, errors %q, want exit 2 and %q", line, got.exit, got.log, want)
-		}
-	}
-}
-
-// A node that ignored these variables would serve without TLS.
-func TestRetiredVariables_Certificate(t *testing.T) {
-	config, cert := mustCertify(t)
-	der, err := x509.MarshalPKCS8PrivateKey(config.Certificates[0].PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	key := mustWrite(t, "key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})))
-	check := func(service *quorate.Service, more ...string) result {
-		return runOf(t, service, append([]string{"config", "check", "--data-dir", "d", "--http", "127.0.0.1:1", "--peer", "127.0.0.1:2"}, more...)...)
-	}
-	t.Setenv("TICKETS_RESP_CERT", cert)
-	t.Setenv("TICKETS_RESP_KEY", key)
-	for want, got := range map[string]result{
-		"TICKETS_RESP_CERT: unset it, and use TICKETS_TLS_CERT": check(tickets),
-		"TICKETS_RESP_KEY: unset it, and use TICKETS_TLS_KEY":   check(tickets, "--tls-cert", cert),
-		"TICKETS_RESP_CERT":  runOf(t, tickets, "serve"),
-		"--resp-cert":        check(kv.Service, "--resp-cert", cert, "--resp-key", key),
-		`no key "resp-cert"`: check(kv.Service, "--config", mustWrite(t, "c.yaml", "resp-cert: '"+cert+"'")),
-	} {
-		if got.exit != 2 || !strings.Contains(got.log, want) {
-			t.Errorf("%+v, want exit 2 and %q", got, want)
-		}
-	}
-	if got := check(kv.Service); got.exit != 0 || strings.Contains(got.out, "tls") {
-		t.Errorf("with the variables of another program: %+v", got)
-	}
-
-	// Each current way to name a certificate has always won over them.
-	t.Setenv("TICKETS_TLS_KEY", key)
-	for _, more := range [][]string{{"--tls-cert", cert}, {"--config", mustWrite(t, "c.yaml", "tls-cert: '"+cert+"'")}} {
-		if got := check(tickets, more...); got.exit != 0 {
-			t.Errorf("with %s: %+v", more[0], got)
 		}
 	}
 }
