@@ -19,7 +19,7 @@ import (
 // Their calls have all rights, unless a handler in front of them names a user with auth.As. The routes of one Routes share a
 // budget of memory, so an application needs only one.
 type Routes struct {
-	mux    interface{ Handle(string, http.Handler) }
+	mux    *http.ServeMux
 	server *Server
 
 	mu sync.Mutex
@@ -27,9 +27,12 @@ type Routes struct {
 	declared []describedRoute
 }
 
-// NewRoutes returns an empty set of routes. It adds each route to mux, which is usually an *http.ServeMux, and passes the
-// calls to on.
-func NewRoutes(mux interface{ Handle(string, http.Handler) }, on quorate.Executor) *Routes {
+// NewRoutes returns an empty set of routes. It adds each route to mux, and passes the calls to on.
+//
+// With another router, such as gin, chi or echo, mount mux in that router, behind its middleware. A login there names the caller
+// with quorate.WithCaller in the context of the request. Check a value of the path in the function of its route, and not in such a
+// middleware: routers differ in how they split and decode a path.
+func NewRoutes(mux *http.ServeMux, on quorate.Executor) *Routes {
 	if mux == nil || on == nil {
 		panic("httpapi.NewRoutes needs a mux and an Executor, such as a node")
 	}

@@ -51,24 +51,18 @@ func serve(ctx context.Context, port net.Listener, db *node.Node) error {
 
 // newRouter returns the HTTP API of a node.
 func newRouter(db quorate.Executor) *gin.Engine {
-	router := gin.New()
-	router.Use(gin.Recovery())
-	routes := httpapi.NewRoutes(ginMux{router}, db)
+	mux := http.NewServeMux()
+	routes := httpapi.NewRoutes(mux, db)
 	httpapi.Handle(routes, "POST /put", anyone[Put])
 	httpapi.Handle(routes, "POST /get", anyone[Get])
 	httpapi.Handle(routes, "POST /delete", anyone[Delete])
 	httpapi.Handle(routes, "POST /inc", anyone[Inc])
+
+	router := gin.New()
+	router.Use(gin.Recovery())
+	router.Any("/*path", gin.WrapH(mux))
 	return router
 }
 
 // anyone takes the place of a login. All clients are one caller, so they share one space of idempotency keys.
 func anyone[Op any](*http.Request, *Op) (caller string, err error) { return "anyone", nil }
-
-// ginMux adds routes without wildcards to gin.
-type ginMux struct{ router *gin.Engine }
-
-// Handle adds a route with a pattern such as "POST /put".
-func (m ginMux) Handle(pattern string, handler http.Handler) {
-	method, path, _ := strings.Cut(pattern, " ")
-	m.router.Handle(method, path, gin.WrapH(handler))
-}
