@@ -41,6 +41,10 @@ func readBody(buffer *bytes.Buffer, r *http.Request, limit int64, memory *share.
 	return decodeBody(r, buffer.Bytes())
 }
 
+// errBodyTaken refuses a request that has a length, but whose body is empty when the route reads it.
+var errBodyTaken = quorate.Errorf(quorate.CodeInvalid, "the body has no text, although it has a length: "+
+	"a middleware that reads the body must put a copy into Request.Body")
+
 // decodeBody returns the text of a body in UTF-8.
 func decodeBody(r *http.Request, body []byte) ([]byte, error) {
 	if err := checkCharset(r, body); err != nil {

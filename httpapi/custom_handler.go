@@ -29,6 +29,9 @@ func ReadArgs(r *http.Request, operation any) (err error) {
 		if body, err = readBody(new(bytes.Buffer), &bounded, limit, nil); err != nil {
 			return err
 		}
+		if len(body) == 0 && r.ContentLength > 0 {
+			return errBodyTaken
+		}
 	}
 	if len(body) == 0 {
 		body = []byte("{}")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"slices"
 	"sync"
 
 	"github.com/quorate/quorate"
@@ -48,7 +47,8 @@ func NewRoutes(mux *http.ServeMux, on quorate.Executor) *Routes {
 //	}, "Name")
 //
 // The pattern is that of http.ServeMux, with the method POST, PUT, PATCH or DELETE, or GET for a query. A wildcard supplies
-// the field that has its name in JSON, unless that field is in sets. The other fields come from the JSON body, or with GET and
+// the field that has its name in JSON, unless that field is in sets. Any other wildcard is only for Request.PathValue, and must be
+// in sets itself, as "{site}". The other fields come from the JSON body, which may be missing if none is required, or with GET and
 // DELETE from query parameters.
 //
 // prepare, which may be nil, gets the request and the decoded arguments with their defaults, before Validate. Whatever it
@@ -56,8 +56,8 @@ func NewRoutes(mux *http.ServeMux, on quorate.Executor) *Routes {
 // such a field is refused, and Routes.OpenAPI leaves the field out.
 //
 // prepare returns the name of the caller, as for quorate.WithCaller, or "" to keep the caller in the context of the request. Each
-// caller has its own share of the limits and its own ids, which are those of CallID. Without a caller, a command that has an
-// Idempotency-Key is refused.
+// caller has its own share of the limits and its own ids, which are those of CallID. Requests without a caller share their ids, so
+// their Idempotency-Key must be random, and have at least the 32 digits of a UUID.
 //
 // An error refuses the request, with the status of its code: use quorate.CodeUnauthenticated for a missing login. A refused
 // request never gets a cached reply. If prepare names the caller and returns another error, the retry of a command that has
@@ -70,8 +70,8 @@ func NewRoutes(mux *http.ServeMux, on quorate.Executor) *Routes {
 //
 // # Details
 //
-// The pattern has no host and no trailing slash. A request must not repeat a field that a wildcard supplies, and a wildcard
-// that supplies no field is only for Request.PathValue. A query parameter is the text of a value, such as limit=5 or
+// The pattern has no host and no trailing slash. A request may repeat a field that a wildcard supplies, but only with the
+// same value. A query parameter is the text of a value, such as limit=5 or
 // within=1m. A list repeats its parameter, and a struct or a map is JSON. An operation with its own UnmarshalJSON, or with a
 // field named stale, needs a method with a body.
 //
@@ -110,6 +110,9 @@ func Handle[Op any](routes *Routes, pattern string, prepare func(r *http.Request
 // prepare names the caller or refuses, as for Handle, and returns the bounds of the keys that the caller may see. Without
 // bounds, or if prepare is nil, the caller sees the whole table. HandleWatch panics if the declaration is invalid.
 //
+// prepare may read the wildcards of the pattern, and query parameters of its own, such as the token of an EventSource. The route
+// itself reads after, prefix and follow. Without prepare, it refuses wildcards and other parameters.
+//
 // prepare runs once for each request. To end a feed when its login expires, give the context of the request that deadline in
 // a handler in front. A caller can always list its rows with after=0. The table needs no quorate.Watch, unless the routes
 // call a client.
@@ -127,36 +130,23 @@ func HandleWatch[K, V any](routes *Routes, pattern string, table quorate.Table[K
 
 func (routes *Routes) handle(pattern string, kind reflect.Type, prepare prepareFunc, sets []string) {
 	route, err := newDeclaredCall(routes.server, pattern, kind, prepare, sets)
-	if err == nil {
-		err = routes.add(pattern, route, route.serve)
-	}
 	if err != nil {
 		panic(fmt.Sprintf("httpapi.Handle(%q): %v", pattern, err))
 	}
+	routes.add(pattern, route, route.serve)
 }
 
 func (routes *Routes) handleWatch(pattern string, watch *declaredWatch) {
-	err := watch.declare(routes.server, pattern)
-	if err == nil {
-		err = routes.add(pattern, watch, watch.serve)
-	}
-	if err != nil {
+	if err := watch.declare(routes.server, pattern); err != nil {
 		panic(fmt.Sprintf("httpapi.HandleWatch(%q): %v", pattern, err))
 	}
+	routes.add(pattern, watch, watch.serve)
 }
 
-// add adds a route to the mux and to the OpenAPI document.
-func (routes *Routes) add(pattern string, route describedRoute, serve http.HandlerFunc) error {
+// add adds a route to the mux, which panics if it conflicts with another, and to the OpenAPI document.
+func (routes *Routes) add(pattern string, route describedRoute, serve http.HandlerFunc) {
 	routes.mu.Lock()
 	defer routes.mu.Unlock()
-	at := route.location()
-	isSame := func(other describedRoute) bool {
-		return other.location().method == at.method && other.location().path == at.path
-	}
-	if slices.ContainsFunc(routes.declared, isSame) {
-		return fmt.Errorf("%s %s is declared twice: give one of the routes another path", at.method, at.path)
-	}
 	routes.mux.Handle(pattern, routes.server.harden(serve, true))
 	routes.declared = append(routes.declared, route)
-	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
@@ -38,6 +39,8 @@ type declaredCall struct {
 	inJSON, inPath *quorate.Operation
 	// pathNames has the wildcard for each argument of inPath.
 	pathNames []string
+	// needsBody is true if the body has a required field.
+	needsBody bool
 }
 
 func newDeclaredCall(s *Server, pattern string, kind reflect.Type, prepare prepareFunc, sets []string) (*declaredCall, error) {
@@ -45,6 +48,7 @@ func newDeclaredCall(s *Server, pattern string, kind reflect.Type, prepare prepa
 	if err != nil {
 		return nil, err
 	}
+	sets, named := splitSets(sets)
 	op := bridge.Service(s.config.Service).OperationOfType(kind)
 	switch {
 	case kind.Kind() == reflect.Pointer:
@@ -65,6 +69,10 @@ func newDeclaredCall(s *Server, pattern string, kind reflect.Type, prepare prepa
 	if d.codec, err = args.NewPartial(whole, kind, sets, at.wildcards); err != nil {
 		return nil, err
 	}
+	if err := d.checkWildcards(named); err != nil {
+		return nil, err
+	}
+	d.needsBody = at.hasBody() && d.codec.RequiresJSON()
 	if !at.hasBody() {
 		if err := d.codec.CheckParameters(staleParameter); err != nil {
 			return nil, fmt.Errorf("with %s the arguments are query parameters, but %w: use POST", at.method, err)
@@ -85,7 +93,7 @@ func withCodec(op quorate.Operation, codec args.Codec) *quorate.Operation {
 
 func (d *declaredCall) location() location { return d.at }
 
-// takesBody reports whether a request needs a body.
+// takesBody reports whether the body can have a field.
 func (d *declaredCall) takesBody() bool { return d.at.hasBody() && !d.codec.TakesNothing() }
 
 // serve serves one request.
@@ -97,7 +105,7 @@ func (d *declaredCall) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer release()
-	if (d.takesBody() || r.ContentLength != 0) && s.refuseForm(w, r) {
+	if (d.needsBody || r.ContentLength != 0) && s.refuseForm(w, r) {
 		return
 	}
 	s.execute(w, r, endpoint{name: d.op.Name(), op: d.op, declared: d})
@@ -115,18 +123,28 @@ func (d *declaredCall) settingsIn(address *url.URL) *url.URL {
 	return &url.URL{RawQuery: url.Values{staleParameter: given[staleParameter]}.Encode()}
 }
 
-// object returns the JSON object with the caller's arguments.
-func (d *declaredCall) object(r *http.Request, body []byte) ([]byte, error) {
+// object returns the JSON object with the caller's arguments, without those that repeat the path. It may change body.
+func (d *declaredCall) object(r *http.Request, call *quorate.Call, body []byte) ([]byte, error) {
 	switch {
-	case d.at.hasBody() && len(body) == 0 && !d.takesBody():
+	case len(body) == 0 && r.ContentLength > 0 && d.takesBody():
+		return nil, errBodyTaken // with defaults in place of its fields, the call would do something else
+	case len(body) == 0 && d.at.hasBody() && !d.needsBody:
 		return []byte("{}"), nil
 	case d.at.hasBody():
-		return body, nil
+		return body, d.dropRepeatedMembers(r, call, body)
 	case len(body) > 0:
 		return nil, quorate.Errorf(quorate.CodeInvalid, "this route takes no body with %s: send the arguments as query parameters", d.at.method)
 	}
 	given := r.URL.Query()
 	delete(given, staleParameter)
+	for i, name := range d.pathNames {
+		for _, word := range given[name] {
+			if err := d.checkRepeated(r, call, i, []byte(word)); err != nil {
+				return nil, err
+			}
+		}
+		delete(given, name)
+	}
 	object, err := d.codec.JSONOfParameters(given)
 	return object, core.ArgsError(err)
 }
@@ -137,8 +155,12 @@ func (d *declaredCall) read(object []byte) (args.Draft, error) {
 	return draft, core.ArgsError(err)
 }
 
-var errKeyWithoutCaller = quorate.Errorf(quorate.CodeInvalid, "this route names no caller, so the header %s of one visitor could collide with that of "+
-	"another: send the request without it, or let the function of httpapi.Handle return a caller", idHeader)
+// sharedKeyBytesMin is the length of the shortest key on a route without a caller: that of a UUID without its hyphens. All visitors
+// share their keys there, so a counter or a word would give one visitor the reply of another.
+const sharedKeyBytesMin = 32
+
+var errShortSharedKey = quorate.Errorf(quorate.CodeInvalid, "this route names no caller, so all visitors share their keys, and the header %s must be "+
+	"a random value of at least %d bytes: send a UUID, or let the function of httpapi.Handle return a caller", idHeader, sharedKeyBytesMin)
 
 // complete gives a call its remaining arguments, its caller and its id. invalid is why the request is refused so far, or nil if
 // draft has its JSON. object is nil unless it has been read. Like readArgs, it sets the refusal of a call that may be a retry.
@@ -183,8 +205,8 @@ func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *qu
 	if err := checkCaller(call.Caller); err != nil {
 		return draft, cmp.Or(refusal, err)
 	}
-	if call.ID != "" && call.Caller == "" {
-		return draft, cmp.Or[error](refusal, errKeyWithoutCaller)
+	if call.ID != "" && call.Caller == "" && len(session.Unquote(string(call.ID))) < sharedKeyBytesMin {
+		return draft, cmp.Or[error](refusal, errShortSharedKey)
 	}
 	if call.ID != "" {
 		call.ID = deriveID(call.ID, call.Caller, nil)
@@ -216,11 +238,7 @@ func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *qu
 func (d *declaredCall) addPath(r *http.Request, call *quorate.Call, draft args.Draft) (invalid error) {
 	var fromPath [][]byte
 	if len(d.pathNames) > 0 {
-		words := make([][]byte, len(d.pathNames))
-		for i, name := range d.pathNames {
-			words[i] = []byte(r.PathValue(name))
-		}
-		fromPath, invalid = d.server.guard.ArgsFromText(d.inPath, call, words)
+		fromPath, invalid = d.server.guard.ArgsFromText(d.inPath, call, d.pathWords(r))
 	}
 	return cmp.Or(invalid, core.ArgsError(draft.Complete(fromPath)))
 }

@@ -128,7 +128,7 @@ func TestHandle_PathAndQueryParameters(t *testing.T) {
 	httpapi.Handle(routes, "GET /{site}/shelves/{shelf}", func(r *http.Request, f *Find) (string, error) {
 		f.Tenant = fmt.Sprint(r.PathValue("site"), *f.Limit)
 		return "", nil
-	}, "Tenant")
+	}, "Tenant", "{site}")
 	httpapi.Handle[Restock](routes, "DELETE /items/all/{item...}", nil)
 	httpapi.Handle(routes, "POST /items/{item}/one/more", asAnn[Restock], "Amount", "Note", "Tags")
 
@@ -137,7 +137,7 @@ func TestHandle_PathAndQueryParameters(t *testing.T) {
 	wantAnswer(t, mux, "HEAD /s/shelves/7", 200, "")
 	for request, part := range map[string]string{
 		"/s/shelves/x":                        `"field":"shelf"`,
-		"/s/shelves/7?shelf=8":                `"field":"shelf"`,
+		"/s/shelves/7?shelf=7&shelf=8":        `"field":"shelf"`,
 		"/s/shelves/7?tenant=other":           `"field":"tenant"`,
 		"/s/shelves/7?limit=1&limit=2":        "given 2 times",
 		`/s/shelves/7?limit=1,"tenant":"o"`:   `"field":"limit"`,
@@ -166,6 +166,121 @@ func TestHandle_PathAndQueryParameters(t *testing.T) {
 	for _, allowed := range []string{friend, "*"} { // a browser sends an empty form without asking
 		wantAnswer(t, sharing(allowed), "POST /items/a/one/more", 403, "foreign_origin", crossSite, "Origin: https://other.example")
 	}
+}
+
+func TestHandle_WildcardThatOnlyTheApplicationReads(t *testing.T) {
+	mux, routes := newRoutes(quoratetest.NewLocal(t, signing))
+	fromPath := func(wildcard string) func(*http.Request, *Find) (string, error) {
+		return func(r *http.Request, f *Find) (string, error) {
+			f.Tenant = strings.ToUpper(r.PathValue(wildcard))
+			return "", nil
+		}
+	}
+	httpapi.Handle(routes, "GET /by-field/{tenant}", fromPath("tenant"), "Tenant")
+	httpapi.Handle(routes, "GET /by-name/{org...}", fromPath("org"), "{org...}", "Tenant")
+	httpapi.Handle[Find](routes, "GET /ignored/{language}/{tenant}", nil, "{language}", "{tenant}")
+	for _, path := range []string{"/by-field/acme", "/by-name/acme", "/ignored/en/ACME"} {
+		wantAnswer(t, mux, "GET "+path+"?shelf=1", 200, `"ACME|1|`)
+		wantAnswer(t, mux, "GET "+path+"?shelf=1&tenant=bolt", 400, `"field":"tenant"`)
+	}
+}
+
+func TestHandle_RequestMayRepeatThePath(t *testing.T) {
+	mux, routes := newRoutes(quoratetest.NewLocal(t, signing))
+	httpapi.Handle[Find](routes, "POST /{tenant}/{shelf}", nil)
+	httpapi.Handle[Find](routes, "GET /{tenant}/{shelf}", nil)
+	httpapi.Handle[Restock](routes, "PUT /{item}", nil)
+	for _, body := range []string{
+		`{"shelf":7,"limit":1}`, `{"limit":1,"shelf":7}`, ` { "tenant" : "a/é" , "shelf" : 7 , "limit" : 1 } `, `{"shelf":7,"limit":1,"tenant":"a\/\u00e9"}`,
+		"\ufeff{\r\n\"\\u0073helf\": 7,\r\n\"limit\": 1\r\n}", `{"limit":1,"shelf":"07"}`,
+	} {
+		wantAnswer(t, mux, "POST /a%2F%C3%A9/007 "+body, 200, `"a/é|7|[]|0s|1|`)
+	}
+	wantAnswer(t, mux, `POST /a/7 {"tenant":"a","shelf":7}`, 200, `"a|7|[]|0s|20|`)
+	wantAnswer(t, mux, `GET /a/7?tenant=a&shelf=07`, 200, `"a|7|[]|0s|20|`)
+	for body, part := range map[string]string{
+		`{"shelf":8}`:                `is \"8\", but the path has \"7\"`,
+		`{"shelf":null}`:             "but the path has",
+		`{"shelf":[7]}`:              "but the path has",
+		`{"shelf":7,"tenant":"A"}`:   `"field":"tenant"`,
+		`{"tenant":""}`:              `"field":"tenant"`,
+		`{"shelf":7,"shelf":8}`:      `"code":"invalid"`,
+		`{"shelf":7,"limit":"x"}`:    `"field":"limit"`,
+		`{"shelf":7,}`:               "not JSON",
+		`{"shelf":7} {"tenant":"b"}`: `"code":"invalid"`,
+		`{"after":{"shelf":7}}`:      `"field":"after.`,
+		`[{"tenant":"a"},"shelf",7]`: `"code":"invalid"`,
+	} {
+		wantAnswer(t, mux, "POST /a/7 "+body, 400, part)
+	}
+	// With and without the repetition, it is the same call.
+	const key = "Idempotency-Key: 0f8fad5b-d9cb-469f-a165-70867728950e"
+	wantAnswer(t, mux, `PUT /a {"item":"a","amount":2}`, 200, `{"value":2,`, key)
+	wantAnswer(t, mux, `PUT /a {"amount":2}`, 200, `{"value":2,`, key)
+}
+
+func TestHandle_WithoutRequiredFields_NeedsNoBody(t *testing.T) {
+	mux, routes := newRoutes(quoratetest.NewLocal(t, signing))
+	httpapi.Handle[Restock](routes, "POST /restock/{item}", nil)
+	httpapi.Handle[Restock](routes, "POST /restock", nil)
+	httpapi.Handle[Loose](routes, "POST /loose", nil)
+	wantAnswer(t, mux, "POST /restock/a", 200, `{"value":1,`)
+	wantAnswer(t, mux, "POST /restock/a", 200, `{"value":2,`, "Sec-Fetch-Site: same-origin", "Content-Type: application/x-www-form-urlencoded")
+	wantAnswer(t, mux, "POST /restock/a amount=5", 400, "application/json", "Sec-Fetch-Site: same-origin", "Content-Type: application/x-www-form-urlencoded")
+	wantAnswer(t, mux, "POST /restock/a", 403, "foreign_origin", "Sec-Fetch-Site: cross-site")
+	wantAnswer(t, mux, "POST /restock", 400, `"code":"invalid"`)
+	wantAnswer(t, mux, "POST /loose", 400, `"code":"invalid"`)
+
+	// A body that a middleware has consumed is not a missing body.
+	consuming := func(next http.HandlerFunc) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			next(w, r)
+		}
+	}
+	wantAnswer(t, consuming(mux.ServeHTTP), `POST /restock/a {"amount":5}`, 400, "a middleware that reads the body")
+	wantAnswer(t, consuming(func(w http.ResponseWriter, r *http.Request) {
+		httpapi.WriteResult(w, nil, httpapi.ReadArgs(r, new(Restock)))
+	}),
+		`POST / {"item":"a"}`, 400, "a middleware that reads the body")
+}
+
+func TestHandle_WithoutCaller_TakesOnlyLongKeys(t *testing.T) {
+	mux, routes := newRoutes(quoratetest.NewLocal(t, signing))
+	httpapi.Handle(routes, "POST /restock/{item}", func(r *http.Request, _ *Restock) (string, error) { return r.Header.Get("User"), nil })
+	const uuid = "0f8fad5b-d9cb-469f-a165-70867728950e"
+	digits := strings.ReplaceAll(uuid, "-", "")
+	for _, short := range []string{"1", digits[1:], `"` + digits[1:] + `"`} {
+		wantAnswer(t, mux, "POST /restock/a", 400, "send a UUID", "Idempotency-Key: "+short)
+	}
+	for range 2 {
+		wantAnswer(t, mux, "POST /restock/a", 200, `{"value":1,`, "Idempotency-Key: "+uuid)
+		wantAnswer(t, mux, "POST /restock/a", 200, `{"value":1,`, `Idempotency-Key: "`+uuid+`"`)
+		wantAnswer(t, mux, "POST /restock/a", 200, `{"value":2,`, "Idempotency-Key: "+digits)
+		wantAnswer(t, mux, "POST /restock/a", 200, `{"value":3,`, "Idempotency-Key: "+uuid, "User: ann")
+	}
+	wantAnswer(t, mux, "POST /restock/b", 422, "id_reused", "Idempotency-Key: "+uuid)
+}
+
+func TestHandle_LinkFromAnotherSite(t *testing.T) {
+	mux, routes := newRoutes(quoratetest.NewLocal(t, signing))
+	httpapi.Handle[Find](routes, "GET /{tenant}/{shelf}", nil)
+	httpapi.Handle[Restock](routes, "POST /{item}", nil)
+	const crossSite, navigate, referer = "Sec-Fetch-Site: cross-site", "Sec-Fetch-Mode: navigate", "Referer: http://other.example/"
+	for _, c := range []struct {
+		status  int
+		headers []string
+	}{
+		{200, []string{crossSite, navigate, "Sec-Fetch-Dest: document"}},
+		{200, []string{referer, "Accept: text/html,*/*;q=0.8"}},
+		{403, []string{crossSite, navigate, "Sec-Fetch-Dest: iframe"}},
+		{403, []string{crossSite, "Sec-Fetch-Mode: no-cors", "Accept: text/html"}},
+		{403, []string{referer, "Accept: image/*"}},
+		{403, []string{"Origin: http://other.example", "Accept: text/html"}},
+	} {
+		wantAnswer(t, mux, "GET /a/7", c.status, "", c.headers...)
+	}
+	wantAnswer(t, mux, "POST /a", 403, "--trusted-origin", crossSite, navigate, "Sec-Fetch-Dest: document")
 }
 
 func TestHandle_Refusal(t *testing.T) {
@@ -251,7 +366,7 @@ func TestHandle_CallersHaveTheirOwnIDsAndShares(t *testing.T) {
 	httpapi.Handle(routes, "POST /renew", asAnn[sessions.Renew])
 	const restock = `POST /restock {"item":"a"}`
 
-	wantAnswer(t, mux, restock, 400, "names no caller", "Idempotency-Key: 1")
+	wantAnswer(t, mux, restock, 400, "send a UUID", "Idempotency-Key: 1")
 	wantAnswer(t, mux, restock, 200, `{"value":1,`)
 	if share := bridge.CallerOf(&last); share != "192.0.2.1" {
 		t.Errorf("a visitor has the share of %q, want that of its address", share)
@@ -356,26 +471,31 @@ func TestHandle_InvalidDeclaration_PanicsWithTheFix(t *testing.T) {
 	type routes = *httpapi.Routes
 	db := quoratetest.NewLocal(t, quorate.Define("mistakes", signing, quorate.Read[namesStale]("STALE", "")))
 	for fix, declare := range map[string]func(routes){
-		"add quorate.Write[":           func(r routes) { httpapi.Handle[Owner](r, "POST /x", nil) },
-		"declare the route for":        func(r routes) { httpapi.Handle[*Sign](r, "POST /x", nil) },
-		"is a command":                 func(r routes) { httpapi.Handle[Sign](r, "GET /x", nil) },
-		"one of the methods":           func(r routes) { httpapi.Handle[Sign](r, "/x", nil) },
-		`as in "POST /tickets"`:        func(r routes) { httpapi.Handle[Sign](r, "LOCK /x", nil) },
-		"append {$}":                   func(r routes) { httpapi.Handle[Sign](r, "POST /x/", nil) },
-		"mount a mux":                  func(r routes) { httpapi.Handle[Sign](r, "POST example.com/x", nil) },
-		"pass one":                     func(r routes) { httpapi.Handle[Sign](r, "POST /x", nil, "Tenant") },
-		`one of ["Text" "Owner"`:       func(r routes) { httpapi.Handle(r, "POST /x", asAnn[Sign], "org") },
-		"has no field Level":           func(r routes) { httpapi.Handle(r, "POST /x", asAnn[Sign], "Place.Level") },
-		"name the whole field":         func(r routes) { httpapi.Handle(r, "POST /x", asAnn[Find], "After.Name") },
-		"from the wildcard {place}":    func(r routes) { httpapi.Handle[Sign](r, "POST /{place}", nil) },
-		"from the wildcard {tenant}":   func(r routes) { httpapi.Handle[Loose](r, "POST /{tenant}", nil) },
-		"write {org}":                  func(r routes) { httpapi.Handle(r, "POST /{tenant}", asAnn[Sign]) },
-		"write {shelf}":                func(r routes) { httpapi.Handle(r, "GET /{Shelf}", asAnn[Find]) },
-		"reads its own JSON: use POST": func(r routes) { httpapi.Handle[Loose](r, "DELETE /x", nil) },
-		"parameter stale: use POST":    func(r routes) { httpapi.Handle[namesStale](r, "GET /x", nil) },
-		"is declared twice": func(r routes) {
-			httpapi.Handle[Sign](r, "POST /{x}", nil)
-			httpapi.Handle[Sign](r, "POST /{x...}", nil)
+		"add quorate.Write[":            func(r routes) { httpapi.Handle[Owner](r, "POST /x", nil) },
+		"declare the route for":         func(r routes) { httpapi.Handle[*Sign](r, "POST /x", nil) },
+		"is a command":                  func(r routes) { httpapi.Handle[Sign](r, "GET /x", nil) },
+		"one of the methods":            func(r routes) { httpapi.Handle[Sign](r, "/x", nil) },
+		`as in "POST /tickets"`:         func(r routes) { httpapi.Handle[Sign](r, "LOCK /x", nil) },
+		"append {$}":                    func(r routes) { httpapi.Handle[Sign](r, "POST /x/", nil) },
+		"mount a mux":                   func(r routes) { httpapi.Handle[Sign](r, "POST example.com/x", nil) },
+		"pass one":                      func(r routes) { httpapi.Handle[Sign](r, "POST /x", nil, "Tenant") },
+		`one of ["Text" "Owner"`:        func(r routes) { httpapi.Handle(r, "POST /x", asAnn[Sign], "org") },
+		"has no field Level":            func(r routes) { httpapi.Handle(r, "POST /x", asAnn[Sign], "Place.Level") },
+		"name the whole field":          func(r routes) { httpapi.Handle(r, "POST /x", asAnn[Find], "After.Name") },
+		"from the wildcard {place}":     func(r routes) { httpapi.Handle[Sign](r, "POST /{place}", nil) },
+		"from the wildcard {tenant}":    func(r routes) { httpapi.Handle[Loose](r, "POST /{tenant}", nil) },
+		"{tenant} supplies no field":    func(r routes) { httpapi.Handle(r, "POST /{tenant}", asAnn[Sign]) },
+		`one of ["tenant" "shelf"`:      func(r routes) { httpapi.Handle(r, "GET /{Shelf}", asAnn[Find]) },
+		`add "{id}" after the function`: func(r routes) { httpapi.Handle(r, "POST /{id}/{site}", asAnn[Sign], "Tenant", "{site}") },
+		"{level} supplies no field":     func(r routes) { httpapi.Handle(r, "POST /{level}", asAnn[Sign], "Place.Rights.Level") },
+		"{secret} supplies no field":    func(r routes) { httpapi.Handle(r, "POST /{secret}", asAnn[Sign]) },
+		"has no wildcard {site}":        func(r routes) { httpapi.Handle[Sign](r, "POST /x", nil, "{site}") },
+		"reads the wildcard {tenant}":   func(r routes) { httpapi.HandleWatch(r, "GET /{tenant}", stock, 0, nil) },
+		"reads its own JSON: use POST":  func(r routes) { httpapi.Handle[Loose](r, "DELETE /x", nil) },
+		"parameter stale: use POST":     func(r routes) { httpapi.Handle[namesStale](r, "GET /x", nil) },
+		"conflicts with pattern": func(r routes) {
+			httpapi.Handle[Sign](r, "POST /{text}", nil)
+			httpapi.Handle[Sign](r, "POST /{org}", nil)
 		},
 		"needs the method GET": func(r routes) { httpapi.HandleWatch(r, "POST /x", stock, 0, nil) },
 		"quorate.NewTable":     func(r routes) { httpapi.HandleWatch(r, "GET /x", quorate.Table[int, int]{}, 0, nil) },

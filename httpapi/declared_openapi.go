@@ -4,56 +4,104 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // describedRoute is a declared route in the OpenAPI document.
 type describedRoute interface {
 	location() location
-	// describe returns its operation object.
-	describe(doc *document) object
+	// describe returns its operation object, in which its wildcards have other names.
+	describe(doc *document, names []string) object
 }
 
 // OpenAPI returns an OpenAPI 3.1 document, in JSON, that describes exactly the routes which have been declared, without
-// the fields that the application sets. It names no server and no login, since those belong to the application. In all
+// the fields that the application sets. Its server is "/" and it names no login, since those belong to the application. In all
 // else it is like the function OpenAPI.
+//
+// OpenAPI has one path for patterns that differ only in the names of their wildcards, so the first such route names the parameters.
+// Its parameters match one segment each, so a route that ends in {rest...} is left out beside one that ends in {name} instead.
 func (routes *Routes) OpenAPI() []byte {
 	routes.mu.Lock()
 	defer routes.mu.Unlock()
 	doc := newDocument()
+	namesByTemplate := make(map[string][]string)
 	for _, route := range routes.declared {
-		doc.addRoute(route.location().method, route.location().path, route.describe(doc))
+		at := route.location()
+		if routes.isShadowed(at) {
+			continue
+		}
+		names, known := namesByTemplate[at.template]
+		if !known {
+			names = parameterNames(at.wildcards)
+			namesByTemplate[at.template] = names
+		}
+		path := at.template
+		for _, name := range names {
+			path = strings.Replace(path, anyWildcard, "{"+name+"}", 1)
+		}
+		doc.addRoute(at.method, path, route.describe(doc, names))
 	}
-	return documentText(routes.server.config.Service.Name(), declaredDescription, object{"paths", doc.paths, "components", doc.components()})
+	// The server and the empty security are the defaults of OpenAPI. Linters want to see them.
+	api := object{"servers", []any{object{"url", "/"}}, "paths", doc.paths, "security", []any{}, "components", doc.components()}
+	return documentText(routes.server.config.Service.Name(), declaredDescription, api)
 }
 
-const declaredDescription = "To apply a command exactly once, send it with a new " + idHeader +
+// isShadowed reports whether another route gets all requests that OpenAPI can describe for a location. The caller holds mu.
+func (routes *Routes) isShadowed(at location) bool {
+	return at.takesRest && slices.ContainsFunc(routes.declared, func(route describedRoute) bool {
+		other := route.location()
+		return !other.takesRest && other.method == at.method && other.template == at.template
+	})
+}
+
+// parameterNames returns a distinct name for each wildcard. Tools for OpenAPI find only ASCII names in a path.
+func parameterNames(wildcards []string) []string {
+	names := slices.Clone(wildcards)
+	for i, name := range names {
+		if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
+			name = args.Identifier(name)
+			for slices.Contains(names, name) {
+				name += "_"
+			}
+			names[i] = name
+		}
+	}
+	return names
+}
+
+const declaredDescription = "To apply a command exactly once, send it with a new UUID as its " + idHeader +
 	", and repeat it with the same key after status 503 or a broken connection."
 
-func (d *declaredCall) describe(doc *document) object {
-	parameters := pathParameters(d.at, doc.schemas.Parameters(d.codec.Path, "path"))
+func (d *declaredCall) describe(doc *document, names []string) object {
+	parameters := pathParameters(d.at, names, doc.schemas.Parameters(d.codec.Path, "path"))
 	if !d.at.hasBody() {
 		for _, parameter := range doc.schemas.Parameters(d.codec.StructCodec, "query") {
 			parameters = append(parameters, parameter)
 		}
 	}
-	return doc.describeOperation(d.inJSON, parameters, d.takesBody())
+	var body object
+	if d.takesBody() {
+		body = doc.requestBody(d.inJSON, d.needsBody)
+	}
+	return doc.describeOperation(d.inJSON, parameters, body)
 }
 
-// pathParameters returns the parameter of each wildcard. A wildcard that is not among the fields is a string.
-func pathParameters(at location, fields []object) (parameters []any) {
-	for _, name := range at.wildcards {
-		parameter := object{"name", name, "in", "path", "required", true, "schema", object{"type", "string"}}
-		if i := slices.IndexFunc(fields, func(field object) bool { return field.Keyword("name") == name }); i >= 0 {
-			parameter = fields[i]
+// pathParameters returns the parameter of each wildcard, under its name in names. A wildcard that is not among the fields is a string.
+func pathParameters(at location, names []string, fields []object) (parameters []any) {
+	for i, wildcard := range at.wildcards {
+		var schema any = object{"type", "string"}
+		if f := slices.IndexFunc(fields, func(field object) bool { return field.Keyword("name") == wildcard }); f >= 0 {
+			schema = fields[f].Keyword("schema")
 		}
-		parameters = append(parameters, parameter)
+		parameters = append(parameters, object{"name", names[i], "in", "path", "required", true, "schema", schema})
 	}
 	return parameters
 }
 
-func (d *declaredWatch) describe(doc *document) object {
+func (d *declaredWatch) describe(doc *document, names []string) object {
 	id := doc.newID("watch." + d.table.Name())
 	flag := func(description string) object { return object{"type", "boolean", "description", description} }
 	change := doc.schemas.Add(id+"Change", object{"type", "object", "properties", object{
@@ -75,7 +123,7 @@ func (d *declaredWatch) describe(doc *document) object {
 		"operationId", strings.ToLower(id[:1]) + id[1:],
 		"tags", []string{"watches"},
 		"summary", "Follow the changes of " + d.table.Name() + ".",
-		"parameters", append(pathParameters(d.at, nil), d.parameters()...),
+		"parameters", append(pathParameters(d.at, names, nil), d.parameters()...),
 		"responses", doc.responses(success, false),
 	}
 }

@@ -15,9 +15,9 @@ import (
 
 func TestRoutes_OpenAPI_HasExactlyTheDeclaredRoutes(t *testing.T) {
 	_, routes := newRoutes(quoratetest.NewLocal(t, shipping))
-	httpapi.Handle(routes, "POST /{site}/texts/{text...}", asAnn[Sign], "Owner", "Place.Rights.Level")
+	httpapi.Handle(routes, "POST /{site}/texts/{text...}", asAnn[Sign], "Owner", "Place.Rights.Level", "{site}")
 	httpapi.Handle(routes, "GET /shelves/{shelf}", asAnn[Find], "Tenant")
-	httpapi.Handle(routes, "PUT /shelves/{shelf}", asAnn[Loose], "Tenant")
+	httpapi.Handle(routes, "PUT /shelves/{shelf}", asAnn[Loose], "Tenant", "{shelf}")
 	httpapi.Handle(routes, "POST /{$}", asAnn[Restock], "Item", "Amount", "Note", "Tags")
 	httpapi.HandleWatch(routes, "GET /feed", parcels, quorate.FromNow, tenantsParcels)
 	var document struct {

@@ -176,6 +176,8 @@ func comparedRequests() []comparedRequest {
 
 // notCompared has the headers and limits of the package that the table lacks, with the reason.
 var notCompared = map[string]string{
+	"sharedKeyBytesMin": "TestHandle_WithoutCaller_TakesOnlyLongKeys",
+
 	"Authorization":    "an application has its own login",
 	"WWW-Authenticate": "an application has its own login",
 
@@ -289,7 +291,7 @@ func TestHandle_AnswersLikeTheBuiltInRoute(t *testing.T) {
 		routes := httpapi.NewRoutes(mux, on)
 		httpapi.Handle(routes, "POST /restock", asAnn[Restock])
 		httpapi.Handle(routes, "POST /inspect", asAnn[Inspect])
-		httpapi.HandleWatch(routes, "GET /stock", stock, 0, func(*http.Request) (string, []quorate.Bound[string], error) { return "ann", nil, nil })
+		httpapi.HandleWatch(routes, "GET /stock", stock, 0, nil)
 		return mux
 	})
 	for i, row := range comparedRequests() {

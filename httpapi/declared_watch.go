@@ -36,6 +36,8 @@ func (d *declaredWatch) declare(s *Server, pattern string) (err error) {
 		return errors.New("a watch needs the method GET")
 	case d.table == nil:
 		return errors.New("the table is the zero Table: pass the result of quorate.NewTable")
+	case d.prepare == nil && len(d.at.wildcards) > 0:
+		return fmt.Errorf("no function reads the wildcard {%s}, so each request would get the whole table: pass one that returns bounds", d.at.wildcards[0])
 	case !bridge.Service(s.config.Service).HasTable(d.table.Name()):
 		return fmt.Errorf("service %s has no table %s: add it to its Define", s.config.Service.Name(), d.table.Name())
 	}
@@ -70,6 +72,6 @@ func (d *declaredWatch) serve(w http.ResponseWriter, r *http.Request) {
 	ctx := acl.WithOrigin(quorate.WithCaller(r.Context(), caller), originOf(r, caller))
 	memory := s.memory.Account(cmp.Or(caller, share.Host(r.RemoteAddr)))
 	defer memory.Close()
-	stream := watchStream{w: w, r: r.WithContext(ctx), published: true, log: s.config.Log, memory: memory, bounds: bounds, after: d.after}
+	stream := watchStream{w: w, r: r.WithContext(ctx), ownParameters: d.prepare != nil, log: s.config.Log, memory: memory, bounds: bounds, after: d.after}
 	stream.serve(s.config.Executor, d.table)
 }

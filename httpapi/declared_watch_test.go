@@ -47,6 +47,7 @@ func TestHandleWatch_ShowsOnlyTheRowsInItsBounds(t *testing.T) {
 		put("anna", "foreign")
 		wantAnswer(t, mux, "GET /feed", 401, `{"error":"who?","code":"unauthenticated"}`)
 		wantAnswer(t, mux, "GET /feed?after=0&follow=false", 200, `"rows":[{"key":{"tenant":"ann","name":"old"},"row":1}]}`, "Tenant: ann")
+		wantAnswer(t, mux, "GET /feed?after=0&follow=false&access_token=t", 200, `"name":"old"`, "Tenant: ann")
 
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()

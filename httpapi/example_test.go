@@ -40,7 +40,7 @@ func ExampleHandle() {
 		user := "ann" // in a program, from the login of r
 		inc.Key = kv.Key(user + "/" + r.PathValue("name"))
 		return user, nil
-	}, "Key")
+	}, "Key", "{name}")
 	for _, body := range []string{`{"value":5}`, `{}`, `{"value":"5"}`} {
 		answer := httptest.NewRecorder()
 		mux.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/counters/hits", strings.NewReader(body)))

@@ -197,7 +197,7 @@ func (s *Server) readObject(r *http.Request, e endpoint, call *quorate.Call, buf
 		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	}
 	if err == nil && e.declared != nil {
-		object, err = e.declared.object(r, object)
+		object, err = e.declared.object(r, call, object)
 	}
 	if err != nil {
 		return nil, err

@@ -39,7 +39,8 @@ func OpenAPI(service *quorate.Service) []byte {
 	doc := newDocument()
 	operations := service.Operations()
 	for i := range operations {
-		doc.addRoute(http.MethodPost, pathOf(&operations[i]), doc.describeOperation(&operations[i], nil, true))
+		op := &operations[i]
+		doc.addRoute(http.MethodPost, pathOf(op), doc.describeOperation(op, nil, doc.requestBody(op, true)))
 	}
 	return documentText(service.Name(), apiDescription, object{
 		"servers", servers(),
@@ -121,13 +122,16 @@ func servers() []any {
 	}
 }
 
-// describeOperation returns the operation object of a route. parameters has its arguments in the path and the query.
-func (doc *document) describeOperation(op *quorate.Operation, parameters []any, hasBody bool) object {
+// requestBody returns the member of an operation object that describes its body.
+func (doc *document) requestBody(op *quorate.Operation, required bool) object {
+	schema := doc.schemas.Arguments(op.Name(), bridge.Operation(op).Signature())
+	return object{"requestBody", object{"required", required, "content", jsonContent(schema)}}
+}
+
+// describeOperation returns the operation object of a route. parameters has its arguments in the path and the query. body is the
+// result of requestBody, or nil.
+func (doc *document) describeOperation(op *quorate.Operation, parameters []any, body object) object {
 	id, schemas, signature := doc.newID(op.Name()), &doc.schemas, bridge.Operation(op).Signature()
-	var body object
-	if hasBody {
-		body = object{"requestBody", object{"required", true, "content", jsonContent(schemas.Arguments(op.Name(), signature))}}
-	}
 	fields := object{
 		"value", schemas.Result(signature),
 		"revision", object{"type", "integer", "format", "int64", "description", "The revision of the command, or of the last command that the query saw."},

@@ -4,16 +4,23 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 )
 
 // location is the pattern of a declared route.
 type location struct {
-	// path has the form of OpenAPI, in which each wildcard is {name}.
-	method, path string
-	wildcards    []string
+	method string
+	// template is the path in its canonical escaping, with {} for each wildcard. OpenAPI has one path for each template.
+	template  string
+	wildcards []string
+	// takesRest is true if the last wildcard matches several segments.
+	takesRest bool
 }
+
+// anyWildcard stands for a wildcard in a template. A literal segment has its braces escaped.
+const anyWildcard = "{}"
 
 // declarableMethods has the methods that OpenAPI can describe, and that can carry a call. GET also serves HEAD.
 var declarableMethods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
@@ -33,16 +40,26 @@ func parsePattern(pattern string) (location, error) {
 	}
 	at := location{method: method}
 	for segment := range strings.SplitSeq(path[1:], "/") {
-		if segment == "{$}" {
+		switch {
+		case segment == "{$}":
 			segment = ""
-		} else if strings.HasPrefix(segment, "{") {
-			name := strings.TrimSuffix(strings.Trim(segment, "{}"), "...")
-			at.wildcards = append(at.wildcards, name)
-			segment = "{" + name + "}"
+		case strings.HasPrefix(segment, "{"):
+			at.wildcards, at.takesRest = append(at.wildcards, wildcardName(segment)), strings.HasSuffix(segment, "...}")
+			segment = anyWildcard
+		default:
+			if text, err := url.PathUnescape(segment); err == nil { // otherwise ServeMux takes the segment literally
+				segment = text
+			}
+			segment = url.PathEscape(segment)
 		}
-		at.path += "/" + segment
+		at.template += "/" + segment
 	}
 	return at, nil
+}
+
+// wildcardName returns the name in {name} or {name...}.
+func wildcardName(wildcard string) string {
+	return strings.TrimSuffix(strings.Trim(wildcard, "{}"), "...")
 }
 
 // hasBody reports whether the arguments are in the body, and not in query parameters. Many clients and proxies drop the

@@ -38,7 +38,7 @@ import (
 // after the first object is sent as the last object, in an event of type error. For a client that accepts
 // events, a temporary error is sent that way even before the first object, so that an EventSource reconnects.
 func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool, bounds ...quorate.Bound[K]) {
-	stream := watchStream{w: w, r: r, log: slog.Default(), bounds: bridge.Bounds(bounds)}
+	stream := watchStream{w: w, r: r, ownParameters: true, log: slog.Default(), bounds: bridge.Bounds(bounds)}
 	if show != nil {
 		stream.showKey = func(key any) bool { return show(*key.(*K)) }
 	}
@@ -67,7 +67,7 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 // addWatch adds the routes of a watch, each with a suffix.
 func (s *Server) addWatch(mux *http.ServeMux, op *quorate.Operation, suffix string) {
 	handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		stream := watchStream{w: w, r: r, published: true, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
+		stream := watchStream{w: w, r: r, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
 		defer stream.memory.Close()
 		stream.serve(s.config.Executor, bridge.Operation(op).Watched())
 	}))
@@ -92,17 +92,18 @@ type watchStream struct {
 	// showKey is as in watchstep.JSONWatch.
 	showKey func(key any) bool
 	// memory is that of the client; nil has no limit.
-	memory    *share.Account
-	published bool // the route belongs to an operation, and not to a handler of the user
-	events    bool // the client accepts server-sent events
-	endless   bool // only an error ends the response
-	begun     bool // the header has been sent
+	memory *share.Account
+	// ownParameters is true if the application's code has seen the request, and may have read further query parameters.
+	ownParameters bool
+	events        bool // the client accepts server-sent events
+	endless       bool // only an error ends the response
+	begun         bool // the header has been sent
 }
 
 func (s *watchStream) serve(on quorate.Executor, table *core.Table) {
 	watch := watchstep.JSONWatch{After: s.after, ShowKey: s.showKey}
 	r := s.r
-	if err := readWatch(r, &watch, s.published); err != nil {
+	if err := readWatch(r, &watch, s.ownParameters); err != nil {
 		s.fail(err)
 		return
 	}
@@ -169,7 +170,7 @@ func (o withOrigin) Execute(ctx context.Context, calls []quorate.Call) []quorate
 }
 
 // readWatch sets what a request asks for.
-func readWatch(r *http.Request, watch *watchstep.JSONWatch, published bool) error {
+func readWatch(r *http.Request, watch *watchstep.JSONWatch, ownParameters bool) error {
 	given, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return quorate.Errorf(quorate.CodeInvalid, "the query parameters are malformed")
@@ -191,7 +192,7 @@ func readWatch(r *http.Request, watch *watchstep.JSONWatch, published bool) erro
 		case "prefix":
 			watch.Prefix = text
 		default:
-			if published { // a handler of the user's own may have more
+			if !ownParameters {
 				return quorate.Errorf(quorate.CodeInvalid, "there is no parameter %.40q: a watch has after, prefix and follow", name)
 			}
 		}

@@ -24,6 +24,8 @@ type Partial struct {
 	*StructCodec
 	// Path reads the fields that come from the path, with FromText, in the order of their names in NewPartial.
 	Path *StructCodec
+	// Unused has the wildcards that supply no field, except those with the name of a field that the application sets.
+	Unused []string
 
 	typ   reflect.Type
 	whole *StructCodec
@@ -58,8 +60,8 @@ func NewPartial(whole *StructCodec, t reflect.Type, set, wildcards []string) (*P
 	for _, name := range wildcards {
 		at := slices.IndexFunc(p.shown, func(i int) bool { return p.fields[i].name == name })
 		if at < 0 {
-			if err := p.checkUnrelated(name); err != nil {
-				return nil, err
+			if !p.isSet(name) {
+				p.Unused = append(p.Unused, name)
 			}
 			continue
 		}
@@ -86,20 +88,14 @@ func (f *field) isPlainComposite() bool {
 	return !gotype.ClassOf(f.typ).IsScalar() && !hasDefaults && !gotype.CallsUser(f.typ) && f.partial == nil
 }
 
-// checkUnrelated refuses a wildcard that supplies no field, but is another spelling of one. An application would authorize the
-// value in the path, while the JSON chooses the field.
-func (p *Partial) checkUnrelated(wildcard string) error {
-	separators := strings.NewReplacer("_", "", "-", "")
-	isSpelling := func(name string) bool {
-		return strings.EqualFold(separators.Replace(name), separators.Replace(wildcard))
-	}
-	for _, i := range p.shown {
-		if f := &p.fields[i]; isSpelling(f.name) || isSpelling(f.goName) {
-			return fmt.Errorf("the wildcard {%s} does not supply field %s, so the caller could send another value: "+
-				"write {%s}, or set the field in the function, and name it after the function", wildcard, f.goName, f.name)
+// isSet reports whether the application sets all of the field with a name in JSON.
+func (p *Partial) isSet(name string) bool {
+	for i := range p.fields {
+		if f := &p.fields[i]; f.name == name && f.hidden && p.set[i] {
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 // indexOf returns the index, for reflect.Value.FieldByIndex, of the field with a name such as Key.Env.
@@ -202,6 +198,11 @@ func (c *StructCodec) reserveInside(position int, index []int) error {
 }
 
 func (f *field) isRequired() bool { return !f.optional && !f.omittable }
+
+// RequiresJSON reports whether the JSON must have a field. An unmarshaler may require any.
+func (p *Partial) RequiresJSON() bool {
+	return slices.ContainsFunc(p.shown, func(i int) bool { return p.fields[i].grouped || p.fields[i].isRequired() })
+}
 
 // checkGroups finds the reserved fields in groups. It drops the groups of which nothing is left.
 func (p *Partial) checkGroups() error {
