@@ -4,6 +4,7 @@ package lint_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,8 +24,11 @@ type machine struct{ bin, repository string }
 // and succeed.
 func newMachine(t *testing.T) machine {
 	t.Helper()
-	m := machine{t.TempDir(), t.TempDir()}
-	for _, name := range strings.Fields("bash sh env git awk cksum dirname mktemp mkdir ln rm sort uniq sed grep tee") {
+	m := machine{filepath.Join(t.TempDir(), "bin"), t.TempDir()} // the parent of bin can stand for GOROOT
+	if err := os.Mkdir(m.bin, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range strings.Fields("bash sh env git awk cksum dirname mktemp mkdir ln rm sort uniq sed grep tee xargs") {
 		if err := os.Symlink(testkit.Program(t, name), filepath.Join(m.bin, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +111,7 @@ func TestCI_LastLine(t *testing.T) {
 		want                              string
 	}{
 		{"everything runs", "", "", "true", "vet long", true, "all checks passed"},
-		{"no redis-server in CI", "redis-server", "", "true", "", false, "FAILED: step long could not run: redis-server is not installed"},
+		{"no redis-server in CI", "redis-server", "", "true", "", false, "FAILED: step test could not run: redis-server is not installed"},
 		{"no compiler in CI", "gcc", "", "1", "race-long", false, "FAILED: step race-long could not run: gcc is not installed"},
 		{"no redis-server elsewhere", "redis-server", "", "", "vet long sim", true,
 			"no check failed, but these were skipped: long (redis-server is not installed)"},
@@ -150,6 +154,42 @@ func TestCI_SaysWhatItsTimesDependOn(t *testing.T) {
 		if out := strings.Join(lines, "\n"); !report.MatchString(out) {
 			t.Errorf("want the processor, %q and the time of each step:\n%s", want, out)
 		}
+	}
+}
+
+// The step test runs the command of the README, and then only the tests that this has not run whole.
+func TestCI_Test_RunsEachTestOnce(t *testing.T) {
+	const small = "=== RUN   TestWhole\n    a_test.go:1: a line of its log\n--- PASS: TestWhole (0s)\n--- SKIP: TestSkipped (0s)\n" +
+		"--- PASS: TestPartly (0s)\n    --- SKIP: TestPartly/nginx (0s)\nPASS\nok  \t" + module + "/node\t1s\n" +
+		"--- PASS: TestSkipped (0s)\nPASS\nok  \t" + module + "/kv\t1s\n"
+	for _, c := range []struct {
+		name, output, want string
+		exit               int
+	}{
+		{"the tests pass", small, "ok  \t" + module + "/kv\t1s\ntested -tags=long " + module + "/node -run ^(TestSkipped|TestPartly|TestTagged)$\n   ", 0},
+		{"a test fails", small + "    b_test.go:1: the cause\n--- FAIL: TestOther (0s)\nFAIL\t" + module + "/cli\t1s\n", "the cause\n--- FAIL: TestOther", 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := newMachine(t)
+			for file, tests := range map[string]string{
+				"node/a_test.go": "Whole Skipped Partly", "node/long_test.go": "Tagged", "kv/a_test.go": "Skipped", "internal/test/sim/a_test.go": "Seeds",
+			} {
+				for test := range strings.FieldsSeq(tests) {
+					m.edit(t, file, "func Test"+test+"(t *testing.T) {}")
+				}
+			}
+			m.install(t, "go", fmt.Sprintf(`case "$*" in
+				"env GOROOT") echo '%[1]s/..' ;;
+				"test ./... -v") printf %%s '%[3]s'; exit %[4]d ;;
+				"list -tags=long -f"*) printf '%[2]s%%s\n' '' '/node a_test.go long_test.go' '/kv a_test.go' '/internal/test/sim a_test.go' ;;
+				test*) shift 4; echo "tested $*" ;;
+				esac`, m.bin, module, c.output, c.exit))
+			lines, passed := m.run(t, "true", "test")
+			out := strings.Join(lines, "\n")
+			if passed != (c.exit == 0) || !strings.Contains(out, c.want) || strings.Contains(out, "a line of its log") {
+				t.Errorf("passed: %t; want %q, and no log of a package that has passed:\n%s", passed, c.want, out)
+			}
+		})
 	}
 }
 
