@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
-	"strconv"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
@@ -22,27 +21,28 @@ const idHeader = "Idempotency-Key"
 // UpdateOnce, also pass the arguments of the request: unlike a command, it cannot notice that a key is used for other arguments.
 //
 // A key is the same with and without the quotes of the IETF's draft. If the header is empty or repeated, Do, Ask and UpdateOnce
-// refuse the id, with the error of the built-in routes. The same inputs give the same id in every release.
+// refuse the id, with the error of the built-in routes. The same inputs give the same id in every release, and with
+// every version of Go.
 func CallID(r *http.Request, caller string, scope ...string) quorate.CallID {
 	key, err := readKey(r.Header)
 	switch {
 	case err != nil:
-		return quorate.CallID(core.InvalidID(err.Error()))
+		return quorate.CallID(core.UnusableID)
 	case key == "":
 		return ""
 	}
 	return deriveID(key, caller, scope)
 }
 
-// deriveID is CallID for a result of readKey that is not empty. It quotes the caller, each element of scope and the key with %q,
+// deriveID is CallID for a result of readKey that is not empty. It quotes the caller, each element of scope and the key,
 // joins them with spaces, and returns the SHA-256 of that text in lower-case hex.
 func deriveID(key quorate.CallID, caller string, scope []string) quorate.CallID {
 	// The quotes keep "a", "bc" apart from "ab", "c".
-	text := append(strconv.AppendQuote(make([]byte, 0, 256), caller), ' ')
+	text := append(appendQuoted(make([]byte, 0, 256), caller), ' ')
 	for _, part := range scope {
-		text = append(strconv.AppendQuote(text, part), ' ')
+		text = append(appendQuoted(text, part), ' ')
 	}
-	hash := sha256.Sum256(strconv.AppendQuote(text, session.Unquote(string(key))))
+	hash := sha256.Sum256(appendQuoted(text, session.Unquote(string(key))))
 	return quorate.CallID(hex.AppendEncode(text[:0], hash[:]))
 }
 
@@ -50,24 +50,20 @@ func deriveID(key quorate.CallID, caller string, scope []string) quorate.CallID 
 // an id with them: the leader knows both forms.
 func readKey(h http.Header) (quorate.CallID, error) {
 	key, ok, err := single(h, idHeader)
-	if ok && key == "" {
-		return "", keyLengthError(0)
+	if err != nil || ok && key == "" {
+		return "", core.IDError(core.UnusableID)
 	}
 	if len(key) > quorate.CallIDBytesMax {
 		key = session.Unquote(key)
 	}
-	return quorate.CallID(key), err
+	return quorate.CallID(key), nil
 }
 
 // readID is readKey for a route, which takes no key that is longer than an id.
 func readID(h http.Header) (quorate.CallID, error) {
 	key, err := readKey(h)
 	if len(key) > quorate.CallIDBytesMax {
-		return "", keyLengthError(len(key))
+		return "", quorate.Errorf(quorate.CodeInvalid, "header %s has %d bytes, not 1 to %d", idHeader, len(key), quorate.CallIDBytesMax)
 	}
 	return key, err
-}
-
-func keyLengthError(bytes int) error {
-	return quorate.Errorf(quorate.CodeInvalid, "header %s has %d bytes, not 1 to %d", idHeader, bytes, quorate.CallIDBytesMax)
 }
