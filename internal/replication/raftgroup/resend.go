@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/replication/raftgroup/spacegate"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -56,7 +57,7 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 			f.failedTerm = req.Term
 			f.rejects = wire.IsRejection(err)
 		})
-		if isNoRoom(err) {
+		if spacegate.IsRefusal(err) {
 			return nil, err
 		}
 		replicating := t.pause(id, req.Term, pauses.After(failures)) && t.awaitContact(id, req.Term)

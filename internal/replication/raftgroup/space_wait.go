@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"errors"
 	"io"
 	"sync/atomic"
 
@@ -26,16 +25,10 @@ type spaceTransport struct {
 // InstallSnapshot implements raft.Transport.
 func (t *spaceTransport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.raftTransport.InstallSnapshot(id, addr, req, resp, data)
-	if isNoRoom(err) {
+	if spacegate.IsRefusal(err) {
 		t.awaitRoom(id, req.Term, 0)
 	}
 	return err
-}
-
-// isNoRoom reports whether a member has refused a call for lack of room.
-func isNoRoom(err error) bool {
-	remote, ok := errors.AsType[*transport.RemoteError](err)
-	return ok && remote.Text == spacegate.ErrNoSpace.Error()
 }
 
 // awaitRoom waits while a member has no room, and this node has to replicate to it in a term. Like a member that is
@@ -80,7 +73,7 @@ func (t *spaceTransport) awaitRoom(id raft.ServerID, term, index uint64) (snapsh
 // entry gets a snapshot.
 func (t *spaceTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.raftTransport.AppendEntries(id, addr, req, resp)
-	if isNoRoom(err) && t.awaitRoom(id, req.Term, req.PrevLogEntry) {
+	if spacegate.IsRefusal(err) && t.awaitRoom(id, req.Term, req.PrevLogEntry) {
 		t.hiddenIndex.Store(req.PrevLogEntry + 1)
 	}
 	return err

@@ -30,12 +30,47 @@ type RemoteError struct {
 	From Member
 	// Text is the error of the handler, cut at 4 KiB.
 	Text string
+	// Code is that of the *CodedError that the error of the handler is or wraps, and otherwise 0.
+	Code Code
+}
+
+// Code identifies an error of a handler on which its caller acts. The numbers are part of the protocol, and are never reused.
+type Code uint8
+
+// The codes of errors.
+const (
+	CodeRefused Code = 1 // raft does not get the message
+	CodeNoSpace Code = 2 // the disk has no room for an append or a snapshot
+)
+
+// CodedError is an error of a handler whose code reaches the caller.
+type CodedError struct {
+	Code Code
+	Text string
+}
+
+// Error returns the text.
+func (e *CodedError) Error() string { return e.Text }
+
+// failureFrame returns the answer to a call whose handler has failed.
+func failureFrame(id uint64, err error) frame {
+	text := err.Error()
+	f := frame{id: id, form: formFailure, body: []byte(text[:min(len(text), errorBytesMax)])}
+	if coded, ok := errors.AsType[*CodedError](err); ok {
+		f.method = Method(coded.Code)
+	}
+	return f
+}
+
+// remoteError decodes a result of failureFrame.
+func remoteError(from Member, f frame) *RemoteError {
+	return &RemoteError{From: from, Text: string(f.body), Code: Code(f.method)}
 }
 
 // Error returns the address and the text.
 func (e *RemoteError) Error() string { return e.From.Addr + ": " + e.Text }
 
-// notServed is the answer to a call of a method without a handler. Release v0.6.0 recognizes it by its text.
+// notServed is the answer to a call of a method without a handler.
 func notServed(method Method, class Class) error {
 	return fmt.Errorf("method %d is not served on %s connections", method, class)
 }

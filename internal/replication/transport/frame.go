@@ -13,7 +13,8 @@ package transport
 //	crc32c  CRC-32C (Castagnoli) of those bytes
 //	id      chosen by the dialer, increases by one with each call; an answer
 //	        repeats the id of its call; in a ping or pong, 1 reports progress
-//	method  number of the handler, in call frames; 0 in all others
+//	method  number of the handler, in call frames; the Code of the error in
+//	        failure frames; 0 in all others
 //	form    1 call     dialer to acceptor; on Bulk the header of the stream
 //	        2 answer   acceptor to dialer
 //	        3 failure  acceptor to dialer: the body is the text of the error

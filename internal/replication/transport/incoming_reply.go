@@ -39,8 +39,7 @@ func (in *incoming) answer(id uint64, body []byte, err error) error {
 	if err == nil {
 		return in.writer.append(frame{id: id, form: formAnswer, body: body})
 	}
-	text := err.Error()
-	return in.writer.append(frame{id: id, form: formFailure, body: []byte(text[:min(len(text), errorBytesMax)])})
+	return in.writer.append(failureFrame(id, err))
 }
 
 // largeAnswerBytes is the size from which the answer to a call waits for the queue.

@@ -143,7 +143,7 @@ func (o *outgoing) handle(f frame) error {
 		return fmt.Errorf("%w: answer to call %d, which was never made", errMalformed, f.id)
 	case done == nil: // its caller did not wait
 	case f.form == formFailure:
-		done(nil, &RemoteError{From: o.route.to, Text: string(f.body)})
+		done(nil, remoteError(o.route.to, f))
 	default:
 		done(f.body, nil)
 	}

@@ -128,7 +128,7 @@ func (s *sender) read() {
 		case f.form == formAnswer:
 			s.answer, err = f.body, errAnswered
 		case f.form == formFailure:
-			s.failure, err = &RemoteError{From: s.to, Text: string(f.body)}, errAnswered
+			s.failure, err = remoteError(s.to, f), errAnswered
 		default:
 			err = fmt.Errorf("%w: form %d from a receiver", errMalformed, f.form)
 			s.failure = maybeSent(err)

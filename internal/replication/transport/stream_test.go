@@ -247,7 +247,7 @@ func (r *trickle) Read(p []byte) (int, error) {
 
 func TestTransport_Stream_AnsweredEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		full := errors.New("no room for a snapshot")
+		full := &transport.CodedError{Code: transport.CodeNoSpace, Text: "no room for a snapshot"}
 		w := newWorld()
 		a, b := w.mustStart(t, "a"), w.mustStart(t, "b", func(p *transport.Transport) {
 			p.HandleStream(upload, func(_ context.Context, _ transport.Member, header []byte, body io.Reader) ([]byte, error) {
@@ -264,7 +264,7 @@ func TestTransport_Stream_AnsweredEarly(t *testing.T) {
 		}
 		_, err = a.Stream(t.Context(), b.member, upload, nil, zeros{})
 		var remote *transport.RemoteError
-		if !errors.As(err, &remote) || remote.Text != full.Error() {
+		if !errors.As(err, &remote) || remote.Text != full.Error() || remote.Code != full.Code {
 			t.Errorf("Stream = %v", err)
 		}
 		_, err = a.Stream(t.Context(), b.member, 99, nil, zeros{})

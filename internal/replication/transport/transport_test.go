@@ -152,7 +152,7 @@ func TestTransport_Call_RemoteError(t *testing.T) {
 		a := w.mustStart(t, "a")
 		b := w.mustStart(t, "b", echoes(transport.Calls), func(p *transport.Transport) {
 			p.Handle(transport.Calls, fail, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
-				reply(nil, errors.New("no such queue"))
+				reply(nil, fmt.Errorf("no such %w", &transport.CodedError{Code: transport.CodeRefused, Text: "queue"}))
 				reply([]byte("a second reply"), nil)
 			})
 			p.Handle(transport.Control, whoami, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
@@ -173,6 +173,8 @@ func TestTransport_Call_RemoteError(t *testing.T) {
 			var remote *transport.RemoteError
 			if !errors.As(err, &remote) || remote.Text != c.want || remote.From != b.member || errors.Is(err, transport.ErrUnsent) {
 				t.Errorf("method %d on %s: %v, want %q", c.method, c.class, err, c.want)
+			} else if hasCode := remote.Code == transport.CodeRefused; hasCode != (c.method == fail) {
+				t.Errorf("method %d on %s has the code %d", c.method, c.class, remote.Code)
 			}
 		}
 		mustEcho(t, a, b, transport.Calls) // the connection survived them all

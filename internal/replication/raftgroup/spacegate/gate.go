@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
+	"github.com/quorate/quorate/internal/replication/transport"
 )
 
 // A member without room on its disk refuses appends and snapshots before raft sees them. It still votes and answers
@@ -20,8 +21,17 @@ import (
 // The size of a snapshot is only an estimate.
 const snapshotRetry = 15 * time.Minute
 
-// ErrNoSpace refuses an append or a snapshot. Its text is part of the protocol.
-var ErrNoSpace = errors.New("the disk of this node has no room")
+// ErrNoSpace refuses an append or a snapshot.
+var ErrNoSpace error = &transport.CodedError{Code: transport.CodeNoSpace, Text: noSpaceText}
+
+// Mixed(v0.7.0): that release sends no code, and recognizes the refusal by this text.
+const noSpaceText = "the disk of this node has no room"
+
+// IsRefusal reports whether another member has answered with ErrNoSpace.
+func IsRefusal(err error) bool {
+	remote, ok := errors.AsType[*transport.RemoteError](err)
+	return ok && (remote.Code == transport.CodeNoSpace || remote.Text == noSpaceText)
+}
 
 // Allowance is what the disk of this node can take, as of one measurement.
 type Allowance struct {
@@ -155,7 +165,7 @@ func (r *Gate) ReceiveSnapshot(store *snapshots.Store, body io.Reader, install f
 	r.refusedBytes = 0
 	r.Changed()
 	if full {
-		return nil, ErrNoSpace // the leader compares the text
+		return nil, ErrNoSpace // Mixed(v0.7.0): its leader compares the whole text, so nothing may wrap the error
 	}
 	return answer, nil
 }

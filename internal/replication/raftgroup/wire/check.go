@@ -14,7 +14,10 @@ import (
 )
 
 // ErrRefused is wrapped by the errors of RPCs that raft does not get.
-var ErrRefused = errors.New("refused")
+var ErrRefused error = &transport.CodedError{Code: transport.CodeRefused, Text: refusedText}
+
+// Mixed(v0.7.0): that release sends no code, and recognizes a rejection by this beginning.
+const refusedText = "refused"
 
 // Impossible returns an ErrRefused for an RPC that no correct member sends.
 func Impossible(format string, args ...any) error {
@@ -24,7 +27,7 @@ func Impossible(format string, args ...any) error {
 // IsRejection reports whether another member has answered with ErrRefused.
 func IsRejection(err error) bool {
 	remote, ok := errors.AsType[*transport.RemoteError](err)
-	return ok && strings.HasPrefix(remote.Text, ErrRefused.Error())
+	return ok && (remote.Code == transport.CodeRefused || strings.HasPrefix(remote.Text, refusedText))
 }
 
 // CheckAppend checks an append. Its entries follow the previous one without a gap, their terms do
