@@ -206,7 +206,7 @@ func TestAttach_MatchesAModel(t *testing.T) {
 	}
 }
 
-// Release v0.6.0 deletes only the row. It may lead before this release, and again after a rollback.
+// Stored(v0.6.0): that release has deleted only the row, and left its attachment.
 func TestAttach_EndsWithARowThatAnEarlierReleaseHasDeleted(t *testing.T) {
 	db := quoratetest.NewLocal(t, seatService)
 	id := mustDo(t, db, lease.Open{})

@@ -97,7 +97,7 @@ func TestEcho_ValueIsStoredOnce(t *testing.T) {
 }
 
 // Each retry gets the first reply, also after a restore. A backup with echoes and the label of a lower level is what
-// v0.6.0 sent to a caller that declared no level.
+// v0.6.0 has stored for a caller that declared no level.
 func TestEcho_RetryGetsTheFirstReply(t *testing.T) {
 	for _, label := range []int{level.First, level.WrittenMin, level.Max} {
 		inBubble(t, func(t *testing.T) {

@@ -11,8 +11,6 @@ import (
 // client can add them up. So a forwarding node reports its losses in the Value of the errors after which the client retries:
 //
 //	a list with one element for each loss: a list of the node's peer address, and of whether it was found down
-//
-// Release v0.6.0 sends no report, and ignores one.
 
 // Loss is a node that has closed its connection while it had forwarded calls.
 type Loss struct {

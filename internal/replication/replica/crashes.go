@@ -111,7 +111,7 @@ func isBroken(err error) bool {
 func isOfGoClient(call *quorate.Call) bool { return bridge.Raw(call).Budget != nil }
 
 // leavesCrashToClient reports whether the Go client, and not this node, must decide about the next attempt at a call that may
-// have crashed a leader. In other cases this node continues, because a client of release v0.6.0 does not count reported losses.
+// have crashed a leader. In other cases this node continues, so that the client notices no ordinary failover.
 func (r *Replica) leavesCrashToClient(ctx context.Context, call *quorate.Call, crashes *retry.Crashes) bool {
 	losses := crashes.Losses()
 	run, err := r.running()

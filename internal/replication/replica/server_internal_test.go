@@ -10,8 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/test/memnet"
 )
 
-// A node of v0.6.0 that is told once that one of these methods is not served falls back to a method that is gone, or does
-// without the answer. The numbers are those of that release.
+// A node serves every method even while it starts or stops. The numbers never change.
 func TestReplica_Serve_BeforeStartAndAfterStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, cluster := memnet.New(), transport.NewClusterID()
