@@ -72,7 +72,7 @@ type Error struct {
 	OutcomeUnknown bool   // if false, the call did not take effect and never will
 
 	cause error  // never leaves this process
-	wraps string // digests of the errors that it wraps
+	wraps string // digests of the errors that it wraps, and its values of core.Reason
 }
 
 // Errorf returns an error with a code, for commands and queries to return. It formats as fmt.Errorf does,
@@ -236,6 +236,9 @@ func (e *Error) Is(target error) bool {
 		return false // what another process has closed does not concern this one, so only a cause counts
 	}
 	id := identityOf(target)
+	if e.Code == id.code && core.EndsWithDuplicates(e.Message, id.text) {
+		return true // Mixed(v0.7.0): see that function
+	}
 	return e.shows(id) || e.wraps != "" && strings.Contains(e.wraps, id.digest())
 }
 
@@ -271,10 +274,7 @@ func (e *Error) shows(id identity) bool {
 	// An error without a code gets one of these two.
 	sameCode := id.code == e.Code || id.code == "" && (e.Code == CodeFailed || e.Code == CodeInvalid)
 	before, found := strings.CutSuffix(e.Message, id.text)
-	if !found {
-		return sameCode && core.EndsWithDuplicates(e.Message, id.text)
-	}
-	return sameCode && (before == "" || strings.HasSuffix(before, ": "))
+	return sameCode && found && (before == "" || strings.HasSuffix(before, ": "))
 }
 
 // wrap records that e wraps a chain of errors. Its code and its message must be final.

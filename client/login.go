@@ -2,7 +2,7 @@ package client
 
 import (
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // A connection logs in once, when it is dialed, with the credentials that Config.Login returns at that moment. When a
@@ -46,10 +46,6 @@ func (c *Client) retryReplacedLogin(used credentials, replies []quorate.Reply) {
 
 // isRevoked reports whether an error is a node's refusal of a login that is no longer valid, and the call has certainly not run.
 func isRevoked(err error) bool {
-	if err == nil || quorate.CodeOf(err) != quorate.CodeUnauthenticated || quorate.OutcomeUnknown(err) {
-		return false
-	}
-	// The service's own operations may return the same code, and the error has crossed the network. So only its message
-	// identifies it.
-	return err.Error() == bridge.ErrRevoked.Error()
+	// The code alone would not do, because the service's own operations may return it.
+	return quorate.CodeOf(err) == quorate.CodeUnauthenticated && core.ReasonRevoked.In(err) && !quorate.OutcomeUnknown(err)
 }

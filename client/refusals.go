@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -64,8 +63,8 @@ func (c *Client) refusalIn(call *quorate.Call, reply quorate.Reply) refusal {
 	}
 	code := quorate.CodeOf(reply.Err)
 	// A node without a leader cannot look up whether an earlier attempt was applied. It then wraps its refusal in an error
-	// of unknown outcome (retry.Unverified), in which only the text shows the refusal.
-	isWrapped := retry.Lost(reply) && strings.Contains(reply.Err.Error(), core.NoOperationText)
+	// of unknown outcome (retry.Unverified).
+	isWrapped := retry.Lost(reply) && errors.Is(reply.Err, &quorate.Error{Code: quorate.CodeUnknownOperation})
 	lacksOperation := code == quorate.CodeUnknownOperation || isWrapped
 	switch {
 	case lacksOperation && call.Name == args.TxnName:

@@ -27,7 +27,6 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
-	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/codec"
 )
@@ -210,7 +209,7 @@ func (e *Editor) DeleteIf(ctx context.Context, id quorate.CallID, key Key, condi
 	if err := condition.validate(false); err != nil {
 		return nil, err
 	}
-	request := []any{key} // without a condition, a retry through a node of release v0.6.0 has the same id
+	request := []any{key} // Stored(v0.7.0): the id of a cached reply covers a condition only if there is one
 	if !condition.isZero() {
 		request = append(request, condition)
 	}
@@ -260,7 +259,7 @@ func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key
 // code would otherwise say that a condition does not hold, and its advice is for programmers.
 func (e *Editor) explainBusy(at core.Row, err error) error {
 	failure, ok := errors.AsType[*quorate.Error](err)
-	if !ok || !strings.HasSuffix(failure.Message, retry.KeptChanging) {
+	if !ok || !core.ReasonKeptChanging.In(err) {
 		return err
 	}
 	busy := *failure // with its outcome and its cause

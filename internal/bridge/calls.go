@@ -103,6 +103,5 @@ func CallerOf(call *quorate.Call) string {
 	return cmp.Or(raw.Login.Caller(), raw.Address, call.Caller)
 }
 
-// ErrRevoked refuses a call whose login is not valid, or not any more. Clients recognize it by its message, which v0.6.0 sends and
-// matches too, so the message never changes.
-var ErrRevoked = quorate.Errorf(quorate.CodeUnauthenticated, "the user is disabled or deleted, or needs another password")
+// ErrRevoked refuses a call whose login is not valid, or not any more.
+var ErrRevoked = core.ReasonRevoked.Errorf(core.CodeUnauthenticated, core.RevokedText)

@@ -63,10 +63,6 @@ func (c *Call) Decode(name string) (operation any) {
 	return operation
 }
 
-// NoOperationText is a part of the message of Service.Unknown. A client recognizes the refusal by this text if it is wrapped
-// in an error with another code. v0.6.0 sends and matches it, so it never changes.
-const NoOperationText = " has no operation "
-
 // Unknown returns the error for an operation that the service lacks.
 func (s *Service) Unknown(name string) error {
 	return Errorf(CodeUnknownOperation, "service %s"+NoOperationText+"%.64q", s.name, name)

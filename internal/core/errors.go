@@ -15,6 +15,7 @@ const (
 	CodeInvalid          = "invalid"
 	CodeTooLarge         = "too_large"
 	CodeUnknownOperation = "unknown_operation"
+	CodeUnauthenticated  = "unauthenticated"
 	CodeForbidden        = "forbidden"
 	CodeNotFound         = "not_found"
 	CodeConflict         = "conflict"
@@ -32,8 +33,9 @@ type ErrorFields struct {
 	Code, Message, Field string
 	Value                values.Value
 	OutcomeUnknown       bool
-	Wraps                string
-	Cause                error
+	// Wraps has the digests of the wrapped errors, and the reasons.
+	Wraps string
+	Cause error
 }
 
 // Err returns a new error with the fields.

@@ -1,8 +1,6 @@
 package core
 
 import (
-	"strings"
-
 	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
 )
@@ -13,25 +11,18 @@ import (
 // ResultMaxMin is the lowest ApplyContext.ResultMax. It is above the exact limits of a transaction's results and of a cached reply.
 const ResultMaxMin = 2 * ResultsBytesMax
 
-// resultTooLargeText begins the error of PackResult.
-const resultTooLargeText = "a result of more than "
-
 // PackResult is packed.Of, but gives up beyond a size, unless that is 0.
 func PackResult(result any, bytesMax int) (values.Value, error) {
 	value, fits, err := packed.OfAtMost(result, bytesMax)
 	if !fits {
-		return value, Errorf(CodeTooLarge, resultTooLargeText+"%d bytes is over the limit: return less at a time", bytesMax)
+		return value, ReasonResultTooLarge.Errorf(CodeTooLarge, "a result of more than %d bytes is over the limit: return less at a time", bytesMax)
 	}
 	return value, err
 }
 
 // IsResultTooLarge reports whether PackResult has given up. The error may be nil.
 func IsResultTooLarge(err error) bool {
-	if err == nil {
-		return false
-	}
-	e, _ := Hooks.ErrorOf(err)
-	return e.Code == CodeTooLarge && strings.HasPrefix(e.Message, resultTooLargeText)
+	return CodeOf(err) == CodeTooLarge && ReasonResultTooLarge.In(err)
 }
 
 // ResultMax returns ApplyContext.ResultMax, which never changes during a call.

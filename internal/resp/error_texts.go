@@ -1,7 +1,7 @@
 package resp
 
-// The command line recognizes some error replies of a node by their text. Nodes and programs of v0.6.0 send and match the
-// same texts, so they never change.
+// The command line recognizes some error replies of a node by their text. An error of the Redis protocol has no field but its prefix,
+// which other clients act on. So these texts are part of the protocol, and never change.
 const (
 	// NotJoinedText ends the reply to QUORATE CLUSTER of a node that has no cluster.
 	NotJoinedText = "has not joined a cluster yet"

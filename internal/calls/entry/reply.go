@@ -244,6 +244,7 @@ func (r *reader) reply() quorate.Reply {
 	case replyError:
 		if e := r.error(); !r.dryRun {
 			e.Message, e.Wraps = splitWraps(e.Message)
+			e.AddReasonOfText() // Mixed(v0.7.0): its errors have no reasons
 			reply.Err = e.Err()
 		}
 	default:

@@ -3,7 +3,7 @@ package entry
 import "strings"
 
 // The message of an error is followed by the digests of the errors that it wraps, unless its code and its
-// text show all of them (see quorate.Error.Is). Each digest is a space and 16 hexadecimal digits:
+// text show all of them (see quorate.Error.Is), and by its values of core.Reason. Each is a space and 16 hexadecimal digits:
 //
 //	job x failed (the queue is empty) [wraps 9f3c0a1be2d47785]
 //

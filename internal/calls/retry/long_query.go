@@ -3,23 +3,19 @@ package retry
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/core"
 )
 
-// stillReadingText begins the message of StillReading. It is part of the protocol.
-const stillReadingText = "the query was still reading "
-
 // StillReading returns the error of a query that a node has ended although the query made progress. With more time, it may succeed.
 func StillReading(when string) error {
-	return quorate.Errorf(quorate.CodeTooSlow, "%s%s", stillReadingText, when)
+	return core.ReasonStillReading.Errorf(core.CodeTooSlow, core.StillReadingText+"%s", when)
 }
 
 // IsStillReading reports whether a reply has an error of StillReading. The node no longer runs that query.
 func IsStillReading(reply quorate.Reply) bool {
-	return quorate.CodeOf(reply.Err) == quorate.CodeTooSlow && strings.HasPrefix(reply.Err.Error(), stillReadingText)
+	return quorate.CodeOf(reply.Err) == quorate.CodeTooSlow && core.ReasonStillReading.In(reply.Err)
 }
 
 // The errors of a long query that was interrupted. Another node may answer it, but its own node must not start it again.

@@ -22,9 +22,6 @@ func ContextError(ctx context.Context) error {
 	return nil
 }
 
-// KeptChanging is the message of a transaction on a follower that had conflicts until its deadline.
-const KeptChanging = "other transactions kept changing what this one reads; use a command for rows with many concurrent writers"
-
 // DeadlinePassed is the result of Ended for a context that was not canceled.
 const DeadlinePassed = "the deadline passed"
 

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -221,7 +222,8 @@ func (r *router) countSupported(from transport.NodeID, calls []quorate.Call) (in
 		if r.peers.NeverVotes(from) {
 			advice = "; an observer cannot lead, so upgrade the voters"
 		}
-		return i, quorate.Errorf(quorate.CodeUnavailable, olderLeaderText+", which does not know this form of %.64q yet%s", bridge.QualifiedName(&calls[i]), advice)
+		return i, core.ReasonOlderLeader.Errorf(core.CodeUnavailable, core.OlderLeaderText+", which does not know this form of %.64q yet%s",
+			bridge.QualifiedName(&calls[i]), advice)
 	}
 	return len(calls), nil
 }

@@ -1,12 +1,12 @@
 package replica
 
 import (
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -32,10 +32,6 @@ import (
 
 // abandonedMax is the number of abandoned commands, still running, at which a leader suggests another leader.
 const abandonedMax = 2
-
-// olderLeaderText is a part of the error of a leader that does not know an operation. Followers recognize the error by this
-// text, so it is part of the protocol, and never changes.
-const olderLeaderText = "the leader runs an older release of the service"
 
 // transferReasons tells the group the reasons for and against a leadership transfer that arise from calls.
 type transferReasons struct {
@@ -88,7 +84,7 @@ func (t *transferReasons) noteForwarded(service *quorate.Service, calls []quorat
 
 // isUnknownToLeader reports whether the leader has refused a call because its release does not know that call, or an earlier one.
 func isUnknownToLeader(reply quorate.Reply) bool {
-	return reply.Err != nil && quorate.CodeOf(reply.Err) == quorate.CodeUnavailable && strings.Contains(reply.Err.Error(), olderLeaderText)
+	return quorate.CodeOf(reply.Err) == quorate.CodeUnavailable && core.ReasonOlderLeader.In(reply.Err)
 }
 
 // noteNewer records that a leader does not know the operation of a call.

@@ -82,7 +82,7 @@ func (r *Replica) Update(ctx context.Context, fn func(tx *quorate.Tx) error) (er
 			// the same rows could stay in step, and conflict again.
 			changed = nil
 			wait = retryPauses.Jittered(attempts)
-			u.reply.Err = quorate.Errorf(quorate.CodeConflict, retry.KeptChanging) // returned if there is no time left
+			u.reply.Err = core.ReasonKeptChanging.Errorf(core.CodeConflict, core.KeptChangingText) // returned if there is no time left
 		case retry.Unserved(u.reply):
 			// The run was surely not applied. Retry even if fn has failed: on a deposed leader, it may have failed
 			// because of a state that was old or never committed.

@@ -161,7 +161,7 @@ func readRun(run []byte) (answer quorate.Reply, transaction []byte, err error) {
 }
 
 // errRunAgain is the reply to a run whose reads are out of date. It is not cached, and its code causes a retry.
-var errRunAgain = quorate.Errorf(quorate.CodeUnavailable, "%w", uncached(retry.KeptChanging))
+var errRunAgain = core.ReasonKeptChanging.Errorf(core.CodeUnavailable, "%w", uncached(core.KeptChangingText))
 
 // uncached is the cause of an error that is not the function's own answer.
 type uncached string

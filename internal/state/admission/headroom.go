@@ -2,13 +2,13 @@ package admission
 
 import (
 	"math"
-	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Every member stores the whole state, and a member whose disk fills up cannot store the log any more. So the leader
@@ -90,18 +90,14 @@ func (e *Entry) chargeFullDisk(call *quorate.Call, wrote int, writes Writes) err
 	mayHaveRoomSoon := e.now < g.roomExpected || !measuredFull
 	if mayHaveRoomSoon {
 		// Nodes and clients retry this error, so a caller that has deleted enough does not notice it.
-		return quorate.Errorf(quorate.CodeUnavailable, "the disk of %s is nearly full, and "+reclaimingText, e.headroom.Member)
+		return core.ReasonReclaiming.Errorf(core.CodeUnavailable, "the disk of %s is nearly full, and "+core.ReclaimingText, e.headroom.Member)
 	}
 	return quorate.Errorf(quorate.CodeOverloaded, "the disk of %s is nearly full, so only calls that free space are accepted: delete keys, or give it more space", e.headroom.Member)
 }
 
-// reclaimingText ends the message of a refusal that may last only until space is reclaimed. Other nodes recognize the
-// refusal by this text. v0.6.0 sends and matches it, so it never changes.
-const reclaimingText = "space is being reclaimed on it"
-
 // IsReclaiming reports whether an error is a leader's refusal of a call while space is being reclaimed.
 func IsReclaiming(err error) bool {
-	return quorate.CodeOf(err) == quorate.CodeUnavailable && strings.HasSuffix(err.Error(), reclaimingText)
+	return quorate.CodeOf(err) == quorate.CodeUnavailable && core.ReasonReclaiming.In(err)
 }
 
 // hasSpaceForUpkeep counts upkeep on a full disk, and reports whether it is within its allowance. Unlike hasLastSpace, it
