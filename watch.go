@@ -58,7 +58,8 @@ var _ [0]int = [FromNow - watchstep.FromNow]int{}
 // all transactions in between. If those exceed 28 MiB, it lists all rows again. During a listing, the node does not free the
 // disk space of rows that are deleted or overwritten.
 //
-// Rights are checked for each page. A watch that a rate limit has refused for 10 s yields CodeOverloaded.
+// Rights are checked for each page. When the keys that its user may read change, the watch lists all rows again. So may a
+// watch that is behind when its user changes in another way, such as by a new password. A watch that a rate limit has refused for 10 s yields CodeOverloaded.
 func (t Table[K, V]) Watch(ctx context.Context, on Executor, after uint64, bounds ...Bound[K]) iter.Seq2[Changes[K, V], error] {
 	return typedChanges[K, V](changesOf(ctx, on, t.impl, after, bounds))
 }

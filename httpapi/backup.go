@@ -54,6 +54,7 @@ func (b *backupWriter) Write(p []byte) (int, error) {
 	}
 	b.begun = true
 	b.Header().Set("Content-Type", "application/octet-stream")
+	b.WriteHeader(http.StatusOK)
 	n, err := body.Write(p)
 	// A caller gives up unless the response begins within its timeout, and the second piece may take long.
 	_ = b.control.Flush() // a server of the user's own may not flush

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 )
@@ -70,8 +69,7 @@ func (d *declaredWatch) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx := acl.WithOrigin(quorate.WithCaller(r.Context(), caller), originOf(r, caller))
-	memory := s.memory.Account(cmp.Or(caller, share.Host(r.RemoteAddr)))
-	defer memory.Close()
-	stream := watchStream{w: w, r: r.WithContext(ctx), ownParameters: d.prepare != nil, log: s.config.Log, memory: memory, bounds: bounds, after: d.after}
+	stream := watchStream{w: w, r: r.WithContext(ctx), log: s.config.Log, blamed: &s.blamed, feeds: s.feeds}
+	stream.bounds, stream.after, stream.ownParameters = bounds, d.after, d.prepare != nil
 	stream.serve(s.config.Executor, d.table)
 }

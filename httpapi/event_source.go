@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+
+	"github.com/quorate/quorate/internal/sys/httpserver"
 )
 
 // By the HTML standard, an EventSource connects again when its stream ends, and gives up permanently at any status
@@ -51,7 +53,6 @@ func sendFailureTo(w http.ResponseWriter, r *http.Request, f failure) {
 	if id := r.Header.Get(lastEventID); id != "" && !strings.ContainsAny(id, "\r\n") {
 		text = []byte("id: " + id + "\n")
 	}
-	w.Header().Set("Content-Type", eventStream)
-	w.Header().Set("Cache-Control", "no-store")
+	httpserver.BeginStream(w, eventStream)
 	_, _ = w.Write(f.appendEvent(text)) // an error means that the client is gone
 }

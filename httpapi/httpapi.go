@@ -162,6 +162,10 @@ type Server struct {
 	memory *share.Pool
 	// upkeepMemory replaces memory in the requests for upkeep.
 	upkeepMemory *share.Pool
+	// feeds has the memory of watches.
+	feeds *nodeinfo.Feeds
+	// blamed is watchStream.blamed.
+	blamed sync.Map
 	// hashes, pages and verifications limit the content hashes, the pages of tables and the verifications in progress.
 	hashes, pages, verifications slots
 	// lists limits the lists of rows in progress.
@@ -210,6 +214,7 @@ func newServer(config Config) *Server {
 		closing:      context.Background(),
 		buffers:      sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:       share.NewPool(member.Memory.Calls()),
+		feeds:        nodeinfo.FindFeeds(config.Executor),
 		upkeepMemory: share.NewPool(member.Memory.Upkeep()),
 	}
 }

@@ -127,6 +127,7 @@ func (l *listWriter) write(p []byte) (written int, err error) {
 		l.begun = true
 		l.response.Header().Set("Content-Type", "application/jsonl")
 		l.response.Header().Set("Cache-Control", "no-store")
+		l.response.WriteHeader(http.StatusOK)
 	}
 	control := http.NewResponseController(l.response)
 	for piece := range slices.Chunk(p, progressBytes) {

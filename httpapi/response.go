@@ -191,6 +191,7 @@ func (s *Server) succeed(w http.ResponseWriter, reply quorate.Reply, aged bool) 
 // its JSON, which can be six times as large.
 func sendLarge(w http.ResponseWriter, reply quorate.Reply, aged bool) {
 	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusOK) // a router may have preset another status
 	_, err := io.WriteString(w, valueField)
 	if err == nil {
 		err = reply.Value.WriteJSON(extendingWriter{w})

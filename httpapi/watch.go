@@ -1,15 +1,18 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"maps"
 	"net/http"
 	"net/url"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -17,9 +20,11 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/redis/multidb"
+	"github.com/quorate/quorate/internal/sys/httpserver"
 	"github.com/quorate/quorate/internal/sys/stopsignal"
 )
 
@@ -37,13 +42,19 @@ import (
 // keys that are strings, within the bounds) and follow=false, which ends the response once it has caught up. An error that occurs
 // after the first object is sent as the last object, in an event of type error. For a client that accepts
 // events, a temporary error is sent that way even before the first object, so that an EventSource reconnects.
+//
+// A response that follows changes must be flushed. If a middleware has wrapped w in a type with neither Unwrap nor Flush, the
+// request fails with the status 500, and the default logger of package slog names that type.
 func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool, bounds ...quorate.Bound[K]) {
-	stream := watchStream{w: w, r: r, ownParameters: true, log: slog.Default(), bounds: bridge.Bounds(bounds)}
+	stream := watchStream{w: w, r: r, ownParameters: true, log: slog.Default(), blamed: &blamedInDefaultLog, feeds: nodeinfo.FindFeeds(on), bounds: bridge.Bounds(bounds)}
 	if show != nil {
 		stream.showKey = func(key any) bool { return show(*key.(*K)) }
 	}
 	stream.serve(on, bridge.Table(table))
 }
+
+// blamedInDefaultLog is watchStream.blamed for ServeWatch.
+var blamedInDefaultLog sync.Map
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
 func (s *Server) addWatches(mux *http.ServeMux) {
@@ -67,8 +78,7 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 // addWatch adds the routes of a watch, each with a suffix.
 func (s *Server) addWatch(mux *http.ServeMux, op *quorate.Operation, suffix string) {
 	handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		stream := watchStream{w: w, r: r, log: s.config.Log, memory: s.memory.Account(share.Host(r.RemoteAddr))}
-		defer stream.memory.Close()
+		stream := watchStream{w: w, r: r, log: s.config.Log, blamed: &s.blamed, feeds: s.feeds}
 		stream.serve(s.config.Executor, bridge.Operation(op).Watched())
 	}))
 	for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
@@ -85,14 +95,15 @@ type watchStream struct {
 	w   http.ResponseWriter
 	r   *http.Request
 	log *slog.Logger
+	// blamed is the set of the reflect.Type of each ResponseWriter that log has named as unable to flush.
+	blamed *sync.Map
+	feeds  *nodeinfo.Feeds
 	// bounds limits the keys, whatever the request asks for.
 	bounds []core.Bound
 	// after is where the watch begins unless the request says so: 0 for all rows, or quorate.FromNow.
 	after uint64
 	// showKey is as in watchstep.JSONWatch.
 	showKey func(key any) bool
-	// memory is that of the client; nil has no limit.
-	memory *share.Account
 	// ownParameters is true if the application's code has seen the request, and may have read further query parameters.
 	ownParameters bool
 	events        bool // the client accepts server-sent events
@@ -108,24 +119,32 @@ func (s *watchStream) serve(on quorate.Executor, table *core.Table) {
 		return
 	}
 	s.events = acceptsEvents(r)
+	s.endless = watch.Follow && r.Method != http.MethodHead
+	if wrapper := httpserver.Unflushable(s.w); s.endless && wrapper != nil {
+		s.blame(wrapper)
+		s.fail(errUnflushable)
+		return
+	}
 	// The server would end the request at its deadline for reading. One of the user's own may have none.
 	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
 	// The node ends the watch when a stop begins, but a Go client as the Executor does not.
 	ctx, cancel := stopsignal.Until(r.Context())
 	defer cancel()
 	defer hurryAfter(ctx, s.w)()
-	s.endless = watch.Follow && r.Method != http.MethodHead
+	memory := s.feeds.Memory.Account(cmp.Or(quorate.CallerOf(r.Context()), share.Host(r.RemoteAddr)))
+	steps := &watchSteps{Executor: on, origin: acl.OriginOf(r.Context()), memory: memory, turns: s.feeds.Turns}
+	defer memory.Close()
+	defer steps.release()
 	var refused error
-	err := table.WatchJSON(ctx, bridge.Executor(withOrigin{on, acl.OriginOf(r.Context())}), watch, func(changes watchstep.JSONChanges) bool {
+	err := table.WatchJSON(ctx, bridge.Executor(steps), watch, func(changes watchstep.JSONChanges) bool {
 		text := s.appendChanges(nil, &changes)
-		held := callreply.Charge(s.memory, len(text), pageCopies)
-		if !s.memory.Grow(held) {
+		if !steps.holdText(text) {
 			refused = callreply.ErrNoMemory
 			return false
 		}
-		defer s.memory.Shrink(held)
 		return s.write(text) && r.Method != http.MethodHead
 	}, s.bounds...)
+	steps.release() // the client may be slow to take the error
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		err = quorate.Errorf(quorate.CodeUnavailable, "the server has ended the watch: resume it after the last revision")
 	}
@@ -152,21 +171,15 @@ func hurryAfter(ctx context.Context, w http.ResponseWriter) (stop func()) {
 	}
 }
 
-// pageCopies is how often a page is in memory while it is written: as it is stored, decoded, and as JSON.
-const pageCopies = 3
+var errUnflushable = quorate.Errorf(quorate.CodeInternal, "this server cannot send a feed, because a middleware keeps it from flushing; see its log")
 
-// withOrigin makes calls those of a client, whatever context a wrapper passes on.
-type withOrigin struct {
-	quorate.Executor
-	origin acl.Origin
-}
-
-// Execute implements quorate.Executor.
-func (o withOrigin) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
-	for i := range calls {
-		bridge.SetOrigin(&calls[i], o.origin)
+// blame logs a ResponseWriter that cannot flush, once for each type.
+func (s *watchStream) blame(wrapper http.ResponseWriter) {
+	kind := reflect.TypeOf(wrapper)
+	if _, logged := s.blamed.LoadOrStore(kind, true); !logged {
+		s.log.Error("a feed cannot be flushed through a middleware: give its ResponseWriter the method Unwrap() http.ResponseWriter, "+
+			"or serve feeds outside that middleware", "writer", kind.String(), "path", s.r.URL.Path)
 	}
-	return o.Executor.Execute(ctx, calls)
 }
 
 // readWatch sets what a request asks for.
@@ -214,20 +227,30 @@ func (s *watchStream) appendChanges(dst []byte, changes *watchstep.JSONChanges) 
 func (s *watchStream) write(text []byte) bool {
 	if !s.begun {
 		s.begun = true
-		s.w.Header().Set("Content-Type", "application/x-ndjson")
-		if s.events {
-			s.w.Header().Set("Content-Type", eventStream)
-		}
-		s.w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold changes back
 		if s.endless && s.r.ProtoMajor == 1 {
 			s.w.Header().Set("Connection", "close") // so that the client resumes on a node that serves
 		}
+		if s.events {
+			httpserver.BeginStream(s.w, eventStream)
+		} else {
+			httpserver.BeginStream(s.w, "application/x-ndjson")
+		}
 	}
-	_, err := extendingWriter{s.w}.Write(text)
-	if err == nil {
-		err = http.NewResponseController(s.w).Flush()
+	if _, err := (extendingWriter{s.w}).Write(text); err != nil {
+		return false
 	}
-	return err == nil || errors.Is(err, http.ErrNotSupported)
+	if !s.endless && httpserver.Unflushable(s.w) != nil {
+		return true // the end of the response delivers the text
+	}
+	err := http.NewResponseController(s.w).Flush()
+	if !errors.Is(err, http.ErrNotSupported) {
+		return err == nil
+	}
+	// A wrapper has a method to flush, but says only now that it cannot.
+	if s.endless {
+		s.blame(s.w)
+	}
+	return !s.endless
 }
 
 func (s *watchStream) fail(err error) {

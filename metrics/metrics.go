@@ -40,7 +40,28 @@ func Handler(config Config) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(NewCollector(config), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	// A compressor would take a megabyte for each client that does not read.
-	return promhttp.HandlerFor(&sharedGatherer{Gatherer: registry}, promhttp.HandlerOpts{DisableCompression: true})
+	scrape := promhttp.HandlerFor(&sharedGatherer{Gatherer: registry}, promhttp.HandlerOpts{DisableCompression: true})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { scrape.ServeHTTP(&statusWriter{ResponseWriter: w}, r) })
+}
+
+// statusWriter sets the status 200, which promhttp leaves to the server. A router may have preset another.
+type statusWriter struct {
+	http.ResponseWriter
+	hasStatus bool
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *statusWriter) WriteHeader(status int) {
+	w.hasStatus = true
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *statusWriter) Write(p []byte) (int, error) {
+	if !w.hasStatus {
+		w.WriteHeader(http.StatusOK)
+	}
+	return w.ResponseWriter.Write(p)
 }
 
 // gatherInterval is for how long scrapes get the same metrics.

@@ -1,6 +1,9 @@
 package node
 
-import "github.com/quorate/quorate/internal/base/inner"
+import (
+	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
+)
 
 // innerNode has the methods of a Node that only the packages of this module call, through inner.Of.
 type innerNode struct{ *Node }
@@ -13,6 +16,9 @@ type (
 	innerNodePart   = inner.Part[innerNode]
 	innerStatusPart = inner.Part[innerStatus]
 )
+
+// Feeds returns what the node's feeds over HTTP share.
+func (n innerNode) Feeds() *nodeinfo.Feeds { return n.feeds }
 
 // Describe is Status.describe.
 func (innerStatus) Describe(s Status) string { return s.describe() }

@@ -29,6 +29,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/cluster/peers"
@@ -64,6 +66,7 @@ type Node struct {
 	roundTrips   roundTrips
 	waiting      waitingTables
 	declarations declarations
+	feeds        *nodeinfo.Feeds
 	started      time.Time
 	stopMark     stopMark
 
@@ -154,6 +157,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	config.Log = config.Log.With("node", string(dir.Identity().Node))
 	n := &Node{started: time.Now(), service: service, config: config, dir: dir, opened: make(chan struct{}), done: make(chan struct{})}
 	n.declarations = declarationsOf(service)
+	n.feeds = nodeinfo.NewFeeds(share.BudgetOf(config.MemoryBytes))
 	n.innerNodePart = inner.With(innerNode{n})
 	n.descentFunc = n.currentDescent
 	n.leaderFunc = n.leaderAddr

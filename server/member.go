@@ -73,6 +73,9 @@ func (m member) CallTimeout() time.Duration { return m.config.callTimeout() }
 // MemoryBytes is node.Node.MemoryBytes.
 func (m member) MemoryBytes() int64 { return m.config.Node.MemoryBytes }
 
+// Feeds is for nodeinfo.FindFeeds.
+func (m member) Feeds() *nodeinfo.Feeds { return m.feeds }
+
 // AwaitRevision implements nodeinfo.Member.
 func (m member) AwaitRevision(ctx context.Context, revision uint64) (reached uint64, err error) {
 	for in := (*instance)(nil); ; {

@@ -24,7 +24,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/base/logqueue"
+	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/node"
 )
 
@@ -43,6 +45,8 @@ type Server struct {
 	logQueues []*logqueue.Queue // of the loggers in config
 	// trusted accepts config.TrustedOrigins.
 	trusted *http.CrossOriginProtection
+	// feeds is for the feeds that call the server, and so outlive each node.
+	feeds *nodeinfo.Feeds
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -91,6 +95,7 @@ func New(service *quorate.Service, config Config) (*Server, error) {
 	}
 	s.service = bridge.WithSizeLimit(service, config.Node.ArgsBytesMax) // as each node runs it
 	s.guardFunc = s.followGuard()
+	s.feeds = nodeinfo.NewFeeds(share.BudgetOf(config.Node.MemoryBytes))
 	return s, nil
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/internal/sys/httpserver"
 	"github.com/quorate/quorate/node"
 )
 
@@ -153,8 +154,7 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 	defer d.streams.Return(caller, 1)
 	ctx, cancel := context.WithTimeout(r.Context(), streamMax)
 	defer cancel()
-	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no")                           // nginx would hold the events back
+	httpserver.BeginStream(w, "text/event-stream")
 	after, _ := strconv.ParseInt(r.Header.Get("Last-Event-ID"), 10, 64) // without one, all samples
 	for next, commandLine := d.first, d.config.CommandLine; ; commandLine = nil {
 		select {

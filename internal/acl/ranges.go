@@ -25,6 +25,9 @@ func merged(all []Range) (ranges Ranges) {
 	return ranges
 }
 
+// Union returns the keys of some ranges and of one more.
+func Union(ranges Ranges, r Range) Ranges { return merged(append(slices.Clone(ranges), r)) }
+
 // Contain reports whether a key is in one of the ranges.
 func (ranges Ranges) Contain(key []byte) bool {
 	i := sort.Search(len(ranges), func(i int) bool { return string(key) < ranges[i].End })

@@ -19,8 +19,9 @@ const (
 // listingRestarts finds a watch that lists the same rows again and again, and never gets to their changes. A node cannot tell,
 // since it knows only single steps. The zero value is a watch that follows changes.
 type listingRestarts struct {
-	// firstPage, began, complete and longestGap describe the last listing. longestGap is the time between two of its pages.
-	firstPage  []byte
+	// firstKeys, began, complete and longestGap describe the last listing. firstKeys is from its first page, by someKeys.
+	// longestGap is the time between two of its pages.
+	firstKeys  []byte
 	began      time.Time
 	complete   bool
 	longestGap time.Duration
@@ -36,12 +37,12 @@ type listingRestarts struct {
 func (r *listingRestarts) note(page *watchstep.Page, requested time.Time) (err error) {
 	r.longestGap = max(r.longestGap, time.Since(r.arrived))
 	if page.Reset {
-		if sharesKey(r.firstPage, page.Changes) {
+		if sharesKey(r.firstKeys, page.Changes) {
 			err = r.restart(requested.Sub(r.began))
 		} else {
 			r.count, r.slow = 0, false // a watcher that deletes the rows that it has handled makes progress
 		}
-		r.firstPage, r.began, r.longestGap = page.Changes, time.Now(), 0
+		r.firstKeys, r.began, r.longestGap = someKeys(page.Changes), time.Now(), 0
 	}
 	r.arrived, r.complete = time.Now(), len(page.Next) == 0
 	return err
@@ -65,6 +66,26 @@ func (r *listingRestarts) restart(took time.Duration) error {
 		return Errorf(CodeUnavailable, "the watch has restarted its listing %d times in a row: it keeps losing its node", r.count)
 	}
 	return nil
+}
+
+// keptKeysBytes is about how much of a page's keys someKeys keeps. A node has thousands of watchers, and nothing else of a
+// page stays in memory between their steps.
+const keptKeysBytes = 2 << 10
+
+// someKeys returns a page without its values. If it has many keys, it keeps an even selection of them.
+func someKeys(page []byte) (kept []byte) {
+	total := 0
+	for c, rest, ok := watchstep.ReadChange(page); ok; c, rest, ok = watchstep.ReadChange(rest) {
+		total += len(c.Key)
+	}
+	stride, i := total/keptKeysBytes+1, 0
+	for c, rest, ok := watchstep.ReadChange(page); ok; c, rest, ok = watchstep.ReadChange(rest) {
+		if i%stride == 0 {
+			kept = watchstep.AppendChange(kept, watchstep.Change{Key: c.Key})
+		}
+		i++
+	}
+	return kept
 }
 
 // sharesKey reports whether two pages of listings have a key in common.

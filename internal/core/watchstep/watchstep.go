@@ -59,6 +59,9 @@ type Page struct {
 	Changes []byte
 }
 
+// PageCopies is how often a page may be in memory on its way to a client: as it is read, in its reply, and decoded or as JSON.
+const PageCopies = 3
+
 // Change is a key of the state and what became of it.
 type Change struct {
 	Key, Value       []byte

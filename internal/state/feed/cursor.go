@@ -1,11 +1,13 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core/watchstep"
 )
@@ -25,7 +27,15 @@ const (
 
 // cursor collects the changes of some keys for one step.
 type cursor struct {
+	// keys has the keys of the step, and user.
 	keys acl.Ranges
+	// user is the key of the step's user, or "" for the process itself. Its changes are no rows: userChanged is the revision of
+	// the first one, or 0.
+	user        string
+	userChanged uint64
+	// memory covers bytes. Once it cannot, overloaded is set, and the rows are incomplete.
+	memory     *reservation
+	overloaded bool
 	// after is the revision at which the step began, and revision the one up to which rows has all changes.
 	after, revision uint64
 	eager           bool
@@ -43,14 +53,23 @@ type cursor struct {
 	found  []int32
 }
 
-func newCursor(after uint64, keys acl.Ranges, eager bool) *cursor {
-	return &cursor{keys: keys, after: after, revision: after, eager: eager, rowsMax: math.MaxInt}
+func newCursor(step *watchstep.Step, keys acl.Ranges, login acl.Login, memory *reservation) *cursor {
+	c := &cursor{keys: keys, memory: memory, after: step.After, revision: step.After, eager: step.Eager, rowsMax: math.MaxInt}
+	if login != "" {
+		c.user = string(acl.Key(login.User()))
+		c.keys = acl.Union(keys, acl.Range{Start: c.user, End: c.user + "\x00"})
+	}
+	return c
 }
 
 // hasNews reports whether the watcher wants to know what the cursor has.
-func (c *cursor) hasNews() bool { return len(c.rows) > 0 || c.eager && c.revision > c.after }
+func (c *cursor) hasNews() bool {
+	return len(c.rows) > 0 || c.userChanged != 0 || c.overloaded || c.eager && c.revision > c.after
+}
 
-func (c *cursor) isFull() bool { return c.bytes >= pageBytesMax || len(c.rows) >= c.rowsMax }
+func (c *cursor) isFull() bool {
+	return c.bytes >= pageBytesMax || len(c.rows) >= c.rowsMax || c.overloaded
+}
 
 // add adds the changes of a block up to a revision of the state. The cursor has all its changes before the block.
 func (c *cursor) add(b *block, upTo uint64) {
@@ -66,6 +85,14 @@ func (c *cursor) add(b *block, upTo uint64) {
 }
 
 func (c *cursor) addRow(row change) {
+	if string(row.Key) == c.user {
+		c.userChanged = cmp.Or(c.userChanged, row.revision)
+		return
+	}
+	if c.overloaded || !c.memory.cover(c.bytes+row.bytes()) {
+		c.overloaded = true
+		return
+	}
 	if at, ok := c.patched[string(row.Key)]; ok {
 		c.bytes -= c.rows[at].bytes()
 		c.rows[at] = change{}
@@ -117,8 +144,11 @@ func (c *cursor) readUpTo(ctx context.Context, from *blocks, revision uint64) er
 
 // resolve gives a value to the rows that have a patch. The value that was patched is gone, so the new one
 // must come from the state. If the key has changed again since, the page goes on to that change, which
-// replaces the row.
+// replaces the row. It also returns the error of a cursor that has run out of memory.
 func (c *cursor) resolve(ctx context.Context, from *blocks) error {
+	if c.overloaded {
+		return callreply.ErrNoMemory
+	}
 	if len(c.patched) == 0 {
 		return nil
 	}
@@ -138,6 +168,8 @@ func (c *cursor) resolve(ctx context.Context, from *blocks) error {
 		switch {
 		case state.Err() != nil:
 			return state.Err()
+		case c.overloaded:
+			return callreply.ErrNoMemory
 		case len(c.patched) == 0 && c.bytes <= resolvedBytesMax:
 			return nil
 		case c.bytes > resolvedBytesMax || c.revision >= state.Meta().Revision || time.Since(began) > resolveMax:

@@ -10,7 +10,11 @@
 //	waiters.go  one goroutine passes new blocks to the steps that wait
 //	pacer.go    delays watchers while they compete with writers
 //	listing.go  pages of all rows
+//	memory.go   charges a page to its caller while it is read
 //	watchdog.go ends the steps that wait on a node that cannot serve
+//
+// A watcher has all rows that its user may read, and no others. So it gets a listing if those keys may have changed since the
+// revision of its step. The log tells that, since a user is a key of the state: a step follows its user's key like its own keys.
 //
 // Its own tests need no cluster. The tests across restarts and partitions are in node/feed_watch_test.go:
 //
@@ -24,7 +28,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/rangeindex"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
@@ -104,7 +107,9 @@ const (
 
 // Execute answers a call of a watch, which has been checked.
 func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
-	page, err := f.page(ctx, call)
+	memory := &reservation{account: bridge.Raw(call).Memory}
+	defer memory.release()
+	page, err := f.page(ctx, call, memory)
 	if err == nil {
 		page.Changes, err = f.machine.ChangesWithoutHidden(call, page.Changes)
 	}
@@ -115,25 +120,27 @@ func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
 		return quorate.Reply{Err: err}
 	}
 	reply := quorate.Reply{Revision: page.Revision}
-	if reply.Value, reply.Err = packed.Of(page); !callreply.Hold(call, &reply) {
+	reply.Value, reply.Err = packed.Of(page)
+	memory.release()
+	if !callreply.Hold(call, &reply) {
 		return quorate.Reply{Err: callreply.ErrNoMemory}
 	}
 	return reply
 }
 
-func (f *Feed) page(ctx context.Context, call *quorate.Call) (page watchstep.Page, err error) {
+func (f *Feed) page(ctx context.Context, call *quorate.Call, memory *reservation) (page watchstep.Page, err error) {
 	basis := f.machine.StepBasis()
 	step, keys, err := f.machine.ReadStep(call)
 	if err != nil {
 		return page, err
 	}
 	step.Eager = step.Eager && bridge.Raw(call).Address == "" // it is for the servers of this process
-	turns := bridge.Raw(call).Turns
+	listing := listingStep{keys: keys, turns: bridge.Raw(call).Turns, memory: memory}
 	switch {
 	case len(step.From) > 0:
-		page, err = f.listings.next(step.After, step.From, keys, turns)
+		page, err = f.listings.next(step.After, step.From, listing)
 	case step.After > 0:
-		page, err = f.changes(ctx, &step, keys)
+		page, err = f.changes(ctx, &step, newCursor(&step, keys, bridge.Raw(call).Login, memory))
 		if err == nil && f.machine.HasOlderRows(call, page.Changes) {
 			err = ErrGone // this release cannot tell which fields of those rows are hidden
 		}
@@ -141,8 +148,9 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page watchstep.Pag
 		err = ErrGone
 	}
 	if errors.Is(err, ErrGone) {
+		memory.release()
 		if err = f.refresh(ctx, &step, 0); err == nil {
-			page, err = f.listings.first(ctx, keys, turns)
+			page, err = f.listings.first(ctx, listing)
 		}
 	}
 	if err != nil || f.machine.StepBasis() == basis {
@@ -152,7 +160,10 @@ func (f *Feed) page(ctx context.Context, call *quorate.Call) (page watchstep.Pag
 	if _, now, err := f.machine.ReadStep(call); err != nil || slices.Equal(now, keys) {
 		return page, err
 	}
-	return page, quorate.Errorf(quorate.CodeUnavailable, "the rights of the user have changed")
+	if page.Reset || len(step.From) > 0 {
+		return page, quorate.Errorf(quorate.CodeUnavailable, "the rights of the user have changed")
+	}
+	return watchstep.Page{Revision: step.After}, nil // the next step finds the change of the user, and lists the rows
 }
 
 // refresh waits until the state is no older than an age.
@@ -168,8 +179,8 @@ func (f *Feed) refresh(ctx context.Context, step *watchstep.Step, age time.Durat
 	return f.fresh(ctx, age)
 }
 
-// changes returns the next changes of some keys.
-func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Ranges) (watchstep.Page, error) {
+// changes returns the next changes for a new cursor.
+func (f *Feed) changes(ctx context.Context, step *watchstep.Step, c *cursor) (watchstep.Page, error) {
 	var err error
 	if step.Wait <= 0 || step.After > f.machine.Meta().Revision {
 		err = f.refresh(ctx, step, 0)
@@ -199,7 +210,7 @@ func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Range
 	hold, paced := f.pacer.hold(step.Unpaid, present > step.After || f.log.HasAfter(state.Index))
 	earliest := time.Now().Add(hold)
 	var unpaid int64
-	c, waiters := newCursor(step.After, keys, step.Eager), f.paced
+	waiters := f.paced
 	switch {
 	case step.Eager:
 		waiters = f.eager
@@ -223,6 +234,11 @@ func (f *Feed) changes(ctx context.Context, step *watchstep.Step, keys acl.Range
 	}
 	if err == nil || errors.Is(err, waiting.Err()) {
 		err = c.resolve(ctx, waiters.blocks)
+	}
+	if c.userChanged != 0 && c.userChanged <= present {
+		// The user has changed before this step began, so its earlier rights are unknown. After a later change, page compares
+		// the keys, and a new password does not disturb the watcher.
+		return watchstep.Page{}, ErrGone
 	}
 	if err != nil {
 		return watchstep.Page{}, err

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/core/watchstep"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/storage"
@@ -20,6 +22,8 @@ import (
 const (
 	// listingBytesMax is the size at which a page of rows ends.
 	listingBytesMax = 256 << 10
+	// copiedPerUnit is how many bytes of a row are copied in one unit of share.Work.
+	copiedPerUnit = 512
 	// flushInterval is the least time between two snapshots for listings, each of which is a flush.
 	flushInterval = time.Second
 	// A snapshot is released after watchstep.ListingTimeMax, so there are at most 600. Once its listings have ended, it is kept
@@ -56,15 +60,25 @@ func newListings(machine *statemachine.Machine) *listings {
 	return &listings{machine: machine, turns: share.NewTurns(), flushing: make(chan struct{}, 1), snapshots: make(map[uint64]*snapshot)}
 }
 
+// listingStep is what a step asks of a listing.
+type listingStep struct {
+	keys acl.Ranges
+	// turns is that of the caller's server, or zero.
+	turns  share.Turns
+	memory *reservation
+}
+
 // first returns the first page of the rows of the current state, or of a later one.
-func (l *listings) first(ctx context.Context, keys acl.Ranges, turns share.Turns) (watchstep.Page, error) {
+func (l *listings) first(ctx context.Context, step listingStep) (watchstep.Page, error) {
 	view := l.machine.View()
-	page, err := l.list(view, nil, keys, turns)
+	page, err := l.list(view, nil, step)
 	view.Release()
 	if err == nil && len(page.Next) > 0 {
-		var revision uint64
-		if revision, err = l.take(ctx, page.Revision); err == nil {
-			page, err = l.next(revision, nil, keys, turns)
+		revision := page.Revision
+		page = watchstep.Page{} // many steps may wait for one snapshot
+		step.memory.release()
+		if revision, err = l.take(ctx, revision); err == nil {
+			page, err = l.next(revision, nil, step)
 		}
 	}
 	page.Reset = true
@@ -72,7 +86,7 @@ func (l *listings) first(ctx context.Context, keys acl.Ranges, turns share.Turns
 }
 
 // next returns the rows of a revision from a key on; nil begins a listing. The error is ErrGone if this node does not have that state.
-func (l *listings) next(revision uint64, from []byte, keys acl.Ranges, turns share.Turns) (watchstep.Page, error) {
+func (l *listings) next(revision uint64, from []byte, step listingStep) (watchstep.Page, error) {
 	l.mu.Lock()
 	s := l.snapshots[revision]
 	if s != nil {
@@ -85,7 +99,11 @@ func (l *listings) next(revision uint64, from []byte, keys acl.Ranges, turns sha
 	if s == nil {
 		return watchstep.Page{}, ErrGone
 	}
-	page, err := l.list(s.view, from, keys, turns)
+	page, err := l.list(s.view, from, step)
+	if err == callreply.ErrNoMemory {
+		l.finish(s, from == nil) // the watcher repeats this step, and a repeated first step counts as a new listing
+		return page, err
+	}
 	l.finish(s, len(page.Next) == 0)
 	if err != nil {
 		return page, ErrGone // a snapshot from another node has replaced the state
@@ -183,29 +201,31 @@ func (l *listings) close() {
 	l.snapshots = nil
 }
 
-// list returns a page of the rows of a view that have not expired, from a key on.
-func (l *listings) list(view *storage.View, from []byte, keys acl.Ranges, turns share.Turns) (watchstep.Page, error) {
-	if turns == (share.Turns{}) {
-		turns = l.turns
-	}
-	work := turns.Work()
+// list returns a page of the rows of a view that have not expired, from a key on. The page ends early if the caller
+// lacks the memory for more. The error is callreply.ErrNoMemory if it lacks the memory for the first row.
+func (l *listings) list(view *storage.View, from []byte, step listingStep) (watchstep.Page, error) {
+	work := cmp.Or(step.turns, l.turns).Work()
 	defer work.Pause()
 	meta := view.Meta()
 	page := watchstep.Page{Revision: meta.Revision}
 	anyExpired := meta.NextExpiry != 0 && meta.NextExpiry <= meta.Clock.Time
 	size := 0
-	for _, r := range keys {
+	for _, r := range step.keys {
 		start := max(r.Start, string(from))
 		if start >= r.End {
 			continue
 		}
 		for key, value := range view.Scan([]byte(start), []byte(r.End)) {
-			if size >= listingBytesMax {
+			rowBytes := len(key) + len(value)
+			if size >= listingBytesMax || !step.memory.cover(size+rowBytes) {
+				if size == 0 {
+					return watchstep.Page{}, callreply.ErrNoMemory
+				}
 				page.Next = key
 				return page, view.Err()
 			}
-			work.Add(1)
-			if size += len(key) + len(value); anyExpired {
+			work.Add(1 + rowBytes/copiedPerUnit)
+			if size += rowBytes; anyExpired {
 				if end := view.Expiry(key); end != 0 && end <= meta.Clock.Time {
 					continue
 				}
