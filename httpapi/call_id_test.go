@@ -71,7 +71,7 @@ func TestCallID_InvalidHeader_GetsTheErrorOfTheBuiltInRoute(t *testing.T) {
 		for _, err := range []error{errDo, errUpdate} {
 			got := httptest.NewRecorder()
 			httpapi.WriteResult(got, nil, err)
-			if got.Code != 400 || got.Body.String() != want.Body.String() {
+			if got.Code != 400 || got.Body.String() != withoutOutcome(want.Body.String()) {
 				t.Errorf("%q:\n got %d %swant %d %s", keys, got.Code, got.Body, want.Code, want.Body)
 			}
 		}

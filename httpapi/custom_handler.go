@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/sys/httpserver"
 )
 
 // ReadArgs decodes the JSON body of a request into the command or query that operation points to. Names, defaults, error
@@ -39,9 +41,12 @@ func ReadArgs(r *http.Request, operation any) (err error) {
 	return callargs.Read(operation, body)
 }
 
-// WriteResult writes a result as {"value":…}, without a revision, or err with its status and
-// outcome. The message of an error without a code is not sent to the caller; it is written to
-// the default logger of package slog.
+// WriteResult writes a result as {"value":…}, without a revision, or err with its status. The message of an error without
+// a code is not sent to the caller; it is written to the default logger of package slog.
+//
+// An error describes one call, and the handler may have written with an earlier one. So the response never has the outcome
+// not_applied. Nor has it the status 503, after which clients repeat a request: it has 504 and the outcome unknown instead. A route
+// of Handle makes one call, and reports its exact outcome.
 //
 // The result may have any type that an operation may return, or be a map[string]any or []any of such values, also nested.
 // Any other result, such as a struct with a field of type any, is logged and answered with the status 500. Its outcome
@@ -61,15 +66,35 @@ func WriteResult(w http.ResponseWriter, result any, err error) {
 		send(w, http.StatusOK, append(body, "}\n"...))
 		return
 	}
-	sendFailure(w, failureOf(slog.Default(), err))
+	sendFailure(w, handlerFailure(err))
 }
 
-// WriteError writes an error like WriteResult. If the request is from an EventSource, which gives up permanently on any
-// status other than 200, it writes a temporary error as an event instead. Use it in front of ServeWatch.
-func WriteError(w http.ResponseWriter, r *http.Request, err error) {
+// handlerFailure returns the failure of a request whose handler may have had other effects before the error.
+func handlerFailure(err error) failure {
 	f := failureOf(slog.Default(), err)
-	if r.Method == http.MethodGet && acceptsEvents(r) {
+	if _, isRefusal := errors.AsType[httpserver.Refusal](err); isRefusal {
+		return f
+	}
+	if f.isTemporary() {
+		f.status, f.err.OutcomeUnknown = http.StatusGatewayTimeout, true
+	}
+	f.effect = f.err.OutcomeUnknown
+	return f
+}
+
+// WriteError writes an error like WriteResult, except that a GET or HEAD is safe to repeat, and so may get the status 503. If the
+// request is from an EventSource, which gives up permanently on any status other than 200, it writes a temporary error as an event
+// instead. Use it in front of ServeWatch.
+func WriteError(w http.ResponseWriter, r *http.Request, err error) {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		sendFailure(w, handlerFailure(err))
+		return
+	}
+	f := failureOf(slog.Default(), err)
+	if acceptsEvents(r) {
 		f = f.ofQuery()
 	}
+	_, isRefusal := errors.AsType[httpserver.Refusal](err)
+	f.effect = f.effect && (isRefusal || f.err.OutcomeUnknown)
 	sendFailureTo(w, r, f)
 }

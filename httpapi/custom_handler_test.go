@@ -125,7 +125,7 @@ func TestReadArgs_InvalidBody(t *testing.T) {
 		want, got := httptest.NewRecorder(), httptest.NewRecorder()
 		route.ServeHTTP(want, request())
 		own.ServeHTTP(got, request())
-		if got.Code < 400 || got.Code != want.Code || got.Body.String() != want.Body.String() {
+		if got.Code < 400 || got.Code != want.Code || got.Body.String() != withoutOutcome(want.Body.String()) {
 			t.Errorf("%s:\n got %d %swant %d %s", name, got.Code, got.Body, want.Code, want.Body)
 		}
 	}
@@ -134,6 +134,29 @@ func TestReadArgs_InvalidBody(t *testing.T) {
 type masked map[string]any
 
 func (masked) MarshalText() ([]byte, error) { return []byte("***"), nil }
+
+// withoutOutcome returns the body of a built-in route's error as WriteResult writes it.
+func withoutOutcome(body string) string { return strings.Replace(body, `,"outcome":"not_applied"`, "", 1) }
+
+// The handler may have written before the error, so neither the body nor the status may say that a retry is safe.
+func TestWriteResult_NeverDeniesAnEffect(t *testing.T) {
+	for _, code := range []quorate.Code{
+		quorate.CodeInvalid, quorate.CodeNotFound, quorate.CodeConflict, quorate.CodeTooSlow, quorate.CodePanicked, "own",
+		quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeTooStale,
+	} {
+		err := fmt.Errorf("line 2: %w", quorate.Errorf(code, "no"))
+		result := ask(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { httpapi.WriteResult(w, nil, err) }), "POST /")
+		writeError := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { httpapi.WriteError(w, r, err) })
+		for _, w := range []*httptest.ResponseRecorder{result, ask(writeError, "POST /"), ask(writeError, "DELETE /")} {
+			if strings.Contains(w.Body.String(), "not_applied") || w.Code == 503 || w.Header().Get("Retry-After") != "" {
+				t.Errorf("%s: got %d %v %s", code, w.Code, w.Header(), w.Body)
+			}
+		}
+		if w := ask(writeError, "GET /"); w.Code != httpapi.StatusOf(err) || strings.Contains(w.Body.String(), "outcome") {
+			t.Errorf("%s: a GET gets %d %s", code, w.Code, w.Body)
+		}
+	}
+}
 
 func TestWriteResult(t *testing.T) {
 	overloaded := quorate.Errorf(quorate.CodeOverloaded, "later")
@@ -152,16 +175,16 @@ func TestWriteResult(t *testing.T) {
 		{[]map[string]any{{"in": map[string]any{"ttl": time.Second}}, nil}, nil, 200, `{"value":[{"in":{"ttl":"1s"}},{}]}`},
 		{map[string][][]byte{"a": {[]byte("x")}, "b": nil}, nil, 200, `{"value":{"a":["x"],"b":[]}}`},
 		{[]any{masked{"pin": 1234}}, nil, 200, `{"value":["***"]}`},
-		{int64(7), overloaded, 503, `{"error":"later","code":"overloaded","outcome":"not_applied"}`},
+		{int64(7), overloaded, 504, `{"error":"later","code":"overloaded","outcome":"unknown"}`},
 		{nil, fmt.Errorf("order: %w", lost), 504, `{"error":"time is up","code":"unavailable","outcome":"unknown"}`},
-		{nil, &quorate.Error{Code: "sold_out", Value: values.Int(3)}, 409, `{"error":"sold_out","code":"sold_out","outcome":"not_applied","value":3}`},
+		{nil, &quorate.Error{Code: "sold_out", Value: values.Int(3)}, 409, `{"error":"sold_out","code":"sold_out","value":3}`},
 	} {
 		response := httptest.NewRecorder()
 		httpapi.WriteResult(response, c.result, c.err)
-		if response.Code != c.code || response.Body.String() != c.want+"\n" || response.Code != httpapi.StatusOf(c.err) {
+		if response.Code != c.code || response.Body.String() != c.want+"\n" {
 			t.Errorf("%v, %v:\n got %d %swant %d %s", c.result, c.err, response.Code, response.Body, c.code, c.want)
 		}
-		if retry := response.Header().Get("Retry-After"); (retry == "1") != (c.err == overloaded) {
+		if retry := response.Header().Get("Retry-After"); retry != "" {
 			t.Errorf("%v: Retry-After is %q", c.err, retry)
 		}
 	}

@@ -55,10 +55,13 @@ func TestRegisterStatus_AppliesEverywhere(t *testing.T) {
 			}
 		}
 		wantBody := fmt.Sprintf(`{"error":"no","code":%q,"outcome":"not_applied","value":{"who":"ann"}}`, code) + "\n"
-		for i, got := range []*httptest.ResponseRecorder{post(route, "/do", body), once(), once(), post(own, "/", body)} {
+		for i, got := range []*httptest.ResponseRecorder{post(route, "/do", body), once(), once()} {
 			if got.Code != want || got.Body.String() != wantBody {
 				t.Errorf("command %d is %d %s, want %d %s", i, got.Code, got.Body, want, wantBody)
 			}
+		}
+		if got := post(own, "/", body); got.Code != want || got.Body.String() != withoutOutcome(wantBody) {
+			t.Errorf("WriteResult writes %d %s, want %d %s", got.Code, got.Body, want, withoutOutcome(wantBody))
 		}
 		schema(responseOf(t, refusing, "do", want))
 		schema(responseOf(t, refusing, "ask", want))

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/sys/httpserver"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/internal/sys/stopsignal"
 )
@@ -44,12 +45,12 @@ var (
 // secret. The command health --http needs plain HTTP, and bench --proto http needs routes without a prefix.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !s.config.hasLogin() && !s.config.Insecure && isExposed(r) {
-		httpapi.WriteResult(w, nil, errExposed)
+		httpapi.WriteResult(w, nil, httpserver.Refusal{Err: errExposed})
 		return
 	}
 	in, err := s.awaitStart(r.Context())
 	if err != nil || !in.mounted.begin() {
-		httpapi.WriteError(w, r, errNotServing)
+		httpapi.WriteError(w, r, httpserver.Refusal{Err: errNotServing})
 		return
 	}
 	defer in.mounted.end()

@@ -108,12 +108,12 @@ func limitOverflow(next http.Handler) http.HandlerFunc {
 			next.ServeHTTP(w, r) // it must be answered even if upkeep has all turns
 			return
 		case reads || !small:
-			httpapi.WriteError(w, r, errNoPlace)
+			httpapi.WriteError(w, r, httpserver.Refusal{Err: errNoPlace})
 			return
 		}
 		release, ok := httpserver.Keep(r.Context())
 		if !ok {
-			httpapi.WriteError(w, r, errNoPlace)
+			httpapi.WriteError(w, r, httpserver.Refusal{Err: errNoPlace})
 			return
 		}
 		defer release()

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/sys/httpserver"
 )
 
 // addLogLevel adds the routes that read and change Config.LogLevel. They need no majority, because a cluster without one is
@@ -23,6 +24,9 @@ func (s *Server) addLogLevel(routes map[string]http.Handler, users *auth.Users) 
 		err := users.CheckAdmin(r.Context())
 		if err == nil && r.Method == http.MethodPost {
 			err = changeLogLevel(level, r, users)
+		}
+		if err != nil {
+			err = httpserver.Refusal{Err: err} // the level changes only after all checks
 		}
 		httpapi.WriteResult(w, strings.ToLower(level.Level().String()), err)
 	})

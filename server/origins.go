@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/sys/crosssite"
+	"github.com/quorate/quorate/internal/sys/httpserver"
 )
 
 // trustKey is the context key of a crosssite.Trust.
@@ -79,7 +80,8 @@ func (c *originCheck) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.next.ServeHTTP(w, crosssite.AsTrusted(r))
 	case isForeignWrite:
 		c.warn(r)
-		httpapi.WriteError(w, r, quorate.Errorf(crosssite.Code, "a page of the origin %.128q may not write here: %s", r.Header.Get("Origin"), trustAdvice))
+		err := quorate.Errorf(crosssite.Code, "a page of the origin %.128q may not write here: %s", r.Header.Get("Origin"), trustAdvice)
+		httpapi.WriteError(w, r, httpserver.Refusal{Err: err})
 	default:
 		c.next.ServeHTTP(w, r)
 	}

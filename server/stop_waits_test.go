@@ -44,10 +44,7 @@ const choreAddr = "127.0.0.1:7300"
 // choreRoutes has a long poll and a feed, at the paths of the built-in port.
 func choreRoutes(db quorate.Executor) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /take", func(w http.ResponseWriter, r *http.Request) {
-		chore, err := quorate.Do(r.Context(), db, takeChore{}, quorate.Wait(time.Minute))
-		httpapi.WriteResult(w, chore, err)
-	})
+	httpapi.Handle[takeChore](httpapi.NewRoutes(mux, db), "POST /take", nil)
 	mux.HandleFunc("GET /v1/CHORES", func(w http.ResponseWriter, r *http.Request) { httpapi.ServeWatch(w, r, db, chores, nil) })
 	return mux
 }

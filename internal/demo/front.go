@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/sys/httpserver"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/web"
@@ -68,7 +69,7 @@ func (c *Cluster) Serve(ctx context.Context, front Front) error {
 func (c *Cluster) forward(w http.ResponseWriter, r *http.Request) {
 	l := c.best()
 	if l == nil {
-		httpapi.WriteError(w, r, errNoNode)
+		httpapi.WriteError(w, r, httpserver.Refusal{Err: errNoNode})
 		return
 	}
 	l.server.ServeHTTP(w, r)
