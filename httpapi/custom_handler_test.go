@@ -136,7 +136,9 @@ type masked map[string]any
 func (masked) MarshalText() ([]byte, error) { return []byte("***"), nil }
 
 // withoutOutcome returns the body of a built-in route's error as WriteResult writes it.
-func withoutOutcome(body string) string { return strings.Replace(body, `,"outcome":"not_applied"`, "", 1) }
+func withoutOutcome(body string) string {
+	return strings.Replace(body, `,"outcome":"not_applied"`, "", 1)
+}
 
 // The handler may have written before the error, so neither the body nor the status may say that a retry is safe.
 func TestWriteResult_NeverDeniesAnEffect(t *testing.T) {

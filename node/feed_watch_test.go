@@ -151,9 +151,10 @@ func TestWatch_Rights(t *testing.T) {
 				c.inc(0, key)
 			}
 		})
-		if got := next(); got != "c" {
+		if got := next(); got != "reset c" {
 			t.Errorf("with fewer rights: got %q", got)
 		}
+		time.Sleep(time.Second) // for the writes
 		set("ann -@read")
 		if got := next() + ", " + next(); got != "forbidden true,  false" {
 			t.Errorf("without the right: got %q", got)

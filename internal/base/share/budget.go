@@ -9,6 +9,7 @@ import (
 // Budget is the memory of a node and its servers, in bytes. Each cache, memtable and pool gets its size from it:
 //
 //	calls and replies  1/4 for each of the two API servers; rarely in use
+//	pages of feeds     1/8, for those over HTTP; rarely in use
 //	block cache        1/8
 //	memtables          3/32: one to write to, a full one, and its copy for Pebble
 //	row caches         1/16 on a leader: the current one and the next
@@ -41,6 +42,9 @@ func BudgetOf(bytes int64) Budget {
 
 // Calls returns how many bytes the calls and replies of one API server may take.
 func (b Budget) Calls() int64 { return min(memoryMax, int64(b)/4) }
+
+// Feeds returns how many bytes the pages of all feeds over HTTP may take.
+func (b Budget) Feeds() int64 { return b.Calls() / 2 }
 
 // Upkeep returns how many bytes the requests for upkeep may take besides Calls.
 func (b Budget) Upkeep() int64 { return max(b.Calls()/32, 1<<20) }

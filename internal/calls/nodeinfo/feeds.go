@@ -15,7 +15,7 @@ type Feeds struct {
 
 // NewFeeds returns the Feeds of a node with a budget.
 func NewFeeds(memory share.Budget) *Feeds {
-	return &Feeds{Memory: share.NewPool(memory.Calls()), Turns: share.NewTurns()}
+	return &Feeds{Memory: share.NewPool(memory.Feeds()), Turns: share.NewTurns()}
 }
 
 type hasFeeds interface{ Feeds() *Feeds }
