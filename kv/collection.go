@@ -37,7 +37,7 @@ func stored(from quorate.Reader) collection.Stored {
 const shownBytesMax = 4 << 20
 
 // shown returns a stored value as operations return it: collections as maps and lists, a stream as shownStream does. One that is too
-// large is an empty list, which no key can hold.
+// large is the marker of omitted.
 func shown(from quorate.Reader, value quorate.Value) quorate.Value {
 	return shownWithin(from, value, shownBytesMax)
 }
@@ -59,7 +59,7 @@ func shownWithin(from quorate.Reader, value quorate.Value, bytesMax int) quorate
 	list, err := slice(0, large.Len(), bytesMax)
 	switch {
 	case err != nil:
-		return values.List()
+		return omitted(value)
 	case typ == collection.List:
 		return values.List(list...)
 	case typ == collection.Stream:
@@ -73,5 +73,18 @@ func shownStream(entries []quorate.Value, state collection.StreamState) quorate.
 	return values.Map(values.Bytes("entries"), values.List(entries...), values.Bytes("last_id"), values.Bytes(state.Last.String()))
 }
 
-// isTooLarge reports whether a value is a collection that shown does not return.
-func isTooLarge(v quorate.Value) bool { return v.Kind() == values.KindList && len(v.List()) == 0 }
+// omitted returns the marker for a stored collection whose elements are left out: {"omitted":{"type":"hash"}}. No key can hold it,
+// since no other map has a map as its first value.
+func omitted(value quorate.Value) quorate.Value {
+	typ := collection.TypeOf(value)
+	marker := []quorate.Value{values.Bytes("omitted"), values.Map(values.Bytes("type"), values.Bytes(typ))}
+	if typ == collection.Stream {
+		marker = append(marker, values.Bytes("last_id"), values.Bytes(collection.StreamStateOf(value).Last.String()))
+	}
+	return values.Map(marker...)
+}
+
+// isTooLarge reports whether a value is the marker of a collection that shown does not return.
+func isTooLarge(v quorate.Value) bool {
+	return v.Kind() == values.KindMap && len(v.List()) >= 2 && v.List()[1].Kind() == values.KindMap
+}

@@ -29,7 +29,7 @@ func (g Get) Read(view *quorate.View) (quorate.Value, error) {
 }
 
 // MGet returns the values of keys. The value of a missing key is of kind None, and a collection for which
-// Get fails is an empty list.
+// Get fails is a marker such as {"omitted":{"type":"list"}}, as in Watch.
 type MGet struct{ Keys []Key }
 
 // resultBytesMax bounds the text of one result. It is the limit for the writes of one command.

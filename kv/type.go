@@ -34,7 +34,7 @@ func TypeOf(v quorate.Value) string {
 			return "zset"
 		case values.KindList:
 			return collection.Stream
-		case values.KindMap: // the marker of Watch
+		case values.KindMap: // the marker of omitted
 			return v.List()[1].Field("type").Text()
 		}
 		return "hash"

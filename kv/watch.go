@@ -7,7 +7,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/redis/collection"
-	"github.com/quorate/quorate/values"
 )
 
 // watch publishes the keys. A user needs GET too: in the rules of Redis, +watch allows no reading.
@@ -50,13 +49,8 @@ func WatchDatabase(ctx context.Context, on quorate.Executor, database int, after
 
 // watched returns what a watcher gets of a record. The elements of a large collection are in other rows.
 func watched(r record) quorate.Value {
-	typ := collection.TypeOf(r.value())
-	if typ == "" {
+	if collection.TypeOf(r.value()) == "" {
 		return r.value()
 	}
-	marker := []quorate.Value{values.Bytes("omitted"), values.Map(values.Bytes("type"), values.Bytes(typ))}
-	if typ == collection.Stream {
-		marker = append(marker, values.Bytes("last_id"), values.Bytes(collection.StreamStateOf(r.value()).Last.String()))
-	}
-	return values.Map(marker...)
+	return omitted(r.value())
 }

@@ -276,6 +276,30 @@ func TestCollections_Large(t *testing.T) {
 	}
 }
 
+func TestCollections_TooLargeToReturn_AreMarkedAsOmitted(t *testing.T) {
+	on := newOurs(t)
+	half := strings.Repeat("x", kv.StringBytesMax/2)
+	for i := range 9 {
+		on.do("RPUSH", "list", half)
+		on.do("HSET", "hash", strconv.Itoa(i), half)
+	}
+	for _, typ := range []string{"list", "hash"} {
+		got, errGet := quorate.Ask(t.Context(), on.on, kv.MGet{Keys: []kv.Key{kv.Key(typ)}})
+		page, errScan := quorate.Ask(t.Context(), on.on, kv.Scan{Prefix: kv.Key(typ), Values: true})
+		if errGet != nil || errScan != nil {
+			t.Fatal(errGet, errScan)
+		}
+		for _, v := range []quorate.Value{got[0], page.Values[0]} {
+			if want := `{"omitted":{"type":"` + typ + `"}}`; v.String() != want || kv.TypeOf(v) != typ {
+				t.Errorf("got %.100s, want %s", v, want)
+			}
+		}
+	}
+	if got := shown(on.do("MGET", "list", "hash")); got != "array [null null]" {
+		t.Errorf("MGET answers %s", got)
+	}
+}
+
 // A scan returns each element that exists throughout, whatever is added and removed meanwhile.
 func TestCollections_ScanWhileChanging(t *testing.T) {
 	testkit.Long(t)
