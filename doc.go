@@ -71,7 +71,7 @@
 // fields, nil and empty are one value.
 //
 // An exported field tagged json:"-" needs a second tag. With quorate:"store" it is hidden: tables and
-// service code have it, and no caller of an operation or a watch gets it. With quorate:"-" it is not stored.
+// all code in the process of a node have it, and no client gets it or can set it. With quorate:"-" it is not stored.
 //
 // An argument can have two tags: doc:"text" describes it, and default:"10" replaces it if the caller
 // leaves it out. A default other than zero needs a pointer, which tells 0 from nil. In JSON and in the

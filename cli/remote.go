@@ -213,6 +213,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	wait := time.Duration(l.flags.waitFor)
 	quorate.Wait(wait)(&call)
 	kv.InDatabase(l.flags.database)(&call)
+	bridge.Raw(&call).Shows = true
 	ctx, cancel := context.WithTimeout(l.ctx, wait+l.flags.timeout)
 	defer cancel()
 	reply := l.client.Execute(ctx, []quorate.Call{call})[0]

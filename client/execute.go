@@ -32,6 +32,7 @@ const (
 // The nodes look operations up by name. A query's error may also report an unknown outcome, which
 // is meaningless for a query.
 func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	calls = callreply.AskShown(c.service, calls)
 	calls = bridge.RefuseWaitsAmong(calls)
 	valid := make([]quorate.Call, 0, len(calls)) // copies, which get ids
 	var invalid retry.Refused
@@ -63,7 +64,7 @@ func (c *Client) Execute(ctx context.Context, calls []quorate.Call) []quorate.Re
 	if c.ctx.Err() != nil {
 		retry.Closed(replies, core.ErrClientClosed)
 	}
-	return callreply.WithTypes(c.service, calls, replies)
+	return callreply.FromNode(c.service, calls, replies)
 }
 
 // execute executes valid calls, which it changes.

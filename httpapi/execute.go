@@ -128,7 +128,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, e endpoint, memory 
 	call.Caller = quorate.CallerOf(r.Context())
 	call.TraceParent = cmp.Or(quorate.TraceParentOf(r.Context()), core.TraceParent(r.Header.Get("Traceparent")))
 	raw.Memory, raw.Port, raw.Packed = memory, share.Port(r.RemoteAddr), true
-	raw.Overtime = s.overtime
+	raw.Overtime, raw.Shows = s.overtime, true
 	bridge.SetOrigin(&call, acl.OriginOf(r.Context()))
 	bridge.Bind(e.op, &call)
 	timeout, wait, err := s.readSettings(r, e, &call)

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/kv"
@@ -76,16 +77,21 @@ func (vaultCheck) Read(view *quorate.View) (bool, error) {
 	return reflect.DeepEqual(row, vaultRowWith(theSecret)), err
 }
 
-// tapped fails the test if a reply, as a server would send it, has the secret.
+// tapped is an Executor as a client sees it. It fails the test if a reply, as a server would send it, has the secret.
 type tapped struct {
 	quorate.Executor
 	t *testing.T
 }
 
 func (e tapped) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	for i := range calls {
+		raw := bridge.Raw(&calls[i])
+		raw.Remote, raw.OwnRows = true, false
+	}
 	replies := e.Executor.Execute(ctx, calls)
-	for i, reply := range replies {
-		if wire := entry.AppendReply(nil, reply); bytes.Contains(wire, []byte(theSecret)) {
+	for i := range replies {
+		replies[i] = callreply.ForClient(replies[i])
+		if wire := entry.AppendReply(nil, replies[i]); bytes.Contains(wire, []byte(theSecret)) {
 			e.t.Errorf("the reply to %s is %q", calls[i].Name, wire)
 		}
 	}
@@ -94,7 +100,7 @@ func (e tapped) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 
 // firstChanges returns the first changes of a table after a revision that have rows.
 func firstChanges[V any](t *testing.T, on quorate.Executor, table quorate.Table[string, V], after uint64) ([]quorate.Change[string, V], error) {
-	for changes, err := range table.Watch(t.Context(), tapped{on, t}, after) {
+	for changes, err := range table.Watch(t.Context(), on, after) {
 		if err != nil || len(changes.Rows) > 0 {
 			return changes.Rows, err
 		}
@@ -102,13 +108,13 @@ func firstChanges[V any](t *testing.T, on quorate.Executor, table quorate.Table[
 	return nil, nil
 }
 
-func checkVault(t *testing.T, on quorate.Executor) {
+// checkVault checks that each call through an Executor has the given secret in its hidden fields.
+func checkVault(t *testing.T, on quorate.Executor, secret string) {
 	t.Helper()
 	ctx := t.Context()
-	on = tapped{on, t}
 	check := func(what string, got vaultRow, err error) {
 		t.Helper()
-		if err != nil || !reflect.DeepEqual(got, vaultRowWith("")) {
+		if err != nil || !reflect.DeepEqual(got, vaultRowWith(secret)) {
 			t.Errorf("%s: %+v, %v", what, got, err)
 		}
 	}
@@ -136,6 +142,7 @@ func checkVault(t *testing.T, on quorate.Executor) {
 		t.Fatal(err)
 	}
 	into("a transaction", ran.Results[0].Value)
+	into("an error in a transaction", ran.Results[2].Err.(*quorate.Error).Value)
 	for _, after := range []uint64{0, revision} {
 		if changes, err := firstChanges(t, on, vaultRows, after); err != nil {
 			t.Error(err)
@@ -148,16 +155,22 @@ func checkVault(t *testing.T, on quorate.Executor) {
 	}
 }
 
-func TestHiddenField_ReachesNoCaller(t *testing.T) {
+func TestHiddenField_ReachesTheProcessOfANode_AndNoClient(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := purseCluster{censusCluster: startCensus(t, vaultService, vaultService, vaultService)}
 		defer c.close()
-		for _, n := range c.nodes {
-			checkVault(t, n)
-		}
 		local := quoratetest.NewLocal(t, vaultService)
-		checkVault(t, local)
-		checkVault(t, local.Follower())
+		for _, on := range []quorate.DB{c.nodes[0], c.nodes[1], c.nodes[2], local, local.Follower()} {
+			checkVault(t, on, theSecret)
+			checkVault(t, tapped{on, t}, "")
+			c.must(on.Update(t.Context(), func(*quorate.Tx) error {
+				row, err := quorate.Ask(t.Context(), on, vaultGet{})
+				if !reflect.DeepEqual(row, vaultRowWith(theSecret)) {
+					t.Errorf("inside a transaction, Ask returns %+v", row)
+				}
+				return err
+			}))
+		}
 	})
 }
 
@@ -187,16 +200,29 @@ func (c purseCluster) restore(service *quorate.Service, from string) {
 	c.must(c.open(0, service))
 }
 
-// A leader of release v0.6.0 sends hidden fields, and has cached them.
-func TestHiddenField_InTheReplyOfAnOlderLeader(t *testing.T) {
-	call, _ := vaultService.Call(vaultGet{})
+// vaultStripped has the result of vaultPut as release v0.7.0 has cached it.
+type vaultStripped struct{ Note string }
+
+func (vaultStripped) Apply(*quorate.Tx) (quorate.Value, error) {
 	exact, _ := values.Of(vaultRowWith(theSecret))
-	sent := []quorate.Reply{{Value: exact}, {Err: errVault.With(vaultRowWith(theSecret))}}
-	for _, reply := range callreply.WithTypes(vaultService, []quorate.Call{call, call}, sent) {
-		if wire := entry.AppendReply(nil, reply); bytes.Contains(wire, []byte(theSecret)) || !bytes.Contains(wire, []byte("first")) {
-			t.Errorf("the reply is %q", wire)
+	return exact.Shown()
+}
+
+func TestHiddenField_ThatACachedReplyLacks_IsNoSilentZero(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := purseCluster{censusCluster: startCensus(t, quorate.Define("vault", vaultRows, quorate.Write[vaultStripped]("PUT", "")))}
+		defer c.close()
+		_, err := quorate.Do(t.Context(), c.nodes[0], vaultStripped{}, quorate.Once("cached"))
+		c.must(err)
+		c.replace(0, vaultService)
+		_, err = quorate.Do(t.Context(), c.nodes[0], vaultPut{}, quorate.Once("cached"))
+		if mustSay(t, err, "has not kept the hidden fields"); !quorate.OutcomeUnknown(err) {
+			t.Errorf("the call counts as not applied: %v", err)
 		}
-	}
+		if row, err := quorate.Do(t.Context(), tapped{c.nodes[0], t}, vaultPut{}, quorate.Once("cached")); row.Name != "ann" {
+			t.Errorf("a client gets %+v, %v", row, err)
+		}
+	})
 }
 
 type (
@@ -230,7 +256,7 @@ func TestHiddenField_ThatANodeDoesNotKnow(t *testing.T) {
 		if got, err := quorate.Do(t.Context(), tapped{c.nodes[2], t}, badgeName{}); got.Name != "ann" {
 			t.Errorf("the result is %+v: %v", got, err)
 		}
-		if changes, err := firstChanges(t, c.nodes[2], short, 0); err != nil || changes[0].Row.Name != "ann" {
+		if changes, err := firstChanges(t, tapped{c.nodes[2], t}, short, 0); err != nil || changes[0].Row.Name != "ann" {
 			t.Errorf("the changes are %+v: %v", changes, err)
 		}
 	})
@@ -251,17 +277,17 @@ func TestHiddenField_InTheLogFromBeforeAMigration(t *testing.T) {
 		for _, table := range []quorate.Table[string, badgeV2]{migrated, quorate.NewTable[string, badgeV2]("badges").AtVersion(2)} {
 			c.replace(0, quorate.Define("badges", table))
 			c.awaitMigrated(0)
-			if changes, err := firstChanges(t, c.nodes[0], table, after); err != nil || *changes[0].Row != (badgeV2{"ann", true}) {
+			if changes, err := firstChanges(t, tapped{c.nodes[0], t}, table, after); err != nil || *changes[0].Row != (badgeV2{"ann", true}) {
 				t.Errorf("the changes are %+v: %v", changes, err)
 			}
 		}
 	})
 }
 
-func TestHiddenField_InAKey_IsNeitherWatchedNorPaged(t *testing.T) {
+func TestHiddenField_InAKey_IsNeitherWatchedByClientsNorPaged(t *testing.T) {
 	table := quorate.NewTable[vaultKey, bool]("keys")
 	local := quoratetest.NewLocal(t, quorate.Define("keys", table))
-	for _, err := range table.Watch(t.Context(), local, 0) {
+	for _, err := range table.Watch(t.Context(), tapped{local, t}, 0) {
 		if !strings.Contains(fmt.Sprint(err), "hidden fields of its key") {
 			t.Errorf("the watch yields %v", err)
 		}

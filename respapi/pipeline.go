@@ -135,6 +135,7 @@ func (s *Server) prepare(one *pendingCall) {
 		}
 	}
 	bridge.Raw(call).Packed = one.cmd.operation != nil
+	bridge.Raw(call).Shows = one.cmd.operation != nil
 	if one.database != 0 {
 		bridge.Raw(call).Database = one.database
 	}

@@ -10,8 +10,11 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/entry"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // frame is one QUORATE EXECUTE.
@@ -162,6 +165,7 @@ func (s *Server) readFrame(args [][]byte) *frame {
 	f.budget.Init(frameReplyBytesMax, len(f.calls), errFrameFull)
 	for i := range f.calls {
 		bridge.Raw(&f.calls[i]).Budget = &f.budget
+		bridge.Raw(&f.calls[i]).Remote = true
 		if isNodeSession(&f.calls[i]) {
 			f.calls, f.refused = nil, errorf("only nodes may use a session whose name begins with %s", session.NodePrefix)
 			return f
@@ -290,10 +294,25 @@ func (c *conn) replyFrame(f *frame) int {
 			e.OutcomeUnknown = true
 			f.replies[i] = quorate.Reply{Revision: f.replies[i].Revision, Err: e}
 		}
+		f.replies[i] = c.server.forClient(&f.calls[i], f.replies[i])
 	}
 	size := f.fit()
 	c.out.appendFrame(f.replies, size)
 	return size
+}
+
+// forClient returns the reply to a call of a frame without its hidden fields. If the client has asked for it, the marshalers of
+// the result run first.
+func (s *Server) forClient(call *quorate.Call, reply quorate.Reply) quorate.Reply {
+	if bridge.Raw(call).Whole && reply.Err == nil {
+		retry.ReceiveLookup(call) // the reply to a lookup is the result of its operation
+		// The feed has converted the rows of a watch.
+		if op, ok := bridge.Lookup(s.config.Service, call); ok && bridge.Operation(op).Watched() == nil {
+			reply.Value, reply.Err = s.guard.Shown(op, call, reply.Value)
+			reply.Value = packed.ShownToWire(reply.Value)
+		}
+	}
+	return callreply.ForClient(reply)
 }
 
 // fit makes the replies of a frame fit, and returns their encoded size. Replies that do not fit are replaced by an error; their

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/packed/layout"
@@ -84,7 +85,11 @@ func (e *encoder) encode(p *plan, r reflect.Value) error {
 		}
 		e.number(KindFloat, math.Float64bits(f))
 	case gotype.String:
-		encodeText(e, r.String())
+		if text := r.String(); p.shown && p.isText && !utf8.ValidString(text) {
+			e.part(Value{kind: KindBytes, form: cutText, text: text})
+		} else {
+			encodeText(e, text)
+		}
 	case gotype.Duration:
 		encodeText(e, time.Duration(r.Int()).String())
 	case gotype.Time:

@@ -17,7 +17,8 @@ import (
 
 // MarshalJSON returns the canonical JSON of the value. Bytes are a string if they are valid UTF-8
 // and {"base64":"…"} otherwise; for a key of a map, the text of that object is the name. A float that
-// JSON cannot represent is a string. A result of an Executor is written as Shown returns it.
+// JSON cannot represent is a string. A result of an Executor is written as Shown returns it, and its Go strings
+// are always strings, with U+FFFD for each byte that is not UTF-8.
 func (v Value) MarshalJSON() ([]byte, error) { return v.AppendJSON(nil) }
 
 // AppendJSON appends the result of MarshalJSON to dst.
@@ -45,11 +46,11 @@ func (v Value) WriteJSON(w io.Writer) error {
 
 // appendJSON is AppendJSON. It calls flush, if not nil, after each piece.
 func (v Value) appendJSON(dst []byte, flush func([]byte) ([]byte, error)) ([]byte, error) {
-	return new(cursor).appendJSON(dst, itemOf(&v), flush)
+	return new(cursor).appendJSON(dst, itemOf(&v), nil, flush)
 }
 
-// appendJSON appends the item that c has just read.
-func (c *cursor) appendJSON(dst []byte, it item, flush func([]byte) ([]byte, error)) ([]byte, error) {
+// appendJSON appends the item that c has just read. p is the plan of its Go type, or nil if that is unknown.
+func (c *cursor) appendJSON(dst []byte, it item, p *plan, flush func([]byte) ([]byte, error)) ([]byte, error) {
 	if it.part != nil && it.part.form != plain {
 		return it.part.appendShown(dst, flush)
 	}
@@ -69,22 +70,28 @@ func (c *cursor) appendJSON(dst []byte, it item, flush func([]byte) ([]byte, err
 		}
 		return strconv.AppendFloat(dst, f, 'g', -1, 64), nil
 	case KindBytes:
-		if flush != nil && len(it.text()) > pieceBytes {
-			return appendLongText(dst, it.text(), flush)
-		}
-		return appendText(dst, it.text()), nil
+		return appendText(dst, it.text(), p.wantsText(), flush)
 	}
 	elements, count := c.enter(it, new(cursor))
 	if it.kind == KindList {
-		return elements.appendJSONList(dst, count, flush)
+		return elements.appendJSONList(dst, count, p.part(0, ""), flush)
 	}
-	return elements.appendJSONMap(dst, count, flush)
+	return elements.appendJSONMap(dst, count, p, flush)
 }
 
 // appendShown is appendJSON for a value that is not plain.
 func (v Value) appendShown(dst []byte, flush func([]byte) ([]byte, error)) ([]byte, error) {
+	if v.form == cutText {
+		return appendText(dst, v.text, true, flush)
+	}
+	if v.form >= firstMark {
+		if m := v.form.mark(); m.isShown {
+			v.form = plain
+			return new(cursor).appendJSON(dst, itemOf(&v), m.plan, flush)
+		}
+	}
 	if v.form != literal {
-		shown, err := v.Shown()
+		shown, err := v.shown()
 		if err != nil {
 			return nil, err
 		}
@@ -98,13 +105,13 @@ func (v Value) appendShown(dst []byte, flush func([]byte) ([]byte, error)) ([]by
 	return line.Bytes(), err
 }
 
-func (c *cursor) appendJSONList(dst []byte, count int, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
+func (c *cursor) appendJSONList(dst []byte, count int, element *plan, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
 	dst = append(dst, '[')
 	for i := range count {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if dst, err = c.appendJSON(dst, c.next(), flush); err == nil && flush != nil {
+		if dst, err = c.appendJSON(dst, c.next(), element, flush); err == nil && flush != nil {
 			dst, err = flush(dst)
 		}
 		if err != nil {
@@ -114,7 +121,7 @@ func (c *cursor) appendJSONList(dst []byte, count int, flush func([]byte) ([]byt
 	return append(dst, ']'), nil
 }
 
-func (c *cursor) appendJSONMap(dst []byte, count int, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
+func (c *cursor) appendJSONMap(dst []byte, count int, p *plan, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
 	dst = append(dst, '{')
 	for i := 0; i+1 < count; i += 2 {
 		name := c.nextName()
@@ -126,7 +133,7 @@ func (c *cursor) appendJSONMap(dst []byte, count int, flush func([]byte) ([]byte
 			dst = append(dst, ',')
 		}
 		dst = jsonwire.AppendName(dst, name.text())
-		if dst, err = c.appendJSON(append(dst, ':'), c.next(), flush); err == nil && flush != nil {
+		if dst, err = c.appendJSON(append(dst, ':'), c.next(), p.part(i/2, name.text()), flush); err == nil && flush != nil {
 			dst, err = flush(dst)
 		}
 		if err != nil {
@@ -136,15 +143,28 @@ func (c *cursor) appendJSONMap(dst []byte, count int, flush func([]byte) ([]byte
 	return append(dst, '}'), nil
 }
 
-func appendText(dst []byte, text string) []byte {
+// appendText appends bytes as a string if they are UTF-8, or if wantsText is true, and otherwise in base64.
+func appendText(dst []byte, text string, wantsText bool, flush func([]byte) ([]byte, error)) ([]byte, error) {
+	if flush != nil && len(text) > pieceBytes {
+		if wantsText && !utf8.ValidString(text) {
+			text = asUTF8(text)
+		}
+		return appendLongText(dst, text, flush)
+	}
 	dst, isText := jsonwire.AppendIfText(dst, text)
-	if isText {
-		return dst
+	switch {
+	case isText:
+		return dst, nil
+	case wantsText:
+		return jsonwire.AppendQuoted(dst, asUTF8(text)), nil
 	}
 	dst = append(dst, `{"base64":"`...)
 	dst = base64.StdEncoding.AppendEncode(dst, []byte(text))
-	return append(dst, `"}`...)
+	return append(dst, `"}`...), nil
 }
+
+// asUTF8 replaces each invalid byte by U+FFFD, as encoding/json does.
+func asUTF8(text string) string { return string([]rune(text)) }
 
 // appendLongText is appendText in pieces.
 func appendLongText(dst []byte, text string, flush func([]byte) ([]byte, error)) (_ []byte, err error) {

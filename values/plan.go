@@ -17,6 +17,8 @@ type plan struct {
 	shown, exported bool
 	// marshaled is set in a plan of Show if the type has a marshaler.
 	marshaled bool
+	// isText is set for a string that JSON must write as a string, even if it is not UTF-8.
+	isText bool
 	// element is the plan of what a pointer points to, of the elements of a slice, array or map, or of what an adapter stores.
 	element *plan
 	adapter *gotype.Adapter
@@ -42,8 +44,8 @@ type fieldPlan struct {
 	omits  func(reflect.Value) bool
 }
 
-// exactPlans, shownPlans and exportPlans cache plans.
-var exactPlans, shownPlans, exportPlans sync.Map // reflect.Type to *plan
+// These maps cache plans.
+var exactPlans, shownPlans, losslessPlans, exportPlans sync.Map // reflect.Type to *plan
 
 // planOf returns the plan of a type for Show if shown is true, and otherwise for Of and Into.
 func planOf(t reflect.Type, shown bool) *plan {
@@ -62,9 +64,21 @@ func (m planner) cached(plans *sync.Map, t reflect.Type) *plan {
 	return known.(*plan)
 }
 
+// appendJSON appends the JSON of a Go value by a plan of m, which is cached in plans.
+func (m planner) appendJSON(dst []byte, plans *sync.Map, value any) ([]byte, error) {
+	r := reflect.ValueOf(value)
+	v, err := m.cached(plans, r.Type()).pack(r)
+	if err != nil {
+		return nil, err
+	}
+	return v.AppendJSON(dst)
+}
+
 // planner makes the plans of a type and of the types in it.
 type planner struct {
 	shown, exported bool
+	// lossless writes a string that is not UTF-8 in base64.
+	lossless bool
 	// begun lets a type contain itself. CheckType refuses such a type, but Of and Into do not.
 	begun map[reflect.Type]*plan
 }
@@ -76,11 +90,16 @@ func (m planner) plan(t reflect.Type) *plan {
 	class, own := gotype.Classify(t)
 	p := &plan{typ: t, class: class, shown: m.shown, exported: m.exported, fixedBytes: scalarBytes[class]}
 	p.marshaled = m.shown && gotype.Of(t).Methods != nil && (!m.exported || exportsByMethods(t))
+	p.isText = !m.lossless && gotype.IsText(t)
 	m.begun[t] = p
 	switch class {
 	case gotype.Adapted:
 		p.adapter = own.Adapter
 		p.element = m.plan(own.Adapter.Stored)
+		if p.element.isText { // it may be the output of MarshalBinary
+			binary := *p.element
+			binary.isText, p.element = false, &binary
+		}
 	case gotype.Pointer, gotype.Bytes, gotype.Slice, gotype.Array, gotype.ByteArray, gotype.Map:
 		p.element = m.plan(t.Elem())
 	case gotype.Struct:
@@ -106,4 +125,32 @@ func (m planner) fields(fields []jsonwire.Field) []fieldPlan {
 		}
 	}
 	return plans
+}
+
+// part returns the plan of the element at a position of a list or map that has the plan p, and with a name if it is a map. Both
+// plans may be nil.
+func (p *plan) part(position int, name string) *plan {
+	for p != nil && (p.class == gotype.Pointer || p.class == gotype.Adapted) {
+		p = p.element
+	}
+	switch {
+	case p == nil:
+		return nil
+	case p.class != gotype.Struct:
+		return p.element
+	case position < len(p.fields) && p.fields[position].name == name:
+		return p.fields[position].plan
+	}
+	if at := slices.IndexFunc(p.fields, func(f fieldPlan) bool { return f.name == name }); at >= 0 {
+		return p.fields[at].plan
+	}
+	return nil // the result is from another release
+}
+
+// wantsText reports whether a value with the plan p, which may be nil, is a string in JSON whatever its bytes are.
+func (p *plan) wantsText() bool {
+	for p != nil && p.class == gotype.Pointer {
+		p = p.element
+	}
+	return p != nil && p.isText
 }

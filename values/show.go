@@ -23,6 +23,8 @@ const (
 	plain form = iota
 	// literal is the form of bytes that are JSON themselves.
 	literal
+	// cutText is the form of a Go string that is not UTF-8. Its JSON has U+FFFD for each invalid byte.
+	cutText
 	// markedParts is the form of a list or map whose elements may have marks.
 	markedParts
 	// firstMark and the forms above it are the types in marks.
@@ -33,11 +35,24 @@ const (
 var marks struct {
 	forms sync.Map // reflect.Type to form
 	mu    sync.RWMutex
-	types []reflect.Type // guarded by mu
+	types []mark // guarded by mu
+}
+
+// mark is what a form knows of its type.
+type mark struct {
+	plan *plan
+	// isShown means that a value is shown as it is sent. The type only tells JSON which of its bytes are strings.
+	isShown bool
+}
+
+func (f form) mark() mark {
+	marks.mu.RLock()
+	defer marks.mu.RUnlock()
+	return marks.types[f-firstMark]
 }
 
 // As returns the value annotated with t, the type from which Of converted it. Shown and the JSON encoding then use the
-// marshaling methods in t; nothing else changes. The replies of an Executor are annotated in this way. A nil t removes
+// marshaling methods in t, and JSON writes its strings as strings; nothing else changes. The replies of an Executor are annotated in this way. A nil t removes
 // the annotation, and the type Value means that the elements of a list or map have their own annotations.
 func (v Value) As(t reflect.Type) Value {
 	if v.form != literal {
@@ -57,10 +72,11 @@ func formOf(t reflect.Type) form {
 		return known.(form)
 	}
 	f := plain
-	if !gotype.ShownAsSent(t) {
+	if isShown := gotype.ShownAsSent(t); !isShown || gotype.HasStrings(t) {
+		m := mark{planOf(t, false), isShown}
 		marks.mu.Lock()
 		f = firstMark + form(len(marks.types))
-		marks.types = append(marks.types, t)
+		marks.types = append(marks.types, m)
 		marks.mu.Unlock()
 	}
 	known, _ := marks.forms.LoadOrStore(t, f)
@@ -68,17 +84,23 @@ func formOf(t reflect.Type) form {
 }
 
 // Shown returns the value as Show would have converted it, if it is a result of an Executor or of As. Otherwise it
-// returns the value itself. MarshalJSON calls it; an API that reads the parts of a result must call it first.
+// returns the value without its hidden fields. A server must call it before it passes the parts of a result, or of the data of an
+// error, to a client. MarshalJSON needs no such call.
 func (v Value) Shown() (Value, error) {
+	shown, err := v.shown()
+	shown, _ = shown.withoutHidden()
+	return shown, err
+}
+
+// shown is Shown, but may keep the entries that Visible omits.
+func (v Value) shown() (Value, error) {
 	if v.form == markedParts {
 		return v.shownParts()
 	}
-	if v.form < firstMark {
+	if v.form < firstMark || v.form.mark().isShown {
 		return v, nil
 	}
-	marks.mu.RLock()
-	r := reflect.New(marks.types[v.form-firstMark]).Elem()
-	marks.mu.RUnlock()
+	r := reflect.New(v.form.mark().plan.typ).Elem()
 	if err := v.into(r); err != nil {
 		return Value{}, err
 	}
@@ -95,21 +117,60 @@ func (v Value) shownParts() (_ Value, err error) {
 		if part.form == plain {
 			part.form = markedParts
 		}
-		if v.list[i], err = part.Shown(); err != nil {
+		if v.list[i], err = part.shown(); err != nil {
 			return Value{}, err
 		}
 	}
 	return v, nil
 }
 
+// shownToWire returns a result of shown without forms, which no reply carries. A literal becomes a map whose only name is true.
+// Every other map has strings as its names.
+func (v Value) shownToWire() Value {
+	switch {
+	case v.form == literal:
+		return Map(Bool(true), Bytes(v.text))
+	case v.form == cutText:
+		return Bytes(asUTF8(v.text))
+	case v.kind < KindList:
+		return v
+	}
+	return Value{kind: v.kind, list: convertEach(v.Visible(), Value.shownToWire)}
+}
+
+// shownFromWire is the reverse of shownToWire.
+func (v Value) shownFromWire() Value {
+	switch list := v.List(); {
+	case v.kind < KindList:
+		return v
+	case v.kind == KindMap && len(list) == 2 && list[0].kind == KindBool:
+		return Value{kind: KindBytes, form: literal, text: list[1].Text()}
+	default:
+		return Value{kind: v.kind, list: convertEach(list, Value.shownFromWire)}
+	}
+}
+
+func convertEach(list []Value, convert func(Value) Value) []Value {
+	converted := make([]Value, len(list))
+	for i, v := range list {
+		converted[i] = convert(v)
+	}
+	return converted
+}
+
 // Show converts a Go value as the APIs show it. Unlike Of, it calls MarshalJSON or MarshalText of each type that has
 // one, follows the options string, omitempty and omitzero, gives a float32 only its own digits, and omits all fields that
-// are tagged json:"-". The result is for output in this process: Into cannot reverse it.
+// are tagged json:"-". In its JSON, a string has U+FFFD for each byte that is not UTF-8. The result is for output in this process: Into cannot reverse it.
 func Show(result any) (Value, error) {
 	if result == nil {
 		return Value{}, nil
 	}
 	return valueOf(reflect.ValueOf(result), true)
+}
+
+// appendLossless implements gotype.Hooks.AppendLossless.
+func appendLossless(dst []byte, value any) ([]byte, error) {
+	return planner{shown: true, lossless: true}.appendJSON(dst, &losslessPlans, value)
 }
 
 // shortest returns the float64 with the fewest digits that stands for the same float32 as f.

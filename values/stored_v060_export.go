@@ -12,12 +12,7 @@ import (
 
 // appendExported implements gotype.Hooks.AppendExported.
 func appendExported(dst []byte, value any) ([]byte, error) {
-	r := reflect.ValueOf(value)
-	v, err := planner{shown: true, exported: true}.cached(&exportPlans, r.Type()).pack(r)
-	if err != nil {
-		return nil, err
-	}
-	return v.AppendJSON(dst)
+	return planner{shown: true, exported: true, lossless: true}.appendJSON(dst, &exportPlans, value)
 }
 
 // exportsByMethods reports whether an export calls the marshaler of a type. A number that a marshaler only rescales, without an

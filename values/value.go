@@ -24,7 +24,7 @@
 //
 // These rules apply to output:
 //
-//   - Marshalers run after the commit, with the hidden fields zero. An error reply that a marshaler causes says that the call
+//   - Marshalers run on a node, after the commit, and get the hidden fields. An error reply that a marshaler causes says that the call
 //     has succeeded.
 //   - If a marshaler fails, the value appears in its plain form if it is zero, an enum, or a string or bytes type with both
 //     text methods. Any other value appears as a placeholder. For a type with an adapter, the reply is an error instead.
@@ -151,7 +151,7 @@ func (v Value) List() []Value {
 }
 
 // Visible is like List, but omits the Map entry whose name is of kind None. That entry comes last and holds
-// the fields of a struct that are tagged json:"-" quorate:"store". Only Into reads it.
+// the fields of a struct that are tagged json:"-" quorate:"store". Only Into reads it, and Shown removes it.
 func (v Value) Visible() []Value {
 	list := v.List()
 	if n := len(list); v.kind == KindMap && n >= 2 && list[n-2].kind == KindNone && list[n-1].kind == KindMap {

@@ -96,6 +96,9 @@ func (s *Service) CheckAndDecode(name, id, caller string, call *Call) (*Operatio
 	if err := s.checkCallSize(call); err != nil {
 		return op, nil, err
 	}
+	if err := s.refuseHiddenArgs(name, call); err != nil {
+		return op, nil, err
+	}
 	decoded, err := op.checkArgs(call.Raw.Args)
 	return op, decoded, err
 }

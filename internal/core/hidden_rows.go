@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"cmp"
 	"reflect"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/types/shape"
 )
 
-// This file keeps hidden fields out of watches and cursors, which carry rows and keys as they are stored.
+// This file keeps hidden fields out of clients' watches and out of cursors, which carry rows and keys as they are stored.
 
 // checkWatchable returns why the table cannot be watched without showing a hidden field, or nil.
 func (t *Table) checkWatchable() error {
@@ -42,7 +43,7 @@ func (t *Table) hasHiddenRows() bool {
 	return t != nil && t.rowType != nil && (gotype.HasHidden(t.rowType) || t.previous.hasHiddenRows())
 }
 
-// ChangesWithoutHidden returns the changes of a page as a watcher gets them. watcher is the shape of the table in the watcher's
+// ChangesWithoutHidden returns the changes of a page as a client gets them. watcher is the shape of the table in the watcher's
 // release, and recorded the shape in the state. Either may be zero. HasOlderRows is false for the changes.
 func (t *Table) ChangesWithoutHidden(changes []byte, watcher, recorded shape.Table) (visible []byte, err error) {
 	if len(changes) == 0 || !t.hasHiddenRows() && !recorded.HasHidden() {
@@ -109,6 +110,40 @@ func (t *Table) rowWithoutHidden(view *Handle, c watchstep.Change, watcher, reco
 		view.fail(Errorf(CodeInternal, "%s cannot be sent without its hidden fields: %v", t.rowName(c.Key), err))
 	}
 	return stored
+}
+
+// ShownChanges returns the changes of a page with the JSON of each row in place of the row.
+func (t *Table) ShownChanges(changes []byte) (shown []byte, err error) {
+	for len(changes) > 0 {
+		c, rest, _ := watchstep.ReadChange(changes) // changesJSON reports a malformed one
+		converted, err := t.changesJSON(changes[:len(changes)-len(rest)], nil, nil)
+		if err != nil || len(converted) != 1 { // the details may quote the row
+			return nil, ErrorFields{Code: CodeInternal, Message: "a row of table " + t.name + " cannot be shown", Cause: err}.Err()
+		}
+		c.Value, c.Deleted = converted[0].Value, converted[0].Deleted
+		shown, changes = watchstep.AppendChange(shown, c), rest
+	}
+	return shown, nil
+}
+
+// readShownChanges is changesJSON for a result of ShownChanges.
+func (t *Table) readShownChanges(data []byte, showKey func(key any) bool) (all []watchstep.Change, err error) {
+	for len(data) > 0 {
+		c, rest, ok := watchstep.ReadChange(data)
+		if !ok {
+			return nil, Errorf(CodeInternal, "the changes of table %s are malformed", t.name)
+		}
+		// As a deletion, the change has only its key converted. The result is empty if showKey hides the row.
+		keyOnly, err := t.changesJSON(watchstep.AppendChange(nil, watchstep.Change{Key: c.Key, Deleted: true}), showKey, nil)
+		if err != nil {
+			return nil, err
+		}
+		if data = rest; len(keyOnly) == 1 {
+			c.Key, c.Value = keyOnly[0].Key, bytes.Clone(c.Value)
+			all = append(all, c)
+		}
+	}
+	return all, nil
 }
 
 // errWatcherIsNewer makes a client try another node.

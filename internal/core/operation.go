@@ -20,6 +20,7 @@ type Operation struct {
 	database int          // not 0 in a copy that Operation.in has made
 	kind     reflect.Type // the struct whose fields are the arguments
 	result   reflect.Type
+	hiding   Hiding
 	service  *Service   // set by Define
 	watch    *watchInfo // nil unless the operation publishes a table
 	err      error      // what is wrong with the type; Define refuses it
@@ -81,6 +82,10 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 	}
 	binder := args.NewBinder(kind, codec)
 	op.info.Signature = args.NewSignature(codec, result, schema)
+	if !isBuiltIn(op.kind) { // the keys and values of package kv are any bytes
+		op.info.Signature.ShowStrings()
+	}
+	op.hiding = hidingOf(op.kind, result)
 	op.info.UserCode = userCodeOf(op.kind, result, binder.Validates())
 	if op.info.UserCode != 0 {
 		binder.KeepChanges(kind)

@@ -51,6 +51,14 @@ type FromCaller struct {
 	Guessed bool
 	// Packed means that the caller reads the result without a tree, so the Executor may return it packed.
 	Packed bool
+	// Shows means that the caller only shows the result, as the APIs do. The Go client then sets Whole if a marshaler of the result
+	// may need a hidden field.
+	Shows bool
+	// Whole means that the result is wrong without its hidden fields. It travels with the call. A client gets no such field, so for
+	// a Remote call the node runs the marshalers, and sends what they show. The step of a watch gets its rows as JSON.
+	Whole bool
+	// OwnRows marks a step of Table.Watch, which gets the rows with their hidden fields. It does not leave the process.
+	OwnRows bool
 }
 
 // FromServer is written by the server that has received the call, whatever its client has sent. A forwarded call keeps its client.
@@ -71,6 +79,8 @@ type FromServer struct {
 	Overtime func() error
 	// Port is that of the client, 0 if unknown. It tells the connections of an Address apart.
 	Port uint16
+	// Remote means that a client in another process has encoded the arguments, and gets the encoded reply.
+	Remote bool
 	// Polls means that the client repeats this query while it is blocked.
 	Polls bool
 	// AsIs lets a stale read skip the wait for the writes that its node has acknowledged. Servers follow the state with it.

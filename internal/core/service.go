@@ -57,10 +57,10 @@ type ServiceInfo struct {
 	Extensions []any
 	// Databases is true if the service has the tables of all databases.
 	Databases bool
-	// OwnResults is true if an operation has an args.Signature.OwnResult.
+	// OwnResults is true if args.Signature.NeedsType holds for an operation.
 	OwnResults bool
-	// hiding is the result of hidingOperations.
-	hiding map[string]bool
+	// hiding is the union of Operation.hiding.
+	hiding Hiding
 }
 
 // Part is what a quorate.Part adds to a service.
@@ -120,11 +120,11 @@ func (s *Service) define(parts []Part) error {
 	if err := s.checkTypes(); err != nil {
 		return err
 	}
-	s.info.hiding = s.hidingOperations()
 	for i := range s.operations {
 		op := &s.operations[i]
 		op.service = s
-		s.info.OwnResults = s.info.OwnResults || op.info.Signature.OwnResult != nil
+		s.info.hiding |= op.hiding
+		s.info.OwnResults = s.info.OwnResults || op.info.Signature.NeedsType()
 		s.byName[op.name], s.byType[op.kind] = op, op
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/index"
-	"github.com/quorate/quorate/internal/types/packed"
 	"github.com/quorate/quorate/values"
 )
 
@@ -225,6 +224,5 @@ func replyError(err error) ErrorFields {
 // failedReply returns the result of a call that has failed in a TXN.
 func failedReply(err error) args.TxnReply {
 	e := replyError(err)
-	e.Value, _ = packed.WithoutHidden(e.Value) // no result type tells of the data of an error
 	return args.TxnReply{Code: e.Code, Message: e.Message, Value: e.Value}
 }

@@ -21,7 +21,7 @@ func (s *Service) checkTypes() error {
 		if err := cmp.Or(gotype.CheckTags(op.kind), s.checkZones(op.kind)); err != nil {
 			return fmt.Errorf("operation %s: %w", op.name, err)
 		}
-		if err := cmp.Or(gotype.CheckAdapters(op.result), gotype.CheckMarshalers(op.result), s.checkZones(op.result)); err != nil {
+		if err := cmp.Or(gotype.CheckAdapters(op.result), s.checkZones(op.result)); err != nil {
 			return fmt.Errorf("operation %s: its result: %w", op.name, err)
 		}
 		if gotype.HasDates(op.kind) {
@@ -29,8 +29,7 @@ func (s *Service) checkTypes() error {
 		}
 	}
 	for _, op := range s.Watches() {
-		table := op.watch.table
-		if err := cmp.Or(table.checkWatchable(), gotype.CheckMarshalers(table.rowType)); err != nil {
+		if err := op.watch.table.checkWatchable(); err != nil {
 			return fmt.Errorf("operation %s: %w", op.name, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"reflect"
 	"time"
+	"unicode/utf8"
 
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/core/watchstep"
@@ -85,13 +86,15 @@ func (o *Operation) ShowAs(show func(row any) values.Value, needs string) {
 type watchStep watchstep.Step
 
 // ReadStep returns the step in the arguments of a watch, and the keys in it that the user of the view may read.
-func (o *Operation) ReadStep(view *Handle, args [][]byte) (step watchstep.Step, keys acl.Ranges, err error) {
-	decoded, err := o.decode(args)
+func (o *Operation) ReadStep(view *Handle, raw *Raw) (step watchstep.Step, keys acl.Ranges, err error) {
+	decoded, err := o.decode(raw.Args)
 	if err != nil {
 		return step, nil, ArgsError(err)
 	}
-	if err := o.watch.table.checkWatchable(); err != nil {
-		return step, nil, err
+	if !raw.OwnRows {
+		if err := o.watch.table.checkWatchable(); err != nil {
+			return step, nil, err
+		}
 	}
 	step = watchstep.Step(decoded.(watchStep))
 	err = RunView(view, func() error {
@@ -112,7 +115,7 @@ func (o *Operation) ReadStep(view *Handle, args [][]byte) (step watchstep.Step, 
 // readChanges decodes the changes of a page, as ChangeFeed describes. showKey, if not nil, gets a pointer to each key. A row
 // for which it returns false is not decoded, so that no error can reveal that row.
 func (t *Table) readChanges(data []byte, showKey func(key any) bool, add func(row *Slot, deleted, expired bool)) error {
-	view, hides := new(Handle), gotype.HasHidden(t.rowType)
+	view := new(Handle)
 	return RunView(view, func() error {
 		for len(data) > 0 {
 			c, rest, ok := watchstep.ReadChange(data)
@@ -131,9 +134,6 @@ func (t *Table) readChanges(data []byte, showKey func(key any) bool, add func(ro
 			}
 			if !c.Deleted {
 				t.readRow(view, c.Key, c.Value, row)
-			}
-			if hides { // a node of release v0.6.0 sends hidden fields
-				t.mustRead(view, c.Key, gotype.ClearHidden(row.row))
 			}
 			add(row, c.Deleted, c.Expired)
 			row.Release()
@@ -163,14 +163,22 @@ func (t *Table) WatchJSON(ctx context.Context, on Executor, options watchstep.JS
 	if err != nil {
 		return err
 	}
+	if err := t.checkWatchable(); err != nil {
+		return err
+	}
 	w.follow, w.yielded, w.starting = options.Follow, time.Time{}, false
-	listing := false // the page before was not the last of its listing
+	w.getsJSON = gotype.MarshalsHidden(t.rowType) // only a node can run such a marshaler
+	listing := false                              // the page before was not the last of its listing
 	for page, err := range w.pages(ctx) {
 		if err != nil {
 			return err
 		}
 		changes := watchstep.JSONChanges{Revision: page.Revision, Reset: page.Reset}
-		changes.Rows, err = t.changesJSON(page.Changes, options.ShowKey, w.op.watch.show)
+		if w.getsJSON {
+			changes.Rows, err = t.readShownChanges(page.Changes, options.ShowKey)
+		} else {
+			changes.Rows, err = t.changesJSON(page.Changes, options.ShowKey, w.op.watch.show)
+		}
 		if err != nil {
 			return err
 		}
@@ -237,7 +245,8 @@ func (t *Table) changesJSON(data []byte, showKey func(key any) bool, showRow fun
 
 // shown is values.Show for the key or row behind a pointer. It does not allocate common ones.
 func shown(pointer any) (values.Value, error) {
-	if value, ok := CommonValue(pointer); ok {
+	text, isString := pointer.(*string)
+	if value, ok := CommonValue(pointer); ok && (!isString || utf8.ValidString(*text)) {
 		return value, nil
 	}
 	return values.Show(reflect.ValueOf(pointer).Elem().Interface())

@@ -28,6 +28,8 @@ type watcher struct {
 	affinity watchstep.Affinity
 	// follow is false if the watch ends when it has reached the present.
 	follow bool
+	// getsJSON is set if the node converts the rows to JSON: see Raw.Whole.
+	getsJSON bool
 	// fromNow is set until the watch knows the revision at which it begins.
 	fromNow bool
 	// yielded is when the last page was yielded. While it is zero, the next one is, even if it is empty.
@@ -210,6 +212,7 @@ func (w *watcher) try(ctx context.Context) (page watchstep.Page, err error) {
 		return page, err
 	}
 	call.Raw.Shapes, call.Raw.Database = w.shapes, w.op.database
+	call.Raw.OwnRows, call.Raw.Whole = true, w.getsJSON
 	call.Raw.StepWait = max(w.step.Wait, time.Second) // a step that does not wait may read the log for as long
 	ctx, cancel := context.WithTimeoutCause(watchstep.WithAffinity(ctx, &w.affinity), stepTimeout, &watchstep.StepTimeout{Watch: ctx})
 	defer cancel()

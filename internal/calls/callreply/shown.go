@@ -12,10 +12,10 @@ import (
 	"github.com/quorate/quorate/internal/types/packed"
 )
 
-// Shown returns a result as the APIs show it. The error is that of a marshaler, which runs after the call has
+// Shown is packed.Shown: it returns a result for the servers that write only what is Visible. The error is that of a marshaler, which runs after the call has
 // taken effect.
 func Shown(result quorate.Value) (quorate.Value, error) {
-	shown, err := result.Shown()
+	shown, err := packed.Shown(result)
 	return shown, NotShown(err)
 }
 
@@ -30,13 +30,9 @@ func NotShown(err error) error {
 // WithTypes notes the Go type of each result that the APIs show by marshaling methods, and returns the replies. A
 // result arrives without its type from another node or from the cache of replies. Each Executor applies it.
 // It also unpacks the results for the callers that have not asked for them packed.
-//
-// It removes hidden fields too. The node that runs a call has done so, unless it runs release v0.6.0.
 func WithTypes(s *quorate.Service, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
 	for i := range min(len(calls), len(replies)) {
-		reply := &replies[i]
-		reply.Value, reply.Err = bridge.Service(s).WithoutHidden(calls[i].Name, reply.Value, reply.Err)
-		unpack(&calls[i], reply)
+		unpack(&calls[i], &replies[i])
 	}
 	if !bridge.Service(s).Info().OwnResults {
 		return replies

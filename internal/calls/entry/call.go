@@ -25,7 +25,8 @@ import (
 // The fields from id to trace are there only if their flag is set. An address or login of length 0 is that of
 // the call before. An argument is its length plus one, then its bytes; 0 is an argument that was left out.
 // Acked is a number of the session of the call: the client has the replies to all calls with lower ones.
-// Several calls follow their count. The trace is a traceparent.
+// Several calls follow their count. The trace is a traceparent. The flags have no bit left for core.Raw.Whole, so
+// it is the byte + before the name. No operation has that byte in its name.
 //
 // Example: the call "get" with the argument "hits" and no id:
 //
@@ -58,6 +59,12 @@ const (
 	flagTrace      = 1 << 7 // the last bit
 )
 
+// wholePrefix precedes the name of a call with core.Raw.Whole.
+//
+// Mixed(v0.7.0): that release removes hidden fields from each reply. It takes such a call for an unknown operation, so it refuses
+// the call, and hands the leadership to a voter that knows it.
+const wholePrefix = "+"
+
 // errTruncated is returned if the bytes end too early.
 var errTruncated = errors.New("the data is truncated")
 
@@ -67,6 +74,9 @@ func CallSize(c *quorate.Call) int {
 	n := 1 + 1 + len(c.Name) + 1 + len(c.ID) + 1 + len(c.Caller) + 1 + len(raw.Address) + 1 + len(raw.Login) + 3*binary.MaxVarintLen64
 	if raw.Database != 0 {
 		n += core.NameSuffixMax
+	}
+	if raw.Whole {
+		n += len(wholePrefix)
 	}
 	if raw.Port > 0 {
 		n += binary.MaxVarintLen16
@@ -121,6 +131,9 @@ func appendCall(dst []byte, c *quorate.Call, before *core.Raw, traced bool) []by
 	// A length that does not fit its byte would make everything after it unreadable.
 	raw := bridge.Raw(c)
 	name := core.QualifiedName(c.Name, raw.Database)
+	if raw.Whole {
+		name = wholePrefix + name
+	}
 	invariant.Must(max(len(name), len(c.ID), len(c.Caller), len(raw.Address), len(raw.Login)) <= nameBytesMax, "the lengths of all names fit one byte")
 	var flags byte
 	if c.ID != "" {
@@ -289,7 +302,9 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	c.ID, c.Caller, c.StaleMax = quorate.CallID(id), caller, time.Duration(age)
 	c.TraceParent = trace
 	raw := bridge.Raw(c)
-	c.Name, raw.Database = core.SplitName(before)
+	qualified, whole := strings.CutPrefix(before, wholePrefix)
+	c.Name, raw.Database = core.SplitName(qualified)
+	raw.Whole = whole
 	raw.Address, raw.Port, raw.Login, raw.AckedBelow, raw.Args = r.address, uint16(port), acl.Login(r.login), settled, args
 	return before
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/packed"
 )
 
 // This file guards the user code that runs before and after an operation. In all its functions, the guard may be nil.
@@ -118,7 +119,7 @@ func (g *Guard) Shown(op *quorate.Operation, call *quorate.Call, result quorate.
 	if !g.covers(op, core.InResult) {
 		return callreply.Shown(result)
 	}
-	shown, err := convert(g, *call, result.Shown)
+	shown, err := convert(g, *call, func() (quorate.Value, error) { return packed.Shown(result) })
 	if quorate.CodeOf(err) == quorate.CodeTooSlow {
 		return shown, &quorate.Error{Code: quorate.CodeTooSlow, OutcomeUnknown: op.Writes(), Message: "the call succeeded, but a marshaler of its result took too long"}
 	}

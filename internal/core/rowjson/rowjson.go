@@ -33,7 +33,6 @@ import (
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
-	"github.com/quorate/quorate/values"
 )
 
 // Purpose says what a line is for.
@@ -248,11 +247,7 @@ func appendExported(dst []byte, value any) ([]byte, error) {
 }
 
 func appendShown(dst []byte, value any) ([]byte, error) {
-	shown, err := values.Show(value)
-	if err != nil {
-		return nil, err
-	}
-	return shown.AppendJSON(dst)
+	return gotype.Hooks.AppendLossless(dst, value)
 }
 
 // Untyped is the Codec of rows whose types are not known.

@@ -65,7 +65,7 @@ var retryPauses = backoff.Schedule{Min: 10 * time.Millisecond, Max: 200 * time.M
 // Execute executes calls in their order, and returns one reply for each call. It is node.Node.Execute.
 func (r *Replica) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
 	calls = bridge.RefuseWaitsAmong(calls)
-	return callreply.WithTypes(r.service, calls, r.execute(ctx, calls))
+	return callreply.WithTypes(r.service, calls, r.execute(ctx, markWhole(r.service, calls)))
 }
 
 func (r *Replica) execute(ctx context.Context, calls []quorate.Call) (replies []quorate.Reply) {

@@ -310,7 +310,7 @@ func (s *server) answerForwarded(ctx context.Context, from transport.Member, sha
 	replies := invalid.Merge(route(run.router, ctx, valid))
 	replies = append(replies, refuse(len(calls)-supported, errUnsupported)...)
 	// A call that is refused now may be the retry of a call that an earlier leader applied.
-	return s.withCachedReplies(ctx, calls, replies)
+	return dropUnneededHidden(s.service, calls, s.withCachedReplies(ctx, calls, replies))
 }
 
 // appendForwarded encodes replies in at most forwardedBytesMax. The first reply that does not fit, and all replies

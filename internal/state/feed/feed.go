@@ -111,7 +111,7 @@ func (f *Feed) Execute(ctx context.Context, call *quorate.Call) quorate.Reply {
 	defer memory.release()
 	page, err := f.page(ctx, call, memory)
 	if err == nil {
-		page.Changes, err = f.machine.ChangesWithoutHidden(call, page.Changes)
+		page.Changes, err = f.machine.ChangesFor(call, page.Changes)
 	}
 	if err != nil {
 		if _, ok := errors.AsType[*quorate.Error](err); !ok {

@@ -202,6 +202,9 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	if err != nil {
 		return quorate.Reply{Err: r.unreadable(err)}
 	}
+	if bridge.Raw(call).Whole && bridge.Service(r.machine.service).LacksHidden(call.Name, bridge.Call(call), reply.Value) {
+		return quorate.Reply{Revision: reply.Revision, Err: errCachedWithoutHidden}
+	}
 	if err := reserveReply(call, &reply); err != nil {
 		return quorate.Reply{Err: &quorate.Error{Code: quorate.CodeOf(err), OutcomeUnknown: true, Message: err.Error()}}
 	}
@@ -210,6 +213,9 @@ func (r *runner) cachedReply(call *quorate.Call, known []byte, fp fingerprint) q
 	}
 	return reply
 }
+
+var errCachedWithoutHidden = &quorate.Error{Code: quorate.CodeInternal, OutcomeUnknown: true,
+	Message: "the call succeeded under an earlier release, which has not kept the hidden fields of its result: read them with a query"}
 
 // unreadable answers a call that took effect, but whose record this release cannot decode.
 func (r *runner) unreadable(err error) *quorate.Error {

@@ -449,8 +449,6 @@ func (m *Machine) newReply(call *quorate.Call, revision uint64, value quorate.Va
 	if err := entry.Check(reply); err != nil {
 		return quorate.Reply{Revision: revision, Err: quorate.Errorf(quorate.CodeFailed, "the result of %s cannot be encoded: %v", call.Name, err)}
 	}
-	// Hidden fields end here, so neither a cached reply nor a node whose release lacks the field gets them.
-	reply.Value, reply.Err = bridge.Service(m.service).WithoutHidden(call.Name, reply.Value, reply.Err)
 	return reply
 }
 

@@ -289,9 +289,15 @@ func (m *Machine) watchRefusal(table string) error {
 	return nil
 }
 
-// ChangesWithoutHidden returns the changes of a page as the sender of a step gets them.
-func (m *Machine) ChangesWithoutHidden(call *quorate.Call, changes []byte) ([]byte, error) {
+// ChangesFor returns the changes of a page as the sender of a step gets them. Only a watch in this process gets hidden fields.
+func (m *Machine) ChangesFor(call *quorate.Call, changes []byte) ([]byte, error) {
 	op, _ := bridge.Lookup(m.service, call)
+	switch raw := bridge.Raw(call); {
+	case raw.Whole:
+		return bridge.Operation(op).Watched().ShownChanges(changes)
+	case raw.OwnRows:
+		return changes, nil
+	}
 	name := bridge.Operation(op).Info().WatchedTable
 	watcher := m.release.Tables[name]
 	if sent := bridge.Raw(call).Shapes; sent != nil {

@@ -57,7 +57,7 @@ func (m *Machine) ReadStep(call *quorate.Call) (watchstep.Step, acl.Ranges, erro
 		return watchstep.Step{}, nil, err
 	}
 	view := bridge.NewView(m.service, nil, at)
-	step, keys, err := bridge.Operation(op).ReadStep(bridge.Handle(view), bridge.Raw(call).Args)
+	step, keys, err := bridge.Operation(op).ReadStep(bridge.Handle(view), bridge.Raw(call))
 	if err == nil {
 		err = m.checkWatcher(call, bridge.Operation(op).Info().WatchedTable, &step)
 	}

@@ -84,6 +84,8 @@ type Signature struct {
 	OwnResult reflect.Type
 
 	resultType reflect.Type
+	// hasStrings is set by ShowStrings.
+	hasStrings bool
 }
 
 // NewSignature returns the signature of an operation whose result has a Go type and the schema of ResultSchema.
@@ -95,12 +97,21 @@ func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
 	return s
 }
 
+// ShowStrings makes JSON write each string of the result as a string, even if it is not UTF-8.
+func (s *Signature) ShowStrings() { s.hasStrings = gotype.HasStrings(s.resultType) }
+
+// NeedsType reports whether Typed changes a result.
+func (s *Signature) NeedsType() bool { return s.OwnResult != nil || s.hasStrings }
+
 // Typed returns a result with the Go type by which the APIs show it: see values.Value.As.
 func (s *Signature) Typed(result values.Value) values.Value {
-	if s.OwnResult == nil {
-		return result
+	switch {
+	case s.OwnResult != nil:
+		return s.WithOwnNames(result).As(s.OwnResult)
+	case s.hasStrings:
+		return result.As(s.resultType)
 	}
-	return s.WithOwnNames(result).As(s.OwnResult)
+	return result
 }
 
 // WithOwnNames is Schema.WithOwnNames for a result of the operation. It builds no tree if the names are right already.
@@ -152,7 +163,7 @@ type field struct {
 	plan       *jsonPlan // of the type with the pointer
 	doc, unit  string    // tags of the field
 	optional   bool
-	hidden     bool   // only Go callers can set it
+	hidden     bool   // only code in the process of a node can set it
 	collection bool   // a slice or map; a nil one is left out
 	defaultArg []byte // replaces a missing argument; nil for none. See CheckDefaults
 	// defaultText is the tag from which defaultArg is made.

@@ -25,6 +25,8 @@ type jsonPlan struct {
 	err error
 	// mustBeList and mayBeList are for a slice of bytes: see isReadAsList and isNamedBytes.
 	mustBeList, mayBeList bool
+	// declaresHidden is gotype.DeclaresHidden of a type with an adapter.
+	declaresHidden bool
 }
 
 // jsonPlans caches the plan of each type, as structCodecs does.
@@ -39,7 +41,7 @@ func jsonPlanOf(t reflect.Type) *jsonPlan {
 	p.mayBeList = p.mustBeList || isNamedBytes(t)
 	switch class := p.own.Class; {
 	case class == gotype.Adapted:
-		p.inner = jsonPlanOf(p.own.Adapter.Stored)
+		p.inner, p.declaresHidden = jsonPlanOf(p.own.Adapter.Stored), gotype.DeclaresHidden(t)
 	case class == gotype.Struct:
 		p.fields, p.err = CodecOf(t)
 	case class.IsScalar():
@@ -101,7 +103,13 @@ func (d *jsonDecoder) decodePlain(p *jsonPlan, v reflect.Value, value jsonwire.V
 		if err := d.decodeAs(p.inner, stored, value); err != nil {
 			return err
 		}
-		return p.own.Adapter.From(stored, v)
+		if err := p.own.Adapter.From(stored, v); err != nil || d.stored || !p.declaresHidden {
+			return err
+		}
+		if name := gotype.SetHidden(v); name != "" { // the stored form has no fields that JSON could omit
+			return errSetsHidden(name)
+		}
+		return nil
 	case gotype.Pointer:
 		if value.IsNull() {
 			return nil

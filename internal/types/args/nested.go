@@ -63,6 +63,9 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 			if err := adapter.From(stored, v); err != nil {
 				return nil, err
 			}
+			if name := gotype.SetHidden(v); name != "" {
+				return nil, errSetsHidden(name)
+			}
 			return c.tryFormat(v)
 		}
 		c.fromDefault = c.fromText

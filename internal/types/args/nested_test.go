@@ -169,7 +169,7 @@ func TestArgs_Nested(t *testing.T) {
 			t.Errorf("from %s: %v", name, reply.Err)
 			continue
 		}
-		mustEqualAsJSON(t, "from "+name, reply.Value, taken)
+		mustEqualAsJSON(t, "from "+name, reply.Value.As(nil), taken)
 		bridge.Bind(op, &call)
 		if got := call.Args(); !reflect.DeepEqual(got, taken) {
 			t.Errorf("from %s Apply gets\n%+v, want\n%+v", name, got, taken)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
-	"github.com/quorate/quorate/values"
 )
 
 // readsItself reports whether a type is read by an unmarshaler, its own or an embedded one, or through an adapter. Setting its
@@ -103,11 +102,7 @@ func removesObject(patch, condition json.RawMessage) bool {
 
 // shownJSON returns nil if a marshaler fails.
 func shownJSON(v reflect.Value) json.RawMessage {
-	shown, err := values.Show(v.Interface())
-	if err != nil {
-		return nil
-	}
-	text, err := shown.AppendJSON(nil)
+	text, err := gotype.Hooks.AppendLossless(nil, v.Interface())
 	if err != nil {
 		return nil
 	}

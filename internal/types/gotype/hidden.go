@@ -1,15 +1,15 @@
 package gotype
 
 import (
-	"bytes"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
-// A hidden field is tagged json:"-" quorate:"store". Tables and service code have it, and no caller gets it.
+// A hidden field is tagged json:"-" quorate:"store". All code in the process of a node has it, and no client does.
 
 // CheckTags returns an error if an exported field in a type is tagged json:"-", and no tag says whether to store it. Check has
 // accepted the type. This is no part of Check, which also decides whether a type is stored by its structure or by its methods.
@@ -102,25 +102,14 @@ func clearHidden(v reflect.Value) {
 	}
 }
 
-// CheckMarshalers returns an error if the JSON of a marshaler in a type depends on a hidden field. The APIs call a marshaler after
-// the hidden fields are gone, so they would show a wrong value.
-func CheckMarshalers(t reflect.Type) error {
-	if !HasHidden(t) {
-		return nil
-	}
-	own := Of(t)
-	if own.Methods != nil {
-		if path := marshaledHidden(t, own.Methods); path != "" {
-			return fmt.Errorf("the marshaler of %s needs the field %s, which is hidden and reaches no caller: "+
-				"remove the tag `json:\"-\"` from that field, or put what callers may see into a field of its own", t, path)
-		}
-	}
-	for _, part := range shownParts(t) {
-		if err := CheckMarshalers(part); err != nil {
-			return err
-		}
-	}
-	return nil
+// MarshalsHidden reports whether the JSON of a type may depend on a hidden field: a marshaler, or the IsZero of a field with the
+// option omitzero, gets a value that has one.
+func MarshalsHidden(t reflect.Type) bool {
+	return HasHidden(t) && reaches(t, shownParts, make(map[reflect.Type]bool), func(part reflect.Type) bool {
+		own := Of(part)
+		asksHidden := func(f jsonwire.Field) bool { return callsIsZero(f) && HasHidden(f.Type) }
+		return own.Methods != nil && HasHidden(part) || slices.ContainsFunc(own.Shown, asksHidden)
+	})
 }
 
 // shownParts is storedParts without the hidden fields.
@@ -134,36 +123,4 @@ func shownParts(t reflect.Type) (parts []reflect.Type) {
 		}
 	}
 	return parts
-}
-
-// marshaledHidden returns the name of a hidden field in a type whose value changes the JSON of a sample, or "". A marshaler may
-// refuse the sample of a shown field, so it also gets one whose shown fields are zero.
-func marshaledHidden(t reflect.Type, m *Methods) string {
-	for _, withShown := range []bool{true, false} {
-		textOf := func(hidden string) []byte {
-			v := reflect.New(t).Elem()
-			sampler{withShown: withShown, hidden: hidden}.fill(v)
-			text, _ := m.JSON(v) // nil if it fails
-			return text
-		}
-		without := textOf("")
-		for _, name := range hiddenNames(t) {
-			// The second comparison spares a marshaler that reads a clock.
-			if !bytes.Equal(textOf(name), without) && bytes.Equal(textOf(""), without) {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
-// hiddenNames returns the names of the hidden fields in a type, at every depth.
-func hiddenNames(t reflect.Type) (names []string) {
-	for _, f := range Of(t).Hidden {
-		names = append(names, f.Name)
-	}
-	for _, part := range storedParts(t) {
-		names = append(names, hiddenNames(part)...)
-	}
-	return names
 }

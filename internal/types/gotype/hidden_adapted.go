@@ -63,7 +63,7 @@ func Keeping(t reflect.Type) *Adapter {
 		if err := a.from(stored, decoded); err != nil {
 			return err
 		}
-		if name := lostField(v, decoded, mustKeep, lostDepthMax); name != "" {
+		if name := LostField(v, decoded, mustKeep); name != "" {
 			return fmt.Errorf("its methods or its adapter lose the field %s: make them keep it, or tag it `quorate:\"-\"`", name)
 		}
 		return nil
@@ -71,24 +71,40 @@ func Keeping(t reflect.Type) *Adapter {
 	return &checked
 }
 
-// lostDepthMax ends the search in a value that contains itself. No result can be nested deeper.
-const lostDepthMax = 32
+// LostField returns the name of a wanted field that v has, and that is empty in another value of its type, or "".
+func LostField(v, other reflect.Value, wanted func(reflect.StructField) bool) string {
+	return findValue(v, other, findDepthMax, func(f reflect.StructField, a, b reflect.Value) bool {
+		return wanted(f) && !isEmptyValue(a) && isEmptyValue(b)
+	})
+}
 
-// lostField returns the name of a wanted field that v has, and that is empty in its decoded copy, or "".
-func lostField(v, decoded reflect.Value, wanted func(reflect.StructField) bool, depth int) (name string) {
-	isEmpty := func(v reflect.Value) bool {
-		return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
-	}
+func isEmptyValue(v reflect.Value) bool {
+	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
+}
+
+// DeclaresHidden is HasHidden, and also true for a hidden field inside a type with an adapter.
+func DeclaresHidden(t reflect.Type) bool { return findField(t, isHidden) != "" }
+
+// SetHidden returns the name of a hidden field in v that is not zero, at any depth, or "".
+func SetHidden(v reflect.Value) string {
+	return findValue(v, v, findDepthMax, func(f reflect.StructField, a, _ reflect.Value) bool { return isHidden(f) && !isZeroAsStored(a) })
+}
+
+// findDepthMax ends the search in a value that contains itself. No result can be nested deeper.
+const findDepthMax = 32
+
+// findValue returns the name of the first field whose values in v and in decoded, which have the same type, are wanted, or "".
+func findValue(v, decoded reflect.Value, depth int, wanted func(f reflect.StructField, a, b reflect.Value) bool) (name string) {
 	descend := func(a, b reflect.Value) {
 		if name == "" && depth > 0 && a.IsValid() && b.IsValid() {
-			name = lostField(a, b, wanted, depth-1)
+			name = findValue(a, b, depth-1, wanted)
 		}
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
 		descend(v.Elem(), decoded.Elem())
 	case reflect.Slice, reflect.Array:
-		for i := range min(v.Len(), decoded.Len()) {
+		for i := 0; i < min(v.Len(), decoded.Len()) && v.Type().Elem().Kind() != reflect.Uint8; i++ {
 			descend(v.Index(i), decoded.Index(i))
 		}
 	case reflect.Map:
@@ -98,7 +114,7 @@ func lostField(v, decoded reflect.Value, wanted func(reflect.StructField) bool, 
 	case reflect.Struct:
 		for f := range v.Type().Fields() {
 			a, b := v.FieldByIndex(f.Index), decoded.FieldByIndex(f.Index)
-			if wanted(f) && !isEmpty(a) && isEmpty(b) {
+			if wanted(f, a, b) {
 				return f.Name
 			}
 			if (f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct) && f.Tag.Get("quorate") != "-" {

@@ -82,17 +82,21 @@ func (l login) MarshalJSON() ([]byte, error)    { return json.Marshal(l.Member.H
 func (b birthday) MarshalText() ([]byte, error) { return b.On.AppendFormat(nil, time.DateOnly), nil }
 func (b balance) MarshalJSON() ([]byte, error)  { return b.Sum.MarshalJSON() }
 
-func TestCheckMarshalers(t *testing.T) {
+func TestMarshalsHidden(t *testing.T) {
 	type hidesLogin struct {
 		Name  string
 		Login login `json:"-" quorate:"store"`
 	}
-	checkRefusals(t, gotype.CheckMarshalers, map[string][]any{
-		"needs the field Hash": {login{}, map[string][]*login{}},
-		"needs the field On":   {birthday{}, struct{ In birthday }{}},
-		"needs the field Sum":  {balance{}},
-		"":                     {member{}, []member{}, hidesLogin{}},
-	})
+	for want, all := range map[bool][]any{
+		true:  {login{}, map[string][]*login{}, birthday{}, struct{ In birthday }{}, balance{}, member{}},
+		false: {hidesLogin{}, []hidesLogin{}, big.Int{}},
+	} {
+		for _, v := range all {
+			if got := gotype.MarshalsHidden(reflect.TypeOf(v)); got != want {
+				t.Errorf("%T: got %t", v, got)
+			}
+		}
+	}
 }
 
 func TestCheckKeyOrder(t *testing.T) {

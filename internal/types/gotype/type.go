@@ -31,6 +31,8 @@ type Type struct {
 	Shown, Hidden []jsonwire.Field
 
 	namesKeys bool
+	// keepsText is set by KeepText.
+	keepsText bool
 }
 
 // types caches the results of Of. A type in it can no longer be registered.
@@ -61,7 +63,7 @@ func describe(t reflect.Type) *Type {
 		codings = codings.forAPIs(t)
 	}
 	own.Methods = codings.methods(t)
-	if !r.keepsText {
+	if own.keepsText = r.keepsText; !r.keepsText {
 		own.Unmarshaler = codings.unmarshaler(t, own.Methods)
 	}
 	stored := t
@@ -146,6 +148,14 @@ var withUnmarshalers sync.Map // reflect.Type to bool
 func ShownAsSent(t reflect.Type) bool {
 	isFloat32 := func(t reflect.Type) bool { return t.Kind() == reflect.Float32 }
 	return ShownAsStored(t) && !reaches(t, storedParts, make(map[reflect.Type]bool), isFloat32)
+}
+
+// IsText reports whether a type is a string that stands for text. The types of KeepText stand for any bytes.
+func IsText(t reflect.Type) bool { return t.Kind() == reflect.String && !Of(t).keepsText }
+
+// HasStrings reports whether IsText holds for a type, or for any type inside it.
+func HasStrings(t reflect.Type) bool {
+	return reaches(t, storedParts, make(map[reflect.Type]bool), IsText)
 }
 
 // ReadableWithTimes returns the outermost types in t that are Readable, if their Methods have times.

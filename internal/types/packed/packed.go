@@ -62,6 +62,15 @@ func WithoutHidden(v values.Value) (_ values.Value, had bool) {
 	return hooks.WithoutHidden(v)
 }
 
+// Shown is Value.Shown for a caller that reads only what is Visible. It saves the search for hidden fields.
+func Shown(v values.Value) (values.Value, error) { return hooks.Shown(v) }
+
+// ShownToWire returns a result of Shown in a form that a reply can carry, and ShownFromWire is the reverse. Both build a tree.
+func ShownToWire(v values.Value) values.Value { return hooks.ShownToWire(v) }
+
+// ShownFromWire is the reverse of ShownToWire.
+func ShownFromWire(v values.Value) values.Value { return hooks.ShownFromWire(v) }
+
 // HasNames reports whether a value is packed, and has exactly the field names of a type, in their order, at every depth.
 func HasNames(v values.Value, t reflect.Type) bool {
 	return v.Kind() >= values.KindList && hooks.HasNames(v, t)

@@ -85,7 +85,7 @@ func TestOf_AgreesWithTheTreesOfARelease(t *testing.T) {
 		same("HasNames", packed.HasNames(result, r.Type()), isPacked)
 
 		wantShown := must(oldOf(r, true))
-		same("Show", string(must(must(values.Show(r.Interface())).MarshalJSON())), oldJSON(wantShown, true))
+		same("Show", string(must(gotype.Hooks.AppendLossless(nil, r.Interface()))), oldJSON(wantShown, true))
 		if back := reflect.New(r.Type()).Elem(); oldInto(tree, back) == nil && values.CheckType(r.Type()) == nil {
 			same("JSON with a type", string(must(result.As(r.Type()).MarshalJSON())), string(must(tree.As(r.Type()).MarshalJSON())))
 		}

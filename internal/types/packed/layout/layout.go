@@ -93,6 +93,9 @@ type Funcs[V any] struct {
 	Sizer     func(t reflect.Type) func(reflect.Value) int
 
 	WithoutHidden func(V) (V, bool)
+	Shown         func(V) (V, error)
+
+	ShownToWire, ShownFromWire func(V) V
 }
 
 // Hooks is a Funcs[values.Value]. Package values sets it.
