@@ -131,6 +131,19 @@ func TestDial_ChangedName_IsFollowed(t *testing.T) {
 	})
 }
 
+func TestHasMoved_CorrectedName_IsLookedUpWithoutADial(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.names.Set("db", "a")
+		busy := w.reaches("a", 0)
+		w.names.Set("db", "b")
+		for began := time.Now(); !w.HasMoved("db:1", busy); time.Sleep(time.Second) {
+			if time.Since(began) > 15*time.Second {
+				w.Fatal("the name is not looked up again")
+			}
+		}
+	})
+}
+
 func TestDial_NewAnswer_OvertakesASilentAddress(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.names.Set("db", "off")

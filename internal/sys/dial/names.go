@@ -16,7 +16,7 @@ const (
 	namesMax = 256
 	// addrsMax bounds the addresses of a name, and those of one dial: 9 voters and their standbys, with IPv4 and IPv6.
 	addrsMax = 32
-	// retryInterval is how long a failed lookup is not repeated unless the name is dialed.
+	// retryInterval is how long a lookup is not repeated unless the name is dialed.
 	retryInterval = 10 * time.Second
 )
 
@@ -171,10 +171,11 @@ func (d *Dialer) Avoid(addr string, conn net.Conn) {
 }
 
 // HasMoved reports whether a name server has said that addr no longer leads to the other end of a connection. It repeats
-// a lookup that has failed, and does not wait for it.
+// a lookup that is no longer recent, and does not wait for it. A busy connection is never dialed again, so a corrected name
+// would otherwise go unnoticed.
 func (d *Dialer) HasMoved(addr string, conn net.Conn) (moved bool) {
 	d.withName(addr, func(n *name) {
-		if n.err != nil && time.Since(n.began) >= retryInterval {
+		if time.Since(n.began) >= retryInterval {
 			d.startLookup(n)
 		}
 		moved = len(n.addrs) > 0 && !slices.Contains(n.addrs, remoteIP(conn))
