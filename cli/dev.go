@@ -34,6 +34,7 @@ It admits no other member: to add nodes, run serve with its data directory inste
 	}
 	s.config.Alone = true
 	s.addTo(cmd, node.Config{Dir: "./" + p.dirName() + "-data", Peer: defaultPeer}, defaultHTTP, defaultRESP)
+	s.config.AloneAfter = -1 // a trial starts at once, on any address
 	s.logs.addTo(cmd, "warn")
 	return cmd
 }

@@ -44,8 +44,9 @@ If any member in --join belongs to a cluster, a new node joins that cluster. Oth
 it waits, and is not ready: run init once to found a new cluster. One voter with
 observers lists its own address in --join.
 
-With --alone, the node is a cluster by itself. It starts at once, without init, and admits
-no other member. To grow it, restart it with --join instead.
+With --alone, the node is a cluster by itself. It needs no init, and admits no other
+member. To grow it, restart it with --join instead. With an empty data directory and
+--peer not on loopback, it first listens for 3 s, and stops if a cluster dials it.
 
 With --never-vote, the node is an observer: it has all data and serves every API, but it
 never votes, leads or founds a cluster. Observers may come and go without an operator.

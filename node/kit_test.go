@@ -74,6 +74,7 @@ func (c *cluster) addrs() []string {
 func (c *cluster) config(i int) node.Config {
 	config := platform.With(node.Config{
 		Dir: "data", Peer: addr(i), Join: c.addrs(), Alone: len(c.nodes) == 1, Listen: c.net.Listen, Dial: c.net.Host(host(i)).Dial,
+		AloneAfter: -1, // as on loopback
 	}, platform.Platform{
 		FS:           c.disks[i],
 		SegmentBytes: 128 << 10, // disks in memory copy whole files

@@ -47,6 +47,9 @@ func TestRival_FoundLater_RefusesCalls(t *testing.T) {
 		c.heal()
 		time.Sleep(10 * time.Second)
 		c.mustRefuse(0)
+		if err := c.nodes[0].Health(); err != nil && strings.Contains(err.Error(), "stop the nodes") {
+			t.Errorf("the advice would stop the cluster that has the data: %v", err)
+		}
 		c.stop(0)
 		c.start(0)
 		if _, err := quorate.Do(t.Context(), c.nodes[0], kv.Inc{Key: "hits"}); err == nil {

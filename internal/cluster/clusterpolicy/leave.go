@@ -129,7 +129,7 @@ func (n *Node) leave(err error, seeks, joinAt, coveredBy string) Action {
 		}
 		id.Removed = true
 		id.Seeks = seeks
-		id.JoinAt = joinAt
+		id.JoinAt, id.LeftWith = joinAt, ListDigest(n.Others)
 		id.Keep, id.CoveredBy = folder, coveredBy
 	}}
 }

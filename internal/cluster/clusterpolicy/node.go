@@ -47,10 +47,12 @@ type Settings struct {
 	Others []string
 	// Position is the place of the node's own address in Config.Join, from 1; 0 if it is not there.
 	Position int
-	// Alone and InitCommand are as in Config. So is AloneAfter, unless Config.Join has an address.
+	// Alone and InitCommand are as in Config.
 	Alone       bool
-	AloneAfter  time.Duration
 	InitCommand string
+	// AloneAfter is how long a new node listens for members that dial it, before it runs alone. If it is 0, a node with Alone
+	// does not listen, and any other node never runs alone.
+	AloneAfter time.Duration
 }
 
 // Node is what a node knows without asking.

@@ -26,6 +26,11 @@ func (n *Node) MeetRival(other *peerinfo.Info) Action {
 	if !sameName && !slices.Contains(n.History().Ancestors, other.Cluster) {
 		return Action{} // the address has changed hands
 	}
-	return Action{Kind: Refuse, Err: quorate.Errorf(quorate.CodeUnavailable, "cluster %s also has a member at %s (reported by the node at %s), so this node refuses calls: "+
-		"stop the nodes of that cluster, or stop this node, move its data directory away and start it with --join", other.Cluster, member.Peer, other.Peer)}
+	// Unless this cluster continues the rival, this node may be a member that has lost its disk, and the rival has the data.
+	next := "stop this node, move its data directory away and start it with --join, or give it another address"
+	if n.History().Continues(other.History()) {
+		next = "stop the nodes of that cluster, or stop this node, move its data directory away and start it with --join"
+	}
+	return Action{Kind: Refuse, Err: quorate.Errorf(quorate.CodeUnavailable, "cluster %s also has a member at %s (reported by the node at %s), so this node refuses calls: %s",
+		other.Cluster, member.Peer, other.Peer, next)}
 }

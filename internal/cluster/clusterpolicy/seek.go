@@ -2,9 +2,12 @@ package clusterpolicy
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/cluster/datadir"
@@ -17,6 +20,7 @@ import (
 // of. So it asks at all addresses in Config.Join, joins the cluster that it finds there, and otherwise waits for init.
 //
 // Only a lone node begins a cluster by itself. It admits nobody, so it never stands in for a cluster with other members.
+// Its flag may be left from before its cluster grew, so it first listens for members that dial it.
 //
 // A node that has left a cluster never founds one, because the cluster may continue on a node that is in nobody's Config.Join. A
 // remembered address counts only for the same cluster or its recovery: it may have gone to a rehearsal, whose lineage looks like
@@ -77,6 +81,12 @@ func (n *Node) onlyRemembers(addr string) bool {
 	return addr == n.Stored.JoinAt && !slices.Contains(n.Others, addr)
 }
 
+// ListDigest identifies some addresses, in any order, for datadir.Identity.LeftWith.
+func ListDigest(addrs []string) string {
+	sum := sha256.Sum256([]byte(strings.Join(slices.Sorted(slices.Values(addrs)), ",")))
+	return hex.EncodeToString(sum[:8])
+}
+
 // counts reports whether an answer is evidence of the cluster that this node should join.
 func (n *Node) counts(a *peerinfo.Answer, all []peerinfo.Answer) bool {
 	// Stored(v0.5.0): that release has saved only the address, so Seeks may be empty.
@@ -87,9 +97,13 @@ func (n *Node) counts(a *peerinfo.Answer, all []peerinfo.Answer) bool {
 		return false // the address has changed hands, perhaps to a rehearsal of the same cluster
 	}
 	// An operator may send a removed voter to another cluster, which may be silent or still forming. So the voter returns
-	// by itself only if the nodes in its list have left the same cluster.
+	// by itself only if the nodes in its list have left the same cluster, or if that list is unchanged and leads to no node.
 	isFellow := func(other peerinfo.Answer) bool { return other.Seeks == n.Seeks }
-	if a.Cluster == n.Seeks && !n.NeverVote && len(n.Others) > 0 && !slices.ContainsFunc(all, isFellow) {
+	isConfigured := func(other peerinfo.Answer) bool {
+		return other.Err == nil && other.Node != n.Node && slices.Contains(n.Others, other.Addr)
+	}
+	isListStale := n.Stored.LeftWith == ListDigest(n.Others) && !slices.ContainsFunc(all, isConfigured)
+	if a.Cluster == n.Seeks && !n.NeverVote && len(n.Others) > 0 && !slices.ContainsFunc(all, isFellow) && !isListStale {
 		return false
 	}
 	// The configured addresses win if an operator has restored a backup there.
@@ -131,11 +145,23 @@ func (n *Node) Seek(answers []peerinfo.Answer, fresh string) Action {
 
 // beginAlone decides for a new node that has no address to ask.
 func (n *Node) beginAlone(fresh string) Action {
-	switch dialers := n.Waiting.Dialers; {
-	case !n.Alone && len(dialers) > 0:
+	listens, dialers := n.AloneAfter > 0, n.Waiting.Dialers
+	restores := n.Alone && n.Waiting.Restore != ""
+	if restores { // as for init, observers with old data do not hold a restore back
+		dialers = slices.DeleteFunc(slices.Clone(dialers), func(d peerinfo.Dialer) bool { return d.Observer })
+	}
+	switch {
+	case listens && len(dialers) > 0 && restores:
+		// The operator may not have stopped all old nodes yet.
+		return wait(fmt.Sprintf("the node at %s has data of cluster %s and dials %s, so this node does not restore its backup yet: "+
+			"to join that cluster, start it with --join and without --alone; stop the nodes of that cluster only if their data is not wanted",
+			dialers[0].Peer, cmp.Or(dialers[0].Cluster, "(unknown)"), n.Peer))
+	case listens && len(dialers) > 0:
 		return stop(fmt.Errorf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
-			"start it with --join and the peer addresses of all members, or give it another address", n.Peer, dialers[0].Cluster, dialers[0].Peer))
-	case !n.Alone && n.Waiting.Listened < n.AloneAfter:
+			"start it with --join and the peer addresses of all members, and without --alone, or give it another address", n.Peer, dialers[0].Cluster, dialers[0].Peer))
+	case n.Waiting.Listened < n.AloneAfter && n.Alone:
+		return wait("the data directory is empty, so this node first listens for a cluster that dials its address")
+	case n.Waiting.Listened < n.AloneAfter:
 		return wait("neither --join nor --alone is given, so this node runs alone unless a cluster dials its address")
 	case n.Waiting.Restore != "":
 		return Action{Kind: Restore}
@@ -226,7 +252,7 @@ func Enter(cluster string, since uint64, level int, lineage []datadir.Ancestor) 
 		id.Cluster = cluster
 		id.Since = since
 		id.Lineage = lineage
-		id.Seeks, id.JoinAt, id.CoveredBy = "", "", ""
+		id.Seeks, id.JoinAt, id.LeftWith, id.CoveredBy = "", "", "", ""
 		id.RaiseLevel(level)
 	}
 }

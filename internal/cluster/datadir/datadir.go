@@ -274,7 +274,7 @@ func (d *Dir) prepare(o Owner, previous Identity) (Identity, error) {
 	node := cmp.Or(transport.NodeID(d.platform.NodeID), transport.NewNodeID())
 	id := Identity{Version: level.First, Service: o.Service, Node: node, Peer: o.Advertise, Name: o.Name}
 	id.Seeks = cmp.Or(previous.Seeks, previous.Cluster)
-	id.JoinAt, id.CoveredBy = previous.JoinAt, previous.CoveredBy
+	id.JoinAt, id.LeftWith, id.CoveredBy = previous.JoinAt, previous.LeftWith, previous.CoveredBy
 	if previous.Node == "" {
 		return id, nil
 	}

@@ -45,6 +45,9 @@ type Identity struct {
 	// that is in a cluster. Stored(v0.5.0): that release saved only JoinAt, and only for an observer.
 	Seeks  string `json:"seeks,omitempty"`
 	JoinAt string `json:"join_at,omitempty"`
+	// LeftWith is a digest of the other addresses in node.Config.Join at the time of the removal. It passes to the next identity
+	// like Seeks. Stored(v0.7.0): that release did not save it.
+	LeftWith string `json:"left_with,omitempty"`
 	// Keep is the folder for the data of a removed node, if that has to stay until an operator deletes it; see old_data.go.
 	Keep string `json:"keep,omitempty"`
 	// CoveredBy is the cluster that is known to have every acknowledged write of a removed node; see old_data.go. It passes

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/internal/sys/platform"
+	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/pki"
 )
 
@@ -36,7 +37,8 @@ type Config struct {
 	Join []string
 	// Alone makes the node a cluster of its own that admits nobody. NeverVote makes it an observer, which never votes.
 	Alone, NeverVote bool
-	// AloneAfter, unless it is 0, is how long a new node without Join waits before it runs alone.
+	// AloneAfter, if it is positive, is how long a new node without Join waits before it runs alone. If it is negative, a
+	// node with Alone does not wait either.
 	AloneAfter time.Duration
 	// ElectionTimeout is raft's timeout, and the unit of several waits in this package.
 	ElectionTimeout time.Duration
@@ -80,12 +82,19 @@ func (c Config) Settings() clusterpolicy.Settings {
 			s.Others = append(s.Others, addr)
 		}
 	}
-	// A node that was told of a cluster must wait for it, however long that takes.
-	if len(c.Join) == 0 {
+	switch {
+	case c.AloneAfter < 0:
+	case c.Alone && !ports.IsLoopback(c.Peer):
+		// The node may be a member that has lost its disk. On loopback it is a trial or a test, which must start quickly.
+		s.AloneAfter = c.listenTime()
+	case !c.Alone && len(c.Join) == 0: // a node that was told of a cluster must wait for it, however long that takes
 		s.AloneAfter = c.AloneAfter
 	}
 	return s
 }
+
+// listenTime returns the time within which a cluster that has a member at the address of this node dials it.
+func (c Config) listenTime() time.Duration { return min(DialInterval, 3*c.ElectionTimeout) }
 
 // network returns the network of the node.
 func (c Config) network() dial.Network {

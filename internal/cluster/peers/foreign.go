@@ -75,7 +75,7 @@ func (g *ForeignGuard) outlastRival(ctx context.Context) error {
 	if !isJustRestored && !id.Rival {
 		return nil
 	}
-	for wait := min(DialInterval, 3*g.config.ElectionTimeout); backoff.Sleep(ctx, wait); wait = askInterval {
+	for wait := g.config.listenTime(); backoff.Sleep(ctx, wait); wait = askInterval {
 		if g.Refusal() == nil {
 			return g.setRival(false)
 		}

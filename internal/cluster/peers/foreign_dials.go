@@ -63,7 +63,8 @@ func (w *foreignDials) onForeignDial(by transport.Member, cluster transport.Clus
 	w.mu.Unlock()
 	if !known {
 		w.config.Log.Error("a node of another cluster lists this address as a member: clients that know the addresses of both clusters reach either; "+
-			"stop one of the two, or give this node another address",
+			"if this node has lost its disk, stop it, move its data directory away and start it with --join; "+
+			"if it was restored, stop the nodes of the other cluster; otherwise give it another address",
 			"peer", w.config.Peer, "cluster", own, "other_cluster", cluster.String(), "other_node", string(by.ID), "other_peer", by.Addr)
 	}
 }

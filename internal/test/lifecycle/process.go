@@ -58,7 +58,7 @@ func (l *life) start(m int) {
 		if n.keep {
 			n.oldDisk = n.disk
 		}
-		n.disk = disk{seeks: n.seeks, joinAt: n.joinAt, hasBelonged: true, kept: n.kept || n.keep}
+		n.disk = disk{seeks: n.seeks, joinAt: n.joinAt, leftWith: n.leftWith, hasBelonged: true, kept: n.kept || n.keep}
 	}
 	if n.node == 0 {
 		l.newID(m)

@@ -81,7 +81,7 @@ func (w *world) identity(m int) *datadir.Identity {
 		Removed: d.removed, Seeks: clusterIDs[d.seeks], Rival: d.rival, CoveredBy: clusterIDs[d.coveredBy],
 	}
 	if d.joinAt != 0 {
-		id.JoinAt = addrs[d.joinAt-1]
+		id.JoinAt, id.LeftWith = addrs[d.joinAt-1], clusterpolicy.ListDigest(addrsOf(d.leftWith))
 	}
 	if d.attempt != 0 {
 		id.Recovery = &datadir.RecoveryPlan{Attempt: uint64(d.attempt), Survivors: idsOf(d.survivors)}
@@ -107,6 +107,11 @@ func (w *world) save(m int, action clusterpolicy.Action) {
 	d.coveredBy = int8(slices.Index(clusterIDs, id.CoveredBy))
 	d.seeks = int8(slices.Index(clusterIDs, id.Seeks))
 	d.joinAt = int8(slices.Index(addrs, id.JoinAt) + 1)
+	if others := w.machines[m].join &^ setOf(m); d.joinAt == 0 {
+		d.leftWith = 0
+	} else if id.LeftWith == clusterpolicy.ListDigest(addrsOf(others)) {
+		d.leftWith = others
+	}
 	d.attempt, d.survivors, d.first = 0, 0, 0
 	if id.Recovery != nil {
 		d.attempt, d.survivors = int8(id.Recovery.Attempt), numbersOf(id.Recovery.Survivors)
@@ -200,6 +205,9 @@ func (w *world) newView(m int, dialers [machinesMax]dialer) *clusterpolicy.Node 
 		Info:     peerinfo.Info{Profile: w.profile(int(n.node)), Cluster: id.Cluster, Level: 1, LevelMax: 1},
 		Settings: clusterpolicy.Settings{Others: addrsOf(n.join &^ setOf(m)), Alone: n.alone},
 		Stored:   id, Started: n.phase == member, Dismissed: n.dismissed,
+	}
+	if n.alone {
+		view.AloneAfter = 1 // as on an address other than loopback
 	}
 	if n.rehearses {
 		view.Name = ""

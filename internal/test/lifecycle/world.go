@@ -64,7 +64,9 @@ type configuration struct {
 type disk struct {
 	// known is the nodes in members.json. first and survivors are as in node.json, like the fields from node to rival.
 	known, first, survivors set
-	config                  configuration
+	// leftWith is the machines of whose addresses node.json has the digest.
+	leftWith set
+	config   configuration
 	// end is the last entry of the log.
 	end, since    int16
 	node, cluster int8
