@@ -24,7 +24,7 @@ func TestChart(t *testing.T) {
 	m := readManual(t)
 	t.Run("scenario", func(t *testing.T) {
 		for name, scenario := range map[string]func(*namespace){
-			"install": install, "upgrade": upgrade, "sick-pod": sickPod, "scale": scale, "restore": restore, "secret": newSecret,
+			"install": install, "upgrade": upgrade, "sick-pod": sickPod, "scale": scale, "rescale": rescale, "restore": restore, "secret": newSecret,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -184,6 +184,33 @@ func scale(n *namespace) {
 	n.prints(listPods, pods)
 	n.prints("kubectl get pvc,statefulsets --output 'jsonpath={..spec.resources.requests.storage}'", strings.TrimSpace(strings.Repeat("20Gi ", 5+2)))
 	n.stillCounts()
+}
+
+// rescale changes only the number of replicas, from three to five and back, twice. The second time, the added pods start on
+// their old volumes, after the cluster has forgotten them. In between, one of them stands in for a voter.
+func rescale(n *namespace) {
+	n.installCurrent()
+	n.startCounter()
+	const upgrade = "helm upgrade quorate " + chart + " --reuse-values --wait --timeout 10m --set "
+	const members = "kubectl exec quorate-0 -- quorate members --timeout 1m "
+	n.run(upgrade + "'extraArgs={--replace-after=30s}'")
+	const listVolumes = "kubectl get pvc data-quorate-3 data-quorate-4 --output 'jsonpath={.items[*].spec.volumeName}'"
+	var volumes string
+	for round := range 2 {
+		n.run(upgrade + "replicas=5")
+		n.await(members+"--wait healthy,quorate-3=standby,quorate-4=standby", "3 of 3 voters answer")
+		if round == 0 {
+			volumes = n.run(listVolumes)
+			n.crash("quorate-1")
+			n.await(members+"| grep -cE '^quorate-[34] .* (voter|leader) '", "1")
+			n.run("kubectl delete pod quorate-1")
+		}
+		n.prints(listVolumes, volumes)
+		n.awaitVoters(3)
+		n.run(upgrade + "replicas=3; kubectl wait --for=delete pod/quorate-3 pod/quorate-4 --timeout 10m")
+		n.stillCounts()
+		n.await(members+"| grep -c '^quorate-[0-9] .*:7302 '", "3")
+	}
 }
 
 // restore brings back one key, and then the whole cluster after all its volumes were deleted.
