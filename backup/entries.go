@@ -111,7 +111,7 @@ func describeEntry(e entry.Archived, written time.Time) (Entry, error) {
 		var action Action
 		switch space := storage.Space(one.Key[0]); {
 		case bytes.HasPrefix(one.Key[1:], []byte(index.Prefix)), bytes.HasPrefix(one.Key[1:], []byte(schema.Prefix)),
-			bytes.HasPrefix(one.Key[1:], []byte(schema.LinkPrefix)), string(one.Key[1:]) == storage.VotersKey:
+			bytes.HasPrefix(one.Key[1:], []byte(schema.LinkPrefix)), storage.IsMembershipKey(one.Key[1:]):
 			continue // indexes and recorded shapes would crowd out the rows
 		case space == storage.Data && one.Deleted:
 			action = ActionDelete

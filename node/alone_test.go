@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"testing"
 	"time"
 
@@ -44,6 +46,63 @@ func TestAlone_StartsAtOnce_AndAdmitsNobody(t *testing.T) {
 			t.Errorf("init returned %+v, %v; the members are %v", result, err, c.nodes[0].Members())
 		}
 	})
+}
+
+func TestAlone_EmptyDisk_ListensFirstUnlessOnLoopback(t *testing.T) {
+	for peer, listens := range map[string]bool{"n0:7302": true, "127.0.0.1:7302": false, "localhost:7302": false} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			defer c.close()
+			c.change = func(_ int, config *node.Config) { config.Peer, config.Join, config.AloneAfter = peer, nil, 0 }
+			for _, wantsWait := range []bool{listens, false} {
+				began := time.Now()
+				c.start(0)
+				c.ready()
+				if took := time.Since(began); (took >= 3*time.Second) != wantsWait || took > 4*time.Second {
+					t.Errorf("on %s, a start took %v", peer, took)
+				}
+				c.stop(0)
+			}
+		})
+	}
+}
+
+// The flag is left from before the cluster grew, and the node loses its disk.
+func TestAlone_AtTheAddressOfAMember_ServesNothing(t *testing.T) {
+	for _, restores := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			c := startCluster(t, 3)
+			defer c.close()
+			c.inc(0, "hits")
+			backup := c.mustBackup(0)
+			loseDisk(c, 0)
+			time.Sleep(time.Minute)
+			c.change = func(_ int, config *node.Config) {
+				config.Join, config.Alone, config.AloneAfter = nil, true, 0
+				if restores {
+					config.Restore = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(backup)), nil }
+				}
+			}
+			c.start(0)
+			time.Sleep(10 * time.Second)
+			if c.nodes[0].Cluster() != "" {
+				t.Error("the node has begun a cluster")
+			}
+			if restores {
+				wantErrorWith(t, "Health", c.nodes[0].Health(), "start it with --join")
+				c.stop(1)
+				c.stop(2)
+				c.ready()
+			} else {
+				stopped(t, c.nodes[0], "start it with --join")
+				c.change = nil
+				c.openAnew(0)
+			}
+			if hits := c.inc(0, "hits"); hits != 2 {
+				t.Errorf("hits is %d", hits)
+			}
+		})
+	}
 }
 
 func TestAlone_GrowsWithoutTheFlag_AndThenRefusesIt(t *testing.T) {

@@ -112,9 +112,34 @@ func unreached(s *Status, m *Member) []Concern {
 		c.Next = checkNames
 	}
 	if s.Tolerance() >= 0 && m.Failure != FailureRejected {
-		c.Next += " If it is permanently lost, add a new node and run `quorate members remove " + m.ID + "`."
+		c.Next += " " + s.adviseReplacement(m)
 	}
 	return []Concern{c}
+}
+
+// adviseReplacement says what happens, or what to do, if a member does not return.
+func (s *Status) adviseReplacement(lost *Member) string {
+	remove := "run `quorate members remove " + lost.ID + "`."
+	var standbys []string
+	for _, m := range s.Members {
+		if !lost.Voter || !m.Reached || m.Voter || m.NeverVote {
+			continue
+		}
+		if m.Name == lost.Name {
+			return "A new node with its name has joined, and replaces it as soon as it has caught up."
+		}
+		if s.roleOf(m) == "standby" {
+			standbys = append(standbys, m.Name)
+		}
+	}
+	const orNow = " replaces it after --replace-after. If it is permanently lost, you need not wait: "
+	switch len(standbys) {
+	case 0:
+		return "If it is permanently lost, add a new node and " + remove
+	case 1:
+		return "The standby " + standbys[0] + orNow + remove
+	}
+	return "One of the standbys " + peerinfo.JoinNames(standbys) + orNow + remove
 }
 
 func notReady(_ *Status, m *Member) []Concern {

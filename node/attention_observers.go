@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
@@ -52,6 +53,9 @@ func voteKept(s *Status, m *Member) []Concern {
 		reason, next = peerinfo.JoinNames(failing)+" cannot serve", "Start, repair or remove "+peerinfo.JoinNames(failing)+"."
 	case voters <= votersWanted:
 		reason, next = "fewer than three voters would remain", "Add nodes without --never-vote, or restart it without that setting."
+		if others := voters - 1; others > 0 && s.Voters > 0 {
+			next += fmt.Sprintf(" To continue with the other voters alone, run `quorate members set-voters %d` before you stop it.", others)
+		}
 	}
 	return []Concern{{Cause: m.Name + " has --never-vote, but keeps its vote: " + reason, Next: next}}
 }

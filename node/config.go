@@ -64,6 +64,9 @@ type Config struct {
 	// cluster, a new node joins it, as a learner that may become a voter when it has caught up. If none is, the node waits
 	// for Node.Init. A node that is in a cluster stays in it, and uses the list to find members that have moved. One voter
 	// with observers lists its own address.
+	//
+	// Votes go first to the nodes that their own Join lists, in that order, and then to the other members, the oldest first.
+	// Those only stand in: a listed node takes its vote back once it has caught up.
 	Join []string
 	// NeverVote makes this node an observer: a member that has all data and serves every call, but is never promoted, never
 	// leads and never founds a cluster. It needs Join, and ignores Restore and LeaderPriority. Up to 32 observers may come and
@@ -73,9 +76,12 @@ type Config struct {
 	// ReplaceAfter is how long a voter must be unreachable before a standby replaces it, and a standby or an observer
 	// before it is forgotten. The setting of the leader applies. The default is 10 minutes; a negative value means never.
 	ReplaceAfter time.Duration
-	// Alone makes this node a cluster by itself. With an empty data directory it starts at once, without Node.Init, also
+	// Alone makes this node a cluster by itself. With an empty data directory it starts without Node.Init, also
 	// after the loss of its disk. So it admits no other member, not even an observer, and a node that has other members stops
 	// with ErrPermanent. To grow the cluster, restart the node with Join instead. A new node needs either Join or Alone.
+	//
+	// Unless Peer is on loopback, a new node first listens for three election timeouts, and at most 3 s. If a member of a cluster
+	// dials its address in that time, the node stops with ErrPermanent, or waits if it has Restore.
 	Alone bool
 	// Restore opens the backup with which a new cluster begins. With Join, the first node of that list calls it for Node.Init,
 	// and all first nodes need it. With Alone, it is called when the node starts with an empty data directory. If it fails, no
@@ -83,9 +89,10 @@ type Config struct {
 	Restore func() (io.ReadCloser, error)
 	// RestoreFrom names the backup of Restore, in up to 1 KiB. Node.Init refuses first nodes that name different ones.
 	RestoreFrom string
-	// AloneAfter is for trials on one machine. If it is not zero, a new node with neither Join nor
+	// AloneAfter is for trials on one machine. If it is positive, a new node with neither Join nor
 	// Alone listens for this long. If a member of a cluster dials its address in that time, the node stops
-	// with an error that names the cluster. Otherwise it runs as with Alone until it stops.
+	// with an error that names the cluster. Otherwise it runs as with Alone until it stops. If it is negative, a new node with
+	// Alone starts without listening, on any address.
 	AloneAfter time.Duration
 	// RecoverCommand is the command line that recovers the cluster; see Node.Recover. The node suggests
 	// it when a majority of the voters does not respond. The command line of a service sets it.

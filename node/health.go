@@ -14,7 +14,7 @@ import (
 func (n *Node) notReadyMembers(ctx context.Context) map[transport.NodeID]string {
 	// Status has its own time limit. With a context that ends earlier, no member would seem to have a problem.
 	status := n.Status(context.WithoutCancel(ctx))
-	if status.NotReady != "" {
+	if n.canServe() != nil {
 		return nil
 	}
 	reasons := make(map[transport.NodeID]string)
@@ -28,8 +28,17 @@ func (n *Node) notReadyMembers(ctx context.Context) map[transport.NodeID]string 
 }
 
 // Health returns nil if this node can serve: a call through it would succeed now. Otherwise the error says why not.
-// It does not wait and makes no request. Ready waits for the same condition.
+// A node that replaces a voter, as after the loss of its disk, also reports an error until it has that voter's vote, so that
+// nobody stops the next voter too early. Health does not wait and makes no request. Ready waits for the same condition.
 func (n *Node) Health() error {
+	if n.ctx.Err() != nil {
+		return n.stopped()
+	}
+	return n.peers.Ready()
+}
+
+// canServe is Health without the wait for a vote. It is what the other members are told.
+func (n *Node) canServe() error {
 	if n.ctx.Err() != nil {
 		return n.stopped()
 	}
@@ -40,13 +49,13 @@ func (n *Node) Health() error {
 const readyInterval = 20 * time.Millisecond
 
 // Ready waits until the node can serve: there is a leader that commits, the node and the leader can reach
-// each other, and the state of the node has caught up. It returns the error of ctx, or the error of a
-// node that stopped.
+// each other, and the state of the node has caught up. A node that replaces a voter also waits for that voter's vote.
+// Ready returns the error of ctx, or the error of a node that stopped.
 func (n *Node) Ready(ctx context.Context) error {
 	ticker := time.NewTicker(readyInterval)
 	defer ticker.Stop()
 	for {
-		missing := n.peers.CanServe()
+		missing := n.peers.Ready()
 		if missing == nil {
 			n.replica.ShapeGuard().ReportShapes()
 			return nil

@@ -57,6 +57,9 @@ func (n *Node) leaderAddr() string {
 // it is promoted to voter first, so that you can replace a machine by starting the new node and
 // removing the old node. The removed node stops with ErrRemoved.
 //
+// The cluster remembers the names of the last 32 removed members, or their addresses if they have none. If a node joins with
+// such a name, it votes only while no other member can, until you rename it or make it the leader.
+//
 // The last voter cannot be removed, nor can a voter without which the responding voters would
 // not be a majority. If ctx has no deadline, it takes at most 30 s.
 //
@@ -77,8 +80,8 @@ func (n *Node) MakeLeader(ctx context.Context, member string) error {
 // cluster level 5: see FinishUpgrade. If ctx has no deadline, it takes at most 30 s.
 //
 // A higher number promotes the standbys, and members that join later. A lower number makes standbys of the voters that are
-// unreachable, and then of the newest, or of those whose names end with the highest numbers. SetVoters returns when no voter
-// is in excess and no standby is due for a promotion. Status then shows which members you can stop.
+// unreachable, and then of those with the lowest precedence: see Config.Join. SetVoters returns when no voter
+// is in excess and no standby is due for a vote. Status then shows which members you can stop.
 //
 // After an error for which quorate.OutcomeUnknown is true, the number may be set, and the cluster then completes the change by
 // itself. It is safe to call SetVoters again.

@@ -156,6 +156,11 @@ type Member struct {
 	Voter bool `json:"voter"`
 	// NeverVote is Config.NeverVote of the member. It is an observer unless it still has a vote.
 	NeverVote bool `json:"never_vote,omitempty"`
+	// VoteDue is true for a member without a vote that is about to take over the vote of another member: see Config.Join. WasRemoved
+	// is true if an operator has removed an earlier member with its name: see Node.RemoveMember. Only Status sets the two fields,
+	// and only if a leader answers.
+	VoteDue    bool `json:"vote_due,omitempty"`
+	WasRemoved bool `json:"was_removed,omitempty"`
 	// Backups is true if the member has Config.Backups.
 	Backups bool `json:"backups,omitempty"`
 	// BackupsStale is true if the backups do not arrive in the member's location: see BackupStatus.Stale.
@@ -228,6 +233,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	s.Backfills = incompleteBackfills(n.replica)
 	if s.NotReady == "" { // a node that catches up has an outdated state
 		n.waiting.note(s.Migrations)
+		if err := n.Health(); err != nil {
+			s.NotReady = err.Error()
+		}
 	}
 	replies := make([]statusReply, len(s.Members))
 	var asking sync.WaitGroup
@@ -236,7 +244,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	}
 	asking.Wait()
 	for _, reply := range replies {
-		s.addSilence(reply.Members)
+		s.addLeaderView(reply.Members)
 	}
 	n.roundTrips.keepOnly(s.Members)
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.ID == s.ID || m.isObserver() })
@@ -288,11 +296,17 @@ func (s Status) ClockOffset() time.Duration {
 	return time.Duration(offsets[(len(offsets)-1)/2]) * time.Millisecond
 }
 
-// addSilence adds how long the leader has not heard from members that were not reached.
-func (s *Status) addSilence(fromLeader []Member) {
+// addLeaderView adds what only the leader knows: the claims to votes, and how long it has not heard from members that were
+// not reached.
+func (s *Status) addLeaderView(fromLeader []Member) {
 	for _, seen := range fromLeader {
 		for i := range s.Members {
-			if m := &s.Members[i]; m.ID == seen.ID && !m.Reached {
+			m := &s.Members[i]
+			if m.ID != seen.ID {
+				continue
+			}
+			m.VoteDue, m.WasRemoved = seen.VoteDue && !m.Voter, seen.WasRemoved
+			if !m.Reached {
 				m.SilentMS = seen.SilentMS
 			}
 		}
@@ -332,7 +346,7 @@ func (n *Node) own() Status {
 	if id.Cluster != "" {
 		s.Level = id.Version
 	}
-	if err := n.Health(); err != nil {
+	if err := n.canServe(); err != nil {
 		s.NotReady = err.Error()
 	}
 	if !r.Started {
@@ -470,6 +484,9 @@ func (n *Node) ownReply() (statusReply, error) {
 		for i, m := range reply.Members {
 			if m.isObserver() { // their profiles might not fit the frame
 				reply.Members[i] = Member{ID: m.ID, SilentMS: m.SilentMS}
+			} else if manager, err := n.replica.Membership(); err == nil {
+				standing := manager.Standing(transport.NodeID(m.ID), m.Voter)
+				reply.Members[i].VoteDue, reply.Members[i].WasRemoved = standing.VoteDue, standing.WasRemoved
 			}
 		}
 		reply.Jobs, reply.Findings = ownJobs(n.replica), ownFindings(n.replica)

@@ -93,13 +93,19 @@ func (d *decoder) decode(group uint64, store func(raw []byte) error) (Meta, erro
 	return m, nil
 }
 
-// VotersKey is the key in the Data space under which package statemachine stores the number of voters.
-const VotersKey = "\x00voters"
+// The keys in the Data space under which package statemachine stores the number of voters, and the removed members.
+const (
+	VotersKey   = "\x00voters"
+	RemovalsKey = "\x00removals"
+)
+
+// IsMembershipKey reports whether a key of the Data space, without the byte of that space, is one of those keys.
+func IsMembershipKey(key []byte) bool { return string(key) == VotersKey || string(key) == RemovalsKey }
 
 // Contents describes a snapshot that was read to its end.
 type Contents struct {
 	Meta
-	// Keys is the number of keys in the Data space, without the record of shapes and the number of voters.
+	// Keys is the number of keys in the Data space, without the record of shapes and the keys of the membership.
 	Keys uint64
 	// Hash is the View.ContentHash of the state.
 	Hash uint64
@@ -115,7 +121,7 @@ func Verify(group uint64, r io.Reader) (Contents, error) {
 		for len(raw) > 0 && err == nil {
 			var key []byte
 			key, _, raw, err = in.record(raw)
-			if isShape(key) || string(key) == string(Data)+VotersKey {
+			if isShape(key) || len(key) > 0 && Space(key[0]) == Data && IsMembershipKey(key[1:]) {
 				records++
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// Profile is what a node tells the others about itself. While the node runs, only Renamed may change.
+// Profile is what a node tells the others about itself. While the node runs, only Renamed and JoinPosition may change.
 type Profile struct {
 	Node transport.NodeID `json:"node"`
 	// Start is the number of the start to which the profile belongs. The newest one is right.
@@ -29,7 +29,14 @@ type Profile struct {
 	Addrs Addrs `json:"addrs,omitempty"`
 	// NeverVote is Config.NeverVote.
 	NeverVote bool `json:"never_vote,omitempty"`
+	// JoinPosition is the place of the node in its own Config.Join, from 1, or Unlisted. It is 0 if that is not known.
+	//
+	// Mixed(v0.7.0): that release sends no position, and drops the positions of the profiles that it passes on.
+	JoinPosition int `json:"join_position,omitempty"`
 }
+
+// Unlisted is the JoinPosition of a node that its own Config.Join does not list.
+const Unlisted = -1
 
 // Size returns the bytes of the texts of the profile.
 func (p Profile) Size() int {

@@ -88,7 +88,9 @@ func (e *exchange) learn(info peerinfo.Info) {
 
 // askAll exchanges peerinfo.Info with the nodes at some addresses, all at once.
 func (e *exchange) askAll(ctx context.Context, addrs []string) []peerinfo.Answer {
-	return askAll(ctx, e.port, addrs, e.info(), e.learn)
+	answers := askAll(ctx, e.port, addrs, e.info(), e.learn)
+	e.noteAlias(answers)
+	return answers
 }
 
 // askAll sends a question to some addresses concurrently, and returns one answer for each address, in the same order.

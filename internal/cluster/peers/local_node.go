@@ -81,7 +81,7 @@ func (l *localNode) infoOf(id *datadir.Identity) peerinfo.Info {
 func (l *localNode) node() *clusterpolicy.Node {
 	id, dismissed := l.dir.Identity(), l.dismissed.Load()
 	n := &clusterpolicy.Node{
-		Info: l.infoOf(id), Settings: l.config.Settings(), Stored: id, Members: l.Members(), Started: l.replica.Status().Started,
+		Info: l.infoOf(id), Settings: l.settings, Stored: id, Members: l.Members(), Started: l.replica.Status().Started,
 		Unusable:  l.replica.Data().Unusable(),
 		Dismissed: dismissed != nil && time.Since(*dismissed) <= removalInterval, Now: l.config.Platform.Now(),
 	}

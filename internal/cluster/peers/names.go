@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -25,28 +26,69 @@ import (
 //   - Likewise a member that has changed its name (Renamed) or its address (Moved) replaces nobody through the new
 //     value, and an initial member of the cluster replaces nobody at all.
 
-// successors returns the nodes that may have replaced a member. If both have a name, the names must match, and the
-// address does not count, because it may have changed hands. Otherwise the addresses must match.
+// successors returns the nodes that may have replaced a member.
 func (r *Roster) successors(id transport.NodeID) (ids []transport.NodeID) {
 	all := append(r.records.profiles(), r.Own())
 	at := slices.IndexFunc(all, func(p peerinfo.Profile) bool { return p.Node == id })
 	if at < 0 {
 		return nil
 	}
-	member := all[at]
 	for _, p := range all {
-		replaces := p.Peer == member.Peer && !p.Moved
-		if p.Name != "" && member.Name != "" {
-			replaces = p.Name == member.Name && !p.Renamed
-		}
-		// An initial member has Moved and Renamed in its profile. But the known profile may be from before the cluster
-		// formed, so node.json is checked too.
-		initial := slices.ContainsFunc(r.dir.Identity().InitialMembers, func(m datadir.InitialMember) bool { return m.Node == p.Node })
-		if p.Node != id && replaces && !initial {
+		if r.replaces(p, all[at]) {
 			ids = append(ids, p.Node)
 		}
 	}
 	return ids
+}
+
+// replaces reports whether a node may have replaced a member. If both have a name, the names must match, and the
+// address does not count, because it may have changed hands. Otherwise the addresses must match.
+func (r *Roster) replaces(p, member peerinfo.Profile) bool {
+	matches := p.Peer == member.Peer && !p.Moved
+	if p.Name != "" && member.Name != "" {
+		matches = p.Name == member.Name && !p.Renamed
+	}
+	// An initial member has Moved and Renamed in its profile. But the known profile may be from before the cluster
+	// formed, so node.json is checked too.
+	initial := slices.ContainsFunc(r.dir.Identity().InitialMembers, func(m datadir.InitialMember) bool { return m.Node == p.Node })
+	return p.Node != member.Node && matches && !initial
+}
+
+// checkSuccession returns an error while this node replaces a voter, and the cluster still lacks that voter's vote. Whoever
+// replaces the next disk as soon as this node is ready would otherwise lose the majority.
+func (r *Roster) checkSuccession() error {
+	self, members := r.dir.Identity().Node, r.replica.Members()
+	indexOf := func(id transport.NodeID) int {
+		return slices.IndexFunc(members, func(m raftgroup.Member) bool { return m.ID == id })
+	}
+	own := indexOf(self)
+	if own < 0 || r.config.NeverVote {
+		return nil
+	}
+	profile := r.Own()
+	for _, p := range r.records.profiles() {
+		if !r.replaces(profile, p) {
+			continue
+		}
+		// As on the leader, only the newer of two members replaces the other.
+		at := indexOf(p.Node)
+		stillVotes := at >= 0 && at < own && members[at].Voter
+		// The leader removes the predecessor first, and then promotes the successor.
+		awaitsVote := at < 0 && !members[own].Voter && r.lacksVoters(members)
+		if stillVotes || awaitsVote {
+			return fmt.Errorf("this node replaces the member %s, and has not taken over its vote yet", p.Node)
+		}
+	}
+	return nil
+}
+
+// lacksVoters reports whether the leader gives the next standby a vote.
+func (r *Roster) lacksVoters(members []raftgroup.Member) bool {
+	wanted, _ := r.replica.Data().Machine.Voters()
+	if wanted == 0 { // Stored(v0.7.0): below level.Voters, an even number of voters is completed
+		return Votes(members)%2 == 0
+	}
+	return Votes(members) < wanted
 }
 
 // noteNamesake takes the profile that a running node of this cluster has just sent. If that node is a member with this

@@ -31,6 +31,7 @@
 //	discovery.go, presence.go   where the members are, and which of them answer
 //	roster.go, records.go       what this node remembers of them; members with outdated data
 //	profile.go, names.go        the addresses of members, and which member replaces which
+//	position.go                 where Config.Join lists this node, which decides who votes
 //	sound_majority.go           when a node with damaged files may join as a new member
 //
 // Most of its tests need whole nodes, and are in node/peers_*_test.go, node/members*_test.go and node/recover*_test.go:
@@ -142,6 +143,11 @@ func (p *Protocols) forReplica() replica.Members {
 		Missing: p.presence.describeMissing, Unheard: p.presence.describeUnheard, Removed: p.exchange.tellRemoved, NotReady: p.config.NotReady,
 		Name:       func(id transport.NodeID) string { return p.Profile(id).Title() },
 		NeverVotes: p.neverVotes, HasProfile: func(id transport.NodeID) bool { return p.Profile(id).Start > 0 },
+		Position: func(id transport.NodeID) (int, bool) {
+			position := p.Profile(id).JoinPosition
+			return max(position, 0), position != 0
+		},
+		IsRecoveryOf: id.History().IsRecoveryOf,
 	}
 	// Initial becomes raft's first configuration. If init has restored a backup on several nodes, that configuration is
 	// in the founder's snapshot instead, and the other nodes must begin with an empty log.
@@ -159,4 +165,13 @@ func (p *Protocols) CanServe() error {
 		return err
 	}
 	return p.replica.Ready()
+}
+
+// Ready returns nil if this node can serve, and an operator may continue with the next machine. The leader must judge a member
+// by CanServe instead, or a successor would never get its vote.
+func (p *Protocols) Ready() error {
+	if err := p.CanServe(); err != nil {
+		return err
+	}
+	return p.checkSuccession()
 }

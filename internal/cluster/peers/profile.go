@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -20,7 +21,7 @@ import (
 //   - A profile that another node passes on is ignored if it is from an earlier start, or if the member itself has
 //     corrected it. So one wrong report with a high number cannot hide a member permanently.
 
-// ProfileOf returns the profile of this node.
+// ProfileOf returns the profile of this node, without its position.
 func ProfileOf(c Config, id *datadir.Identity) peerinfo.Profile {
 	// Moved and Renamed say that this node replaces no member with the same address or name (names.go). That also holds
 	// for each initial member of a cluster.
@@ -51,6 +52,8 @@ func (m *memberRecords) learn(profiles []peerinfo.Profile, from transport.NodeID
 			// These two flags can be set during a start, when the member forms a cluster or meets a member with its
 			// name. Another node may pass on a copy from before that, which must not clear them.
 			p.Moved, p.Renamed = p.Moved || a.Profile.Moved, p.Renamed || a.Profile.Renamed
+			// The position can change too. The member tells each other member of that.
+			p.JoinPosition = cmp.Or(a.Profile.JoinPosition, p.JoinPosition)
 		}
 		isStale := !isFirstHand && (p.Start < a.Profile.Start || p == a.refuted)
 		if p == a.Profile || isStale {

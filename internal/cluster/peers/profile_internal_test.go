@@ -42,6 +42,24 @@ func TestMemberRecords_Learn_KeepsTheNewestProfile(t *testing.T) {
 	}
 }
 
+// Mixed(v0.7.0): that release passes profiles on without their positions.
+func TestMemberRecords_Learn_KeepsThePositionThatAMemberHasNamed(t *testing.T) {
+	records := &memberRecords{
+		id: "self", members: make(map[transport.NodeID]*memberRecord), unsaved: make(chan struct{}, 1),
+		current: func() []raftgroup.Member { return nil },
+	}
+	for i, step := range []struct {
+		from           transport.NodeID
+		start          uint64
+		position, want int
+	}{{"other", 1, 0, 0}, {"other", 1, 2, 2}, {"other", 1, 0, 2}, {"member", 1, 3, 3}, {"other", 1, 2, 3}, {"other", 2, 0, 0}} {
+		records.learn([]peerinfo.Profile{{Node: "member", Start: step.start, JoinPosition: step.position}}, step.from)
+		if got := records.profile("member").JoinPosition; got != step.want {
+			t.Errorf("after step %d, %+v, the position is %d", i, step, got)
+		}
+	}
+}
+
 // A node reads only membersBytesMax of the file, and 64 KiB of a message.
 func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	byName := make(map[string]string)
@@ -56,7 +74,7 @@ func TestMemberRecords_Save_LargestProfilesFit(t *testing.T) {
 	records := &memberRecords{dir: dir, members: make(map[transport.NodeID]*memberRecord)}
 	for range knownMax {
 		p := peerinfo.Profile{Node: transport.NewNodeID(), Start: math.MaxUint64, Peer: "p", HTTP: "h", RESP: "r", Version: "v", Moved: true, Renamed: true, Backups: true, Addrs: largest}
-		p.NeverVote = true
+		p.NeverVote, p.JoinPosition = true, peerinfo.Unlisted
 		p.Name = strings.Repeat("n", ProfileBytesMax-p.Size())
 		records.members[p.Node] = &memberRecord{Node: p.Node, Profile: p, Start: math.MaxUint64, ID: transport.NewStartID(), Index: math.MaxUint64}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -24,6 +25,7 @@ import (
 // Roster is what this node knows about the members without asking them: from its data directory, their profiles and raft.
 type Roster struct {
 	config   Config
+	settings clusterpolicy.Settings
 	dir      *datadir.Dir
 	replica  *replica.Replica
 	records  *memberRecords
@@ -32,6 +34,8 @@ type Roster struct {
 	frozen atomic.Bool
 	// advised is true while the last decision was clusterpolicy.AdviseRecovery.
 	advised atomic.Bool
+	// aliasPosition is the position of an address in Config.Join that is not this node's own, but leads to it; 0 if none does.
+	aliasPosition atomic.Int32
 	// namesakeLogged is true once this node has logged that another member has its name.
 	namesakeLogged atomic.Bool
 	// unstartable maps the transport.NodeID of a member to the time.Time at which it last said that it cannot start.
@@ -41,7 +45,7 @@ type Roster struct {
 // newRoster reads members.json. A node that finds the plan of a recovery in node.json starts frozen.
 func newRoster(config Config, dir *datadir.Dir, r *replica.Replica) *Roster {
 	members := func() []raftgroup.Member { return currentMembers(dir, r) }
-	roster := &Roster{config: config, dir: dir, replica: r, records: openRecords(dir, config.Log, members)}
+	roster := &Roster{config: config, settings: config.Settings(), dir: dir, replica: r, records: openRecords(dir, config.Log, members)}
 	roster.presence = newPresence(config, roster.describe)
 	roster.frozen.Store(dir.Identity().Recovery != nil)
 	return roster
@@ -51,7 +55,11 @@ func newRoster(config Config, dir *datadir.Dir, r *replica.Replica) *Roster {
 func (r *Roster) StoredIndex(id transport.NodeID) uint64 { return r.records.StoredIndex(id) }
 
 // Own returns the profile of this node.
-func (r *Roster) Own() peerinfo.Profile { return ProfileOf(r.config, r.dir.Identity()) }
+func (r *Roster) Own() peerinfo.Profile {
+	own := ProfileOf(r.config, r.dir.Identity())
+	own.JoinPosition = r.position()
+	return own
+}
 
 // neverVotes reports whether a member, which may be this node, has Config.NeverVote.
 func (r *Roster) neverVotes(id transport.NodeID) bool { return r.Profile(id).NeverVote }
@@ -103,7 +111,7 @@ func (r *Roster) locate(id transport.NodeID) string { return r.Profile(id).Peer 
 func (r *Roster) Profile(id transport.NodeID) peerinfo.Profile {
 	own := r.dir.Identity()
 	if id == own.Node {
-		return ProfileOf(r.config, own)
+		return r.Own()
 	}
 	p := r.records.profile(id)
 	// The profiles may be lost with members.json.

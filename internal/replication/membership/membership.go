@@ -10,10 +10,11 @@
 //	plan.go        which change the leader makes by itself; no I/O
 //	requests.go    the changes that a new node or an operator asks for
 //	voters.go      the number of voters, which an operator sets
-//	seniority.go   which members get votes first, and lose them last
+//	precedence.go  which members get votes first, and when one takes over the vote of another
+//	removals.go    the names of the members that operators have removed
 //	level.go       raising the cluster level, which selects the formats that the members store and send
 //
-// The tests of this package cover plan.go. The other files are tested in clusters:
+// The tests of this package cover plan.go and precedence.go. The other files are tested in clusters:
 //
 //	go test ./internal/replication/membership
 //	go test ./node -run '^Test(Members|Voters|RemoveMember|MakeLeader|Join|Observer|Level)_'
@@ -24,6 +25,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/cadence"
@@ -73,6 +75,11 @@ type Config struct {
 	NeverVotes func(transport.NodeID) bool
 	// HasProfile reports whether this node has the profile of a member. Without it, NeverVotes is false and proves nothing.
 	HasProfile func(transport.NodeID) bool
+	// Position returns the place of a member in its own Config.Join, from 1, or 0 if it is not listed there. known is false if
+	// the member has not said so.
+	Position func(transport.NodeID) (position int, known bool)
+	// IsRecoveryOf reports whether only recoveries lead from a cluster to this one.
+	IsRecoveryOf func(cluster string) bool
 	// HasSpace reports whether the disk of a member can hold the state.
 	HasSpace func(transport.NodeID) bool
 	// ProposeEntry commits an entry, with or without calls.
@@ -86,6 +93,8 @@ const Damaged = "its state is damaged or suspect"
 type Manager struct {
 	group  *raftgroup.Group
 	config Config
+	// standings is nil until this node has led.
+	standings atomic.Pointer[standings]
 
 	// changing is a lock that the leader holds while it decides on a change and makes it. It is a channel and not
 	// a mutex, because its holder waits for a majority. It guards the fields below.
@@ -100,17 +109,19 @@ type Manager struct {
 	// lastRemoval is the removal that an operator has asked for most recently.
 	lastRemoval removalRequest
 	// heir is the successor of the voter that this node has replaced most recently. It gets the next vote.
-	heir transport.NodeID
+	heir      transport.NodeID
+	stability stability
 }
 
 // New returns the manager of a group.
 func New(group *raftgroup.Group, config Config) *Manager {
 	return &Manager{
-		group:    group,
-		config:   config,
-		changing: make(chan struct{}, 1),
-		goals:    make(map[transport.NodeID]goal),
-		warned:   make(map[transport.NodeID]bool),
+		group:     group,
+		config:    config,
+		changing:  make(chan struct{}, 1),
+		goals:     make(map[transport.NodeID]goal),
+		warned:    make(map[transport.NodeID]bool),
+		stability: newStability(),
 	}
 }
 
@@ -155,6 +166,7 @@ func (m *Manager) checkLeader() error {
 		m.ledSince = time.Now()
 		clear(m.goals)
 		clear(m.warned)
+		clear(m.stability.soundSince)
 	}
 	return nil
 }
@@ -169,6 +181,7 @@ func (m *Manager) step(ctx context.Context) bool {
 		return false
 	}
 	states := m.observe(nil)
+	m.publishStandings(states, wanted)
 	next := m.nextChange(states, wanted)
 	if next != (change{}) && next.forget == "" {
 		states = m.observe(m.config.NotReady(ctx))
@@ -180,6 +193,12 @@ func (m *Manager) step(ctx context.Context) bool {
 	case next.promote != "":
 		err = m.group.Configurations.Promote(ctx, next.promote)
 		m.logChange("a member has caught up and is now a voter", next.promote, err)
+	case next.swapIn != "":
+		err = m.group.Configurations.Promote(ctx, next.swapIn)
+		m.logChange("a standby takes precedence over a voter, and is now a voter", next.swapIn, err)
+		if err == nil {
+			m.stability.noteSwap(m.config.Name(next.swapIn))
+		}
 	case next.remove != "":
 		m.heir = findState(states, next.remove).successor
 		err = m.group.Configurations.Remove(ctx, next.remove)
@@ -231,28 +250,25 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 	members := m.group.Members()
 	maps.DeleteFunc(m.goals, func(id transport.NodeID, _ goal) bool { return !committed.Has(id) })
 
-	var names []string
-	for _, member := range members {
-		names = append(names, m.config.Name(member.ID))
-	}
-	ranks := seniorities(names)
+	removals, removalsKnown := m.removals()
 
 	var states []memberState
 	for i, member := range members {
 		s := memberState{
 			id:             member.ID,
+			name:           m.config.Name(member.ID),
 			voter:          member.Voter,
 			caughtUp:       member.Voter,
 			answers:        m.answers(member.ID, now),
 			notReady:       notReady[member.ID],
 			neverVotes:     m.config.NeverVotes(member.ID),
 			settingUnknown: !m.config.HasProfile(member.ID),
-			rank:           ranks[i],
 			leaving:        m.isBeingRemoved(member.ID, now),
 		}
-		if s.id == m.heir && !s.voter {
-			s.rank = -1
-		}
+		position, positionKnown := m.config.Position(s.id)
+		// Without the removals, a position could give a removed node its vote back.
+		s.position, s.positionUnknown = position, !positionKnown || !removalsKnown
+		s.wasRemoved = wasRemoved(removals, s.id, s.name)
 		if s.notReady == Damaged {
 			// A damaged member still votes and stores the log, so it counts towards a majority. Otherwise it
 			// would block the replacement of a lost voter, although its own repair may need that new voter.
@@ -277,7 +293,24 @@ func (m *Manager) observe(notReady map[transport.NodeID]string) []memberState {
 		s.hasSuccessor = s.successor != ""
 		states = append(states, s)
 	}
+	m.assess(states, now)
 	return states
+}
+
+// assess completes the states of an observation with what follows from all of them, and from earlier observations. The
+// caller holds the lock.
+func (m *Manager) assess(states []memberState, now time.Time) {
+	rankMembers(states)
+	m.stability.measure(states, now, m.config.ElectionTimeout)
+	for i, s := range states {
+		switch {
+		case s.id != m.heir:
+		case s.voter:
+			m.heir = "" // it has its vote, and competes like any other member from now on
+		default:
+			states[i].rank = -1
+		}
+	}
 }
 
 // answers reports whether a member has accepted a heartbeat within the last election timeout, or is this node.

@@ -19,7 +19,8 @@ import (
 // The rules:
 //
 //   - Standbys are promoted up to the number of voters, and voters beyond that number become standbys.
-//   - Stored(v0.6.0): below level.Voters there is no such number. Standbys are then promoted one by one up to three
+//   - A standby that outranks a voter takes over its vote (precedence.go).
+//   - Stored(v0.7.0): below level.Voters there is no such number. Standbys are then promoted one by one up to three
 //     voters, and from there in pairs, because an even number of voters survives no more failures than the odd number
 //     below it.
 //   - A standby replaces a voter that has been silent for Config.ReplaceAfter, or for a few election timeouts if
@@ -51,6 +52,7 @@ const (
 // memberState is a member as the leader sees it.
 type memberState struct {
 	id    transport.NodeID
+	name  string
 	voter bool
 	// answers is true if the member has accepted a heartbeat within the last election timeout, so that it can take
 	// part in a majority now.
@@ -73,8 +75,16 @@ type memberState struct {
 	settingUnknown bool
 	// successor is a successor of the member that answers, or "".
 	successor transport.NodeID
-	// rank orders the members by seniority. The lowest rank gets a vote first, and loses it last.
-	rank int
+	// position is the place of the member in its own Config.Join, from 1, or 0 if it is not listed there. positionUnknown is
+	// true if the member has not said so. wasRemoved is true if an operator has removed an earlier member with its name.
+	position                    int
+	positionUnknown, wasRemoved bool
+	// precedence follows from those fields, and rank orders the members by precedence and then by age. The lowest value gets
+	// a vote first, and loses it last.
+	precedence, rank int
+	// soundFor is how long the member has been sound and caught up, and swaps how often its name has recently taken a vote over.
+	soundFor time.Duration
+	swaps    int
 	// leaving is true while an operator waits for the removal of the member.
 	leaving bool
 }
@@ -113,6 +123,7 @@ func (s memberState) isStandby() bool {
 // change is one change of the configuration. At most one field is set, and the zero value is no change.
 type change struct {
 	promote  transport.NodeID // a standby gets a vote
+	swapIn   transport.NodeID // the same, although the cluster has its number of voters
 	remove   transport.NodeID // a lost member leaves, and another member takes its place
 	demote   transport.NodeID // a voter becomes an observer or a standby
 	forget   transport.NodeID // a lost member without a vote leaves
@@ -202,7 +213,7 @@ func (m *Manager) nextVoterChange(states []memberState, wanted int) change {
 		// The majority grows by at most one, and so do the voters that answer.
 		return change{promote: best}
 	case wanted > 0:
-		return change{}
+		return m.nextSwap(states, wanted)
 	case standbys > 0 && voters < votersWanted:
 		return change{promote: best}
 	case !allVotersAnswer:
@@ -226,8 +237,7 @@ func (m *Manager) needsReplacement(lost memberState, states []memberState, wante
 	if countStayingVoters(states) > wanted {
 		return false // no standby would get the vote, so the voter is demoted instead
 	}
-	// The vote is kept for a successor that is catching up. If another standby got it, scaling down to the first
-	// members would stop a voter.
+	// The vote is kept for a successor that is catching up. If another standby got it, the vote might have to move twice.
 	isOverdue := m.config.ReplaceAfter >= 0 && lost.silent > m.config.ReplaceAfter
 	return isOverdue || findState(states, lost.successor).isStandby()
 }
@@ -251,26 +261,42 @@ func (m *Manager) nextDemotion(states []memberState, excess int) change {
 			return change{demote: s.id}
 		}
 	}
-	// The leader does not demote itself: see tryRemove.
-	onlyLeaderIsLeft := len(surplus) == 1 && surplus[0].id == m.config.Self
-	for _, s := range states {
-		if onlyLeaderIsLeft && s.voter && !s.neverVotes && s.id != m.config.Self {
-			return change{handOver: s.id}
-		}
+	if len(surplus) == 1 && surplus[0].id == m.config.Self {
+		return m.nextHandover(states)
 	}
 	return change{}
 }
 
-// chooseSurplus returns the voters that are to become standbys: first those that are unreachable, and then the most
-// junior. blocker is a remaining voter that is not sound, or the zero value.
+// nextHandover returns the next step for a leader that is the only voter in excess, while the other voters are sound. The
+// leader does not demote itself: see tryRemove.
+func (m *Manager) nextHandover(states []memberState) change {
+	others := slices.DeleteFunc(slices.Clone(states), func(s memberState) bool { return !s.voter || s.neverVotes || s.id == m.config.Self })
+	slices.SortFunc(others, func(a, b memberState) int { return cmp.Compare(a.rank, b.rank) })
+	if at := slices.IndexFunc(others, func(s memberState) bool { return !s.positionUnknown }); at >= 0 {
+		return change{handOver: others[at].id}
+	}
+	// Mixed(v0.7.0): a leader of that release ranks the members differently, and might hand leadership back each time. So this
+	// leader keeps its vote, and a swap corrects that after the upgrade.
+	if last := others[len(others)-1]; m.hasMajorityWithout(states, last.id) {
+		return change{demote: last.id}
+	}
+	return change{}
+}
+
+// isUnreachable reports whether a member has been silent for longer than a restart takes.
+func (m *Manager) isUnreachable(s memberState) bool {
+	return s.silent > silentTimeouts*m.config.ElectionTimeout
+}
+
+// chooseSurplus returns the voters that are to become standbys: first those that are unreachable, and then those with
+// the highest ranks. blocker is a remaining voter that is not sound, or the zero value.
 func (m *Manager) chooseSurplus(states []memberState, excess int) (surplus []memberState, blocker memberState) {
-	isUnreachable := func(s memberState) bool { return s.silent > silentTimeouts*m.config.ElectionTimeout }
 	voters := slices.DeleteFunc(slices.Clone(states), func(s memberState) bool { return !s.voter || s.neverVotes })
 	slices.SortStableFunc(voters, func(a, b memberState) int {
 		switch {
-		case isUnreachable(a) == isUnreachable(b):
+		case m.isUnreachable(a) == m.isUnreachable(b):
 			return cmp.Compare(b.rank, a.rank)
-		case isUnreachable(a):
+		case m.isUnreachable(a):
 			return -1
 		}
 		return 1
@@ -283,7 +309,7 @@ func (m *Manager) chooseSurplus(states []memberState, excess int) (surplus []mem
 	return voters[:excess], blocker
 }
 
-// chooseStandby returns the standby to promote next, and the number of standbys. It chooses the most senior, but a
+// chooseStandby returns the standby to promote next, and the number of standbys. It chooses the lowest rank, but a
 // damaged standby only if all standbys are damaged.
 func chooseStandby(states []memberState) (id transport.NodeID, standbys int) {
 	var best memberState
@@ -302,7 +328,7 @@ func chooseStandby(states []memberState) (id transport.NodeID, standbys int) {
 // isLost reports whether a member has been silent for so long that the leader may remove it without being asked.
 func (m *Manager) isLost(s memberState) bool {
 	// A successor shows that the member will not return, so there is no need to wait for ReplaceAfter.
-	if s.hasSuccessor && s.silent > silentTimeouts*m.config.ElectionTimeout {
+	if s.hasSuccessor && m.isUnreachable(s) {
 		return true
 	}
 	return m.config.ReplaceAfter >= 0 && s.silent > m.config.ReplaceAfter
@@ -388,7 +414,7 @@ func (m *Manager) roomForObserver(states []memberState) (forget transport.NodeID
 		return "", true
 	}
 	longest := slices.MaxFunc(observers, func(a, b memberState) int { return cmp.Compare(a.silent, b.silent) })
-	if longest.silent <= silentTimeouts*m.config.ElectionTimeout {
+	if !m.isUnreachable(longest) {
 		return "", false
 	}
 	return longest.id, true

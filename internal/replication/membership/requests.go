@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -27,7 +28,7 @@ import (
 //
 // Goroutines: each method runs on the goroutine of its request. AddLearner and each attempt of Remove hold the
 // manager's lock, which excludes each other and the automatic changes of Manager.Run. Remove releases the lock
-// while it waits, so that a new member can join meanwhile. MakeLeader changes no configuration and takes no lock.
+// while it waits, so that a new member can join meanwhile. MakeLeader changes no configuration.
 
 // AddLearner adds a member that follows the log without a vote, if this node leads. The learner may start with an
 // empty log, because it counts in no majority. AddLearner returns the index of a configuration that has the member.
@@ -186,6 +187,11 @@ func (m *Manager) tryRemove(ctx context.Context, id transport.NodeID) (wait stri
 		// committed. Without a majority of the remaining voters, the cluster could neither commit nor undo it.
 		return m.describeMissingMajority(states, id), nil
 	}
+	// The removal does not wait for the entry that remembers it, because the removal may be what lets the cluster commit
+	// again. The lock is held until both have ended, so a node that returns at once gets no vote in between.
+	var remembering sync.WaitGroup
+	defer remembering.Wait()
+	remembering.Go(func() { m.rememberRemoval(ctx, leaving, states) })
 	return "", m.group.Configurations.Remove(ctx, id)
 }
 
@@ -237,7 +243,8 @@ func (m *Manager) cannotServe(id transport.NodeID, reason string) string {
 	return fmt.Sprintf("member %s cannot serve: %s", m.config.Name(id), reason)
 }
 
-// MakeLeader transfers leadership to a voter that can serve, if this node leads.
+// MakeLeader transfers leadership to a voter that can serve, if this node leads. The operator evidently wants that member to
+// vote, so an earlier removal of its name no longer counts.
 func (m *Manager) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	members := m.group.Members()
 	at := slices.IndexFunc(members, func(member raftgroup.Member) bool { return member.ID == id })
@@ -245,7 +252,7 @@ func (m *Manager) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	case !m.group.IsLeader():
 		return quorate.Errorf(quorate.CodeUnavailable, "this node is not the leader")
 	case id == m.config.Self:
-		return nil
+		return m.forgetRemoval(ctx, id)
 	case at >= 0 && m.config.NeverVotes(id):
 		return quorate.Errorf(quorate.CodeInvalid, "member %s has --never-vote, so it does not lead: choose a voter without that setting", m.config.Name(id))
 	case at < 0:
@@ -255,6 +262,9 @@ func (m *Manager) MakeLeader(ctx context.Context, id transport.NodeID) error {
 	}
 	if reason := m.config.NotReady(ctx)[id]; reason != "" {
 		return quorate.Errorf(quorate.CodeUnavailable, "%s", m.cannotServe(id, reason))
+	}
+	if err := m.forgetRemoval(ctx, id); err != nil {
+		return err
 	}
 	m.group.TransferLeadership(ctx, id)
 	if m.group.Leader().ID != id {

@@ -24,7 +24,7 @@ func CheckVoters(count int) error {
 }
 
 // SetVoters sets the number of voters, if this node leads. It then waits until no voter is in excess, and no standby is due for
-// a promotion. If ctx ends first, the number stays set, and the error says what the change waits for.
+// a promotion or a swap. If ctx ends first, the number stays set, and the error says what the change waits for.
 func (m *Manager) SetVoters(ctx context.Context, count int) error {
 	if err := m.storeVoters(ctx, count); err != nil {
 		return err
@@ -59,6 +59,7 @@ func (m *Manager) storeVoters(ctx context.Context, count int) error {
 	if reached < level.Voters {
 		return quorate.Errorf(quorate.CodeFailed, "the number of voters needs cluster level %d, and the cluster is at level %d: run upgrade finish first", level.Voters, reached)
 	}
+	clear(m.stability.swaps) // the operator wants the votes to move now
 	// The entry is needed even if the state has this number: an earlier request may have left an entry with another number in
 	// flight, and a deposed leader must not report success.
 	withdraw := m.config.Machine.ProposeVoters(m.term, reached, statemachine.VoterCount{Cluster: m.config.Cluster, Count: count})
@@ -97,8 +98,10 @@ func (m *Manager) awaitedByVoters(ctx context.Context, count int) (wait string, 
 		return fmt.Sprintf("%d members still vote", voters), nil
 	}
 	// Members that are missing, silent or unable to serve are promoted later, and nobody should wait for that.
-	isDue := func(s memberState) bool { return s.isCandidate() && s.notReady == "" }
-	if at := slices.IndexFunc(states, isDue); at >= 0 && voters < count {
+	isDue := func(s memberState) bool {
+		return s.isCandidate() && s.notReady == "" && (voters < count || !s.damaged && isOwedVote(s, states, count))
+	}
+	if at := slices.IndexFunc(states, isDue); at >= 0 {
 		return fmt.Sprintf("member %s has no vote yet", m.config.Name(states[at].id)), nil
 	}
 	// The newest configuration may not be committed, and an operator may stop the former voters next. An entry commits only

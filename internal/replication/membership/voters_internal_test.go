@@ -1,13 +1,11 @@
 package membership
 
 import (
-	"slices"
-	"strings"
 	"testing"
 	"time"
 )
 
-// rankedSeats is seatsOf for members whose ids are their seniority. A member with a successor has the last member as that.
+// rankedSeats is seatsOf for members whose ids are their ranks. A member with a successor has the last member as that.
 func rankedSeats(line string) []memberState {
 	seats := seatsOf(line)
 	for i := range seats {
@@ -30,11 +28,11 @@ func TestMembership_Next_WithNumberOfVoters(t *testing.T) {
 		{"further members stand by", "av bv cv ds es fs gs", 3, never, change{}},
 		{"one voter stays alone", "av bs cs", 1, never, change{}},
 		{"an even number stays even", "av bv cv dv es", 4, never, change{}},
-		{"the most senior standby is promoted", "av bv cv fs ds es", 5, never, change{promote: "d"}},
+		{"the standby with the lowest rank is promoted", "av bv cv fs ds es", 5, never, change{promote: "d"}},
 		{"one by one", "av bv cv ds", 5, never, change{promote: "d"}},
 		{"a lost voter is replaced first", "av bv cv- ds", 5, time.Second, change{remove: "c"}},
 
-		{"the most junior voter is demoted", "av ev bv cv dv", 3, never, change{demote: "e"}},
+		{"the voter with the highest rank is demoted", "av ev bv cv dv", 3, never, change{demote: "e"}},
 		{"an unreachable voter comes first", "av bv- cv dv ev", 3, never, change{demote: "b"}},
 		{"and is not replaced", "av bv- cv dv ev fs", 3, time.Second, change{demote: "b"}},
 		{"two stopped voters", "av bv cv dv- ev-", 3, never, change{demote: "e"}},
@@ -95,21 +93,6 @@ func TestVotersAfterUpgrade(t *testing.T) {
 	for members, want := range map[string]int{"av": 3, "av bv cv ds": 3, "av bv cv dv": 4, "av bv cv dv en": 4, "av bv cv dv es": 5, "av bv cv dv ev": 5} {
 		if got := votersAfterUpgrade(seatsOf(members)); got != want {
 			t.Errorf("%s: got %d, want %d", members, got, want)
-		}
-	}
-}
-
-func TestSeniorities(t *testing.T) {
-	for names, want := range map[string][]int{
-		"zeus hera ares":       {0, 1, 2},
-		"db-2 db-10 db-9 db-0": {1, 3, 2, 0},
-		"n2 spare n1":          {1, 2, 0},
-
-		"east-1 west-1 north-1 east-2 west-2": {0, 1, 2, 3, 4},
-		"west-1 north-1 east-2 west-2 east-1": {0, 1, 3, 4, 2},
-	} {
-		if got := seniorities(strings.Fields(names)); !slices.Equal(got, want) {
-			t.Errorf("%s: got %v, want %v", names, got, want)
 		}
 	}
 }

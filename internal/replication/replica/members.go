@@ -77,6 +77,9 @@ type Members struct {
 	NeverVotes func(transport.NodeID) bool
 	// HasProfile reports whether the profile of a member, from which NeverVotes answers, is known. It must not block.
 	HasProfile func(transport.NodeID) bool
+	// Position and IsRecoveryOf are as in membership.Config. They must not block.
+	Position     func(transport.NodeID) (position int, known bool)
+	IsRecoveryOf func(cluster string) bool
 
 	// leaderRefusal is raftgroup.Group.LeaderRefusal. Start sets it.
 	leaderRefusal func() error

@@ -125,7 +125,7 @@ func (r *Replica) assemble(members Members, paths *router) *running {
 		members: membership.New(paths.group, membership.Config{
 			Self: members.Self, Cluster: members.Cluster, Machine: d.Machine, Log: log, ElectionTimeout: r.config.ElectionTimeout, ReplaceAfter: members.ReplaceAfter,
 			StoredIndex: members.StoredIndex, Successors: members.Successors, Name: members.Name, NotReady: members.NotReady,
-			NeverVotes: members.NeverVotes, HasProfile: members.HasProfile,
+			NeverVotes: members.NeverVotes, HasProfile: members.HasProfile, Position: members.Position, IsRecoveryOf: members.IsRecoveryOf,
 			HasSpace: p.space.HasSpace, ProposeEntry: p.batch.ProposeTime,
 		}),
 	}

@@ -15,11 +15,13 @@ type LevelRecord interface {
 	RaiseLevel(level int) error
 }
 
-// levelProposal is a level to which the entries of one term raise the cluster, and a number of voters that they store.
+// levelProposal is a level to which the entries of one term raise the cluster, and what they store about its members.
 type levelProposal struct {
 	term   uint64
 	level  int
 	voters VoterCount
+	// removals is the value for storage.RemovalsKey, or nil.
+	removals []byte
 }
 
 // ProposeLevel makes the entries that this node executes in a term raise the level of the cluster,
@@ -36,7 +38,7 @@ func (m *Machine) Level() int {
 	return m.levelRecord.Level()
 }
 
-// applyProposal adds a proposed number of voters to the entry of a runner, and returns its Header.Level.
+// applyProposal adds a proposed number of voters or list of removals to the entry of a runner, and returns its Header.Level.
 func (r *runner) applyProposal() int {
 	p := r.machine.proposedLevel.Load()
 	if p == nil || p.term != r.stamp.Term {
@@ -44,6 +46,10 @@ func (r *runner) applyProposal() int {
 	}
 	if p.voters.Count > 0 && p.level >= level.Voters {
 		StoreVoters(storage.DataState{Batch: r.batch}, p.voters)
+		r.batch.Accept()
+	}
+	if p.removals != nil {
+		storage.DataState{Batch: r.batch}.Set([]byte(storage.RemovalsKey), p.removals)
 		r.batch.Accept()
 	}
 	if p.level > r.base.Level() {
