@@ -33,11 +33,14 @@ if the cluster has fewer voters than set-voters or init has set. Otherwise it be
 standby, which replaces a voter that is lost. An observer (serve --never-vote) has all
 data and never votes.
 
+Votes go first to the nodes that their own --join lists, in that order, and then to the
+other members by age. A listed node takes its vote back once it has caught up.
+
 With --wait, the command waits for these conditions until the timeout:
-  healthy   there is a leader, and every member has caught up and can serve, apart
-            from observers and stopped standbys
-  n4=voter  the member n4 has caught up and is a voter, unless the cluster needs no
-            more voters; also =leader, =standby, =learner and =observer`,
+  healthy   there is a leader, no vote is about to move, and every member has caught
+            up and can serve, apart from observers and stopped standbys
+  n4=voter  the member n4 answers, has caught up and is a voter or the leader; also
+            =leader, =standby, =learner and =observer`,
 		Example: "  " + p.name + " members --wait healthy --timeout 30s",
 		GroupID: groupClient,
 		Args:    noWords,
@@ -65,7 +68,10 @@ With --wait, the command waits for these conditions until the timeout:
 
 If a new member is catching up, the command first waits for it to become a voter, up to
 the timeout. To replace a machine, start the new node and then remove the old node.
-The command fails if the remaining members would not have a reachable majority.`),
+The command fails if the remaining members would not have a reachable majority.
+
+A node that joins again with the same name votes only while no other member can, until
+you rename it or make it the leader.`),
 		p.memberCommand("make-leader", "MAKE-LEADER", "%s is the leader", "Transfer leadership to a member", "Transfer leadership to a voter."),
 		p.setVotersCommand(),
 	)
@@ -204,11 +210,16 @@ func pause(ctx context.Context, end time.Time) bool {
 	return backoff.Sleep(ctx, pollInterval)
 }
 
+// isCalled reports whether text is the name, the id or the peer address of a member.
+func isCalled(m node.Member, text string) bool {
+	return text == m.Name || text == m.ID || text == m.Peer
+}
+
 // findMember returns the member with a name, id or peer address.
 func findMember(status node.Status, text string) (node.Member, error) {
 	var names []string
 	for _, m := range status.Members {
-		if text == m.Name || text == m.ID || text == m.Peer {
+		if isCalled(m, text) {
 			return m, nil
 		}
 		names = append(names, m.Name)
@@ -273,20 +284,34 @@ func unmet(status node.Status, conditions []string) string {
 			continue
 		}
 		name, role, _ := strings.Cut(condition, "=")
-		m, err := findMember(status, name)
-		if err != nil {
+		if _, err := findMember(status, name); err != nil {
 			return err.Error()
 		}
-		// A standby is as much of a voter as it can be: nobody should wait for more.
-		if is := monitor.RoleOf(status, m); is != role && (role != roleVoter || is == roleLearner || is == roleObserver) {
-			return fmt.Sprintf("%s is not %s yet, but %s", name, withArticle(role), withArticle(is))
+		// A node that has lost its disk shares its name with its predecessor, until it has replaced that member.
+		for _, m := range status.Members {
+			if reason := lacksRole(status, m, name, role); isCalled(m, name) && reason != "" {
+				return reason
+			}
 		}
-		if role == roleObserver && !m.Reached || monitor.IsStoppedStandby(status, m) {
-			return name + " does not answer"
-		}
-		if role != roleLearner && m.NotReady != "" {
-			return cannotServe(m)
-		}
+	}
+	return ""
+}
+
+// lacksRole returns why a member does not serve in a role, or "". name is what the operator has called it.
+func lacksRole(status node.Status, m node.Member, name, role string) string {
+	is := monitor.RoleOf(status, m)
+	hasRole := is == role || role == roleVoter && is == roleLeader
+	switch {
+	case !hasRole && m.WasRemoved && is == roleStandby:
+		return fmt.Sprintf("%s is not %s, but a standby: it was removed before, so it votes only while no other member can", name, withArticle(role))
+	case !hasRole:
+		return fmt.Sprintf("%s is not %s yet, but %s", name, withArticle(role), withArticle(is))
+	case role == roleLearner:
+		return ""
+	case !m.Reached:
+		return name + " does not answer"
+	case m.NotReady != "":
+		return cannotServe(m)
 	}
 	return ""
 }
@@ -300,7 +325,11 @@ func withArticle(role string) string {
 
 // unhealthy returns what is wrong with a cluster, or "".
 func unhealthy(status node.Status) string {
+	voters := 0
 	for _, m := range status.Members {
+		if m.Voter && !m.NeverVote {
+			voters++
+		}
 		switch {
 		case monitor.IsObserver(m), monitor.IsStoppedStandby(status, m):
 		case m.Failure == node.FailureRejected || m.Failure == node.FailureUnresolved:
@@ -311,7 +340,12 @@ func unhealthy(status node.Status) string {
 			return cannotServe(m)
 		case monitor.RoleOf(status, m) == roleLearner:
 			return m.Name + " is catching up"
+		case m.VoteDue:
+			return m.Name + " is about to get a vote"
 		}
+	}
+	if status.Voters > 0 && voters > status.Voters {
+		return fmt.Sprintf("%d members still vote, and the number of voters is %d", voters, status.Voters)
 	}
 	if len(status.Members) == 0 || status.Leader == "" {
 		return monitor.Describe(status)
@@ -353,6 +387,11 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 		fmt.Fprintln(w)
 		if status.Voters > 0 {
 			fmt.Fprintf(w, "voters: %s\n", monitor.DescribeVoters(status))
+		}
+		for _, m := range status.Members {
+			if m.WasRemoved {
+				fmt.Fprintf(w, "%s was removed before, so it votes only while no other member can\n", escape(m.Name))
+			}
 		}
 		fmt.Fprintln(w, escape(p.withOwnNames(status.Upgrade().Summary)))
 	}

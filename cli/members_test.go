@@ -44,7 +44,7 @@ n3    3   10.0.0.3:7302  voter    -    1m30s ago  -
 n4    4   10.0.0.4:7302  standby  0    now        -
 
 warning  connection refused
-  next   Start it, or check the network. If it is permanently lost, add a new node and run COMMAND.
+  next   Start it, or check the network. The standby n4 replaces it after --replace-after. If it is permanently lost, you need not wait: run COMMAND.
   see    docs/operate/troubleshooting.md#a-missing-member
 `
 	node := mustServe(t, &fake{reply: done}, withStatus(members(leader, voter, lost, standby)))
@@ -129,6 +129,9 @@ n3    3   10.0.0.3:7302  voter   -    1m30s ago  -        yes
 func TestMembers_Wait(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		ailing := strings.Replace(third, "{", `{"not_ready":"its disk is full",`, 1)
+		successor := strings.Replace(standby, `"n4"`, `"n3"`, 1)
+		owed := strings.Replace(standby, "{", `{"vote_due":true,`, 1)
+		returned := strings.Replace(standby, "{", `{"was_removed":true,`, 1)
 		starting := strings.Replace(observer, "{", `{"not_ready":"it is catching up",`, 1)
 		for _, tt := range []struct {
 			members    []string
@@ -138,7 +141,12 @@ func TestMembers_Wait(t *testing.T) {
 			{[]string{leader, voter, third}, "healthy", ""},
 			{[]string{leader}, "healthy,n1=leader,n1=voter", ""},
 			{[]string{leader, voter, third, standby}, "healthy,n4=standby", ""},
-			{[]string{leader, voter, third, standby}, "n4=voter", ""},
+			{[]string{leader, voter, third, standby}, "n4=voter", "n4 is not a voter yet, but a standby"},
+			{[]string{leader, voter, lost, standby}, "n4=voter", "n4 is not a voter yet, but a standby"},
+			{[]string{leader, voter, lost}, "n3=voter", "n3 does not answer"},
+			{[]string{leader, voter, lost, successor}, "n3=voter", "n3 does not answer"},
+			{[]string{leader, voter, third, owed}, "healthy", "n4 is about to get a vote"},
+			{[]string{leader, voter, third, returned}, "n4=voter", "n4 is not a voter, but a standby: it was removed before, so it votes only while no other member can"},
 			{[]string{leader, voter, third, standby}, "n4=leader", "n4 is not a leader yet, but a standby"},
 			{[]string{leader, voter, third, learner}, "healthy", "n5 is catching up"},
 			{[]string{leader, voter, third, standby, learner}, "healthy", "n5 is catching up"},

@@ -27,9 +27,9 @@ func (p *program) setVotersCommand() *cobra.Command {
 
 Three voters survive the loss of one, and five the loss of two. A higher number promotes
 the standbys, and members that join later. A lower number makes standbys of the voters
-that are unreachable, and then of the newest, or of those whose names end with the
-highest numbers. The command waits for that, and names the voters. To scale down, run
-it first, and then stop the other members.
+that are unreachable, then of those that their own --join does not list, and then of the
+last in that list. The command waits until the votes have moved, and names the voters.
+To scale down, run it first, and then stop the other members.
 
 It needs cluster level 5, and is safe to repeat.`,
 		Example: "  " + p.name + " members set-voters 5",

@@ -17,6 +17,10 @@ func DescribeVoters(s node.Status) string {
 	switch {
 	case s.Voters == 0:
 		return ""
+	case voters < s.Voters && voters == 1:
+		return fmt.Sprintf("set to %d; new members get a vote, unless you run members set-voters 1", s.Voters)
+	case voters < s.Voters && voters == 2:
+		return fmt.Sprintf("set to %d; new members get a vote. Two voters survive no failure: before you stop one, add a third, or run members set-voters 1", s.Voters)
 	case voters < s.Voters:
 		return fmt.Sprintf("set to %d; new members get a vote", s.Voters)
 	case voters > s.Voters:
