@@ -160,7 +160,7 @@ func TestObserver_AVoterKeepsAVoteThatIsNeeded(t *testing.T) {
 			c.t.Errorf("attention: %v", items)
 		}
 		c.restartWith(0, false)
-		c.keepsRoles(0, "n0:standby n1:voter n2:voter n3:voter")
+		c.awaitRoles(0, threeVoters+" n3:standby") // it is listed, so it takes its vote back
 	})
 }
 

@@ -137,11 +137,12 @@ func (n *namespace) describe() {
 
 const createSecret = "quorate secret > cluster.secret; kubectl create secret generic quorate --from-file secret=cluster.secret"
 
-// installReleased installs the chart of the previous release, whose pods found their cluster themselves, and waits for them.
+// installReleased installs the chart of the previous release, founds the cluster, and waits for its pods.
 func (n *namespace) installReleased(settings string) {
 	n.t.Helper()
 	n.run(createSecret)
-	n.run(fmt.Sprintf("helm install quorate released/%s --set %s --wait --timeout %v", chart, settings, patience))
+	n.run(fmt.Sprintf("helm install quorate released/%s --set %s", chart, settings))
+	n.found()
 }
 
 // installCurrent installs this chart, founds the cluster, and waits for its pods. Unlike the manual, it starts no other pods.
@@ -149,8 +150,14 @@ func (n *namespace) installCurrent() {
 	n.t.Helper()
 	n.run(createSecret)
 	n.run(fmt.Sprintf("helm install quorate %s --set image=%s", chart, currentImage))
+	n.found()
+}
+
+// found runs init, and waits for the pods of the voters and the observers.
+func (n *namespace) found() {
+	n.t.Helper()
 	n.await("kubectl exec quorate-0 -- quorate init", " leads")
-	n.run(fmt.Sprintf("kubectl rollout status statefulset/quorate --timeout %v", patience))
+	n.run(fmt.Sprintf("for set in $(kubectl get statefulsets --output name); do kubectl rollout status $set --timeout %v; done", patience))
 }
 
 // crash keeps a voter down until its pod is deleted, by giving the pod an image that exits.
