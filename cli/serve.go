@@ -66,7 +66,7 @@ The node logs to standard error, or to --log-file. SIGHUP reopens that file and
 reloads --resp-password-file. Exit code 9 means that a restart will not help: the
 node was removed from its cluster; its data directory is outdated, a copy, damaged
 and not repaired, or belongs to another service or cluster; it has --alone and other members;
-or a member runs a release before v0.6.0. The last line of the log says what to do.`,
+or a member runs a release before v0.7.0. The last line of the log says what to do.`,
 		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301 \\\n" +
 			`      --peer 10.0.0.1:7302 --join "10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302" \` + "\n" +
 			"      --secret-file cluster.secret",

@@ -26,9 +26,8 @@ A cluster's level determines which formats its nodes store and send. Restart the
 nodes with the new release, one at a time. Until you run finish, the cluster stays
 at its level and any node can be rolled back to the old release.
 
-A rolling upgrade starts from release v0.6.0 or later. A cluster below level 4 rises to
-that level by itself when a node of this release first leads it. Release v0.6.0
-supports level 4, so you can roll back to it until finish raises the cluster to level 5.`,
+A rolling upgrade starts from release v0.7.0, at level 4 or 5. That release supports both
+levels, so you can roll back to it even after finish.`,
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -399,7 +399,7 @@ var conditions = map[string]func(*watched){
 	},
 	"upgrade_due": func(w *watched) {
 		supported := level.WrittenMin
-		w.startWith(func(_ int, config *node.Config) { platform.Of(config).LevelMax = supported })
+		w.startWith(func(_ int, config *node.Config) { supportLevel(config, supported) })
 		supported = level.Max
 		w.startAgain(1)
 		w.shows("", "needs a newer release on n0, n2")

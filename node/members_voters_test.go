@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/level"
-	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
 )
 
@@ -187,7 +186,7 @@ func TestVoters_RemovalPromotesOneStandby(t *testing.T) {
 func TestVoters_AfterUpgrade(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		supported := level.WrittenMin
-		c := startScaled(t, 3, 6, node.InitOptions{}, func(config *node.Config) { platform.Of(config).LevelMax = supported })
+		c := startScaled(t, 3, 6, node.InitOptions{}, func(config *node.Config) { supportLevel(config, supported) })
 		defer c.close()
 		c.voters(5, 1) // in pairs
 		supported = level.Max

@@ -266,7 +266,7 @@ func TestObserver_WithANewOperation_TellsToUpgradeTheVoters(t *testing.T) {
 
 func TestObserver_ThatIsAway_DelaysNoUpgrade(t *testing.T) {
 	levels, next := slices.Repeat([]int{level.WrittenMin}, 5), level.Max
-	inObserved(t, 3, 2, func(i int, config *node.Config) { platform.Of(config).LevelMax = levels[i] }, func(c *observed) {
+	inObserved(t, 3, 2, func(i int, config *node.Config) { supportLevel(config, levels[i]) }, func(c *observed) {
 		c.stop(4)
 		for i := range 3 {
 			levels[i] = next

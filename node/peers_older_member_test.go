@@ -18,22 +18,32 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
-// olderLevel is the highest level of a pretended release before v0.6.0.
-const olderLevel = level.WrittenMin - 1
+// The highest levels of two pretended releases that are too old for a rolling upgrade. Only the second one could read the log of
+// this release.
+const olderLevel, sameFormats = level.WrittenMin - 1, level.PreviousMax - 1
 
 // mixed is a cluster whose nodes run this release or an older one. Each has the voters in Config.Join.
 type mixed struct {
 	*observed
 	levelMax []int
+	// older is the highest level of the older release.
+	older int
 	// log has the lines of all nodes.
 	log testkit.Buffer
 }
 
-// inMixed runs f in a bubble, with nodes that have not started yet. The nodes after the voters are observers.
+// inMixed is inMixedWith for both older releases.
 func inMixed(t *testing.T, voters, observers int, f func(c *mixed)) {
+	for _, older := range []int{olderLevel, sameFormats} {
+		t.Run(fmt.Sprint("level", older), func(t *testing.T) { inMixedWith(t, older, voters, observers, f) })
+	}
+}
+
+// inMixedWith runs f in a bubble, with nodes that have not started yet. The nodes after the voters are observers.
+func inMixedWith(t *testing.T, older, voters, observers int, f func(c *mixed)) {
 	t.Helper()
 	inBubble(t, func(t *testing.T) {
-		c := &mixed{levelMax: make([]int, voters+observers)}
+		c := &mixed{levelMax: make([]int, voters+observers), older: older}
 		c.observed = newObserved(t, voters, observers, func(i int, config *node.Config) {
 			platform.Of(config).LevelMax = c.levelMax[i]
 			config.Log = slog.New(slog.NewTextHandler(&c.log, nil))
@@ -55,7 +65,7 @@ func (c *mixed) run(levelMax int, nodes ...int) {
 // formOlder forms a cluster of the older release, whose counter hits is 1 on every node.
 func (c *mixed) formOlder(nodes ...int) {
 	c.t.Helper()
-	c.run(olderLevel, nodes...)
+	c.run(c.older, nodes...)
 	c.ready()
 	c.inc(nodes[0], "hits")
 	c.converged()
@@ -82,10 +92,10 @@ func (c *mixed) mustStopBeside(i int, older ...int) {
 	c.t.Helper()
 	text := fmt.Sprint(c.awaitStop(i))
 	isNamed := func(other int) bool { return strings.Contains(text, host(other)+" at "+addr(other)) }
-	if !slices.ContainsFunc(older, isNamed) || !strings.Contains(text, "upgrade to v0.6.0 first, or stop all nodes and upgrade them together") {
+	if !slices.ContainsFunc(older, isNamed) || !strings.Contains(text, "upgrade to v0.7.0 first, or stop all nodes and upgrade them together") {
 		c.t.Errorf("node %d has stopped with: %s", i, text)
 	}
-	if saved := readFile(c.t, c.disks[i], "data/node.json"); strings.Contains(saved, fmt.Sprintf(`"version": %d`, level.WrittenMin)) {
+	if saved := readFile(c.t, c.disks[i], "data/node.json"); strings.Contains(saved, fmt.Sprintf(`"version": %d`, c.older+1)) {
 		c.t.Errorf("node %d has raised its level: %s", i, saved)
 	}
 }
@@ -127,8 +137,8 @@ func TestOlderMember_RollingUpgrade_StopsTheNewNodeAndChangesNothing(t *testing.
 				c.stop(upgraded)
 				c.run(level.Max, upgraded)
 				c.mustStopBeside(upgraded, 0, 1, 2, 3)
-				c.run(olderLevel, upgraded)
-				c.mustServe(olderLevel, 1)
+				c.run(c.older, upgraded)
+				c.mustServe(c.older, 1)
 				if after := c.describe(leader); after != before {
 					c.t.Errorf("the cluster has changed from %s to %s", before, after)
 				}
@@ -138,13 +148,13 @@ func TestOlderMember_RollingUpgrade_StopsTheNewNodeAndChangesNothing(t *testing.
 }
 
 func TestOlderMember_ThatIsAnObserver_StopsANewVoter(t *testing.T) {
-	inMixed(t, 1, 1, func(c *mixed) {
+	inMixedWith(t, olderLevel, 1, 1, func(c *mixed) {
 		c.formOlder(0, 1)
 		c.stop(0)
 		c.run(level.Max, 0)
 		c.mustStopBeside(0, 1)
-		c.run(olderLevel, 0)
-		c.mustServe(olderLevel, 1)
+		c.run(c.older, 0)
+		c.mustServe(c.older, 1)
 	})
 }
 
@@ -160,7 +170,7 @@ func TestOlderMember_ThatAppearsLater_ElectsNoNewNode(t *testing.T) {
 			c.close()
 			c.isolate(0)
 			c.run(level.Max, 0)
-			c.run(olderLevel, 1)
+			c.run(c.older, 1)
 			time.Sleep(10*time.Second + delay)
 			term := c.nodes[1].Status(c.t.Context()).Term
 			c.heal()
@@ -168,8 +178,8 @@ func TestOlderMember_ThatAppearsLater_ElectsNoNewNode(t *testing.T) {
 			if now := c.nodes[1].Status(c.t.Context()).Term; now != term {
 				c.t.Errorf("after %v, the term has risen from %d to %d", delay, term, now)
 			}
-			c.run(olderLevel, 0, 2)
-			c.mustServe(olderLevel, 2)
+			c.run(c.older, 0, 2)
+			c.mustServe(c.older, 2)
 		})
 	}
 }
@@ -192,8 +202,8 @@ func TestOlderMember_ThatLeads_IsNotFollowed(t *testing.T) {
 		if now := n.Status(c.t.Context()).AppliedIndex; now != applied {
 			c.t.Errorf("the new node has applied the entries %d to %d", applied+1, now)
 		}
-		c.run(olderLevel, upgraded)
-		c.mustServe(olderLevel, 2)
+		c.run(c.older, upgraded)
+		c.mustServe(c.older, 2)
 		if after := c.describe(leader); after != before {
 			c.t.Errorf("the cluster has changed from %s to %s", before, after)
 		}
@@ -212,7 +222,7 @@ func TestOlderMember_ThatWasRolledBack_ElectsNoNewNode(t *testing.T) {
 			c.stop(i)
 		}
 		c.isolate(0)
-		c.run(olderLevel, 1, 2)
+		c.run(c.older, 1, 2)
 		time.Sleep(10 * time.Second)
 		term := c.nodes[1].Status(c.t.Context()).Term
 		c.heal()
@@ -220,8 +230,8 @@ func TestOlderMember_ThatWasRolledBack_ElectsNoNewNode(t *testing.T) {
 		if now := c.nodes[1].Status(c.t.Context()).Term; now != term {
 			c.t.Errorf("the term has risen from %d to %d", term, now)
 		}
-		c.run(olderLevel, 0)
-		c.mustServe(olderLevel, 1)
+		c.run(c.older, 0)
+		c.mustServe(c.older, 1)
 	})
 }
 
@@ -236,15 +246,15 @@ func TestOlderMember_EmptyNewNode_DoesNotJoin(t *testing.T) {
 			if after := c.describe(0); after != before {
 				c.t.Errorf("the cluster has changed from %s to %s", before, after)
 			}
-			c.run(olderLevel, 3)
-			c.mustServe(olderLevel, 1)
+			c.run(c.older, 3)
+			c.mustServe(c.older, 1)
 		})
 	}
 }
 
 func TestOlderMember_EmptyNodes_FormNoCluster(t *testing.T) {
 	inMixed(t, 3, 0, func(c *mixed) {
-		c.run(olderLevel, 0, 1)
+		c.run(c.older, 0, 1)
 		c.run(level.Max, 2)
 		c.wantInitError(2, quorate.CodeFailed, "run this release on all first nodes")
 		time.Sleep(10 * time.Second)
@@ -252,9 +262,9 @@ func TestOlderMember_EmptyNodes_FormNoCluster(t *testing.T) {
 			c.t.Errorf("the older nodes have formed cluster %s", formed)
 		}
 		c.stop(2)
-		c.run(olderLevel, 2)
+		c.run(c.older, 2)
 		c.ready()
-		c.mustServe(olderLevel, 0)
+		c.mustServe(c.older, 0)
 	})
 }
 
@@ -267,7 +277,7 @@ func TestOlderMember_EmptyOlderNode_IsRefusedByANewCluster(t *testing.T) {
 		c.ready()
 		before := c.describe(0)
 		c.disks[2] = vfs.NewMem()
-		c.run(olderLevel, 2)
+		c.run(c.older, 2)
 		if err := c.awaitStop(2); !errors.Is(err, level.ErrNewer) {
 			c.t.Errorf("the older node has stopped with: %v", err)
 		}
@@ -279,8 +289,8 @@ func TestOlderMember_EmptyOlderNode_IsRefusedByANewCluster(t *testing.T) {
 }
 
 // Three of five voters are upgraded while all are stopped. The last voter is forgotten, and answers without getting the log.
-func TestOlderMember_AfterTheLevelWasRaised_StopsNobodyButItself(t *testing.T) {
-	inMixed(t, 5, 1, func(c *mixed) {
+func TestOlderMember_AfterTheLevelWasRaised_StopsNobody(t *testing.T) {
+	inMixedWith(t, olderLevel, 5, 1, func(c *mixed) {
 		c.formOlder(0, 1, 2, 3, 4)
 		c.close()
 		c.run(level.Max, 0, 1, 2)
@@ -288,7 +298,7 @@ func TestOlderMember_AfterTheLevelWasRaised_StopsNobodyButItself(t *testing.T) {
 		c.stop(1)
 		c.stop(2)
 		time.Sleep(5 * time.Second) // node 0 no longer leads
-		c.run(olderLevel, 4)
+		c.run(c.older, 4)
 		time.Sleep(10 * time.Second)
 		if count := strings.Count(c.log.String(), `cannot follow a leader of this release: upgrade it"`); count != 1 {
 			c.t.Errorf("the log names the older member %d times, want once:\n%s", count, c.log.String())
@@ -310,12 +320,36 @@ func TestOlderMember_AfterTheLevelWasRaised_StopsNobodyButItself(t *testing.T) {
 
 		c.nodes[4] = older
 		c.heal()
-		if err := c.awaitStop(4); !errors.Is(err, level.ErrNewer) {
-			c.t.Errorf("the older member has stopped with: %v", err)
-		}
-		c.inc(0, "hits")
-		c.run(level.Max, 4)
-		c.mustServe(level.WrittenMin, 2)
+		c.mustLeaveOut(4)
+	})
+}
+
+// mustLeaveOut checks that an older member gets no write, and catches up once it is upgraded.
+func (c *mixed) mustLeaveOut(older int) {
+	c.t.Helper()
+	applied := c.nodes[older].Status(c.t.Context()).AppliedIndex
+	c.inc(0, "hits")
+	time.Sleep(10 * time.Second)
+	if s := c.nodes[older].Status(c.t.Context()); s.AppliedIndex != applied || s.Leader != "" {
+		c.t.Errorf("the older member follows %q, and has applied the entries %d to %d", s.Leader, applied+1, s.AppliedIndex)
+	}
+	c.stop(older)
+	c.run(level.Max, older)
+	c.mustServe(level.WrittenMin, 2)
+}
+
+// The cluster is upgraded with all nodes stopped, and one voter returns with its old release.
+func TestOlderMember_ThatWasForgotten_IsLeftOut(t *testing.T) {
+	inMixed(t, 3, 0, func(c *mixed) {
+		c.formOlder(0, 1, 2)
+		c.close()
+		c.run(level.Max, 0, 1)
+		c.mustServe(level.WrittenMin, 1)
+		c.run(c.older, 2)
+		c.stop(1)
+		c.run(level.Max, 1)
+		time.Sleep(10 * time.Second)
+		c.mustLeaveOut(2)
 	})
 }
 
@@ -323,7 +357,7 @@ func TestOlderMember_OfAnotherCluster_StopsNobody(t *testing.T) {
 	inMixed(t, 3, 0, func(c *mixed) {
 		c.formOlder(0, 1, 2)
 		c.close()
-		c.disks[2], c.levelMax[2] = vfs.NewMem(), olderLevel
+		c.disks[2], c.levelMax[2] = vfs.NewMem(), c.older
 		config := c.config(2)
 		config.Join, config.Alone = nil, true
 		stranger, err := node.Open(c.t.Context(), c.service, config)
@@ -342,7 +376,7 @@ func TestOlderMember_OfAnotherCluster_StopsNobody(t *testing.T) {
 func TestOlderMember_ChangesNoProfile(t *testing.T) {
 	withLiar(t, func(l *liar, c *cluster, ids []string) {
 		relayed := []map[string]any{{"node": ids[2], "start": 1, "peer": addr(2), "name": "changed"}}
-		for _, levelMax := range []int{olderLevel, level.Max} {
+		for _, levelMax := range []int{olderLevel, sameFormats, level.Max} {
 			l.levelMax = levelMax
 			if err := l.say(ids[1], map[string]any{"start": 1, "peer": addr(1), "profiles": relayed}); err != nil {
 				l.Fatal(err)

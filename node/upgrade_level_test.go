@@ -24,6 +24,12 @@ import (
 	"github.com/quorate/quorate/node"
 )
 
+// supportLevel lets a node stand for the release with a highest level, in an upgrade that raises the level from level.WrittenMin.
+func supportLevel(config *node.Config, levelMax int) {
+	p := platform.Of(config)
+	p.LevelMax, p.PeerLevelMin = levelMax, level.WrittenMin
+}
+
 // withReleases makes each node support the level that levels holds for it at its start. Nodes after the third join.
 func withReleases(t *testing.T, levels []int) *cluster { return newClusterOf(t, kv.Service, levels) }
 
@@ -33,7 +39,7 @@ func newClusterOf(t *testing.T, service *quorate.Service, levels []int) *cluster
 	c.service = service
 	c.change = func(i int, config *node.Config) {
 		config.Name, config.Join = host(i), config.Join[:3]
-		platform.Of(config).LevelMax = levels[i]
+		supportLevel(config, levels[i])
 	}
 	for i := range 3 {
 		c.start(i)

@@ -31,6 +31,8 @@ const (
 	UserReplies = 5
 	// Voters is the first level at which the state has the number of voters.
 	Voters = 5
+	// PreviousMax is the highest level that the previous release supports. A node that supports less is too old for a rolling upgrade.
+	PreviousMax = 5
 	// Max is the highest level that this release supports.
 	Max = 5
 )

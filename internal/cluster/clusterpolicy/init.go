@@ -170,7 +170,7 @@ func (n *Node) checkNew(nodes []peerinfo.Answer) error {
 		if text := formerCluster(&a.Info); text != "" {
 			return failed("%s", text)
 		}
-		if a.Waiting == nil || IsTooOld(&a.Info, n.LevelMax) {
+		if a.Waiting == nil || a.LevelMax < n.PeerLevelMin {
 			return failed("the node %s runs a release of Quorate without init: run this release on all first nodes of a new cluster", a.Describe())
 		}
 		for _, b := range nodes[:i] {

@@ -5,7 +5,7 @@
 //	init.go      an operator founds a cluster
 //	leave.go     a member hears that it was removed, or that its cluster continues as another one
 //	survey.go    a member compares itself with the nodes at the addresses that it knows
-//	release.go   a node meets a release before v0.6.0
+//	release.go   a node meets a release that is too old for a rolling upgrade
 //	plan.go      an operator asks for a recovery
 //	recovery.go  the survivors choose the one that continues
 //	rival.go     another cluster has a member at the address of this node
@@ -64,6 +64,8 @@ type Node struct {
 	Stored *datadir.Identity
 	// Members is the newest configuration. While raft has none, it is the initial members, or all profiles if Frozen is true.
 	Members []raftgroup.Member
+	// PeerLevelMin is the lowest LevelMax of a node with which this node may share a cluster.
+	PeerLevelMin int
 	// Started is true once the node takes part in raft.
 	Started bool
 	// Unusable is the damage of the present state of the node.

@@ -7,45 +7,40 @@ import (
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 )
 
-// A leader of this release raises its cluster to level.WrittenMin with its first entry, which no release before v0.6.0 can
-// read. The handshake cannot tell the releases apart, because its version has never changed, but Info.LevelMax does.
+// A rolling upgrade starts from the previous release. An older node would misread calls, and below level.WrittenMin it cannot read
+// the first entry of a leader of this release. The handshake cannot tell the releases apart, because its version has never
+// changed, but Info.LevelMax does.
 //
-//   - Below that level the cluster still belongs to the older members, so the newer node stops. It asks before it starts
-//     raft, and before it joins a cluster.
-//   - An older member may be silent at that time. So a node below that level shares no raft connection with a member until
-//     the member has reported a supported release (see package peers). It can neither win an older member's vote nor
-//     follow an older leader, and stops once it finds the member, unless a majority of the voters is supported.
-//   - Once the cluster has reached that level, an older node stops nobody. It cannot read the log, and stops itself.
+//   - In a cluster that an older member could still run, a node shares no raft connection with a member until the member has
+//     reported a supported release (see package peers). It can neither win an older member's vote nor follow an older leader.
+//   - Such a cluster still belongs to the older members, so a node stops once it finds one, unless a majority of the voters is
+//     supported. It also asks before it joins a cluster, and before it starts raft below level.WrittenMin.
+//   - An older member stops nobody once the cluster has a level that its release does not support.
 
-// IsTooOld reports whether a node runs a release that cannot share a cluster with a release that supports a level.
-func IsTooOld(other *peerinfo.Info, levelMax int) bool {
-	// Only in tests is levelMax itself below level.WrittenMin.
-	return other.LevelMax < level.WrittenMin && levelMax >= level.WrittenMin
-}
-
-// CheckReleases stops a node if an older member answers for a cluster, unless that cluster is known to have reached
-// level.WrittenMin. The node is a member of the cluster, or is about to join it.
-func (n *Node) CheckReleases(cluster string, answers []peerinfo.Answer) (action Action) {
-	if n.Level >= level.WrittenMin {
-		return Action{}
-	}
+// CheckReleases stops a node if an older member answers for a cluster, unless that cluster is known to have a level beyond that
+// member's release. The node is a member of the cluster, or is about to join it.
+func (n *Node) CheckReleases(cluster string, answers []peerinfo.Answer) Action {
+	reached := n.Level
 	for _, a := range answers {
-		switch {
-		case a.Cluster != cluster:
-		case a.Level >= level.WrittenMin: // this node was away when the level was raised
-			return Action{}
-		case IsTooOld(&a.Info, n.LevelMax):
-			action = stopBeside(&a.Info)
+		if a.Cluster == cluster {
+			reached = max(reached, a.Level) // this node may have been away when the level was raised
 		}
 	}
-	return action
+	for _, a := range answers {
+		// The level is compared only from level.WrittenMin on, because the release of level 1 reports none.
+		isLeftBehind := reached >= level.WrittenMin && a.LevelMax < reached
+		if a.Cluster == cluster && a.LevelMax < n.PeerLevelMin && !isLeftBehind {
+			return stopBeside(&a.Info)
+		}
+	}
+	return Action{}
 }
 
 // hasSupportedMajority reports whether a majority of the voters answers, and runs a supported release.
 func (n *Node) hasSupportedMajority(answers []peerinfo.Answer) bool {
 	voters, supported := n.votingMembers(), 0
 	for _, m := range voters {
-		if a := n.answerOf(m, answers); a.Node == m.ID && a.Cluster == n.Cluster && !IsTooOld(&a.Info, n.LevelMax) {
+		if a := n.answerOf(m, answers); a.Node == m.ID && a.Cluster == n.Cluster && a.LevelMax >= n.PeerLevelMin {
 			supported++
 		}
 	}
@@ -54,6 +49,6 @@ func (n *Node) hasSupportedMajority(answers []peerinfo.Answer) bool {
 
 // stopBeside stops a node that has met an older one.
 func stopBeside(older *peerinfo.Info) Action {
-	return stop(fmt.Errorf("the node %s runs a release of Quorate before v0.6.0, which cannot share a cluster with this release: "+
-		"upgrade to v0.6.0 first, or stop all nodes and upgrade them together", older.Describe()))
+	return stop(fmt.Errorf("the node %s runs a release of Quorate before v0.7.0, which cannot share a cluster with this release: "+
+		"upgrade to v0.7.0 first, or stop all nodes and upgrade them together", older.Describe()))
 }

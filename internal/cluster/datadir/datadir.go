@@ -68,9 +68,9 @@ type Dir struct {
 	fs       vfs.FS
 	path     string
 	lock     io.Closer
-	// LevelMax is the highest level that this release supports.
-	LevelMax int
-	saved    atomic.Pointer[Identity]
+	// LevelMax is the highest level that this release supports, and PeerLevelMin the lowest one that another member's release must support.
+	LevelMax, PeerLevelMin int
+	saved                  atomic.Pointer[Identity]
 	// updating is held while Update writes.
 	updating chanmutex.Mutex
 	// known has a *knownFile for each name.
@@ -82,7 +82,7 @@ type Dir struct {
 // unless Open or OpenJournal is called.
 func At(path string, p platform.Platform, log *slog.Logger) *Dir {
 	p.FS = reread.Classify(p.FS, p.FS.PathJoin(path, IdentityFile), p.FS.PathJoin(path, localdata.LogDir, "vote"))
-	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, updating: chanmutex.New()}
+	return &Dir{platform: p, log: log, fs: p.FS, path: path, LevelMax: p.LevelMax, PeerLevelMin: p.PeerLevelMin, updating: chanmutex.New()}
 }
 
 // ErrInUse is wrapped by the error of Lock if the lock has another holder.

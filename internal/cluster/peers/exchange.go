@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -66,8 +65,8 @@ func (e *exchange) learn(info peerinfo.Info) {
 	isOwnCluster := id.Cluster != "" && info.Cluster == id.Cluster
 	var reports []peerinfo.Info
 	if isOwnCluster && info.Node != id.Node {
-		if clusterpolicy.IsTooOld(&info, e.dir.LevelMax) {
-			// A release before v0.6.0 passes profiles on without the fields that it does not know, such as NeverVote,
+		if info.LevelMax < e.dir.PeerLevelMin {
+			// An older release passes profiles on without the fields that it does not know, such as NeverVote,
 			// so nothing in its message is used.
 			e.records.noteTooOld(info.Profile)
 			return

@@ -82,7 +82,7 @@ func (l *localNode) node() *clusterpolicy.Node {
 	id, dismissed := l.dir.Identity(), l.dismissed.Load()
 	n := &clusterpolicy.Node{
 		Info: l.infoOf(id), Settings: l.settings, Stored: id, Members: l.Members(), Started: l.replica.Status().Started,
-		Unusable:  l.replica.Data().Unusable(),
+		Unusable: l.replica.Data().Unusable(), PeerLevelMin: l.dir.PeerLevelMin,
 		Dismissed: dismissed != nil && time.Since(*dismissed) <= removalInterval, Now: l.config.Platform.Now(),
 	}
 	n.Silent, n.Pinging = l.presence.observations()

@@ -22,7 +22,7 @@
 //	startup.go                  the order of the protocols after a start
 //	bootstrap.go, admitter.go   joining a cluster: on the new node, and on the leader
 //	init.go, waiting.go         founding a cluster, and what a new node notes for that
-//	release.go                  members of a release before v0.6.0
+//	release.go                  members that are too old for a rolling upgrade
 //	stored_v010.go              choosing among the converted states of release v0.1.0
 //	removal.go                  telling a removed member
 //	recovery*.go                a new cluster after permanent loss of quorum

@@ -10,14 +10,14 @@ import (
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
-// The level of a cluster is the version of the formats that its members store and send. A leader of this release raises
-// its cluster to level.WrittenMin with its first entry, which no release before v0.6.0 can read. Below that level the
-// cluster may still belong to such older members, and this node must not take it from them. The handshake does not show
-// a node's release, but its peerinfo.Info does. clusterpolicy/release.go has the decisions.
+// Below level.PreviousMax, a cluster may still belong to members that are older than the previous release, and this node must
+// neither take it from them nor share it with them. The handshake does not show a node's release, but its peerinfo.Info does.
+// clusterpolicy/release.go has the decisions.
 //
-// Invariants, while the cluster is below level.WrittenMin:
+// Invariants, while the cluster is below level.PreviousMax:
 //
-//   - A node asks the members before it starts raft and before it joins, and stops if an older member answers.
+//   - A node asks the members before it joins, and stops if an older member answers. Below level.WrittenMin it does so before it
+//     starts raft too, because its first entry as a leader would raise the level.
 //   - An older member may be silent at that time. So a node shares no raft connection with a member until that member
 //     has reported a supported release. The report holds for one start of the member's process, since a restart may
 //     change its release.
@@ -36,7 +36,7 @@ func (e *exchange) checkOwnCluster(ctx context.Context) error {
 // checkClusterOf returns an error if this node must not ask to join the cluster of another node. It asks all members,
 // because Config.Join may name only those that are upgraded.
 func (e *exchange) checkClusterOf(ctx context.Context, in *peerinfo.Info) error {
-	if in.Level >= level.WrittenMin {
+	if in.Level >= level.PreviousMax {
 		return nil
 	}
 	addrs := []string{in.Peer}
@@ -55,11 +55,11 @@ func (e *exchange) checkClusterOf(ctx context.Context, in *peerinfo.Info) error 
 }
 
 // admits reports whether this node may share a raft connection with a member in one of its starts. From
-// level.WrittenMin on it admits an older member too, which has to receive the entry that it cannot read in order to
+// level.PreviousMax on it admits an older member too, which has to receive the entry that it cannot read in order to
 // stop.
 func (r *Roster) admits(member transport.NodeID, start uint64) bool {
-	playsOlderRelease := r.dir.LevelMax < level.WrittenMin // only in tests
-	return r.dir.Level() >= level.WrittenMin || playsOlderRelease || r.records.isSupported(member, start)
+	playsOlderRelease := r.dir.PeerLevelMin == 0 // only in tests
+	return r.dir.Level() >= level.PreviousMax || playsOlderRelease || r.records.isSupported(member, start)
 }
 
 // setSupported notes that a member has reported a supported release.
@@ -75,7 +75,7 @@ func (m *memberRecords) noteTooOld(p peerinfo.Profile) {
 	defer m.mu.Unlock()
 	if record := m.of(p.Node); record.tooOldStart != p.Start {
 		record.tooOldStart = p.Start
-		m.log.Warn("a member runs a release of Quorate before v0.6.0, and cannot follow a leader of this release: upgrade it", "member", p.Title())
+		m.log.Warn("a member runs a release of Quorate before v0.7.0, and cannot follow a leader of this release: upgrade it", "member", p.Title())
 	}
 }
 

@@ -67,7 +67,7 @@ func (p *Protocols) resume(ctx context.Context) error {
 		return err
 	}
 	p.watchDirectory(ctx) // not earlier, because checkMoved writes node.json
-	// The node stops if its cluster still belongs to members of a release before v0.6.0.
+	// The node stops if its cluster still belongs to members of a release that cannot read its log.
 	if err := p.exchange.checkOwnCluster(ctx); err != nil {
 		return err
 	}

@@ -60,10 +60,12 @@ type Platform struct {
 	Followed func()
 	// NodeID is the id of a new data directory, as 16 hex digits. Default: a random one.
 	NodeID string
-	// LevelMax is the highest cluster level that the node supports. Default: level.Max. With level.WrittenMin the
-	// node stands for the previous release. Below that it stands for a release before v0.6.0, which neither
-	// raises the level by itself nor refuses older members.
+	// LevelMax is the highest cluster level that the node supports. Default: level.Max. With a lower one the node stands for an
+	// older release, which refuses no member. Below level.WrittenMin it does not raise the level by itself either.
 	LevelMax int
+	// PeerLevelMin is the lowest LevelMax of a member with which the node shares a cluster. Default: level.PreviousMax. A test of
+	// an upgrade that raises the level lowers it.
+	PeerLevelMin int
 	// AdmitsUnfit lets a new table have types that cannot be stored or ordered faithfully. A test needs that to make the data
 	// that an earlier release has left.
 	AdmitsUnfit bool
@@ -87,6 +89,10 @@ func (p Platform) WithDefaults() Platform {
 		p.SinceBoot = boottime.New()
 	}
 	p.LevelMax = cmp.Or(p.LevelMax, level.Max)
+	p.PeerLevelMin = cmp.Or(p.PeerLevelMin, level.PreviousMax)
+	if p.LevelMax < level.Max {
+		p.PeerLevelMin = 0
+	}
 	return p
 }
 

@@ -22,7 +22,7 @@ const exitPermanent = 9
 // whole, although they are killed while they raise its level and one member is forgotten at first.
 func TestUpgrade_FromAnOlderRelease(t *testing.T) {
 	testkit.ForReleases(t, 1, func(t *testing.T, r testkit.Release) {
-		if r.Level >= level.WrittenMin {
+		if r.Level >= level.PreviousMax {
 			t.Skip("its nodes can share a cluster with this release")
 		}
 		old := r.Program(t)
@@ -31,7 +31,7 @@ func TestUpgrade_FromAnOlderRelease(t *testing.T) {
 		load.progress()
 		formedAt := max(c.currentStatus(0).Level, 1)
 
-		const advice = "upgrade to v0.6.0 first"
+		const advice = "upgrade to v0.7.0 first"
 		c.stop(0)
 		load.progress()
 		c.mustRefuse(exec.Command(binary, c.nodes[0].config.args()...), exitPermanent, advice)

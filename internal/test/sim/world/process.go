@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memnet"
 	"github.com/quorate/quorate/internal/test/sim/disk"
@@ -179,7 +180,7 @@ func (w *World) Config(p *Machine, d *disk.Disk, h *memnet.Host) node.Config {
 	return platform.With(config, platform.Platform{
 		FS: d, Now: p.Clock.now, SinceBoot: p.Clock.sinceBoot, SegmentBytes: w.Plan.SegmentBytes, MemtableBytes: w.Plan.MemtableBytes,
 		LevelMax: p.levelMax(), Window: w.Plan.Window, Spacing: min(plan.WindowSpacing, w.Plan.Links.Delay/4), Followed: w.Stats.countFollower,
-		AlwaysCold: draw.Pick(draw.Source(w.Plan.Seed, "cold"), false, true), NodeID: p.nextID(),
+		AlwaysCold: draw.Pick(draw.Source(w.Plan.Seed, "cold"), false, true), NodeID: p.nextID(), PeerLevelMin: level.WrittenMin,
 	})
 }
 
