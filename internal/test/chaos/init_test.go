@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -94,46 +93,4 @@ func (c *cluster) interruptInit(victims []int) (begun string) {
 		c.start(i)
 	}
 	return begun
-}
-
-// Empty nodes of v0.6.0 found a cluster once all nodes in --join agree. A waiting node of this release never agrees, and init
-// refuses until all first nodes run this release.
-func TestInit_BesideEmptyNodesWithoutInit(t *testing.T) {
-	old := testkit.ReleaseNamed(t, "v0.6.0").Program(t)
-	for _, oldNodes := range [][]int{{0}, {1, 2}} {
-		t.Run(fmt.Sprint("old=", oldNodes), func(t *testing.T) {
-			t.Parallel()
-			c := prepareCluster(t, settings{resp: true})
-			for _, i := range oldNodes {
-				c.nodes[i].program = old
-			}
-			for i := range c.nodes {
-				c.start(i)
-			}
-			current := (oldNodes[len(oldNodes)-1] + 1) % clusterSize
-			for _, i := range oldNodes {
-				// That line follows 25 rounds of asking, and the nodes of v0.6.0 need three to agree.
-				testkit.WaitFor(t, fmt.Sprintf("node %d has asked all others in vain", i), func() error {
-					if log := c.nodes[i].proc.Tail(); !strings.Contains(log, "does not see all members yet") {
-						return fmt.Errorf("its log is %s", log)
-					}
-					return nil
-				})
-			}
-			c.mustRefuse(c.commandAt(current, "init"), 1, "run this release on all first nodes")
-			c.mustRefuse(c.commandAt(oldNodes[0], "init"), 1, "older release")
-			for i := range c.nodes {
-				if id := c.storedCluster(i); id != "" {
-					t.Fatalf("node %d is in the cluster %s", i, id)
-				}
-			}
-			for _, i := range oldNodes {
-				c.stop(i)
-				c.nodes[i].program = binary
-				c.start(i)
-			}
-			c.mustRun(binary, "init")
-			c.awaitRoles()
-		})
-	}
 }

@@ -54,7 +54,7 @@ func live(t *testing.T, program string, release testkit.Release) *lived {
 	l := &lived{cluster: c, test: t, waitsForArchive: release.Name == "v0.4.0"}
 	l.scriptRunner = scriptRunner{on: c, program: program, variables: make(map[string]string)}
 	l.configure(release.Name == "" || release.HasObservers())
-	l.needsInit = release.Name == "" // the releases up to v0.6.0 have no init
+	l.needsInit = hasInit(t, program)
 	l.startAndAwaitBackup()
 	for _, line := range readScript(t, "testdata/depot/life.txt") {
 		switch line.text {

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
@@ -20,11 +19,7 @@ func shareHistory(t *testing.T, founder testkit.Release, clusterLevel int) {
 	c := newPreviousCluster(t, founder, clusterLevel, settings{})
 	backup := filepath.Join(c.dir, "state.qbk")
 	c.mustRun(old, "inc", "hits")
-	var largeKeys []string
-	if clusterLevel >= testkit.LevelOfLargeRows {
-		largeKeys = []string{"large"}
-		c.putLarge(old, largeKeys[0])
-	}
+	c.putLarge(old, "large")
 	c.mustRun(old, "backup", backup)
 	c.killAll()
 	c.must(os.RemoveAll(c.nodes[0].config.Dir))
@@ -47,9 +42,9 @@ func shareHistory(t *testing.T, founder testkit.Release, clusterLevel int) {
 		if got := c.mustRun(old, "inc", "hits"); got != want {
 			t.Errorf("the counter is %s, want %s", got, want)
 		}
-		c.mustHaveLarge(old, largeKeys...)
+		c.mustHaveLarge(old, "large")
 		c.waitConverged()
-		c.mustBeAtLevel(1, max(clusterLevel, level.WrittenMin))
+		c.mustBeAtLevel(1, clusterLevel)
 		s, err := c.status(0, "")
 		c.must(err)
 		if s.AppliedIndex < max(index+1000, 1<<50) {

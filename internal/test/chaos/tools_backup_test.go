@@ -33,7 +33,7 @@ func restoredAlone(t *testing.T, program, file string, env ...string) *cluster {
 	return c
 }
 
-// newUpgradedCluster starts nodes of this release in a cluster that the previous release has formed. Its upgrade is not finished.
+// newUpgradedCluster starts nodes of this release in a cluster that the previous release has formed.
 func newUpgradedCluster(t *testing.T, env ...string) *cluster {
 	t.Helper()
 	c := newCluster(t, settings{program: testkit.PreviousRelease(t).Program(t), env: env, resp: true})
@@ -41,7 +41,7 @@ func newUpgradedCluster(t *testing.T, env ...string) *cluster {
 	return c
 }
 
-// Until the upgrade is finished, the backup command of the previous release writes a file that both releases restore whole.
+// The backup command of the previous release writes a file that both releases restore whole.
 func TestTools_Backup_RestoresWhole(t *testing.T) {
 	c := newUpgradedCluster(t)
 	c.mustRun(binary, "inc", "hits", "--id", "first")
@@ -54,7 +54,7 @@ func TestTools_Backup_RestoresWhole(t *testing.T) {
 	c.mustRun(old, "backup", file)
 	for _, program := range []string{binary, old} {
 		again := restoredAlone(t, program, file)
-		again.mustBeAtLevel(0, level.WrittenMin)
+		again.mustBeAtLevel(0, level.PreviousMax)
 		again.mustRun(old, "inc", "hits", "--id", "first")
 		again.mustRun(old, "inc", "hits", "--id", `"quoted"`)
 		if got := again.mustRun(binary, "lease.holders", "door"); got != holders {

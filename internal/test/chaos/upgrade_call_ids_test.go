@@ -13,12 +13,11 @@ import (
 	"github.com/quorate/quorate/internal/test/testkit"
 )
 
-// A call of a user on v0.6.0 is retried after the upgrade, a rollback, the finish and a restore. From the finish on, its id is
+// A call of a user at level 4 is retried after the upgrade, a rollback, the finish and a restore. From the finish on, its id is
 // free for another user.
 func TestUpgrade_CallIDsBelongToUsersAfterTheFinish(t *testing.T) {
-	release := testkit.PreviousRelease(t)
-	old := release.Program(t)
-	c := newCluster(t, settings{program: old, resp: true})
+	old := testkit.PreviousRelease(t).Program(t)
+	c := newPreviousCluster(t, testkit.FounderAt(t, level.WrittenMin), level.WrittenMin, settings{})
 	logins := map[string][]string{}
 	for _, name := range []string{"ann", "bob"} {
 		password, err := c.command(old, "users", "set", name, "on ~* +@all", "--generate-password").Output()
@@ -43,7 +42,7 @@ func TestUpgrade_CallIDsBelongToUsersAfterTheFinish(t *testing.T) {
 	mustGet(c, "ann", "first", 1)
 	mustGet(c, "bob", "second", 2)
 	c.mustRefuse(c.command(binary, inc("bob", "first")...), 1, "belongs to another call")
-	c.mustBeAtLevel(0, release.Level)
+	c.mustBeAtLevel(0, level.WrittenMin)
 	c.restartAll(old)
 	mustGet(c, "bob", "second", 2)
 
@@ -61,11 +60,5 @@ func TestUpgrade_CallIDsBelongToUsersAfterTheFinish(t *testing.T) {
 	backup := filepath.Join(c.dir, "state.qbk")
 	c.mustRun(binary, "backup", backup)
 	mustKnowAll(restoredAlone(t, binary, backup))
-
-	// The previous release cannot verify a backup of the new level, and must not pretend to have made one.
-	refused := filepath.Join(c.dir, "refused.qbk")
-	c.mustRefuse(c.command(old, "backup", refused), 1, "newer")
-	if _, err := os.Stat(refused); err == nil {
-		t.Error("the refused backup has left a file")
-	}
+	mustKnowAll(restoredAlone(t, old, backup))
 }

@@ -152,7 +152,7 @@ func (l *increments) mustCount(program string) {
 }
 
 // Three nodes of the previous release are upgraded, rolled back and upgraded again under load. No call fails or counts twice.
-// From level 3 on, leaders of both releases send large values to the other release, in log entries and in snapshots.
+// Leaders of both releases send large values to the other release, in log entries and in snapshots.
 func TestUpgrade_FromThePreviousRelease(t *testing.T) {
 	testkit.ForLevels(t, func(t *testing.T, founder testkit.Release, clusterLevel int) {
 		old := testkit.PreviousRelease(t).Program(t)
@@ -171,13 +171,11 @@ func TestUpgrade_FromThePreviousRelease(t *testing.T) {
 		}
 		install := func(i int, program string) {
 			t.Helper()
-			if clusterLevel >= testkit.LevelOfLargeRows {
-				key := fmt.Sprint("large", len(largeKeys))
-				c.putLarge(old, key)
-				largeKeys = append(largeKeys, key)
-			}
+			key := fmt.Sprint("large", len(largeKeys))
+			c.putLarge(old, key)
+			largeKeys = append(largeKeys, key)
 			load.install(i, program)
-			c.mustBeAtLevel(i, max(clusterLevel, level.WrittenMin))
+			c.mustBeAtLevel(i, clusterLevel)
 			c.mustHaveLarge(old, largeKeys...)
 			putAndRetry()
 		}
@@ -197,22 +195,22 @@ func TestUpgrade_FromThePreviousRelease(t *testing.T) {
 	})
 }
 
-// A follower of this release changes no level by itself. Beside it, both releases refuse a finish, because it supports a higher level.
+// Either release finishes the upgrade of a cluster in which both run, and nodes can still be rolled back.
 func TestUpgrade_FinishBesideThePreviousRelease(t *testing.T) {
-	previous, founder := testkit.PreviousRelease(t), testkit.ReleaseNamed(t, "v0.3.0")
-	old := previous.Program(t)
-	c := newPreviousCluster(t, founder, founder.Level, settings{election: time.Second})
-	load := c.startIncrements()
-	upgraded := c.follower()
-	c.restartWith(upgraded, binary)
-	load.progress()
-	c.mustBeAtLevel(upgraded, founder.Level)
-	for i := range c.nodes {
-		c.mustRefuse(c.commandAt(i, "upgrade", "finish"), 1, "needs a newer release")
+	old := testkit.PreviousRelease(t).Program(t)
+	for name, leader := range map[string]int{"this release leads": 0, "the previous release leads": 1} {
+		t.Run(name, func(t *testing.T) {
+			c := newPreviousCluster(t, testkit.FounderAt(t, level.WrittenMin), level.WrittenMin, settings{election: time.Second})
+			load := c.startIncrements()
+			load.install(0, binary)
+			c.mustBeAtLevel(0, level.WrittenMin)
+			c.mustRun(binary, "members", "make-leader", c.nodes[leader].config.Peer)
+			c.mustRun(binary, "upgrade", "finish")
+			load.install(0, old)
+			load.stop()
+			c.waitConverged()
+			c.mustBeAtLevel(0, level.Max)
+			load.mustCount(old)
+		})
 	}
-	load.progress()
-	load.stop()
-	c.waitConverged()
-	c.mustBeAtLevel(upgraded, founder.Level)
-	load.mustCount(old)
 }

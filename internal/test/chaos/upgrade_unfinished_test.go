@@ -53,7 +53,7 @@ func TestUpgrade_WithUnfinishedWork(t *testing.T) {
 		}
 		c.restartAll(old, migrateSlowly)
 		s.checkMigrating(c)
-		s.checkCopies(t, c, old, current, nil)
+		s.checkCopies(t, c, old, current)
 
 		taken := c.callUntilAnswered(call{path: "/adjust", body: `{"by":-1}`, id: "take", wait: testkit.Timeout})
 		load := c.startIncrements()
@@ -85,7 +85,7 @@ func (s *shop) rollOutAndBack(t *testing.T, load *increments, old, current strin
 	s.run(c, "lease.acquire broken "+s.run(c, "lease.open 1h"))
 	c.mustRun(current, "lease.break", "broken")
 	c.mustRun(current, "lease.acquire", "kept", s.holder, "--hold-min", "1h", "--host", "web1")
-	s.checkCopies(t, c, current, old, c.withoutDecodedRows)
+	s.checkCopies(t, c, current, old)
 	load.install(0, old)
 	s.checkMigrating(c)
 	c.restartAll(old, migrateSlowly)
@@ -209,9 +209,8 @@ func (s *shop) checkFinished(c *cluster) {
 	}
 }
 
-// checkCopies restores, with one program, the backup and the rows that another program writes. step is the changelog's edit of
-// the rows for that reader, or nil.
-func (s *shop) checkCopies(t *testing.T, c *cluster, writer, reader string, step func(rows []byte) []byte) {
+// checkCopies restores, with one program, the backup and the rows that another program writes.
+func (s *shop) checkCopies(t *testing.T, c *cluster, writer, reader string) {
 	t.Helper()
 	backup, rows := filepath.Join(t.TempDir(), "state.qbk"), filepath.Join(t.TempDir(), "rows.jsonl")
 	c.mustRun(writer, "backup", backup)
@@ -219,9 +218,6 @@ func (s *shop) checkCopies(t *testing.T, c *cluster, writer, reader string, step
 	export.Env, export.Stderr = []string{migrateQuickly}, t.Output()
 	lines, err := export.Output()
 	c.must(err)
-	if step != nil {
-		lines = step(lines)
-	}
 	c.must(os.WriteFile(rows, lines, 0o600))
 	for _, file := range []string{backup, rows} {
 		again := restoredAlone(t, reader, file, migrateQuickly)

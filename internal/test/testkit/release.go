@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/quorate/quorate/internal/base/level"
 )
 
 //go:embed releases.txt
@@ -21,6 +23,8 @@ type Release struct {
 	Name, Commit string
 	// Level is the highest cluster level that the release supports. It is 0 for v0.1.0, which has no levels.
 	Level int
+	// isFounder is true if FounderAt has chosen an older release. Its program is then built at the full size too.
+	isFounder bool
 }
 
 func parseReleases(table string) (all []Release, err error) {
@@ -34,7 +38,7 @@ func parseReleases(table string) (all []Release, err error) {
 			return nil, fmt.Errorf("releases.txt: %q is not a name, a full commit hash and a level", line)
 		}
 		level, _ := strconv.Atoi(fields[3]) // it has only digits
-		all = append(all, Release{fields[1], fields[2], level})
+		all = append(all, Release{Name: fields[1], Commit: fields[2], Level: level})
 	}
 	return all, nil
 }
@@ -74,19 +78,25 @@ func (r Release) HasObservers() bool {
 	return !slices.Contains([]string{"v0.1.0", "v0.2.0", "v0.3.0", "v0.4.0"}, r.Name)
 }
 
-// ForLevels runs a subtest for each cluster level at which the previous release may run. founder is the newest release
+// ForLevels runs a subtest for each cluster level from which a rolling upgrade may start. founder is the newest release
 // that forms a cluster at that level, with EnvAt. Such a cluster keeps its level until its upgrade is finished.
 func ForLevels(t *testing.T, test func(t *testing.T, founder Release, level int)) {
 	t.Helper()
-	for level := 1; level <= PreviousRelease(t).Level; level++ {
-		var founder Release
-		for _, r := range Releases(t) {
-			if r.Level == level {
-				founder = r
-			}
-		}
-		t.Run(fmt.Sprint("level", level), func(t *testing.T) { test(t, founder, level) })
+	for at := level.WrittenMin; at <= PreviousRelease(t).Level; at++ {
+		t.Run(fmt.Sprint("level", at), func(t *testing.T) { test(t, FounderAt(t, at), at) })
 	}
+}
+
+// FounderAt returns the newest release that forms a cluster at a level.
+func FounderAt(t testing.TB, level int) (founder Release) {
+	t.Helper()
+	for _, r := range Releases(t) {
+		if r.Level == level {
+			founder = r
+		}
+	}
+	founder.isFounder = founder != PreviousRelease(t)
+	return founder
 }
 
 // SizeLimitAt returns the size limit of the nodes in a test of a cluster level. 0 stands for the default limit.

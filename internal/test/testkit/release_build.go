@@ -10,7 +10,7 @@ import (
 
 // Program returns the path of the release's quorate program. It is built from git history and kept in the user's
 // cache directory, since it never changes. Program skips the test in the small size, and for a release before the
-// previous one unless the size is soak.
+// previous one unless the size is soak or FounderAt has returned it.
 func (r Release) Program(t testing.TB) string {
 	t.Helper()
 	source := r.Source(t)
@@ -56,7 +56,7 @@ func Executable(name string) string {
 func (r Release) Source(t testing.TB) string {
 	t.Helper()
 	Long(t)
-	if r != PreviousRelease(t) && !Soaking() {
+	if r != PreviousRelease(t) && !r.isFounder && !Soaking() {
 		t.Skipf("the tests with %s run with -tags=long,soak", r.Name)
 	}
 	cache, err := os.UserCacheDir()

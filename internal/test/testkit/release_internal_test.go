@@ -9,7 +9,7 @@ import (
 func TestParseReleases(t *testing.T) {
 	hash := strings.Repeat("a", 40)
 	got, err := parseReleases("# a comment\r\n\r\nv1.2.3\t" + hash + "  4 ")
-	if want := []Release{{"v1.2.3", hash, 4}}; err != nil || !slices.Equal(got, want) {
+	if want := []Release{{Name: "v1.2.3", Commit: hash, Level: 4}}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v and %v, want %v", got, err, want)
 	}
 	for _, line := range []string{"v1.2.3 aaaaaaa 4", "v1.2.3 " + hash, "1.2.3 " + hash + " 4"} {
