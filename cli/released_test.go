@@ -44,7 +44,8 @@ import (
 //	raw.jsonl   the raw keys that it stored, if any, as backup rows prints them
 //	stored.zip  its data directory after kill -9, a backup, regular backups with their log, and both exports
 //
-// Package migrate has the data of v0.1.0. TestReleased_Record says how to add a recording.
+// Package migrate has the data of v0.1.0, and internal/test/recorded the clusters of a user's service.
+// TestReleased_Record says how to add a recording.
 type recording struct {
 	name, release string
 	level         int
@@ -62,6 +63,8 @@ var recordings = []recording{
 	{name: "v0.6.0", release: "v0.6.0", level: 4},
 	{name: "v0.6.0-unfinished", release: "v0.6.0", level: 2, founder: "v0.5.0"},
 	{name: "v0.6.0-plain", release: "v0.6.0", level: 4, plainBackup: true},
+	{name: "v0.7.0", release: "v0.7.0", level: 5},
+	{name: "v0.7.0-unfinished", release: "v0.7.0", level: 4, founder: "v0.6.0"},
 }
 
 func (r recording) file(name string) string {
