@@ -81,7 +81,7 @@ func NewRoutes(mux *http.ServeMux, on quorate.Executor) *Routes {
 // front has set that header.
 //
 // The route sets its own deadlines, whatever the timeouts of the server are, unless a middleware wraps the ResponseWriter in a
-// type without Unwrap.
+// type without Unwrap. A wait or a feed then ends before the server's WriteTimeout.
 //
 // It refuses pages of other origins, unless server.ServeHandler trusts the origin, or a handler in front has set
 // Access-Control-Allow-Origin. For a POST without the content type application/json, that header must name the origin of the

@@ -69,7 +69,7 @@ func (d *declaredWatch) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	ctx := acl.WithOrigin(quorate.WithCaller(r.Context(), caller), originOf(r, caller))
-	stream := watchStream{w: w, r: r.WithContext(ctx), log: s.config.Log, blamed: &s.blamed, feeds: s.feeds}
+	stream := watchStream{w: w, r: r.WithContext(ctx), wrapperLog: s.wrappers, feeds: s.feeds}
 	stream.bounds, stream.after, stream.ownParameters = bounds, d.after, d.prepare != nil
 	stream.serve(s.config.Executor, d.table)
 }

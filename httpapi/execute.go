@@ -143,8 +143,10 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request, e endpoint, memory 
 		return call, reply, err
 	}
 	if wait > 0 {
+		if limit := s.wrappers.extendDeadlines(w, r, wait+responseTimeout); limit > 0 {
+			wait = min(wait, limit)
+		}
 		raw.Wait = &core.Wait{Max: wait, Patience: timeout}
-		outlast(w, wait)
 		var release func()
 		ctx, release = s.member.EndWaitsWith(ctx, s.closing) // Shutdown does not wait for a change
 		defer release()

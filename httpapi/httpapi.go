@@ -164,8 +164,8 @@ type Server struct {
 	upkeepMemory *share.Pool
 	// feeds has the memory of watches.
 	feeds *nodeinfo.Feeds
-	// blamed is watchStream.blamed.
-	blamed sync.Map
+	// wrappers is Config.Log, for the faults of middleware.
+	wrappers wrapperLog
 	// hashes, pages and verifications limit the content hashes, the pages of tables and the verifications in progress.
 	hashes, pages, verifications slots
 	// lists limits the lists of rows in progress.
@@ -215,6 +215,7 @@ func newServer(config Config) *Server {
 		buffers:      sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:       share.NewPool(member.Memory.Calls()),
 		feeds:        nodeinfo.FindFeeds(config.Executor),
+		wrappers:     wrapperLog{config.Log, new(sync.Map)},
 		upkeepMemory: share.NewPool(member.Memory.Upkeep()),
 	}
 }

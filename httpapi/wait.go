@@ -22,11 +22,3 @@ func readWait(h http.Header) (time.Duration, error) {
 	}
 	return wait, nil
 }
-
-// outlast keeps the server from ending a request during its wait. The body must have been read. A server of the
-// user's own may not support deadlines.
-func outlast(w http.ResponseWriter, wait time.Duration) {
-	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Time{})
-	_ = control.SetWriteDeadline(time.Now().Add(wait + responseTimeout))
-}

@@ -8,11 +8,9 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -46,15 +44,13 @@ import (
 // A response that follows changes must be flushed. If a middleware has wrapped w in a type with neither Unwrap nor Flush, the
 // request fails with the status 500, and the default logger of package slog names that type.
 func ServeWatch[K, V any](w http.ResponseWriter, r *http.Request, on quorate.Executor, table quorate.Table[K, V], show func(K) bool, bounds ...quorate.Bound[K]) {
-	stream := watchStream{w: w, r: r, ownParameters: true, log: slog.Default(), blamed: &blamedInDefaultLog, feeds: nodeinfo.FindFeeds(on), bounds: bridge.Bounds(bounds)}
+	stream := watchStream{w: w, r: r, ownParameters: true, feeds: nodeinfo.FindFeeds(on), bounds: bridge.Bounds(bounds)}
+	stream.wrapperLog = wrapperLog{slog.Default(), &namedInDefaultLog}
 	if show != nil {
 		stream.showKey = func(key any) bool { return show(*key.(*K)) }
 	}
 	stream.serve(on, bridge.Table(table))
 }
-
-// blamedInDefaultLog is watchStream.blamed for ServeWatch.
-var blamedInDefaultLog sync.Map
 
 // addWatches adds the routes of the tables that the service publishes. Other routes keep their paths.
 func (s *Server) addWatches(mux *http.ServeMux) {
@@ -78,7 +74,7 @@ func (s *Server) addWatches(mux *http.ServeMux) {
 // addWatch adds the routes of a watch, each with a suffix.
 func (s *Server) addWatch(mux *http.ServeMux, op *quorate.Operation, suffix string) {
 	handler := untilShutdown(s.closing, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		stream := watchStream{w: w, r: r, log: s.config.Log, blamed: &s.blamed, feeds: s.feeds}
+		stream := watchStream{w: w, r: r, wrapperLog: s.wrappers, feeds: s.feeds}
 		stream.serve(s.config.Executor, bridge.Operation(op).Watched())
 	}))
 	for _, path := range []string{watchPath(op), strings.ToLower(watchPath(op)), pathOf(op)} {
@@ -92,12 +88,10 @@ func watchPath(op *quorate.Operation) string { return "/v1/" + op.Name() }
 
 // watchStream is the response to one request for a watch.
 type watchStream struct {
-	w   http.ResponseWriter
-	r   *http.Request
-	log *slog.Logger
-	// blamed is the set of the reflect.Type of each ResponseWriter that log has named as unable to flush.
-	blamed *sync.Map
-	feeds  *nodeinfo.Feeds
+	w http.ResponseWriter
+	r *http.Request
+	wrapperLog
+	feeds *nodeinfo.Feeds
 	// bounds limits the keys, whatever the request asks for.
 	bounds []core.Bound
 	// after is where the watch begins unless the request says so: 0 for all rows, or quorate.FromNow.
@@ -121,15 +115,16 @@ func (s *watchStream) serve(on quorate.Executor, table *core.Table) {
 	s.events = acceptsEvents(r)
 	s.endless = watch.Follow && r.Method != http.MethodHead
 	if wrapper := httpserver.Unflushable(s.w); s.endless && wrapper != nil {
-		s.blame(wrapper)
+		s.cannotFlush(r, wrapper)
 		s.fail(errUnflushable)
 		return
 	}
-	// The server would end the request at its deadline for reading. One of the user's own may have none.
-	_ = http.NewResponseController(s.w).SetReadDeadline(time.Time{})
 	// The node ends the watch when a stop begins, but a Go client as the Executor does not.
 	ctx, cancel := stopsignal.Until(r.Context())
 	defer cancel()
+	if limit := s.extendDeadlines(s.w, r, responseTimeout); limit > 0 {
+		defer time.AfterFunc(limit, cancel).Stop()
+	}
 	defer hurryAfter(ctx, s.w)()
 	memory := s.feeds.Memory.Account(cmp.Or(quorate.CallerOf(r.Context()), share.Host(r.RemoteAddr)))
 	steps := &watchSteps{Executor: on, origin: acl.OriginOf(r.Context()), memory: memory, turns: s.feeds.Turns}
@@ -172,15 +167,6 @@ func hurryAfter(ctx context.Context, w http.ResponseWriter) (stop func()) {
 }
 
 var errUnflushable = quorate.Errorf(quorate.CodeInternal, "this server cannot send a feed, because a middleware keeps it from flushing; see its log")
-
-// blame logs a ResponseWriter that cannot flush, once for each type.
-func (s *watchStream) blame(wrapper http.ResponseWriter) {
-	kind := reflect.TypeOf(wrapper)
-	if _, logged := s.blamed.LoadOrStore(kind, true); !logged {
-		s.log.Error("a feed cannot be flushed through a middleware: give its ResponseWriter the method Unwrap() http.ResponseWriter, "+
-			"or serve feeds outside that middleware", "writer", kind.String(), "path", s.r.URL.Path)
-	}
-}
 
 // readWatch sets what a request asks for.
 func readWatch(r *http.Request, watch *watchstep.JSONWatch, ownParameters bool) error {
@@ -248,7 +234,7 @@ func (s *watchStream) write(text []byte) bool {
 	}
 	// A wrapper has a method to flush, but says only now that it cannot.
 	if s.endless {
-		s.blame(s.w)
+		s.cannotFlush(s.r, s.w)
 	}
 	return !s.endless
 }
