@@ -12,6 +12,7 @@ updates:
       - /examples/etcd/check
       - /examples/grpc
       - /examples/reference
+      - /examples/routers
       - /examples/tracing
       - /tools
     schedule:

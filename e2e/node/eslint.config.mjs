@@ -13,4 +13,5 @@ export default [
       globals: readonly("btoa", "Buffer", "console", "document", "fetch", "localStorage", "navigator", "performance", "process", "sessionStorage", "setTimeout", "URL"),
     },
   },
+  { files: ["e2e/node/*.mjs"], rules: { "no-undef": "off" } }, // tsc checks names
 ];
