@@ -3,8 +3,10 @@ package quorate
 import (
 	"context"
 	"iter"
+	"reflect"
 
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // Go compiles a generic function in each package that uses it, once for each type. So the typed methods only move keys and
@@ -161,6 +163,11 @@ func typedChanges[K, V any](feed core.ChangeFeed) iter.Seq2[Changes[K, V], error
 func resultOf[R any](h *core.Handle, result R, err error) (Value, error) {
 	if err != nil {
 		return Value{}, h.Failure(err)
+	}
+	if gotype.HasDates(reflect.TypeFor[R]()) {
+		if err := core.CheckResultDates(result); err != nil {
+			return Value{}, err
+		}
 	}
 	return valueFrom(result, h.ResultMax())
 }

@@ -69,12 +69,6 @@ func TestOpen_NewUnfitType_IsRefused(t *testing.T) {
 		{[]quorate.Part{numbers, quorate.NewTable[net.IP, bool]("t")}, "use netip.Addr"},
 		{[]quorate.Part{numbers, quorate.NewTable[hostKey, bool]("t")}, "use netip.Addr"},
 		{[]quorate.Part{numbers, withIndexKey[hostKey]()}, `index "x"`},
-		{[]quorate.Part{numbers, quorate.NewTable[bidPrice, bool]("t")}, "10 comes before 9"},
-		{[]quorate.Part{numbers, withIndexKey[bidPrice]()}, "10 comes before 9"},
-		{[]quorate.Part{numbers, quorate.NewTable[dueDate, bool]("t")}, "time zone"},
-		{[]quorate.Part{numbers, quorate.NewTable[string, map[string]invoice]("t")}, "time zone"},
-		{[]quorate.Part{quorate.NewTable[string, invoice]("numbers")}, "time zone"}, // an appended field
-		{[]quorate.Part{quorate.Migrate(numbers, func(string, int64) (d dueDate) { return d })}, "time zone"},
 		{[]quorate.Part{quorate.Move(numbers, quorate.NewTable[net.IP, int64]("t"), func(string, int64) (net.IP, int64) { return nil, 0 }, nil)}, "use netip.Addr"},
 	}
 	inBubble(t, func(t *testing.T) {
@@ -118,7 +112,7 @@ func newUnfitTables() (u unfitTables) {
 
 func (u unfitTables) fill(tx *quorate.Tx) error {
 	u.banned.Put(tx, bannedIP, true)
-	u.due.Put(tx, "rent", rentDue)
+	u.due.Put(tx, "rent", dueDate{rentDue.UTC()})
 	return nil
 }
 
@@ -202,22 +196,58 @@ func (dueEcho) Read(*quorate.View) (bool, error) { return true, nil }
 
 type dueList struct{}
 
-func (dueList) Read(*quorate.View) ([]invoice, error) { return nil, nil }
+func (dueList) Read(*quorate.View) ([]invoice, error) {
+	return []invoice{{Due: []*dueDate{&rentDue}}}, nil
+}
 
-func TestDefine_DateThatNeedsItsZone_IsRefusedUnlessStored(t *testing.T) {
-	refusal := func(parts ...quorate.Part) (p any) {
-		defer func() { p = recover() }()
-		quorate.Define("dates", parts...)
-		return nil
+func TestDate_ThatNeedsItsZone_IsRefusedUnlessItsTableIsOlder(t *testing.T) {
+	const moved = `would come back as "2027-02-28"`
+	type withDue struct {
+		Number int64
+		Due    dueDate
 	}
-	for _, op := range []quorate.Operation{quorate.Read[dueEcho]("OP", ""), quorate.Read[dueList]("OP", "")} {
-		if got := refusal(quorate.NewTable[string, bool]("t"), op); !strings.Contains(fmt.Sprint(got), "time zone") {
-			t.Errorf("Define ends with %v", got)
+	inBubble(t, func(t *testing.T) {
+		// The record of a plain time lacks the mark of a checked date, as every record of release v0.7.0 does.
+		old, numbers := quorate.NewTable[string, struct{ Time time.Time }]("old"), quorate.NewTable[string, int64]("appended")
+		c := purseCluster{censusCluster: startCensus(t, quorate.Define("dates", old, numbers))}
+		defer c.close()
+		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error { numbers.Put(tx, "a", 1); return nil }))
+		older, fresh, appended := quorate.NewTable[string, dueDate]("old"), quorate.NewTable[dueDate, bool]("new"), quorate.NewTable[string, withDue]("appended")
+		service := quorate.Define("dates", older, fresh, appended, quorate.Read[dueEcho]("ECHO", ""), quorate.Read[dueList]("LIST", ""))
+		for range 2 { // the second leader finds the record of the first
+			c.replace(0, service)
+			update := func(put func(*quorate.Tx)) error {
+				return c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error { put(tx); return nil })
+			}
+			c.must(update(func(tx *quorate.Tx) { older.Put(tx, "rent", rentDue) }))
+			mustSay(t, update(func(tx *quorate.Tx) { fresh.Put(tx, rentDue, true) }), moved)
+			mustSay(t, update(func(tx *quorate.Tx) { appended.Put(tx, "rent", withDue{1, rentDue}) }), moved)
 		}
-		if got := refusal(quorate.NewTable[string, invoice]("t"), op); got != nil {
-			t.Errorf("beside a table with the date, Define ends with %v", got)
-		}
-	}
+		_, err := quorate.Ask(t.Context(), c.nodes[0], dueEcho{&rentDue})
+		mustSay(t, err, moved)
+		_, err = quorate.Ask(t.Context(), c.nodes[0], dueList{})
+		mustSay(t, err, moved)
+	})
+}
+
+func TestKey_WithoutAnOrder_ServesGetAndPut(t *testing.T) {
+	routes, bids := quorate.NewTable[netip.Prefix, netip.AddrPort]("routes"), quorate.NewTable[bidPrice, bool]("bids")
+	byTarget := quorate.NewIndex(routes, "target", func(_ netip.Prefix, to netip.AddrPort) (netip.AddrPort, bool) { return to, true })
+	key, target := netip.MustParsePrefix("10.0.0.0/8"), netip.MustParseAddrPort("10.0.0.1:80")
+	inBubble(t, func(t *testing.T) {
+		c := purseCluster{censusCluster: startCensus(t, quorate.Define("routes", byTarget, bids))}
+		defer c.close()
+		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error { routes.Put(tx, key, target); return nil }))
+		err := c.nodes[0].View(t.Context(), func(view *quorate.View) error {
+			if got, _ := routes.Get(view, key); got != target || len(slices.Collect(routes.Keys(view))) != 1 {
+				t.Errorf("the row is %v", got)
+			}
+			for range routes.Keys(view, quorate.From(key)) {
+			}
+			return nil
+		})
+		mustSay(t, err, "cannot be compared")
+	})
 }
 
 func TestRange_OfMarshaledKeys_IsRightOrRefused(t *testing.T) {

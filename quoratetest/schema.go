@@ -29,8 +29,8 @@ const schemaVariable = "QUORATETEST_SCHEMA"
 //
 // It fails t for each change that would misread stored rows, leave a table behind or break a caller. The
 // message names the table, the field and the declaration that makes the change legal. That includes changes
-// that keep the encoding, such as int to time.Duration, or another JSON name of an argument. It also fails for
-// a table or index that the file lacks, if its types cannot be stored or ordered faithfully.
+// that keep the encoding, such as int to time.Duration, an inserted constant of an enum, or another JSON name of an
+// argument. It also fails for a new table or index whose key has a net.IP.
 //
 // Some of these changes would not stop a node: a field of the arguments or of a result that is removed, hidden or
 // renamed in JSON, new marshaling methods that change their JSON type or their numeric form, and a row that loses its
@@ -53,7 +53,7 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 		t.Errorf("%s is %q: set it to update, or unset it", schemaVariable, mode)
 		return
 	}
-	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *bridge.Service(service).Schema().WithSource()}
+	own := schemaFile{Format: schemaFormat, Service: service.Name(), Schema: *bridge.Service(service).Schema().WithSource().WithConstants()}
 	var problems []string
 	if len(own.Tables) == 0 {
 		problems = append(problems, "it lists no tables, so their types are unknown: list them in quorate.Define")
@@ -74,23 +74,31 @@ func CheckSchema(t testing.TB, service *quorate.Service, path string) {
 		t.Errorf("service %s: %s", service.Name(), problem)
 	}
 	command := fmt.Sprintf("%s=update go test -run '%s'", schemaVariable, runPattern(t))
+	lacks := "" // what a file of an earlier release cannot reveal
+	if committed.Format != schemaFormat {
+		lacks = lacksGoTypes // Stored(v0.3.0): that release wrote format 1
+	} else if own.HasConstants() && !committed.HasConstants() {
+		lacks = lacksConstants // Stored(v0.7.0): that release wrote none
+	}
 	switch {
-	case len(problems) > 0, outdated == "" && committed.Format == schemaFormat:
+	case len(problems) > 0, outdated == "" && lacks == "":
 	case mode == "update":
 		if err := own.write(path); err != nil {
 			t.Errorf("service %s: write the schema file: %v", service.Name(), err)
 			return
 		}
-		t.Logf("the schema file %s\nwrote %s: commit it", cmp.Or(outdated, lacksGoTypes), path)
+		t.Logf("the schema file %s\nwrote %s: commit it", cmp.Or(outdated, lacks), path)
 	case outdated == "":
-		// Stored(v0.3.0): the file has format 1, which that release wrote.
-		t.Logf("the schema file %s %s\nwrite it with this command, and commit it: %s", path, lacksGoTypes, command)
+		t.Logf("the schema file %s %s\nwrite it with this command, and commit it: %s", path, lacks, command)
 	default:
 		t.Errorf("service %s: the schema file %s %s\nwrite it with this command, and commit it: %s", service.Name(), path, outdated, command)
 	}
 }
 
-const lacksGoTypes = "has format 1, which cannot reveal a change such as int to time.Duration"
+const (
+	lacksGoTypes   = "has format 1, which cannot reveal a change such as int to time.Duration"
+	lacksConstants = "has no names of constants, so it cannot reveal that one is inserted"
+)
 
 // compare returns the legal changes that the file at path lacks, or "". The error has all that is wrong if the service
 // follows the release that the file describes.
@@ -100,6 +108,9 @@ func (f schemaFile) compare(service *quorate.Service, path string) (outdated str
 	}
 	declared, hasSource := bridge.Service(service).Schema(), f.Format > 1
 	own := declared.WithSource()
+	if f.HasConstants() {
+		own = own.WithConstants()
+	}
 	release := schemaFile{Schema: *declared}
 	if hasSource {
 		release.Schema = *own

@@ -5,13 +5,13 @@ import "strings"
 // Mixed(v0.7.0): that release has no reasons, and recognizes errors by these parts of their messages. So this release sends
 // the texts too, and AddReasonOfText is the only reader of them.
 const (
-	ThrottledText      = "throttled: slow calls from this caller have blocked others"
-	StillReadingText   = "the query was still reading "
-	ReclaimingText     = "space is being reclaimed on it"
-	OlderLeaderText    = "the leader runs an older release of the service"
-	RevokedText        = "the user is disabled or deleted, or needs another password"
-	KeptChangingText   = "other transactions kept changing what this one reads; use a command for rows with many concurrent writers"
-	NoOperationText    = " has no operation "
+	ThrottledText    = "throttled: slow calls from this caller have blocked others"
+	StillReadingText = "the query was still reading "
+	ReclaimingText   = "space is being reclaimed on it"
+	OlderLeaderText  = "the leader runs an older release of the service"
+	RevokedText      = "the user is disabled or deleted, or needs another password"
+	KeptChangingText = "other transactions kept changing what this one reads; use a command for rows with many concurrent writers"
+	NoOperationText  = " has no operation "
 )
 
 // AddReasonOfText gives an error from another process the reason that v0.7.0 expresses by its message.

@@ -1,12 +1,10 @@
 package core
 
 import (
-	"cmp"
 	"reflect"
 	"sync"
 
 	"github.com/quorate/quorate/internal/types/codec"
-	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // Slot is reusable memory for one key and one row. Typed code sets and reads the two variables directly, and the plans of
@@ -84,7 +82,7 @@ func (t *Table) takeRow(view *Handle, rowKey []byte, s *Slot) []byte {
 	var err error
 	s.buf, err = t.row.Append(codec.AppendVersion(s.buf[:0], t.version), s.row, t.unknownFields(view, rowKey, &s.reader))
 	if err == nil && t.hasDates {
-		err = cmp.Or(gotype.CheckDates(s.key), gotype.CheckDates(s.row))
+		err = t.checkDates(view, s)
 	}
 	if err != nil {
 		view.fail(Errorf(CodeInvalid, "a row of table %s cannot be stored: %w", t.name, err))

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
 // checkTypes refuses the types with which a caller would get a wrong value or a hidden field.
@@ -18,10 +18,10 @@ func (s *Service) checkTypes() error {
 		if op.name == args.TxnName {
 			continue
 		}
-		if err := cmp.Or(gotype.CheckTags(op.kind), s.checkZones(op.kind)); err != nil {
+		if err := cmp.Or(gotype.CheckTags(op.kind), args.CheckNames(op.kind)); err != nil {
 			return fmt.Errorf("operation %s: %w", op.name, err)
 		}
-		if err := cmp.Or(gotype.CheckAdapters(op.result), s.checkZones(op.result)); err != nil {
+		if err := gotype.CheckAdapters(op.result); err != nil {
 			return fmt.Errorf("operation %s: its result: %w", op.name, err)
 		}
 		if gotype.HasDates(op.kind) {
@@ -46,25 +46,25 @@ func checkingDates(encode func(reflect.Value) ([][]byte, error)) func(reflect.Va
 	}
 }
 
-// checkZones is args.CheckZones for arguments or a result.
+// checkDates refuses the key or the row in a slot if a date in it would come back as another one.
 //
-// Stored(v0.6.0): it accepts a type that a table of the service has, since the operations must be able to read the stored rows.
-// If that table is new, the node refuses it: see shape.Schema.NewUnfit.
-func (s *Service) checkZones(t reflect.Type) error {
-	for _, date := range args.ZoneDependent(t) {
-		if !s.storesDate(date) {
-			return args.CheckZones(date)
-		}
+// Stored(v0.6.0): a table of that release may have a type whose unmarshaler gives each value a zone that the marshaler needs. Its
+// rows must stay writable until they are migrated.
+func (t *Table) checkDates(view *Handle, s *Slot) error {
+	err := cmp.Or(gotype.CheckDates(s.key), gotype.CheckDates(s.row))
+	if err == nil || err.FromUnmarshaler() && schema.HasUncheckedDates(view.state, t.name, t.shape()) {
+		return nil
 	}
-	return nil
+	return err
 }
 
-// storesDate reports whether a key or a row of the service has a result of args.ZoneDependent.
-func (s *Service) storesDate(date reflect.Type) bool {
-	return slices.ContainsFunc(s.tableNames(), func(name string) bool {
-		t := s.table(name)
-		return t.rowType != nil && (slices.Contains(args.ZoneDependent(t.keyType), date) || slices.Contains(args.ZoneDependent(t.rowType), date))
-	})
+// CheckResultDates refuses a result with a date that has its zone from its unmarshaler, and would be shown as another date. Any other
+// result is shown in UTC, like a plain time.
+func CheckResultDates(result any) error {
+	if err := gotype.CheckDates(reflect.ValueOf(result)); err != nil && err.FromUnmarshaler() {
+		return Errorf(CodeInvalid, "the result cannot be sent: %v", err)
+	}
+	return nil
 }
 
 // checkDefaults refuses a duration default without a unit in the keys or rows. A default means nothing in a table, but

@@ -167,8 +167,8 @@ func (c *StructCodec) groupsFromText(operation string, args, text [][]byte) erro
 	return nil
 }
 
-// readAsObject passes the words of a group to its unmarshaler as the members of an object. Words have no names, so it tries
-// the JSON names, and then the object that encoding/json would expect. checkNames refuses names that would lose a word.
+// readAsObject passes the words of a group to its unmarshaler as the members of an object: see CheckNames. If the method refuses
+// that, it gets the words once more, as encoding/json would write them.
 func (c *StructCodec) readAsObject(g *group, v reflect.Value, members map[*field]json.RawMessage) error {
 	named, standard := make(map[string]json.RawMessage), make(map[string]json.RawMessage)
 	for i := g.first; i < g.end; i++ {
@@ -176,14 +176,11 @@ func (c *StructCodec) readAsObject(g *group, v reflect.Value, members map[*field
 			named[f.name], standard[f.standardName] = members[f], f.standardJSON(members[f])
 		}
 	}
-	first := unmarshal(v, objectOf(named))
-	if first == nil {
+	err := unmarshal(v, objectOf(named))
+	if err != nil && unmarshal(v, objectOf(standard)) == nil {
 		return nil
 	}
-	if second := unmarshal(v, objectOf(standard)); second == nil || errors.Is(first, errIgnored) {
-		return second
-	}
-	return first
+	return err
 }
 
 // standardJSON returns the JSON of the field as encoding/json reads it, for which a duration is its nanoseconds.

@@ -27,6 +27,8 @@ type jsonPlan struct {
 	mustBeList, mayBeList bool
 	// declaresHidden is gotype.DeclaresHidden of a type with an adapter.
 	declaresHidden bool
+	// lacksTags means that lacksTag holds for a stored field at any depth.
+	lacksTags bool
 }
 
 // jsonPlans caches the plan of each type, as structCodecs does.
@@ -38,6 +40,7 @@ func jsonPlanOf(t reflect.Type) *jsonPlan {
 		return cached.(*jsonPlan)
 	}
 	p := &jsonPlan{typ: t, own: gotype.Of(t), mustBeList: isReadAsList(t)}
+	p.lacksTags = p.own.Adapter == nil && gotype.DeclaresField(t, lacksTag)
 	p.mayBeList = p.mustBeList || isNamedBytes(t)
 	switch class := p.own.Class; {
 	case class == gotype.Adapted:
@@ -212,7 +215,7 @@ func (d *jsonDecoder) decodeMap(p *jsonPlan, v reflect.Value, value jsonwire.Val
 			return fmt.Errorf("has the key %.40q, which is not a valid %s", name, key.Type())
 		}
 		if namesKeys {
-			if err := d.checkZone(key); err != nil {
+			if err := d.checkDates(key); err != nil {
 				return atPath(name, err)
 			}
 		}

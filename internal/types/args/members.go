@@ -110,7 +110,13 @@ func (f *field) takesNull() (bool, error) {
 			return false, err
 		}
 	}
-	return !v.IsZero() || !f.optional && own.Methods != nil && own.Methods.Nullable(), nil
+	return !v.IsZero() || !f.optional && f.showsNull(), nil
+}
+
+// showsNull reports whether a result shows the zero of the field's type as null.
+func (f *field) showsNull() bool {
+	m := gotype.Of(f.typ).Methods
+	return m != nil && m.Nullable()
 }
 
 // unquote returns the JSON in the string that a field with the option string must have. t is its type without the pointer.

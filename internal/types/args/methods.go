@@ -2,13 +2,13 @@ package args
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"reflect"
 
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
-	"github.com/quorate/quorate/values"
 )
 
 // A type with an unmarshaler is read only by that method, in JSON and in text. Any other type is read by its structure, also
@@ -67,14 +67,19 @@ func isReadAsList(t reflect.Type) bool {
 
 // unmarshal replaces v by what the unmarshaler of its type reads from JSON.
 func unmarshal(v reflect.Value, raw []byte) error {
-	own := gotype.Of(v.Type())
-	if err := own.Unmarshaler.ReadJSON(v, raw); err != nil {
+	if err := gotype.Of(v.Type()).Unmarshaler.ReadJSON(v, raw); err != nil {
 		return err
 	}
-	if err := checkNames(v, raw); err != nil || !own.Readable() {
-		return err
+	return cmp.Or(checkRead(v, raw), checkDates(v))
+}
+
+
+// checkDates is gotype.CheckDates with an error that continues the name of the value.
+func checkDates(v reflect.Value) error {
+	if err := gotype.CheckDates(v); err != nil {
+		return fmt.Errorf("is not valid: %w", err)
 	}
-	return checkZone(v)
+	return nil
 }
 
 // unmarshalText is unmarshal for what a person typed.
@@ -113,13 +118,6 @@ func checkComparable(v reflect.Value, raw json.RawMessage) error {
 		return fmt.Errorf("is %s, which a result shows as %.40s: give %s an unmarshaler", jsonwire.Describe(raw), text, v.Type())
 	}
 	return nil
-}
-
-// same reports whether two values of a type are stored alike.
-func same(a, b reflect.Value) bool {
-	x, errX := values.Of(a.Interface())
-	y, errY := values.Of(b.Interface())
-	return errX == nil && errY == nil && x.Equal(y)
 }
 
 // setKey sets the key of a map from its name.

@@ -23,12 +23,12 @@ func (d *jsonDecoder) decodeExported(p *jsonPlan, v reflect.Value, value jsonwir
 	case own.Export.Readable():
 		err := own.Export.ReadJSON(v, raw)
 		if err == nil && d.origin == FromExport {
-			err = checkNames(v, raw) // it passes all that the marshaler has written
+			err = checkRead(v, raw) // it passes all that the marshaler has written
 		}
 		if err = d.choose(v, raw, err, func(to reflect.Value) error { return d.decodePlain(p, to, value) }); err != nil {
 			return err
 		}
-		return d.checkZone(v)
+		return d.checkDates(v)
 	case p.mayBeList && raw[0] == '[':
 		return d.decodeList(p, v, value)
 	}
@@ -61,12 +61,12 @@ func (f *field) exportedMember(value jsonwire.Value) (jsonwire.Value, error) {
 	return value, nil
 }
 
-// checkZone spares a default, whose error would keep a released program from starting.
-func (d *jsonDecoder) checkZone(v reflect.Value) error {
+// checkDates spares a default, whose error would keep a released program from starting.
+func (d *jsonDecoder) checkDates(v reflect.Value) error {
 	if d.origin == FromPlainExport && !d.stored {
 		return nil
 	}
-	return checkZone(v)
+	return checkDates(v)
 }
 
 // choose leaves the value that the methods have read into v with the given error, or replaces it by the plain form of the

@@ -74,12 +74,15 @@ func Recover(err *error) {
 	}
 }
 
-// adapter returns the adapter that the methods of a type make, if the type needs one, or nil.
-func (c codings) adapter(t reflect.Type) *Adapter {
+// adapter returns the adapter that the methods of a type make, if the type needs one, or nil. needsOne decides for a type that could be
+// stored by its structure, and may be nil.
+func (c codings) adapter(t reflect.Type, needsOne func(reflect.Type) bool) *Adapter {
 	var a *Adapter
 	switch {
 	case !mayBeAdapted(t):
 	case t == reflect.TypeFor[big.Float](): // its text is read with another precision, as another number
+	case t == urlType && c.binary.complete():
+		a = coding{marshalURL, c.binary.unmarshal}.adapter(t, "binary")
 	case c.text.complete():
 		a = c.text.adapter(t, "text")
 	case c.binary.complete():
@@ -88,7 +91,7 @@ func (c codings) adapter(t reflect.Type) *Adapter {
 		a = c.json.adapter(t, "JSON")
 	}
 	// A recursive type is decided first, because checkStructure calls Of for the types inside it.
-	if a == nil || !containsItself(t) && (IsTime(t) || checkStructure(t, nil) == nil) {
+	if a == nil || !containsItself(t) && (IsTime(t) || checkStructure(t, nil) == nil && (needsOne == nil || !needsOne(t))) {
 		return nil
 	}
 	return a

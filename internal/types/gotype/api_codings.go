@@ -24,7 +24,7 @@ func (c codings) forAPIs(t reflect.Type) codings {
 		return codings{json: numberCoding}
 	}
 	if t.Kind() != reflect.Struct {
-		return c
+		return c.withNewerMethods(t)
 	}
 	p := reflect.PointerTo(t) // with constant names, the linker can still remove other methods
 	all := codings{
@@ -44,6 +44,7 @@ func (c codings) forAPIs(t reflect.Type) codings {
 	if !isGenerated(p.MethodByName("UnmarshalText")) || !embeds(t, reflect.TypeFor[encoding.TextUnmarshaler]()) {
 		c.text.unmarshal = all.text.unmarshal
 	}
+	c = c.withNewerMethods(t)
 	if WrapsTime(t) && c.json.marshal == nil && c.text.marshal == nil {
 		c.json.marshal = all.json.marshal
 	}
@@ -63,7 +64,7 @@ func isDeclared(m reflect.Method, found bool) bool { return found && !isGenerate
 
 // embeds reports whether a struct embeds a field that implements an interface.
 func embeds(t, methods reflect.Type) bool {
-	return slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool {
+	return t.Kind() == reflect.Struct && slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool {
 		return f.Anonymous && (f.Type.Implements(methods) || reflect.PointerTo(f.Type).Implements(methods))
 	})
 }

@@ -1,7 +1,6 @@
 package gotype
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -16,35 +15,12 @@ func IsTime(t reflect.Type) bool { return StructureOf(t) == Time }
 // Check implements values.CheckType.
 func Check(t reflect.Type) error { return checkType(t, nil) }
 
-// CheckZones is a hook: package args sets it to its function of that name, for package shape, which it imports.
-var CheckZones func(reflect.Type) error
-
 // checkType is Check for a type nested in others.
 func checkType(t reflect.Type, within []reflect.Type) error {
-	if err := checkStreamingMethods(t); err != nil {
-		return err
-	}
 	if Of(t).Class == Adapted {
 		return nil
 	}
 	return checkStructure(t, within)
-}
-
-// checkStreamingMethods refuses a type whose JSON is decided only by the methods of encoding/json/v2. The APIs do not call them,
-// and would show what such a marshaler masks, or accept what such an unmarshaler refuses.
-func checkStreamingMethods(t reflect.Type) error {
-	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface || t == Number || claimRegistration(t).json.marshal != nil {
-		return nil
-	}
-	p := reflect.PointerTo(t) // with constant names, the linker can still remove other methods
-	marshals := isDeclared(t.MethodByName("MarshalJSONTo")) || isDeclared(p.MethodByName("MarshalJSONTo"))
-	if marshals && !p.Implements(reflect.TypeFor[json.Marshaler]()) {
-		return fmt.Errorf("%s has MarshalJSONTo, which Quorate does not call: add a MarshalJSON with the same receiver, which returns json.Marshal of that receiver", t)
-	}
-	if isDeclared(p.MethodByName("UnmarshalJSONFrom")) && !p.Implements(reflect.TypeFor[json.Unmarshaler]()) {
-		return fmt.Errorf("%s has UnmarshalJSONFrom, which Quorate does not call: add an UnmarshalJSON that calls json.Unmarshal", t)
-	}
-	return nil
 }
 
 // checkStructure is checkType for a type without an adapter.

@@ -129,6 +129,8 @@ func lostText(v, decoded reflect.Value) string {
 		f := v.Type().Field(i)
 		a, b := reflect.Indirect(v.Field(i)), reflect.Indirect(decoded.Field(i))
 		mayBeLost := f.Tag.Get("quorate") == "-" || jsonwire.Omitted(f) && !f.IsExported()
+		// These fields only say how Path and Fragment are escaped.
+		mayBeLost = mayBeLost || v.Type() == urlType && (f.Name == "RawPath" || f.Name == "RawFragment")
 		switch {
 		case mayBeLost || !a.IsValid():
 		case a.Kind() == reflect.String && a.Len() > 0:

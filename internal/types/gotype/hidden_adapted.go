@@ -82,8 +82,13 @@ func isEmptyValue(v reflect.Value) bool {
 	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
 }
 
+// DeclaresField reports whether a type has a wanted field, at any depth and without regard to adapters.
+func DeclaresField(t reflect.Type, wanted func(reflect.StructField) bool) bool {
+	return findField(t, wanted) != ""
+}
+
 // DeclaresHidden is HasHidden, and also true for a hidden field inside a type with an adapter.
-func DeclaresHidden(t reflect.Type) bool { return findField(t, isHidden) != "" }
+func DeclaresHidden(t reflect.Type) bool { return DeclaresField(t, isHidden) }
 
 // SetHidden returns the name of a hidden field in v that is not zero, at any depth, or "".
 func SetHidden(v reflect.Value) string {

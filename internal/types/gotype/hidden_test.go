@@ -99,14 +99,13 @@ func TestMarshalsHidden(t *testing.T) {
 	}
 }
 
-func TestCheckKeyOrder(t *testing.T) {
+func TestCheckKey(t *testing.T) {
 	type compound[T any] struct {
 		Tenant string
 		Inner  struct{ Part T }
 	}
-	checkRefusals(t, gotype.CheckKeyOrder, map[string][]any{
-		"use netip.Addr":    {net.IP{}, net.IPNet{}, compound[net.IP]{}},
-		"10 comes before 9": {big.Rat{}, netip.AddrPort{}, compound[big.Rat]{}},
-		"":                  {"", []byte{}, time.Time{}, big.Int{}, netip.Addr{}, url.URL{}, compound[netip.Addr]{}},
+	checkRefusals(t, gotype.CheckKey, map[string][]any{
+		"use netip.Addr": {net.IP{}, net.IPNet{}, compound[net.IP]{}},
+		"":               {"", []byte{}, time.Time{}, big.Int{}, netip.Addr{}, url.URL{}, netip.Prefix{}, big.Rat{}, compound[netip.Addr]{}},
 	})
 }

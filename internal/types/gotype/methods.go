@@ -37,9 +37,6 @@ func (c codings) methods(t reflect.Type) *Methods {
 	return &Methods{typ: t, json: c.json, text: c.text}
 }
 
-// HasTimes reports whether a time is stored for a value of the type.
-func (m *Methods) HasTimes() bool { return m.hasTimes }
-
 // IsText reports whether the JSON of each value is a string from MarshalText.
 func (m *Methods) IsText() bool { return m.json.marshal == nil }
 

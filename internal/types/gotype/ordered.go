@@ -3,7 +3,6 @@ package gotype
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"math/big"
 	"net"
 	"net/netip"
@@ -35,34 +34,19 @@ func MarshaledKey(t reflect.Type) bool {
 	return a != nil && !a.registered && KeyAdapter(t) == a
 }
 
-// CheckKeyOrder returns an error if equal keys of a type may have different bytes, or if the type defines an order that its bytes
-// do not have. The type can be a key.
-func CheckKeyOrder(t reflect.Type) error {
+// CheckKey returns an error if equal keys of a type may have different bytes. The type can be a key.
+func CheckKey(t reflect.Type) error {
 	switch own := Of(t); {
 	case t == reflect.TypeFor[net.IP]() && own.Adapter == nil:
 		return errors.New("a net.IP has a 4-byte and a 16-byte form, so one address would be two keys: use netip.Addr")
-	case MarshaledKey(t) && definesOrder(t):
-		return fmt.Errorf("a %s is stored as the text of its marshaler, in which 10 comes before 9, and so would not sort as it compares: "+
-			"use a number, a time, a string or a struct of these, or convert it to one with values.Register", t)
 	case own.Class == Struct || own.Class == Adapted:
 		for _, part := range storedParts(t) {
-			if err := CheckKeyOrder(part); err != nil {
+			if err := CheckKey(part); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-// definesOrder reports whether a type has one of the methods by which Go types are usually compared.
-func definesOrder(t reflect.Type) bool {
-	p := reflect.PointerTo(t) // with constant names, the linker can still remove other methods
-	_, hasCmp := p.MethodByName("Cmp")
-	_, hasCompare := p.MethodByName("Compare")
-	_, hasLess := p.MethodByName("Less")
-	_, hasLessThan := p.MethodByName("LessThan")
-	_, hasBefore := p.MethodByName("Before")
-	return hasCmp || hasCompare || hasLess || hasLessThan || hasBefore
 }
 
 var errKey = errors.New("the key is malformed")

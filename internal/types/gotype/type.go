@@ -31,6 +31,8 @@ type Type struct {
 	Shown, Hidden []jsonwire.Field
 
 	namesKeys bool
+	// wasRefused and namesKeysByAppend are for needsNewerMethods.
+	wasRefused, namesKeysByAppend bool
 	// keepsText is set by KeepText.
 	keepsText bool
 }
@@ -56,10 +58,11 @@ func describe(t reflect.Type) *Type {
 	codings := codingsOf(t, r.json)
 	own.Adapter = r.adapter
 	if own.Adapter == nil {
-		own.Adapter = codings.adapter(t)
+		own.Adapter = codings.adapter(t, needsNewerMethods)
 	}
 	own.Export, own.namesKeys = codings.exportMethods(t), codings.text.complete()
 	if r.json.marshal == nil {
+		own.addNewerMethods(t, codings)
 		codings = codings.forAPIs(t)
 	}
 	own.Methods = codings.methods(t)
@@ -156,19 +159,6 @@ func IsText(t reflect.Type) bool { return t.Kind() == reflect.String && !Of(t).k
 // HasStrings reports whether IsText holds for a type, or for any type inside it.
 func HasStrings(t reflect.Type) bool {
 	return reaches(t, storedParts, make(map[reflect.Type]bool), IsText)
-}
-
-// ReadableWithTimes returns the outermost types in t that are Readable, if their Methods have times.
-func ReadableWithTimes(t reflect.Type) (found []reflect.Type) {
-	switch own := Of(t); {
-	case !own.Readable():
-		for _, part := range storedParts(t) {
-			found = append(found, ReadableWithTimes(part)...)
-		}
-	case own.Methods.hasTimes:
-		return []reflect.Type{t}
-	}
-	return found
 }
 
 // reaches reports whether t, or a type that is a part of it at any depth, is wanted.

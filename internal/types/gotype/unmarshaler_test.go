@@ -14,14 +14,17 @@ import (
 )
 
 type (
-	// order checks itself, and has a field whose name encoding/json spells otherwise.
+	// order checks itself.
 	order struct {
-		UnitPrice int
+		UnitPrice int `json:"unit_price"`
 		Note      *string
 		Delay     *time.Duration
 	}
-	// renamed reads its field under a name that nobody can guess.
-	renamed struct{ Amount int }
+	// lenient takes 1 for a count that is no number.
+	lenient struct {
+		SKU   string
+		Count int
+	}
 	// snake reads snake case, and nothing else.
 	snake struct{ MaxItems int }
 	// Span and Grid can be embedded.
@@ -48,10 +51,14 @@ func (o *order) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-func (r *renamed) UnmarshalJSON(raw []byte) error {
-	var own struct{ Sum int }
-	err := json.Unmarshal(raw, &own)
-	r.Amount = own.Sum
+func (l *lenient) UnmarshalJSON(raw []byte) error {
+	var members map[string]any
+	err := json.Unmarshal(raw, &members)
+	sku, _ := members["sku"].(string)
+	l.SKU, l.Count = strings.ToUpper(sku), 1
+	if count, ok := members["count"].(float64); ok {
+		l.Count = int(count)
+	}
 	return err
 }
 
@@ -80,13 +87,11 @@ func TestUnmarshaler_DecidesInJSONAndInWords(t *testing.T) {
 		list   struct{ Tags tags }
 		ranks  struct{ All []rank }
 		evens  struct{ All []even }
-		nested struct{ Orders []order }
 	)
 	for _, c := range []struct {
-		want          any
-		body, words   string
-		refusal       string // of the body, and of the words unless wordsAccepted
-		wordsAccepted bool
+		want        any
+		body, words string
+		refusal     string
 	}{
 		{want: invite{"ann@b"}, body: `{"to":"Ann@B"}`, words: `Ann@B`},
 		{want: invite{}, body: `{"to":"nope"}`, words: `nope`, refusal: "it has no @"},
@@ -104,12 +109,10 @@ func TestUnmarshaler_DecidesInJSONAndInWords(t *testing.T) {
 		{want: list{}, body: `{"tags":["a","b"]}`, words: `a b`, refusal: "is a list, not a string"},
 		{want: ranks{[]rank{2}}, body: `{"all":["**"]}`, words: `["**"]`},
 		{want: ranks{}, body: `{"all":"ab"}`, words: `ab`, refusal: "not a list"},
-		{want: order{UnitPrice: 5}, body: `{"unitPrice":5}`, words: `5`},
-		{want: order{5, new("12"), new(time.Second)}, body: `{"unitPrice":5,"note":"12","delay":1000000000}`, words: `5 12 1s`},
-		{want: order{}, body: `{"unitPrice":-5}`, words: `-5`, refusal: "it is no order"},
-		{want: order{UnitPrice: 5}, body: `{"unit_price":5}`, words: `5`, refusal: "give the field UnitPrice a json tag", wordsAccepted: true},
-		{want: nested{}, body: `{"orders":[{"unit_price":5}]}`, words: `{"unit_price":5}`, refusal: "is ignored by the unmarshaler"},
-		{want: renamed{}, body: `{"amount":5}`, words: `5`, refusal: "is ignored by the unmarshaler"},
+		{want: order{UnitPrice: 5}, body: `{"unit_price":5}`, words: `5`},
+		{want: order{5, new("12"), new(time.Second)}, body: `{"unit_price":5,"note":"12","delay":1000000000}`, words: `5 12 1s`},
+		{want: order{}, body: `{"unit_price":-5}`, words: `-5`, refusal: "it is no order"},
+		{want: lenient{"AB", 1}, body: `{"sku":"ab","count":1}`, words: `ab 01`},
 		{want: snake{3}, body: `{"max_items":3}`, words: `3`},
 		{want: snake{}, body: `{"max_items":0}`, words: `0`},
 		{want: price{1200}, body: `{"amount":12}`, words: `12`},
@@ -137,12 +140,52 @@ func TestUnmarshaler_DecidesInJSONAndInWords(t *testing.T) {
 		}
 		list, err := must(args.CodecOf(typ)).FromText("OP", words)
 		got, err := checked(typ, list, err)
-		if c.wordsAccepted {
-			c.refusal = ""
-		}
 		check("the text "+c.words, got, err, c.refusal)
 		if !gotype.CallsUser(typ) {
 			t.Errorf("the unmarshaler in a %s would run without a guard", typ)
+		}
+	}
+}
+
+type (
+	// decodes passes its JSON to encoding/json, and encodes has a marshaler too.
+	decodes[T any] struct{ V T }
+	encodes        struct{ FirstName string }
+	Encodes        = encodes
+	untagged       struct{ FirstName string }
+)
+
+func (d *decodes[T]) UnmarshalJSON(raw []byte) error {
+	return json.Unmarshal(raw, (*struct{ V T })(d))
+}
+func (e *encodes) UnmarshalJSON(raw []byte) error { return json.Unmarshal(raw, (*untagged)(e)) }
+func (e encodes) MarshalJSON() ([]byte, error)    { return json.Marshal(untagged(e)) }
+
+func TestCheckNames(t *testing.T) {
+	type tagged struct {
+		FirstName string `json:"FirstName"`
+		LastName  string `json:"-" quorate:"store"`
+		URL       string
+	}
+	checkRefusals(t, args.CheckNames, map[string][]any{
+		"`json:\"first_name\"`": {decodes[untagged]{}, struct {
+			All map[string][]*decodes[[]untagged]
+		}{}, encodes{}, struct {
+			Encodes
+			Age int
+		}{}},
+		"`json:\"max_items\"`": {snake{}},
+		"":                     {untagged{}, order{}, decodes[tagged]{}, struct{ One encodes }{}, decodes[encodes]{}, struct{ On Grid }{}},
+	})
+}
+
+// A table is exempt from CheckNames, so an operator's JSON is checked.
+func TestRow_MemberThatTheUnmarshalerSkips_IsRefused(t *testing.T) {
+	type row struct{ In decodes[[]untagged] }
+	for text, refused := range map[string]bool{`{"v":[{"first_name":"a"}]}`: true, `{"v":[{"FirstName":"a"}]}`: false, `{"v":[{"first_name":""}]}`: false} {
+		err := must(args.CodecOf(reflect.TypeFor[row]())).ReadStored(reflect.ValueOf(new(row)).Elem(), map[string]json.RawMessage{"in": []byte(text)}, args.FromCaller)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "FirstName, which is ignored") {
+			t.Errorf("%s: %v", text, err)
 		}
 	}
 }

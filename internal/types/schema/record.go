@@ -307,6 +307,17 @@ func mergeTable(stored, own shape.Table) shape.Table {
 	return stored
 }
 
+// HasUncheckedDates is shape.Table.HasUncheckedDates for a table of a release, as the state has recorded it.
+func HasUncheckedDates(state index.Reader, name string, own shape.Table) bool {
+	record, _ := state.Get(TableKey(name))
+	_, _, text := splitTable(record)
+	var stored shape.Table
+	if json.Unmarshal(text, &stored) != nil || stored.Row == nil || stored.Version != own.Version {
+		return false
+	}
+	return stored.HasUncheckedDates(own)
+}
+
 // Holds reports whether a release retires a table, and that has not begun. A leader of that release writes none of
 // its rows, so its indexes stay valid for the older release.
 func Holds(recorded, release *shape.Schema, table string) bool {

@@ -175,6 +175,8 @@ func Merge(recorded, own *Type) *Type {
 		return recorded
 	}
 	merged := *own
+	merged.Constants = mergeConstants(recorded, own)
+	merged.unchecked = own.isDate() && !recorded.CheckedDate && (recorded.source == nil || recorded.unchecked)
 	merged.Bits = max(recorded.Bits, own.Bits)
 	if narrowest := min(cmp.Or(recorded.Narrowest, recorded.Bits), own.Bits); narrowest < merged.Bits {
 		merged.Narrowest = narrowest

@@ -7,7 +7,8 @@ import (
 )
 
 // CompareRows and CompareKeys decide whether a release can decode stored bytes. This file decides whether the values then mean
-// what they meant: a field continues only under one of its two names, and a number or a string keeps its unit or syntax.
+// what they meant: a field continues only under one of its two names, a number or a string keeps its unit or syntax, and a
+// constant keeps its number.
 //
 // The meaning of a type is marked inside its record, and not under a key of its own. A leader that does not know a mark may change
 // the type, and then removes the mark, which would otherwise be wrong.
@@ -47,6 +48,7 @@ func (t *Type) Recorded() *Type {
 	}
 	c := *t
 	c.Means, c.Key, c.Elem, c.Fields = t.meaning(), t.Key.Recorded(), t.Elem.Recorded(), slices.Clone(t.Fields)
+	c.Constants, c.CheckedDate = t.constants(), t.CheckedDate || t.isDate() && !t.unchecked
 	for i, f := range t.Fields {
 		c.Fields[i].Type, c.Fields[i].Hidden, c.Fields[i].Embedded = f.Type.Recorded(), f.isHidden(), f.isEmbedded()
 	}
@@ -97,6 +99,9 @@ func compareTypeMeanings(path string, old, own *Type) error {
 	// Stored(v0.6.0): a record of that release tells no meaning, and so admits each.
 	if was, is := old.meaning(), own.meaning(); was != "" && is != "" && was != is {
 		return fmt.Errorf("%s was %s and is now %s, which gives its values another meaning: restore the type", subject(path), old.meaningName(), own.meaningName())
+	}
+	if err := compareConstants(path, old, own); err != nil {
+		return err
 	}
 	switch old.Kind {
 	case Struct:

@@ -50,10 +50,16 @@ type Type struct {
 	// Means occurs only in the record of a table or index, for an integer, a string, a struct or an adapted type. It is the name
 	// of the type if that is one of fixedMeanings, and otherwise plainMeaning.
 	Means string `json:"means,omitempty"`
+	// CheckedDate occurs only in a record. It marks a date whose values have been checked since it came into its table.
+	CheckedDate bool `json:"checked_date,omitempty"`
+	// Constants occurs only in the record or the schema file of a table or index. See constants.go.
+	Constants map[string]int64 `json:"constants,omitempty"`
 	TypeSource
 	Fields []Field `json:"fields,omitempty"`
 
 	source reflect.Type // for WithSource; nil in a decoded shape
+	// unchecked is set by Merge for a date whose record lacks CheckedDate.
+	unchecked bool
 }
 
 // Field is a stored field of a struct.

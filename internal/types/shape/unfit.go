@@ -1,7 +1,6 @@
 package shape
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,34 +8,23 @@ import (
 	"github.com/quorate/quorate/internal/types/gotype"
 )
 
-// A type is unfit if its values cannot be stored or ordered faithfully. No new table or index may have one. Only the state tells
+// A type is unfit if equal values of it would be different keys. No new table or index may have one. Only the state tells
 // what is new, so this is decided when a node starts, and not by Define.
 //
 // Stored(v0.6.0): the releases up to that one have accepted such types, and their tables stay in use until they are migrated.
 
-// unfitRow returns why a type of this program cannot be stored faithfully, or nil.
-func unfitRow(t *Type) error {
-	if t == nil || t.source == nil {
-		return nil
-	}
-	return gotype.CheckZones(t.source)
-}
-
-// unfitKey is unfitRow for the key of a table or an index.
+// unfitKey returns why a type of this program is unfit as the key of a table or an index, or nil.
 func unfitKey(t *Type) error {
 	if t == nil || t.source == nil {
 		return nil
 	}
-	return cmp.Or(gotype.CheckKeyOrder(t.source), gotype.CheckZones(t.source))
+	return gotype.CheckKey(t.source)
 }
 
-// Unfit returns why the key or the newest rows of a table in a release are unfit, or nil.
+// Unfit returns why the key of a table in a release is unfit, or nil.
 func (t Table) Unfit() error {
 	if err := unfitKey(t.Key); err != nil {
 		return fmt.Errorf("in its key, %w", err)
-	}
-	if err := unfitRow(t.Row); err != nil {
-		return fmt.Errorf("in its rows, %w", err)
 	}
 	return nil
 }
@@ -65,7 +53,7 @@ func (s *Schema) NewUnfit(release *Schema, contents Contents) (refusals []error)
 }
 
 // hasUnfit reports whether a state with this record stores a table with an unfit type already. A record does not tell which types
-// are unfit, so this looks at the release's types for the version and the fields that the record has.
+// are unfit, but the key of a table never changes, so this looks at the release's key.
 func (s *Schema) hasUnfit(release *Schema, contents Contents, table string) bool {
 	stored, own := s.Tables[table], release.Tables[table]
 	switch {
@@ -73,17 +61,20 @@ func (s *Schema) hasUnfit(release *Schema, contents Contents, table string) bool
 		return false
 	case stored.Row == nil:
 		return contents.Has(table)
-	case unfitKey(own.Key) != nil:
-		return true
-	case stored.Version < own.Oldest() || stored.Version > own.Version:
-		return true // Conflicts has the better error
 	}
-	row := own.Rows()[stored.Version-own.Oldest()]
-	fields := topFields(row)
-	isUnfit := func(f Field) bool { return unfitRow(f.Type) != nil }
-	appended := fields[min(len(fields), len(topFields(stored.Row))):]
-	if slices.ContainsFunc(appended, isUnfit) {
-		return slices.ContainsFunc(fields[:len(fields)-len(appended)], isUnfit)
-	}
-	return unfitRow(row) != nil
+	return unfitKey(own.Key) != nil
 }
+
+// HasUncheckedDates reports whether a table of this program has a date that its record t has had before the values of dates were
+// checked. See gotype.IsDate.
+func (t Table) HasUncheckedDates(own Table) bool {
+	return Merge(t.Key, own.Key).hasUncheckedDate() || Merge(t.Row, own.Row).hasUncheckedDate()
+}
+
+func (t *Type) hasUncheckedDate() bool {
+	inField := func(f Field) bool { return f.Type.hasUncheckedDate() }
+	return t != nil && (t.unchecked || t.Key.hasUncheckedDate() || t.Elem.hasUncheckedDate() || slices.ContainsFunc(t.Fields, inField))
+}
+
+// isDate is gotype.IsDate for a type of this program.
+func (t *Type) isDate() bool { return t.source != nil && gotype.IsDate(t.source) }
