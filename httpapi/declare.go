@@ -72,7 +72,8 @@ func NewRoutes(mux *http.ServeMux, on quorate.Executor) *Routes {
 //
 // The pattern has no host and no trailing slash. A request may repeat a field that a wildcard supplies, but only with the
 // same value. A query parameter is the text of a value, such as limit=5 or
-// within=1m. A list repeats its parameter, and a struct or a map is JSON. An operation with its own UnmarshalJSON, or with a
+// within=1m, as on the command line. An empty one is absent if its field is optional and no text.
+// A list repeats its parameter, and a struct or a map is JSON. An operation with its own UnmarshalJSON, or with a
 // field named stale, needs a method with a body.
 //
 // prepare runs after the body has been read. Even a zero value that it sets is final; only a nil pointer still gets its

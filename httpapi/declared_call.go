@@ -145,13 +145,21 @@ func (d *declaredCall) object(r *http.Request, call *quorate.Call, body []byte) 
 		}
 		delete(given, name)
 	}
-	object, err := d.codec.JSONOfParameters(given)
-	return object, core.ArgsError(err)
+	return d.codec.JSONOfParameters(given), nil
 }
 
-// read begins the command or query of a request with the arguments in its JSON.
-func (d *declaredCall) read(object []byte) (args.Draft, error) {
-	draft, err := d.codec.Read(d.op.Name(), object)
+// read begins the command or query of a request with the arguments in its JSON, or in its query parameters.
+func (d *declaredCall) read(r *http.Request, object []byte) (draft args.Draft, err error) {
+	if d.at.hasBody() {
+		draft, err = d.codec.Read(d.op.Name(), object)
+		return draft, core.ArgsError(err)
+	}
+	given := r.URL.Query()
+	delete(given, staleParameter)
+	for _, name := range d.pathNames {
+		delete(given, name) // object has compared it with the path
+	}
+	draft, err = d.codec.ReadParameters(d.op.Name(), given)
 	return draft, core.ArgsError(err)
 }
 

@@ -214,7 +214,7 @@ func (s *Server) readArgs(r *http.Request, e endpoint, call *quorate.Call, objec
 	case e.op == nil:
 		err = s.noRoute(r)
 	case e.declared != nil:
-		draft, err = usercode.FromJSON(s.guard, e.op, call, object, e.declared.read)
+		draft, err = usercode.FromJSON(s.guard, e.op, call, object, func(object []byte) (args.Draft, error) { return e.declared.read(r, object) })
 	default:
 		bridge.Raw(call).Args, err = s.guard.ArgsFromJSON(e.op, call, object)
 	}

@@ -140,6 +140,7 @@ func (s *Signature) shownResult() Schema {
 
 // StructCodec converts the fields of one struct type to arguments and back.
 type StructCodec struct {
+	typ    reflect.Type
 	fields []field
 	// shown is the positions of the fields that JSON and text can set: all but the hidden ones.
 	shown []int
@@ -199,7 +200,7 @@ func CodecOf(t reflect.Type) (*StructCodec, error) {
 	if gotype.Of(t).Adapter != nil {
 		return nil, fmt.Errorf("%s is not stored by its fields: define a struct with a field of that type", t)
 	}
-	c := &StructCodec{positions: make(map[string]int)}
+	c := &StructCodec{typ: t, positions: make(map[string]int)}
 	for _, f := range jsonwire.StoredFields(t) {
 		converted, err := fieldOf(f)
 		if err != nil {
@@ -382,7 +383,7 @@ func (c *StructCodec) FromText(operation string, text [][]byte) ([][]byte, error
 		switch {
 		case f.grouped:
 		case f.element != nil:
-			args[position], err = f.listFromText(text[i:])
+			args[position], err = f.listFromText(f.element, text[i:])
 		case text[i] != nil:
 			args[position], err = f.codec.fromText(text[i])
 		}
@@ -399,8 +400,8 @@ func (c *StructCodec) FromText(operation string, text [][]byte) ([][]byte, error
 	return trim(args), nil
 }
 
-// listFromText returns the argument of a list from the text of its elements. It ignores nil ones.
-func (f *field) listFromText(text [][]byte) ([]byte, error) {
+// listFromText returns the argument of a list from the text of its elements, which have a codec. It ignores nil ones.
+func (f *field) listFromText(element *typeCodec, text [][]byte) ([]byte, error) {
 	if text = withoutNil(text); len(text) == 0 {
 		return nil, nil
 	}
@@ -409,7 +410,7 @@ func (f *field) listFromText(text [][]byte) ([]byte, error) {
 	}
 	list := reflect.MakeSlice(f.typ, len(text), len(text))
 	for i := range text {
-		if err := f.element.setFromText(list.Index(i), text[i]); err != nil {
+		if err := element.setFromText(list.Index(i), text[i]); err != nil {
 			return nil, atPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}

@@ -199,7 +199,7 @@ func TestArgs_FromText_Errors(t *testing.T) {
 	}{
 		{2, "maybe", `argument yes is "maybe", not a bool`},
 		{3, "128", `argument small is "128", which does not fit an integer of 8 bits`},
-		{4, "1.0", `argument big is "1.0", not an integer`},
+		{4, "1.5", `argument big is "1.5", not an integer`},
 		{5, "-1", `argument count is "-1", not an unsigned integer`},
 		{6, "1e400", `argument ratio is "1e400", which does not fit a number of 64 bits`},
 		{10, "", `argument maybe is "", not an integer`},

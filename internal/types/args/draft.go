@@ -9,8 +9,8 @@ import (
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
-// Draft is a command or query that the application may still change. Partial.Read or Partial.Salvage begins it, and Complete
-// makes its struct ready for the application.
+// Draft is a command or query that the application may still change. Partial.Read, ReadParameters or Salvage begins it, and
+// Complete makes its struct ready for the application.
 type Draft struct {
 	// Operation points to the struct.
 	Operation any
@@ -20,13 +20,13 @@ type Draft struct {
 	// given has the argument from the request for each field. It is nil for a field that is missing, or was decoded in place.
 	given [][]byte
 	// fromStruct is true at the position of each field whose argument always comes from the struct: the application sets the
-	// field, or it was decoded in place. It may be shared with the codec.
+	// field, or it was decoded in place.
 	fromStruct []bool
 }
 
 func (p *Partial) newDraft() Draft {
 	pointer := reflect.New(p.typ)
-	return Draft{Operation: pointer.Interface(), codec: p, value: pointer.Elem(), fromStruct: p.set}
+	return Draft{Operation: pointer.Interface(), codec: p, value: pointer.Elem(), given: make([][]byte, len(p.fields)), fromStruct: slices.Clone(p.set)}
 }
 
 // Read begins a draft with the arguments in a JSON object. It has the errors of FromJSON, and also refuses reserved fields.
@@ -40,43 +40,45 @@ func (p *Partial) Read(operation string, body []byte) (Draft, error) {
 		return Draft{}, err
 	}
 	d := p.newDraft()
-	if d.given, err = p.readMembers(operation, object, d.readMember); err != nil {
+	members, err := p.readBody(operation, d.value, object)
+	if err != nil {
 		return Draft{}, err
 	}
-	for _, i := range p.withheld {
-		d.given[i] = nil // an unmarshaler may know further spellings, so whatever it has made of a reserved field is dropped
+	for i := range p.fields {
+		if err := d.keep(i, members[i].Raw != nil); err != nil {
+			return Draft{}, fieldError(atPath(p.fields[i].name, err))
+		}
 	}
 	return d, nil
 }
 
-// readMember is StructCodec.argOf, except that it decodes a plain list, map or struct into the draft and returns no argument.
-// Such a field can be large. Args encodes it once, whether or not the application has changed it, so it costs what it
-// costs in FromJSON.
+// keep prepares the field at a position, which has been read from JSON, for the application.
 //
 // The application must see the value that the operation will get. Otherwise a check for a nil list would let an empty list pass,
-// which then arrives as nil.
-func (d *Draft) readMember(position int, value jsonwire.Value) ([]byte, error) {
-	encoding, inPlace := d.codec.inPlace[position]
-	if !inPlace {
-		return d.codec.argOf(position, value)
-	}
-	d.fromStruct = slices.Clone(d.fromStruct)
-	d.fromStruct[position] = true
+// which then arrives as nil. A plain field has that value once it is normalized, and stays in the struct. Any other field becomes
+// its argument, from which Complete sets it as the operation's binder will.
+func (d *Draft) keep(position int, given bool) (err error) {
 	f := &d.codec.fields[position]
 	field := d.value.FieldByIndex(f.index)
-	if err := new(jsonDecoder).decodeAs(f.plan, field, value); err != nil {
-		return nil, err
+	if encoding, isPlain := d.codec.inPlace[position]; isPlain && given {
+		d.fromStruct[position] = true
+		// A scalar is normal already, and an argument that is an empty list or empty bytes stays so: see keepingEmpty.
+		if !gotype.ClassOf(f.typ).IsScalar() && !(f.collection && field.Len() == 0) {
+			encoding.Normalize(field)
+		}
+		return nil
 	}
-	if staysEmpty := f.collection && field.Len() == 0; !staysEmpty { // see keepingEmpty
-		encoding.Normalize(field)
+	// An unmarshaler may know further spellings, so whatever it has made of a reserved field is dropped.
+	if !slices.Contains(d.codec.withheld, position) {
+		d.given[position], err = f.formatRead(field, given)
 	}
-	return nil, nil
+	field.SetZero()
+	return err
 }
 
 // Salvage begins a draft with the valid arguments in JSON that Read has refused. It runs no code of the user.
 func (p *Partial) Salvage(body []byte) Draft {
 	d := p.newDraft()
-	d.given = make([][]byte, len(p.fields))
 	if len(body) > guessBytesMax {
 		return d
 	}
@@ -87,7 +89,7 @@ func (p *Partial) Salvage(body []byte) Draft {
 			continue
 		}
 		if value, err := f.member(jsonwire.Value{Raw: members[f.name]}); err == nil && value.Raw != nil {
-			if arg, err := f.codec.fromJSON(value); err == nil {
+			if arg, err := f.fromJSON(value.Raw); err == nil {
 				d.given[i] = arg
 			}
 		}

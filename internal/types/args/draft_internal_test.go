@@ -25,7 +25,7 @@ type (
 		Doors  [2]struct{ Marks map[string]bool } `json:"doors,omitzero"`
 		Notes  map[string]int                     `json:"-" quorate:"store"`
 	}
-	// cargo has fields that a draft decodes in place, from Crates to Nothing, and fields that it must not.
+	// cargo has fields that a draft decodes in place, from Crates to Name, and fields that it must not.
 	cargo struct {
 		Crates   []crate
 		First    crate
@@ -37,8 +37,11 @@ type (
 		Blobs    [][]byte
 		Stops    *[]string
 		Nothing  struct{}
+		Blob     []byte    `json:",omitempty"`
+		At       time.Time `json:",omitzero"`
+		Any      *values.Value
+		Name     string
 
-		Name    string
 		Lanes   *[]int `default:"[1]"`
 		Parcels []parcel
 		Hosts   []netip.Addr
@@ -78,7 +81,7 @@ func draftArgs(p *Partial, body []byte, change func(*cargo)) ([][]byte, error) {
 func TestDraft_LeftAlone_IsLikeFromJSON(t *testing.T) {
 	whole, p := partialOf(t, reflect.TypeFor[cargo]())
 	for i, f := range whole.fields {
-		if _, inPlace := p.inPlace[i]; inPlace != (i < whole.positions["name"]) {
+		if _, inPlace := p.inPlace[i]; inPlace != (i <= whole.positions["name"]) {
 			t.Fatalf("field %s is decoded in place: %t", f.goName, inPlace)
 		}
 	}

@@ -70,9 +70,9 @@ func (g *group) fieldIn(v reflect.Value, f *field) reflect.Value {
 	return v.FieldByIndex(f.index[len(g.index):])
 }
 
-// readGroups passes the value of each group to use. given has the members that no other field has taken, and keeps those
+// readGroups sets the fields of the groups in a struct. given has the members that no other field has taken, and keeps those
 // that no group takes. body is the whole object, for the unmarshaler of the struct itself. In a row, a group may be missing.
-func (c *StructCodec) readGroups(given map[string]json.RawMessage, body []byte, inRow bool, use func(*group, reflect.Value) error) error {
+func (c *StructCodec) readGroups(in reflect.Value, given map[string]json.RawMessage, body []byte, inRow bool) error {
 	inputs := make([]json.RawMessage, len(c.groups))
 	for i := range c.groups {
 		g := &c.groups[i]
@@ -102,9 +102,7 @@ func (c *StructCodec) readGroups(given map[string]json.RawMessage, body []byte, 
 				return err
 			}
 		}
-		if err := use(g, v); err != nil {
-			return err
-		}
+		c.setGroup(in, g, v)
 	}
 	if rest != nil {
 		clear(given) // an unmarshaler decides about unknown members
@@ -188,7 +186,7 @@ func (f *field) standardJSON(raw json.RawMessage) json.RawMessage {
 	if gotype.ClassOf(f.typ) != gotype.Duration {
 		return raw
 	}
-	nanoseconds, err := durationCodec.fromJSON(jsonwire.Value{Raw: raw})
+	nanoseconds, err := f.codec.fromJSON(jsonDecoder{}, f.typ, raw)
 	if err != nil {
 		return raw // the unmarshaler decides
 	}

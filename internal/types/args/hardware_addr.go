@@ -16,13 +16,12 @@ var hardwareAddrType = reflect.TypeFor[net.HardwareAddr]()
 func hardwareAddrCodec() typeCodec {
 	c := bytesCodec
 	c.fromText = func(text []byte) ([]byte, error) { return parseHardwareAddr(text), nil }
-	c.setJSON = nil // it must follow fromJSON
-	c.fromJSON = func(value jsonwire.Value) ([]byte, error) {
-		arg, err := bytesCodec.fromJSON(value)
-		if err != nil || value.Raw[0] != '"' { // base64 names the bytes themselves
-			return arg, err
+	c.setJSON = func(to reflect.Value, value jsonwire.Value, arena *stringArena) error {
+		err := setBytes(to, value, arena)
+		if value.Raw[0] == '"' { // base64 names the bytes themselves
+			to.SetBytes(parseHardwareAddr(to.Bytes()))
 		}
-		return parseHardwareAddr(arg), nil
+		return err
 	}
 	return c
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
@@ -20,55 +21,43 @@ func (c *StructCodec) FromJSON(operation string, body []byte) ([][]byte, error) 
 
 // fromObject is FromJSON for a body that is parsed.
 func (c *StructCodec) fromObject(operation string, object jsonwire.Value) ([][]byte, error) {
-	args, err := c.readMembers(operation, object, c.argOf)
+	v := reflect.New(c.typ).Elem()
+	given, err := c.readBody(operation, v, object)
 	if err != nil {
 		return nil, err
+	}
+	args := make([][]byte, len(c.fields))
+	for i := range c.fields {
+		f := &c.fields[i]
+		if args[i], err = f.formatRead(v.FieldByIndex(f.index), given[i].Raw != nil); err != nil {
+			return nil, fieldError(atPath(f.name, err))
+		}
 	}
 	return trim(args), nil
 }
 
-// argOf returns the argument for the JSON of the field at a position.
-func (c *StructCodec) argOf(position int, value jsonwire.Value) ([]byte, error) {
-	return c.fields[position].codec.fromJSON(value)
-}
-
-// readMembers returns an argument, or nil, for each field. argOf converts the member of each field that is in no group.
-func (c *StructCodec) readMembers(operation string, object jsonwire.Value, argOf func(int, jsonwire.Value) ([]byte, error)) ([][]byte, error) {
+// readBody sets the fields of a command or query, which are zero, from the object of a request. It returns the member of each
+// field, which is zero if the object gives that field no value. Errors call the operation by its name, unless that is "".
+func (c *StructCodec) readBody(operation string, v reflect.Value, object jsonwire.Value) ([]jsonwire.Value, error) {
 	given := c.newMembers(make([]jsonwire.Value, len(c.fields)), true)
 	if err := given.addAll(object); err != nil {
 		return nil, objectError(err)
 	}
-	args := make([][]byte, len(c.fields))
-	for _, i := range c.shown {
-		f := &c.fields[i]
-		if f.grouped {
-			continue
-		}
-		value, err := f.member(given.fields[i])
-		switch {
-		case err != nil:
-		case value.Raw != nil:
-			args[i], err = argOf(i, value)
-		case f.optional:
-		case f.omittable:
-			args[i], err = f.codec.tryFormat(reflect.New(f.typ).Elem())
-		default:
-			return nil, errorf(f.name, "field %q is missing: %s takes %s", f.name, operation, c.Usage())
-		}
-		if err != nil {
-			return nil, fieldError(atPath(f.name, err))
-		}
+	given.operation = operation
+	return given.fields, bodyError(new(jsonDecoder).decodeFields(&given, v, object.Raw))
+}
+
+// formatRead is format for a field that was read from a request, which may have left it out. The bytes define the fingerprint of a
+// cached call, so they must not change: a field that is given is sent even if it is zero, and an optional one only then.
+func (f *field) formatRead(v reflect.Value, given bool) (_ []byte, err error) {
+	switch {
+	case f.grouped: // only its unmarshaler knows whether it was given
+		defer gotype.Recover(&err)
+		return f.format(v)
+	case given || !f.optional && !f.hidden:
+		return f.codec.tryFormat(reflect.Indirect(v))
 	}
-	if len(c.groups) > 0 {
-		err := c.readGroups(given.others, object.Raw, false, func(g *group, v reflect.Value) error { return c.formatGroup(args, g, v) })
-		if err != nil {
-			return nil, bodyError(err)
-		}
-	}
-	if name, found := given.firstOther(); found {
-		return nil, errorf(name, "field %.64q is not known: %s takes %s", name, operation, c.Usage())
-	}
-	return args, nil
+	return nil, nil
 }
 
 // ReadJSON sets the fields of a command or query from a JSON object, and then its defaults. The fields that JSON can set must
@@ -79,12 +68,8 @@ func (c *StructCodec) ReadJSON(operation reflect.Value, body []byte) error {
 		return objectError(err)
 	}
 	defer object.Release()
-	given := c.newMembers(make([]jsonwire.Value, len(c.fields)), true)
-	if err := given.addAll(object); err != nil {
-		return objectError(err)
-	}
-	if err := new(jsonDecoder).decodeFields(&given, operation, object.Raw); err != nil {
-		return bodyError(err)
+	if _, err := c.readBody("", operation, object); err != nil {
+		return err
 	}
 	if visitor := applyDefaults.visitor(operation.Type()); visitor != nil {
 		return visitor(operation)

@@ -258,23 +258,22 @@ func (d *jsonDecoder) decodeFields(given *members, v reflect.Value, body []byte)
 		if f.grouped && given.withGroups {
 			continue
 		}
-		if err := d.decodeField(f, v.FieldByIndex(f.index), given.fields[i]); err == errMissing {
-			return atPath(f.name, fmt.Errorf("is missing: the object takes %s", c.Usage()))
+		if given.operation != "" {
+			d.elements = 0 // each argument has its own limit
+		}
+		if err := d.decodeField(f, v.FieldByIndex(f.index), &given.fields[i]); err == errMissing {
+			return atPath(f.name, fmt.Errorf("is missing: %s", given.usage()))
 		} else if err != nil {
 			return atPath(f.name, err)
 		}
 	}
 	if given.withGroups {
-		set := func(g *group, read reflect.Value) error {
-			c.setGroup(v, g, read)
-			return nil
-		}
-		if err := c.readGroups(given.others, body, d.stored, set); err != nil {
+		if err := c.readGroups(v, given.others, body, d.stored); err != nil {
 			return err
 		}
 	}
 	if name, found := given.firstOther(); found {
-		err := fmt.Errorf("is not known: the object takes %s", c.Usage())
+		err := fmt.Errorf("is not known: %s", given.usage())
 		if d.stored {
 			err = fmt.Errorf("%w; if the field was renamed, tag it `json:%.64q`, or rename it in the file", err, name)
 		}
@@ -286,14 +285,14 @@ func (d *jsonDecoder) decodeFields(given *members, v reflect.Value, body []byte)
 // errMissing means that an object lacks a required field.
 var errMissing = errors.New("is missing")
 
-// decodeField sets a field from its member, which may be missing.
-func (d *jsonDecoder) decodeField(f *field, to reflect.Value, value jsonwire.Value) (err error) {
+// decodeField sets a field from its member, which may be missing. It sets the member to zero if it means the same as a missing one.
+func (d *jsonDecoder) decodeField(f *field, to reflect.Value, member *jsonwire.Value) (err error) {
 	if d.origin == FromCaller {
-		value, err = f.member(value)
+		*member, err = f.member(*member)
 	} else {
-		value, err = f.exportedMember(value)
+		*member, err = f.exportedMember(*member)
 	}
-	switch {
+	switch value := *member; {
 	case err != nil:
 		return err
 	case value.Raw != nil && f.partial != nil:

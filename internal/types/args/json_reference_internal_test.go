@@ -65,7 +65,7 @@ func (d referenceDecoder) decode(v reflect.Value, raw json.RawMessage) error {
 		return unmarshal(v, raw)
 	case own.Class.IsScalar():
 		c, _ := typeCodecOf(t)
-		arg, err := c.fromJSON(jsonwire.Value{Raw: raw})
+		arg, err := c.fromJSON(jsonDecoder{}, t, raw)
 		if err != nil {
 			return err
 		}
@@ -146,10 +146,7 @@ func (d referenceDecoder) decodeFields(v reflect.Value, given map[string]json.Ra
 			return atPath(f.name, err)
 		}
 	}
-	err := c.readGroups(given, nil, false, func(g *group, read reflect.Value) error {
-		c.setGroup(v, g, read)
-		return nil
-	})
+	err := c.readGroups(v, given, nil, false)
 	if err == nil && len(given) > 0 {
 		return atPath(slices.Min(slices.Collect(maps.Keys(given))), fmt.Errorf("is not known: the object takes %s", c.Usage()))
 	}

@@ -2,6 +2,7 @@ package args
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -23,6 +24,8 @@ type members struct {
 	others map[string]json.RawMessage
 	// expected is the position after the field that has got the newest member.
 	expected int
+	// operation is "" unless the object is the body of a call.
+	operation string
 }
 
 // newMembers returns an object without members. room has a zero element for each field.
@@ -70,6 +73,11 @@ func (m *members) add(name []byte, value jsonwire.Value) bool {
 	return !twice
 }
 
+// usage says what the object takes.
+func (m *members) usage() string {
+	return cmp.Or(m.operation, "the object") + " takes " + m.codec.Usage()
+}
+
 // firstOther returns the smallest name in m.others.
 func (m *members) firstOther() (name string, found bool) {
 	if len(m.others) == 0 {
@@ -110,13 +118,7 @@ func (f *field) takesNull() (bool, error) {
 			return false, err
 		}
 	}
-	return !v.IsZero() || !f.optional && f.showsNull(), nil
-}
-
-// showsNull reports whether a result shows the zero of the field's type as null.
-func (f *field) showsNull() bool {
-	m := gotype.Of(f.typ).Methods
-	return m != nil && m.Nullable()
+	return !v.IsZero() || !f.optional && own.Methods != nil && own.Methods.Nullable(), nil
 }
 
 // unquote returns the JSON in the string that a field with the option string must have. t is its type without the pointer.

@@ -20,13 +20,6 @@ func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 	if own.Methods == nil && own.Unmarshaler == nil && !isNamedBytes(t) && !isReadAsList(t) {
 		return c
 	}
-	c.fromJSON = func(value jsonwire.Value) ([]byte, error) {
-		v := reflect.New(t).Elem()
-		if err := new(jsonDecoder).decode(v, value); err != nil {
-			return nil, err
-		}
-		return plain.tryFormat(v)
-	}
 	switch {
 	case own.Unmarshaler != nil:
 		c.unmarshals, c.schema, c.word = true, unmarshalerSchema(t), t.String()
@@ -43,7 +36,7 @@ func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 		c.fromText = func(text []byte) ([]byte, error) {
 			switch {
 			case bytes.HasPrefix(text, []byte("[")) && json.Valid(text):
-				return c.fromJSON(jsonwire.Value{Raw: bytes.Trim(text, jsonwire.Space)})
+				return plain.fromJSON(jsonDecoder{}, t, text)
 			case isReadAsList(t):
 				return nil, fmt.Errorf("is %.40q, not a list in JSON", text)
 			}
@@ -72,7 +65,6 @@ func unmarshal(v reflect.Value, raw []byte) error {
 	}
 	return cmp.Or(checkRead(v, raw), checkDates(v))
 }
-
 
 // checkDates is gotype.CheckDates with an error that continues the name of the value.
 func checkDates(v reflect.Value) error {

@@ -1,7 +1,6 @@
 package args
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
-	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
 )
 
@@ -35,20 +33,12 @@ func nestedCodec(t reflect.Type) (typeCodec, error) {
 			return errors.Is(stored.Read(arg, reflect.New(t).Elem(), CountMax), codec.ErrNewer)
 		},
 	}
-	decode := func(d jsonDecoder, value jsonwire.Value) ([]byte, error) {
-		v := reflect.New(t).Elem()
-		if err := d.decode(v, value); err != nil {
-			return nil, err
-		}
-		return c.tryFormat(v)
-	}
 	decodeText := func(d jsonDecoder, text []byte) ([]byte, error) {
 		if !json.Valid(text) {
 			return nil, fmt.Errorf("is %.40q, not %s in JSON", text, withArticle(c.word))
 		}
-		return decode(d, jsonwire.Value{Raw: bytes.Trim(text, jsonwire.Space)})
+		return c.fromJSON(d, t, text)
 	}
-	c.fromJSON = func(value jsonwire.Value) ([]byte, error) { return decode(jsonDecoder{}, value) }
 	c.fromText = func(text []byte) ([]byte, error) { return decodeText(jsonDecoder{}, text) }
 	c.fromDefault = func(text []byte) ([]byte, error) { return decodeText(jsonDecoder{origin: FromPlainExport}, text) }
 	switch adapter := gotype.Of(t).Adapter; gotype.ClassOf(t) {

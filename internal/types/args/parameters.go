@@ -43,29 +43,87 @@ func (c *StructCodec) CheckParameters(taken string) error {
 	return nil
 }
 
-// JSONOfParameters returns the object that means the same as some query parameters. FromJSON checks it.
-func (c *StructCodec) JSONOfParameters(parameters map[string][]string) ([]byte, error) {
-	members := make(map[string]json.RawMessage, len(parameters))
+// ReadParameters begins a draft with query parameters, whose words it reads as FromText does. CheckParameters has accepted the codec.
+func (p *Partial) ReadParameters(operation string, parameters map[string][]string) (d Draft, err error) {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
-		var words [][]byte
-		for _, word := range parameters[name] {
-			words = append(words, []byte(word))
-		}
-		at := slices.IndexFunc(c.shown, func(i int) bool { return c.fields[i].name == name })
-		if at < 0 {
-			members[name] = json.RawMessage(`""`)
-			continue
-		}
-		switch f := &c.fields[c.shown[at]]; {
-		case f.isRepeated():
-			members[name] = listOfWords(f.typ.Elem(), words)
-		case len(words) > 1:
-			return nil, errorf(name, "parameter %s is given %d times", name, len(words))
-		default:
-			members[name] = jsonOfWord(f.typ, f.quoted, words[0])
+		if at, known := p.positions[name]; !known || p.fields[at].hidden {
+			return Draft{}, errorf(name, "field %.64q is not known: %s takes %s", name, operation, p.Usage())
 		}
 	}
-	return objectOf(members), nil
+	d = p.newDraft()
+	for _, i := range p.shown {
+		f := &p.fields[i]
+		words := f.givenWords(parameters[f.name])
+		switch {
+		case len(parameters[f.name]) > 1 && !f.isRepeated():
+			return Draft{}, errorf(f.name, "parameter %s is given %d times", f.name, len(parameters[f.name]))
+		case len(words) == 0 && f.isRequired():
+			return Draft{}, errorf(f.name, "field %q is missing: %s takes %s", f.name, operation, p.Usage())
+		case len(words) == 0:
+			d.given[i], err = f.formatRead(d.value.FieldByIndex(f.index), false)
+		case f.isRepeated():
+			element, _ := typeCodecOf(f.typ.Elem()) // the codec of the list has it
+			d.given[i], err = f.listFromText(&element, words)
+		default:
+			d.given[i], err = f.codec.fromText(words[0])
+		}
+		if err != nil {
+			return Draft{}, fieldError(atPath(f.name, err))
+		}
+	}
+	return d, nil
+}
+
+// givenWords returns the values of the field's parameter, without those that mean no value. A form sends an input that is left
+// empty as an empty word, and a program may write null. Both are values of a text, unless its unmarshaler refuses the empty one.
+func (f *field) givenWords(parameters []string) (words [][]byte) {
+	t := f.typ
+	if f.isRepeated() {
+		t = t.Elem()
+	}
+	for _, parameter := range parameters {
+		word := []byte(parameter)
+		switch {
+		case f.isRequired():
+		case parameter == "" && !takesEmptyWord(t):
+			continue
+		case parameter == "null" && !f.isRepeated() && isNull(jsonOfWord(t, false, word)):
+			continue
+		}
+		words = append(words, word)
+	}
+	return words
+}
+
+// takesEmptyWord reports whether a type is a text of which the empty word is a value.
+func takesEmptyWord(t reflect.Type) bool {
+	if class := gotype.ClassOf(t); class != gotype.String && class != gotype.Bytes && class != gotype.Value {
+		return false
+	}
+	c, _ := typeCodecOf(t) // a text has no default inside it
+	_, err := c.fromText([]byte{})
+	return err == nil
+}
+
+// JSONOfParameters returns the object that probably means the same as some query parameters. It serves to recognize the retry of a
+// call that this release refuses: see GuessFromJSON. It runs no unmarshaler.
+func (c *StructCodec) JSONOfParameters(parameters map[string][]string) []byte {
+	members := make(map[string]json.RawMessage, len(parameters))
+	for name, all := range parameters {
+		var words [][]byte
+		for _, word := range all {
+			words = append(words, []byte(word))
+		}
+		switch at, known := c.positions[name]; {
+		case !known || c.fields[at].hidden:
+			members[name] = json.RawMessage(`""`)
+		case c.fields[at].isRepeated():
+			members[name] = listOfWords(c.fields[at].typ.Elem(), words)
+		default:
+			members[name] = jsonOfWord(c.fields[at].typ, c.fields[at].quoted, words[0])
+		}
+	}
+	return objectOf(members)
 }
 
 // Parameters returns the OpenAPI parameter of each field. in is "path" or "query".

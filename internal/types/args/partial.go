@@ -1,6 +1,8 @@
 package args
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -31,7 +33,7 @@ type Partial struct {
 	whole *StructCodec
 	// set is true at the position of each field that the application sets, as a whole or in part.
 	set []bool
-	// inPlace has the encoding of each field that a draft decodes directly from JSON, by its position. See Draft.readMember.
+	// inPlace has the encoding of each field that stays in the struct of a draft as it was decoded, by its position. See Draft.keep.
 	inPlace map[int]codec.Value
 	// withheld has the positions of the reserved fields that an unmarshaler can reach.
 	withheld []int
@@ -74,18 +76,18 @@ func NewPartial(whole *StructCodec, t reflect.Type, set, wildcards []string) (*P
 	}
 	p.inPlace = make(map[int]codec.Value)
 	for _, i := range p.shown {
-		if f := &p.fields[i]; f.isPlainComposite() {
+		if f := &p.fields[i]; f.isPlain() {
 			p.inPlace[i] = codec.ValueOf(f.plan.typ)
 		}
 	}
 	return p, nil
 }
 
-// isPlainComposite reports whether a field is a list, map or struct that is encoded as it was decoded: neither a default nor the
+// isPlain reports whether a field is encoded as it was decoded: neither a default nor the
 // user's code can change it in between, and no part of it is reserved.
-func (f *field) isPlainComposite() bool {
+func (f *field) isPlain() bool {
 	hasDefaults := f.defaultArg != nil || f.applyDefaults != nil
-	return !gotype.ClassOf(f.typ).IsScalar() && !hasDefaults && !gotype.CallsUser(f.typ) && f.partial == nil
+	return !hasDefaults && !gotype.CallsUser(f.typ) && f.partial == nil
 }
 
 // isSet reports whether the application sets all of the field with a name in JSON.
@@ -171,7 +173,7 @@ func (c *StructCodec) reserveInside(position int, index []int) error {
 		}
 		f.partial = inner.clone()
 	}
-	inner, wholeCodec := f.partial, f.codec
+	inner := f.partial
 	// The struct is encoded before the application sets its part, so that part must be valid while it is zero.
 	part := reflect.New(f.typ.FieldByIndex(index).Type).Elem()
 	if check := checkKinds.visitor(part.Type()); len(inner.groups) > 0 || check != nil && check(part) != nil {
@@ -186,15 +188,26 @@ func (c *StructCodec) reserveInside(position int, index []int) error {
 	}
 	f.omittable = f.omittable || !slices.ContainsFunc(inner.shown, func(i int) bool { return inner.fields[i].isRequired() })
 	f.codec.schema = append(inner.Schema(), typeName, componentName(f.typ))
-	t := f.typ
-	f.codec.fromJSON = func(value jsonwire.Value) ([]byte, error) {
-		v := reflect.New(t).Elem()
-		if err := new(jsonDecoder).decodeStruct(inner, v, value); err != nil {
-			return nil, err
+	reserved := *f
+	f.codec.fromText = func(text []byte) ([]byte, error) {
+		if !json.Valid(text) {
+			return nil, fmt.Errorf("is %.40q, not an object in JSON", text)
 		}
-		return wholeCodec.tryFormat(v)
+		return reserved.fromJSON(bytes.Trim(text, jsonwire.Space))
 	}
 	return nil
+}
+
+// fromJSON returns the argument for valid JSON of the field's type.
+func (f *field) fromJSON(raw []byte) ([]byte, error) {
+	if f.partial == nil {
+		return f.codec.fromJSON(jsonDecoder{}, f.typ, raw)
+	}
+	v := reflect.New(f.typ).Elem()
+	if err := new(jsonDecoder).decodeStruct(f.partial, v, jsonwire.Value{Raw: raw}); err != nil {
+		return nil, err
+	}
+	return f.codec.tryFormat(v)
 }
 
 func (f *field) isRequired() bool { return !f.optional && !f.omittable }

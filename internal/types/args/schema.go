@@ -260,8 +260,6 @@ func (f *field) schema() Schema {
 	}
 	if f.optional || f.omittable {
 		value = orNull(value)
-	} else if len(value) == 0 && !f.showsNull() {
-		value = Schema{"not", Schema{"type", "null"}} // it counts as missing, unless the unmarshaler makes a value of it
 	}
 	s = append(s, value...)
 	if f.defaultArg != nil {

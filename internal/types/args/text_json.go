@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
@@ -36,8 +37,12 @@ func AppendTextJSON(dst []byte, t reflect.Type, quoted bool, text string) []byte
 	case own.Class == gotype.Duration, own.Class == gotype.Time, own.Class == gotype.String, own.Class == gotype.Bytes && !isReadAsList(t):
 		return appendQuoted(dst, text)
 	case own.Class == gotype.Bool:
-		if b, err := strconv.ParseBool(text); err == nil {
+		if b, err := notation.Bool(text); err == nil {
 			return strconv.AppendBool(dst, b)
+		}
+	case own.Class.IsScalar() && !json.Valid([]byte(text)): // a number such as 01
+		if arg, err := plainCodec(t).fromText([]byte(text)); err == nil {
+			return append(dst, arg...)
 		}
 	}
 	return append(dst, text...)

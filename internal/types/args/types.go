@@ -34,16 +34,14 @@ type typeCodec struct {
 	format func(v reflect.Value) []byte
 	// fromText returns the argument for what a person typed.
 	fromText func(text []byte) ([]byte, error)
-	// fromJSON returns the argument for a JSON value.
-	fromJSON func(value jsonwire.Value) ([]byte, error)
 	// newer reports whether an argument has fields that only a newer release knows; nil if the
 	// type has no fields.
 	newer func(arg []byte) bool
-	// schema is the JSON Schema of what fromJSON accepts.
+	// schema is the JSON Schema of what a jsonDecoder accepts.
 	schema Schema
 	// unmarshals is true if the type has an unmarshaler.
 	unmarshals bool
-	// setJSON sets a scalar, which is zero, as fromJSON and parse would without withMethods. It is nil for other types.
+	// setJSON sets a scalar, which is zero, from its plain JSON. It is nil for other types.
 	setJSON func(to reflect.Value, value jsonwire.Value, arena *stringArena) error
 	// fromDefault is fromText for the tag default.
 	fromDefault func(text []byte) ([]byte, error)
@@ -58,6 +56,15 @@ func (c *typeCodec) tryFormat(v reflect.Value) (arg []byte, err error) {
 	}()
 	defer gotype.Recover(&err)
 	return c.format(v), nil
+}
+
+// fromJSON returns the argument for the JSON of a value of the codec's type, which is t.
+func (c *typeCodec) fromJSON(d jsonDecoder, t reflect.Type, raw []byte) ([]byte, error) {
+	v := reflect.New(t).Elem()
+	if err := d.decode(v, jsonwire.Value{Raw: bytes.Trim(raw, jsonwire.Space)}); err != nil {
+		return nil, err
+	}
+	return c.tryFormat(v)
 }
 
 // setFromText sets a value to what a person typed.
@@ -96,35 +103,16 @@ func newTypeCodec(t reflect.Type) (typeCodec, error) {
 	c := plainCodec(t)
 	// This serves the types of gotype.KeepText, and exports: each release has called the UnmarshalJSON of a scalar.
 	if class != gotype.Value && class != gotype.Time && reflect.PointerTo(t).Implements(unmarshalerType) {
-		c.setJSON = nil
-		c.fromJSON = func(value jsonwire.Value) ([]byte, error) {
-			v := reflect.New(t).Elem()
-			if err := gotype.UnmarshalJSON(v, value.Raw); err != nil {
-				return nil, err
-			}
-			return c.format(v), nil
+		c.setJSON = func(to reflect.Value, value jsonwire.Value, _ *stringArena) error {
+			return gotype.UnmarshalJSON(to, value.Raw)
 		}
 		c.schema = withPlainString(t, customSchema(t))
-	}
-	if c.setJSON == nil {
-		c.setJSON = throughArgument(c)
 	}
 	c.fromDefault = c.fromText
 	if class == gotype.Float {
 		c.fromText = withoutNaN(c.fromText)
 	}
 	return c, nil
-}
-
-// throughArgument returns the setJSON of a codec that reads JSON only as an argument.
-func throughArgument(c typeCodec) func(reflect.Value, jsonwire.Value, *stringArena) error {
-	return func(to reflect.Value, value jsonwire.Value, arena *stringArena) error {
-		arg, err := c.fromJSON(value)
-		if err != nil {
-			return err
-		}
-		return c.parse(refTo(to), arg, arena)
-	}
 }
 
 // withoutNaN makes a conversion of text refuse NaN, which passes each check of a range. A program may still choose NaN
@@ -187,12 +175,8 @@ var bytesCodec = typeCodec{
 		return append([]byte{}, v.Bytes()...)
 	},
 	fromText: func(text []byte) ([]byte, error) { return text, nil },
-	fromJSON: func(value jsonwire.Value) ([]byte, error) {
-		content, err := contentOf(value)
-		return append([]byte{}, content...), err
-	},
-	setJSON: setBytes,
-	schema:  bytesSchema(),
+	setJSON:  setBytes,
+	schema:   bytesSchema(),
 }
 
 // copyBytes sets a string or a byte slice to a copy of content.
@@ -234,15 +218,11 @@ var boolCodec = typeCodec{
 	},
 	format: func(v reflect.Value) []byte { return boolArg(v.Bool()) },
 	fromText: func(text []byte) ([]byte, error) {
-		b, err := strconv.ParseBool(string(text))
+		b, err := notation.Bool(string(text))
 		if err != nil {
 			return nil, fmt.Errorf("is %.40q, not a bool", text)
 		}
 		return boolArg(b), nil
-	},
-	fromJSON: func(value jsonwire.Value) ([]byte, error) {
-		b, err := jsonBool(value.Raw)
-		return boolArg(b), err
 	},
 	setJSON: func(to reflect.Value, value jsonwire.Value, _ *stringArena) error {
 		b, err := jsonBool(value.Raw)
@@ -292,15 +272,13 @@ func numberCodec(word string, parse func(reflect.Value, []byte) error, format fu
 		},
 		fromText: func(text []byte) ([]byte, error) {
 			v := reflect.New(t).Elem()
-			if err := parse(v, text); err != nil {
-				return nil, numberError(err, fmt.Sprintf("%.40q", text), withArticle(word), t.Bits())
+			err := parse(v, bytes.Trim(text, " "))
+			// A word may also be an integer as JSON writes it, such as 1e3. For the exception, see decodeDespiteMarshaler.
+			if err != nil && gotype.Of(t).Methods == nil && parseJSONNumber(v, text, parse) == nil {
+				err = nil
 			}
-			return format(v), nil
-		},
-		fromJSON: func(value jsonwire.Value) ([]byte, error) {
-			v := reflect.New(t).Elem()
-			if err := setJSON(v, value, nil); err != nil {
-				return nil, err
+			if err != nil {
+				return nil, numberError(err, fmt.Sprintf("%.40q", text), withArticle(word), t.Bits())
 			}
 			return format(v), nil
 		},
@@ -367,12 +345,8 @@ var valueCodec = typeCodec{
 		}
 		return text, nil
 	},
-	fromJSON: func(value jsonwire.Value) ([]byte, error) {
-		var v values.Value
-		if err := v.UnmarshalJSON(value.Raw); err != nil {
-			return nil, err
-		}
-		return formatValue(v), nil
+	setJSON: func(to reflect.Value, value jsonwire.Value, _ *stringArena) error {
+		return to.Addr().Interface().(*values.Value).UnmarshalJSON(value.Raw)
 	},
 	schema: valueSchema(),
 }
@@ -417,27 +391,34 @@ func canonicalInt(text []byte) (int64, bool) {
 	return n, true
 }
 
+// People type durations and times in many ways, and JSON has only the one that its schema describes.
+
 var durationCodec = typeCodec{
-	word:     "duration",
-	parse:    func(to fieldRef, arg []byte, _ *stringArena) error { return parseInt(to.Value, arg) },
-	format:   func(v reflect.Value) []byte { return strconv.AppendInt(nil, v.Int(), 10) },
-	fromText: durationFrom(notation.Duration),
-	fromJSON: func(value jsonwire.Value) ([]byte, error) {
-		return fromJSONString(value.Raw, `a duration such as "1m30s"`, durationFrom(time.ParseDuration))
+	word:   "duration",
+	parse:  func(to fieldRef, arg []byte, _ *stringArena) error { return parseInt(to.Value, arg) },
+	format: func(v reflect.Value) []byte { return strconv.AppendInt(nil, v.Int(), 10) },
+	fromText: func(text []byte) ([]byte, error) {
+		d, err := parseDuration(notation.Duration, string(text))
+		return strconv.AppendInt(nil, int64(d), 10), err
+	},
+	setJSON: func(to reflect.Value, value jsonwire.Value, _ *stringArena) error {
+		text, err := jsonString(value.Raw, `a duration such as "1m30s"`)
+		if err != nil {
+			return err
+		}
+		d, err := parseDuration(time.ParseDuration, text)
+		to.SetInt(int64(d))
+		return err
 	},
 	schema: durationSchema(),
 }
 
-// durationFrom returns the conversion of a text with a parser. People type durations and times in many ways, and JSON has
-// only the one that its schema describes.
-func durationFrom(parse func(string) (time.Duration, error)) func(text []byte) ([]byte, error) {
-	return func(text []byte) ([]byte, error) {
-		d, err := parse(string(text))
-		if err != nil {
-			return nil, fmt.Errorf("is %.40q, not a duration such as 1m30s", text)
-		}
-		return strconv.AppendInt(nil, int64(d), 10), nil
+func parseDuration(parse func(string) (time.Duration, error), text string) (time.Duration, error) {
+	d, err := parse(text)
+	if err != nil {
+		return 0, fmt.Errorf("is %.40q, not a duration such as 1m30s", text)
 	}
+	return d, nil
 }
 
 // timeCodec returns the codec of time.Time, or of a type defined as it.
@@ -447,36 +428,42 @@ func timeCodec(t reflect.Type) typeCodec {
 		word:   "time",
 		parse:  func(to fieldRef, arg []byte, _ *stringArena) error { return stored.Read(arg, to.Value, 1) },
 		format: func(v reflect.Value) []byte { return stored.Append(nil, gotype.Addressable(v)) },
+		setJSON: func(to reflect.Value, value jsonwire.Value, _ *stringArena) error {
+			text, err := jsonString(value.Raw, `a time such as "2006-01-02T15:04:05Z"`)
+			if err != nil {
+				return err
+			}
+			return setTime(to, notation.RFC3339, text)
+		},
 		schema: Schema{"type", "string", "format", "date-time"},
 	}
-	from := func(parse func(string) (time.Time, error)) func(text []byte) ([]byte, error) {
-		return func(text []byte) ([]byte, error) {
-			parsed, err := parse(string(text))
-			if errors.Is(err, notation.ErrNoZone) {
-				return nil, fmt.Errorf("is %.40q, which %w", text, err)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("is %.40q, not a time such as 2006-01-02T15:04:05Z", text)
-			}
-			return c.format(reflect.ValueOf(parsed).Convert(t)), nil
+	c.fromText = func(text []byte) ([]byte, error) {
+		v := reflect.New(t).Elem()
+		if err := setTime(v, notation.Time, string(text)); err != nil {
+			return nil, err
 		}
-	}
-	c.fromText = from(notation.Time)
-	fromRFC3339 := from(notation.RFC3339)
-	c.fromJSON = func(value jsonwire.Value) ([]byte, error) {
-		return fromJSONString(value.Raw, `a time such as "2006-01-02T15:04:05Z"`, fromRFC3339)
+		return c.format(v), nil
 	}
 	return c
 }
 
-// fromJSONString returns the argument for the text of a JSON string.
-func fromJSONString(raw json.RawMessage, wanted string, fromText func([]byte) ([]byte, error)) ([]byte, error) {
-	if len(raw) == 0 || raw[0] != '"' {
-		return nil, fmt.Errorf("is %s, not %s", jsonwire.Describe(raw), wanted)
+// setTime sets a time to what a parser reads, in UTC.
+func setTime(to reflect.Value, parse func(string) (time.Time, error), text string) error {
+	parsed, err := parse(text)
+	if errors.Is(err, notation.ErrNoZone) {
+		return fmt.Errorf("is %.40q, which %w", text, err)
 	}
-	text, err := jsonwire.Text(raw)
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("is %.40q, not a time such as 2006-01-02T15:04:05Z", text)
 	}
-	return fromText([]byte(text))
+	to.Set(reflect.ValueOf(parsed.UTC()).Convert(to.Type()))
+	return nil
+}
+
+// jsonString returns the text of a JSON string. wanted is what the error for other JSON expects.
+func jsonString(raw json.RawMessage, wanted string) (string, error) {
+	if len(raw) == 0 || raw[0] != '"' {
+		return "", fmt.Errorf("is %s, not %s", jsonwire.Describe(raw), wanted)
+	}
+	return jsonwire.Text(raw)
 }

@@ -498,7 +498,7 @@ func TestSchemas(t *testing.T) {
 	} {
 		signature := args.NewSignature(argumentOf(value).StructCodec, reflect.TypeOf(value), args.ResultSchema(reflect.TypeOf(value)))
 		arguments, result := signature.Schemas()
-		if want == `{}` && !strings.Contains(string(arguments), `"v":{"not"`) || !strings.HasPrefix(string(result), want) {
+		if want == `{}` && !strings.Contains(string(arguments), `"v":{}`) || !strings.HasPrefix(string(result), want) {
 			t.Errorf("%T: the schemas are %s and %s, want %s", value, arguments, result, want)
 		}
 		if strings.Contains(want, "string") && !strings.Contains(string(arguments), `"v":`+want) {
