@@ -98,6 +98,16 @@ func (e tapped) Execute(ctx context.Context, calls []quorate.Call) []quorate.Rep
 	return replies
 }
 
+// inRequest is an Executor as the handler of a request sees it, whose calls have the address of its client.
+type inRequest struct{ quorate.Executor }
+
+func (e inRequest) Execute(ctx context.Context, calls []quorate.Call) []quorate.Reply {
+	for i := range calls {
+		bridge.Raw(&calls[i]).Address = "192.0.2.1"
+	}
+	return e.Executor.Execute(ctx, calls)
+}
+
 // firstChanges returns the first changes of a table after a revision that have rows.
 func firstChanges[V any](t *testing.T, on quorate.Executor, table quorate.Table[string, V], after uint64) ([]quorate.Change[string, V], error) {
 	for changes, err := range table.Watch(t.Context(), on, after) {
@@ -162,6 +172,7 @@ func TestHiddenField_ReachesTheProcessOfANode_AndNoClient(t *testing.T) {
 		local := quoratetest.NewLocal(t, vaultService)
 		for _, on := range []quorate.DB{c.nodes[0], c.nodes[1], c.nodes[2], local, local.Follower()} {
 			checkVault(t, on, theSecret)
+			checkVault(t, inRequest{on}, theSecret)
 			checkVault(t, tapped{on, t}, "")
 			c.must(on.Update(t.Context(), func(*quorate.Tx) error {
 				row, err := quorate.Ask(t.Context(), on, vaultGet{})

@@ -5,6 +5,7 @@ package chaos
 import (
 	"fmt"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/quorate/quorate/internal/test/procs"
@@ -49,5 +50,16 @@ func TestUpgrade_ResultsPassBetweenReleases(t *testing.T) {
 				}
 			}
 		}
+	}
+
+	// A marshaler needs a hidden field, which a leader of release v0.7.0 would remove. So that leader hands over.
+	c.mustRun(current, "members", "make-leader", c.nodes[0].config.Peer)
+	const shown = "ends in 4242"
+	if got, _ := c.postUntilAnswered(c.http, 1, call{path: "/issue", body: "{}", id: "card"}); !strings.Contains(string(got.Value), shown) {
+		t.Errorf("through an upgraded follower, the card is %s", got.Value)
+	}
+	// The command line finds a node that can run the marshaler.
+	if out, err := exec.Command(current, "issue", "--addr", c.nodes[0].config.RESP).CombinedOutput(); !strings.Contains(string(out), shown) {
+		t.Errorf("the command line prints %s: %v", out, err)
 	}
 }
