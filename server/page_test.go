@@ -146,10 +146,14 @@ func TestScan_SmallestBudget_EachPageArrives(t *testing.T) {
 				t.Fatalf("the page after %d keys has %d keys: %v", len(lengths), len(page.Keys), err)
 			}
 			for _, value := range page.Values {
-				lengths = append(lengths, len(value.List()))
+				length := len(value.List())
+				if value.String() == `{"omitted":{"type":"list"}}` {
+					length = -1
+				}
+				lengths = append(lengths, length)
 			}
 		}
-		if got := fmt.Sprint(lengths); got != "[0 0 0 0 0 0 0 0 3 0 3 0]" {
+		if got := fmt.Sprint(lengths); got != "[0 0 0 0 0 0 0 0 3 -1 3 -1]" {
 			t.Errorf("the lengths of the lists are %s", got)
 		}
 	})

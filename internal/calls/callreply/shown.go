@@ -67,11 +67,16 @@ func typed(s *quorate.Service, op *quorate.Operation, list [][]byte, result quor
 	if errArgs != nil || errResult != nil || len(calls) != len(ran.Results) {
 		return result
 	}
+	changed := false
 	for i, call := range calls {
 		name, database := core.SplitName(call.Name)
-		if inner, ok := bridge.OperationIn(s, name, database); ok && ran.Results[i].Code == "" {
-			ran.Results[i].Value = bridge.Operation(inner).Signature().Typed(ran.Results[i].Value)
+		inner, ok := bridge.OperationIn(s, name, database)
+		if part := &ran.Results[i]; ok && part.Code == "" && bridge.Operation(inner).Signature().NeedsTypeFor(part.Value) {
+			part.Value, changed = bridge.Operation(inner).Signature().Typed(part.Value), true
 		}
+	}
+	if !changed {
+		return result
 	}
 	return ran.Value().As(reflect.TypeFor[quorate.Value]())
 }

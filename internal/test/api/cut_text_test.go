@@ -53,10 +53,12 @@ func resultJSON(t *testing.T, on quorate.Executor, query any) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+	tree := on.Execute(t.Context(), []quorate.Call{call})[0].Value
+	bridge.Raw(&call).Packed = true // as a server asks for it
 	result := on.Execute(t.Context(), []quorate.Call{call})[0].Value
 	whole, err := result.MarshalJSON()
 	var pieces bytes.Buffer
-	if err != nil || result.WriteJSON(&pieces) != nil || !bytes.Equal(pieces.Bytes(), whole) {
+	if err != nil || tree.WriteJSON(&pieces) != nil || !bytes.Equal(pieces.Bytes(), whole) {
 		t.Fatalf("MarshalJSON gives %.200s, %v, and WriteJSON %.200s", whole, err, &pieces)
 	}
 	return whole

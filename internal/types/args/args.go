@@ -10,10 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -100,15 +102,27 @@ func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
 // ShowStrings makes JSON write each string of the result as a string, even if it is not UTF-8.
 func (s *Signature) ShowStrings() { s.hasStrings = gotype.HasStrings(s.resultType) }
 
-// NeedsType reports whether Typed changes a result.
+// NeedsType reports whether Typed may change a result.
 func (s *Signature) NeedsType() bool { return s.OwnResult != nil || s.hasStrings }
+
+// NeedsTypeFor reports whether Typed changes a result. A tree with valid texts stays as values.Of makes it, so that a program can
+// compare the two with reflect.DeepEqual.
+func (s *Signature) NeedsTypeFor(result values.Value) bool {
+	return s.OwnResult != nil || s.hasStrings && mayHaveCutText(result)
+}
+
+// mayHaveCutText reports whether a value has bytes that are not UTF-8, or is packed. Searching that would cost more than its type.
+func mayHaveCutText(v values.Value) bool {
+	_, isPacked := packed.ContentOf(v)
+	return isPacked || !utf8.ValidString(v.Text()) || slices.ContainsFunc(v.List(), mayHaveCutText)
+}
 
 // Typed returns a result with the Go type by which the APIs show it: see values.Value.As.
 func (s *Signature) Typed(result values.Value) values.Value {
 	switch {
 	case s.OwnResult != nil:
 		return s.WithOwnNames(result).As(s.OwnResult)
-	case s.hasStrings:
+	case s.NeedsTypeFor(result):
 		return result.As(s.resultType)
 	}
 	return result
