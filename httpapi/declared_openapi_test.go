@@ -2,14 +2,17 @@ package httpapi_test
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/httpapi"
+	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/quoratetest"
 )
 
@@ -74,5 +77,86 @@ put /shelves/{shelf}, body true, shelf in path string true`
 		if strings.Contains(string(text), absent) {
 			t.Errorf("the document has %s", absent)
 		}
+	}
+}
+
+// Whichever routes a mux accepts, each path of the document is unique without its names, and has exactly its parameters.
+func TestRoutes_OpenAPI_PathsAreValid(t *testing.T) {
+	db, random := quoratetest.NewLocal(t, warehouse), seeds.Random(t)
+	segments := []string{"a", "%61", "%7Bb%7D", "c d?", "{item}", "{padding}", "{größe}", "{GrE}", "{item...}", "{$}"}
+	validPath, wildcard := regexp.MustCompile(`^(/([\w%]*|\{\w+\}))+$`), regexp.MustCompile(`\{(\w+)\}`)
+	for range 100 {
+		_, routes := newRoutes(db)
+		var patterns []string
+		for range 12 {
+			pattern, sets := []string{"GET ", "POST ", "DELETE "}[random.IntN(3)], []string(nil)
+			for range 1 + random.IntN(2) {
+				segment := segments[random.IntN(len(segments))]
+				pattern += "/" + segment
+				if segment[0] == '{' && segment != "{$}" {
+					sets = append(sets, segment)
+				}
+			}
+			func() {
+				defer func() { _ = recover() }() // the mux refuses many of the patterns
+				httpapi.Handle[Inspect](routes, pattern, nil, sets...)
+				patterns = append(patterns, pattern)
+			}()
+		}
+		var document struct {
+			Paths map[string]map[string]struct {
+				OperationID string
+				Parameters  []struct{ Name, In string }
+			}
+		}
+		if text := routes.OpenAPI(); !jsontext.Value(text).IsValid() || json.Unmarshal(text, &document) != nil {
+			t.Fatalf("%q: the document has a name twice:\n%s", patterns, text)
+		}
+		seen := make(map[string]bool)
+		isNew := func(name string) bool {
+			defer func() { seen[name] = true }()
+			return !seen[name]
+		}
+		for path, methods := range document.Paths {
+			if !validPath.MatchString(path) || !isNew(wildcard.ReplaceAllString(strings.ReplaceAll(path, "%61", "a"), "{}")) {
+				t.Errorf("%q: the path %s is invalid, or equal to another", patterns, path)
+			}
+			for method, operation := range methods {
+				var parameters []string
+				for _, p := range operation.Parameters {
+					if p.In == "path" && isNew(method+path+p.Name) {
+						parameters = append(parameters, "{"+p.Name+"}")
+					}
+				}
+				if !slices.Equal(parameters, wildcard.FindAllString(path, -1)) || !isNew(operation.OperationID) {
+					t.Errorf("%q: %s %s is %+v", patterns, method, path, operation)
+				}
+			}
+		}
+		if len(patterns) > 0 && len(document.Paths) == 0 {
+			t.Errorf("%q: the document has no path", patterns)
+		}
+	}
+}
+
+func TestRoutes_OpenAPI_FirstRouteNamesTheParameters(t *testing.T) {
+	_, routes := newRoutes(quoratetest.NewLocal(t, warehouse))
+	httpapi.Handle[Restock](routes, "POST /{note}/{item}", nil)
+	httpapi.Handle[Inspect](routes, "GET /{item}/{padding}", nil)
+	var document struct {
+		Paths map[string]map[string]struct {
+			RequestBody struct{ Required *bool }
+			Parameters  []struct {
+				Name   string
+				Schema struct{ Type string }
+			}
+		}
+	}
+	if err := json.Unmarshal(routes.OpenAPI(), &document); err != nil {
+		t.Fatal(err)
+	}
+	methods := document.Paths["/{note}/{item}"]
+	if got := fmt.Sprint(methods["get"].Parameters[:2], *methods["post"].RequestBody.Required); got != "[{note {string}} {item {integer}}] false" {
+		t.Errorf("got %s", got)
 	}
 }

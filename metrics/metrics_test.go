@@ -3,6 +3,7 @@ package metrics_test
 import (
 	"encoding/json"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"runtime"
@@ -25,6 +26,24 @@ func (m *machine) request(method, path, body string, header ...string) string {
 	}
 	m.api.Handler().ServeHTTP(w, r)
 	return w.Body.String()
+}
+
+// presetWriter is like gin's NoRoute: its status is 404 unless the handler sets another.
+type presetWriter struct {
+	http.ResponseWriter
+	status int
+}
+
+func (w *presetWriter) WriteHeader(status int) { w.status = status }
+
+func TestHandler_SetsItsStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &presetWriter{httptest.NewRecorder(), http.StatusNotFound}
+		startCluster(t, func(*node.Config) {})[0].api.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		if w.status != http.StatusOK {
+			t.Errorf("the status is %d", w.status)
+		}
+	})
 }
 
 // scrape returns the value of each series.
