@@ -36,7 +36,7 @@ func TestPreviousRelease_Examples(t *testing.T) {
 	}
 }
 
-// The examples that are modules of their own compile unchanged.
+// The examples that are modules of their own compile after the steps of the changelog.
 func TestPreviousRelease_ExampleModules(t *testing.T) {
 	if !testkit.Soaking() {
 		t.Skip("it compiles gRPC and more, and runs with -tags=long,soak")
@@ -46,10 +46,11 @@ func TestPreviousRelease_ExampleModules(t *testing.T) {
 		t.Fatalf("the release has no such example: %v", err)
 	}
 	for _, file := range modules {
-		dir := t.TempDir()
+		dir := filepath.Join(t.TempDir(), filepath.Base(filepath.Dir(file)))
 		if err := os.CopyFS(dir, os.DirFS(filepath.Dir(file))); err != nil {
 			t.Fatal(err)
 		}
+		takeUpgradeSteps(t, filepath.Dir(dir))
 		mustGo(t, dir, "off", "mod", "edit", "-replace="+module+"="+thisModule(t))
 		mustGo(t, dir, "off", "build", "-mod=mod", "./...")
 	}
@@ -97,7 +98,15 @@ func copyExamples(t *testing.T, from, to string) {
 // takeUpgradeSteps changes the copied examples as the changelog tells their authors to.
 func takeUpgradeSteps(t *testing.T, dir string) {
 	steps := filepath.Join(thisModule(t), "internal/test/api/testdata/upgrade-steps.patch")
-	cmd := exec.Command("git", "apply", "--unidiff-zero", "--allow-empty", steps)
+	examples, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("git", "apply", "--unidiff-zero", "--allow-empty")
+	for _, example := range examples { // an example that is a module is copied alone
+		cmd.Args = append(cmd.Args, "--include="+example.Name()+"/*")
+	}
+	cmd.Args = append(cmd.Args, steps)
 	// Inside a repository, git would take the paths from its root, and skip them all.
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
