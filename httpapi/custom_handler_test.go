@@ -44,7 +44,7 @@ func TestFront_AnswersLikeTheBuiltInRoute(t *testing.T) {
 	}
 	for _, body := range bodies {
 		want, got := post(route, "/forms", body), post(own, "/", body)
-		text, _, done := strings.Cut(want.Body.String(), `,"revision":`)
+		text, _, done := strings.Cut(withoutOutcome(want.Body.String()), `,"revision":`)
 		if done {
 			text += "}\n"
 		}
