@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/sim/service"
 	"github.com/quorate/quorate/internal/test/sim/world"
+	"github.com/quorate/quorate/node"
 )
 
 // fatalCommand ends the process that executes it, as os.Exit does. It is called after the other faults have ended: nobody
@@ -24,9 +26,9 @@ var (
 	exits     sync.Map
 )
 
-func (c fatalCommand) Apply(*quorate.Tx) (bool, error) {
+func (c fatalCommand) Apply(tx *quorate.Tx) (bool, error) {
 	if exit, ok := exits.Load(c.Run); ok {
-		exit.(func())()
+		exit.(func(term uint64))(bridge.Handle(&tx.View).At().Term)
 	}
 	return false, errors.New("the process has ended")
 }
@@ -64,8 +66,8 @@ const fatalCallTime = 25 * time.Second
 func callFatally(a *feature.Actor, through string, on quorate.Executor) {
 	var mu sync.Mutex // guards result
 	result, run := fatalResult{Through: through}, fatalRuns.Add(1)
-	exits.Store(run, func() {
-		if leader := a.Leader(); leader >= 0 {
+	exits.Store(run, func(term uint64) {
+		if leader := leaderOfTerm(a.World, term); leader >= 0 {
 			mu.Lock()
 			result.Crashed = append(result.Crashed, leader)
 			mu.Unlock()
@@ -98,6 +100,21 @@ func callFatally(a *feature.Actor, through string, on quorate.Executor) {
 		}
 	}
 	a.Disturb(0)
+}
+
+// leaderOfTerm returns the machine that executes the code of a term, or -1 if its node has ended or no longer leads. A single voter
+// leads, and runs code, before its machine has noted that it runs. So the function waits for a start that is in progress.
+func leaderOfTerm(w *world.World, term uint64) int {
+	for began := w.Now(); w.Ctx.Err() == nil && w.Now()-began < time.Second; w.Sleep(time.Millisecond) {
+		for _, p := range w.Machines {
+			if l := p.Running(); l != nil {
+				if s := l.Status(); s.Role == node.Leader && s.Term == term {
+					return p.Index
+				}
+			}
+		}
+	}
+	return -1
 }
 
 // exitProcess ends the process of a node. Its machine closes all its connections.

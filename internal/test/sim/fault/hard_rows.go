@@ -178,8 +178,11 @@ func (r *choreRun) withASlowRow() {
 func (r *choreRun) withAFatalRow() {
 	var crashes atomic.Int64
 	crashed := make(chan int, len(r.Machines))
-	r.onVisit(func(id int, _ uint64) {
-		if leader := r.Leader(); id == hardChore && leader >= 0 {
+	r.onVisit(func(id int, term uint64) {
+		if id != hardChore {
+			return
+		}
+		if leader := leaderOfTerm(r.World, term); leader >= 0 {
 			r.Disturb(fatalCallTime)
 			hardRowsCheck.On(r.World, needlessVisits{"a row ends the process", int(crashes.Add(1)), 2 * len(r.Machines)})
 			exitProcess(r.World, r.Machines[leader])
