@@ -23,6 +23,7 @@ import (
 	"github.com/quorate/quorate/client"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/quoratetest"
@@ -183,7 +184,7 @@ func TestLongQuery_OverRedis(t *testing.T) {
 		c.must(err)
 		defer conn.Close()
 		replies := bufio.NewReader(conn)
-		for length, want := range map[time.Duration]string{4 * time.Second: ":1", time.Hour: "still reading at its deadline"} {
+		for length, want := range map[time.Duration]string{4 * time.Second: ":1", time.Hour: core.StillReadingText + "at its deadline"} {
 			r := c.readFor(length)
 			fmt.Fprint(conn, "QUERY 0\r\n")
 			if line, err := replies.ReadString('\n'); !strings.Contains(line, want) {

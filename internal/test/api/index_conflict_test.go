@@ -15,28 +15,31 @@ import (
 
 const lookupConflict = `rows "1" and "2" of table "people" have the same key in the unique index "email": change or delete one`
 
+// The message is what every release sends. TXN with each delivers no more than this either.
 func TestIndexConflict_MatchesOnlyItsIndex(t *testing.T) {
+	mustMatchOnlyEmail(t, `another row of table "people" has the same key in the unique index "email"`)
+}
+
+// Mixed(v0.7.0): that release sends the conflict of a lookup without the digest of the index's conflict.
+func TestPreviousRelease_ConflictOfGet(t *testing.T) { mustMatchOnlyEmail(t, lookupConflict) }
+
+func mustMatchOnlyEmail(t *testing.T, message string) {
 	byText := func(_ int64, text string) (string, bool) { return text, true }
 	rows := quorate.NewTable[int64, string]("people")
 	email, other := quorate.NewUniqueIndex(rows, "email", byText), quorate.NewUniqueIndex(rows, "old.email", byText)
-
-	// What every release sends. TXN with each delivers no more than this either.
-	write := quorate.Errorf(quorate.CodeConflict, `another row of table "people" has the same key in the unique index "email"`)
-	lookup := quorate.Errorf(quorate.CodeConflict, lookupConflict)
-	for _, sent := range []*quorate.Error{write, lookup} {
-		for _, err := range []error{
-			sent,
-			quorate.Errorf(quorate.CodeConflict, "then[0] JOIN: %s", sent.Message),
-			fmt.Errorf("%w, so try another", sent),
-			quorate.Errorf("taken", "%w", sent),
-		} {
-			if !errors.Is(err, email.Conflict()) || errors.Is(err, other.Conflict()) {
-				t.Errorf("%v matches its index: %t, and another: %t", err, errors.Is(err, email.Conflict()), errors.Is(err, other.Conflict()))
-			}
+	sent := quorate.Errorf(quorate.CodeConflict, "%s", message)
+	for _, err := range []error{
+		sent,
+		quorate.Errorf(quorate.CodeConflict, "then[0] JOIN: %s", sent.Message),
+		fmt.Errorf("%w, so try another", sent),
+		quorate.Errorf("taken", "%w", sent),
+	} {
+		if !errors.Is(err, email.Conflict()) || errors.Is(err, other.Conflict()) {
+			t.Errorf("%v matches its index: %t, and another: %t", err, errors.Is(err, email.Conflict()), errors.Is(err, other.Conflict()))
 		}
-		if err := quorate.Errorf("taken", "%s", sent.Message); errors.Is(err, email.Conflict()) {
-			t.Errorf("%v matches under another code", err)
-		}
+	}
+	if err := quorate.Errorf("taken", "%s", sent.Message); errors.Is(err, email.Conflict()) {
+		t.Errorf("%v matches under another code", err)
 	}
 	if errors.Is(quorate.Errorf(quorate.CodeConflict, "it is 7"), email.Conflict()) {
 		t.Error("another conflict matches")
