@@ -116,7 +116,7 @@ func TestOwnTypes_OnANode(t *testing.T) {
 				t.Errorf("the log has %s", &log)
 			}
 		}()
-		if row, err := quorate.Do(ctx, n, Lease{Addr: leased, Token: "s3cret", Fee: 1234}); err != nil || row.Token != "" || row.Fee.Amount != 1234 {
+		if row, err := quorate.Do(ctx, n, Lease{Addr: leased, Token: "s3cret", Fee: 1234}); err != nil || row.Token != "s3cret" || row.Fee.Amount != 1234 {
 			t.Errorf("a Go caller gets %+v: %v", row, err)
 		}
 		handler := httpapi.New(httpapi.Config{Executor: n, View: n.View}).Handler()
@@ -156,7 +156,7 @@ func TestOwnTypes_OnANode(t *testing.T) {
 		for _, equals := range []any{cents(1234), values.Int(1234)} {
 			txn := kv.Txn{If: []kv.Condition{{Query: Fee{leased}, Equals: equals}}, Then: []any{Lease{Addr: leased, Token: "t", Fee: 1234}}}
 			var row lease
-			if result, err := txn.Do(ctx, n); err != nil || !result.Held || result.Results[0].Value.Into(&row) != nil || row.Token != "" || row.Fee.Amount != 1234 {
+			if result, err := txn.Do(ctx, n); err != nil || !result.Held || result.Results[0].Value.Into(&row) != nil || row.Token != "t" || row.Fee.Amount != 1234 {
 				t.Errorf("a transaction from Go has the result %+v: %v", result, err)
 			}
 		}
