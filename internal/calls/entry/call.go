@@ -26,7 +26,8 @@ import (
 // the call before. An argument is its length plus one, then its bytes; 0 is an argument that was left out.
 // Acked is a number of the session of the call: the client has the replies to all calls with lower ones.
 // Several calls follow their count. The trace is a traceparent. The flags have no bit left for core.Raw.Whole, so
-// it is the byte + before the name. No operation has that byte in its name.
+// it is the byte + before the name. No operation has that byte in its name, and an unknown name that begins with it
+// gets a second one.
 //
 // Example: the call "get" with the argument "hits" and no id:
 //
@@ -75,7 +76,7 @@ func CallSize(c *quorate.Call) int {
 	if raw.Database != 0 {
 		n += core.NameSuffixMax
 	}
-	if raw.Whole {
+	if raw.Whole || strings.HasPrefix(c.Name, wholePrefix) {
 		n += len(wholePrefix)
 	}
 	if raw.Port > 0 {
@@ -131,7 +132,8 @@ func appendCall(dst []byte, c *quorate.Call, before *core.Raw, traced bool) []by
 	// A length that does not fit its byte would make everything after it unreadable.
 	raw := bridge.Raw(c)
 	name := core.QualifiedName(c.Name, raw.Database)
-	if raw.Whole {
+	// A name without room for a second prefix is still far too long for an operation when it has lost its first byte.
+	if raw.Whole || strings.HasPrefix(name, wholePrefix) && len(name) < nameBytesMax {
 		name = wholePrefix + name
 	}
 	invariant.Must(max(len(name), len(c.ID), len(c.Caller), len(raw.Address), len(raw.Login)) <= nameBytesMax, "the lengths of all names fit one byte")
@@ -302,9 +304,9 @@ func (r *reader) call(c *quorate.Call, before string) string {
 	c.ID, c.Caller, c.StaleMax = quorate.CallID(id), caller, time.Duration(age)
 	c.TraceParent = trace
 	raw := bridge.Raw(c)
-	qualified, whole := strings.CutPrefix(before, wholePrefix)
+	qualified, prefixed := strings.CutPrefix(before, wholePrefix)
 	c.Name, raw.Database = core.SplitName(qualified)
-	raw.Whole = whole
+	raw.Whole = prefixed && !strings.HasPrefix(qualified, wholePrefix)
 	raw.Address, raw.Port, raw.Login, raw.AckedBelow, raw.Args = r.address, uint16(port), acl.Login(r.login), settled, args
 	return before
 }

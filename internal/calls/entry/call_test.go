@@ -55,6 +55,21 @@ func arbitraryCall() *rapid.Generator[quorate.Call] {
 	})
 }
 
+func TestCalls_Whole_DiffersFromANameWithItsPrefix(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		whole bool
+	}{{"GET", true}, {"?GET", true}, {"+GET", false}, {"++GET", false}, {"+", false}} {
+		call := bridge.Wire{Name: c.name, Args: [][]byte{}}.Call()
+		bridge.Raw(&call).Whole = c.whole
+		got, _, err := entry.ReadCalls(entry.AppendCalls(nil, []quorate.Call{call}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustBeSameCall(t, got[0], call)
+	}
+}
+
 func TestCalls_RoundTrip(t *testing.T) {
 	seeds.Check(t, func(t *rapid.T) {
 		calls := rapid.SliceOfN(arbitraryCall(), 0, 20).Draw(t, "calls")
