@@ -290,11 +290,12 @@ func (c *slowClient) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func liveHeap() int64 {
+// heap returns the bytes that are in use, and those that have ever been allocated.
+func heap() (live, total int64) {
 	var stats runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
+	return int64(stats.HeapAlloc), int64(stats.TotalAlloc)
 }
 
 // Without a charge, these feeds would hold 60 MB of pages, and as much of JSON.
@@ -312,7 +313,8 @@ func TestFeed_ManyOfLargeRows_StayWithinTheMemory(t *testing.T) {
 				for i := range rows {
 					putNotice(t, db, fmt.Sprint(i), strings.Repeat("x", rowBytes))
 				}
-				before, released := liveHeap(), make(chan struct{})
+				liveBefore, totalBefore := heap()
+				released := make(chan struct{})
 				impatient, leave := context.WithCancel(t.Context())
 				var serving sync.WaitGroup
 				for i := range clients {
@@ -329,8 +331,9 @@ func TestFeed_ManyOfLargeRows_StayWithinTheMemory(t *testing.T) {
 					})
 				}
 				time.Sleep(1100 * time.Millisecond) // until the listings have their snapshot
-				if grown := liveHeap() - before; grown > budget/2 {
-					t.Errorf("%s, after=%s: the feeds hold %d MiB", path, after, grown>>20)
+				// Garbage counts too: the collector falls behind if each refused step copies a row.
+				if live, total := heap(); live-liveBefore > budget/2 || total-totalBefore > 3*budget {
+					t.Errorf("%s, after=%s: the feeds hold %d MiB, and have allocated %d", path, after, (live-liveBefore)>>20, (total-totalBefore)>>20)
 				}
 				leave()
 				close(released)

@@ -162,14 +162,29 @@ func (v *View) Keys(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return v.all(start, end, ascending, true)
 }
 
+// ScanWanted is like Scan, but asks before it copies a value. wants gets the size of a key and its value, and must not use the view.
+// If it returns false, the key is yielded with nil. No other value is nil.
+func (v *View) ScanWanted(start, end []byte, wants func(bytes int) bool) iter.Seq2[[]byte, []byte] {
+	return func(yield func([]byte, []byte) bool) {
+		s := v.scan(Data, start, end, ascending)
+		s.wants = wants
+		s.yieldAll(yield)
+	}
+}
+
 // all yields a range of the Data space.
 func (v *View) all(start, end []byte, d direction, keysOnly bool) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		s := v.scan(Data, start, end, d)
 		s.iter.keysOnly = keysOnly
-		defer s.close() // also when yield panics
-		for one, ok := s.next(); ok && yield(one.key, one.value); one, ok = s.next() {
-		}
+		s.yieldAll(yield)
+	}
+}
+
+// yieldAll yields the keys and values of a new iterator, and closes it.
+func (s *viewIter) yieldAll(yield func([]byte, []byte) bool) {
+	defer s.close() // also when yield panics
+	for one, ok := s.next(); ok && yield(one.key, one.value); one, ok = s.next() {
 	}
 }
 
@@ -181,6 +196,8 @@ type viewIter struct {
 	last         lastKey // since the last jump
 	started      bool
 	buffer       sharedBuffer
+	// wants is that of ScanWanted, or nil.
+	wants func(bytes int) bool
 
 	// mu guards the fields below.
 	mu      sync.Mutex
@@ -237,7 +254,7 @@ func (s *viewIter) read(batch []core.KeyValue) (count int, more bool) {
 		if s.iter.valid {
 			// Even a record of a memtable is copied. The strings of a page point into their rows, and each would keep a whole chunk.
 			one.Key = s.buffer.copy(s.iter.key)
-			if !s.iter.keysOnly {
+			if !s.iter.keysOnly && (s.wants == nil || s.wants(len(s.iter.key)+len(s.iter.value))) {
 				one.Value = s.buffer.copy(s.iter.value)
 			}
 		}

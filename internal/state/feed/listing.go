@@ -210,20 +210,22 @@ func (l *listings) list(view *storage.View, from []byte, step listingStep) (watc
 	page := watchstep.Page{Revision: meta.Revision}
 	anyExpired := meta.NextExpiry != 0 && meta.NextExpiry <= meta.Clock.Time
 	size := 0
+	// A row is charged before it is copied: thousands of refused steps would otherwise fill the heap with their copies.
+	fits := func(rowBytes int) bool { return size < listingBytesMax && step.memory.cover(size+rowBytes) }
 	for _, r := range step.keys {
 		start := max(r.Start, string(from))
 		if start >= r.End {
 			continue
 		}
-		for key, value := range view.Scan([]byte(start), []byte(r.End)) {
-			rowBytes := len(key) + len(value)
-			if size >= listingBytesMax || !step.memory.cover(size+rowBytes) {
+		for key, value := range view.ScanWanted([]byte(start), []byte(r.End), fits) {
+			if value == nil {
 				if size == 0 {
 					return watchstep.Page{}, callreply.ErrNoMemory
 				}
 				page.Next = key
 				return page, view.Err()
 			}
+			rowBytes := len(key) + len(value)
 			work.Add(1 + rowBytes/copiedPerUnit)
 			if size += rowBytes; anyExpired {
 				if end := view.Expiry(key); end != 0 && end <= meta.Clock.Time {
