@@ -65,6 +65,10 @@ func (s *store) configure(config Config) error {
 		o.BaseEndpoint, err = parseEndpoint(cmp.Or(config.Endpoint, aws.ToString(o.BaseEndpoint)))
 		o.UsePathStyle = settings.style == "path" || settings.style != "virtual" && o.BaseEndpoint != nil
 		o.EndpointResolverV2 = regionResolver{s}
+		if o.BaseEndpoint != nil {
+			// The SDK refuses a region that is no host name, such as dc_1. It only checks this one, and signs for regionResolver's.
+			o.Region = "us-east-1"
+		}
 		o.Retryer, o.RetryMaxAttempts = s.newRetryer(), maxAttempts
 		// By default the SDK sends a CRC, and over TLS it then sends a part as one chunk, which MinIO refuses above
 		// 16 MiB. Uploads have an MD5 instead.

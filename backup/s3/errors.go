@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -73,6 +74,7 @@ func (r *request) explain(ctx context.Context, err error) error {
 	}
 	answer := answerOf(err)
 	answer.right, answer.advice = r.right, r.advice
+	answer.isPathStyle = r.store.client.Options().UsePathStyle
 	if final, ok := errors.AsType[permanent](err); ok {
 		err = final
 	} else if unsent, ok := errors.AsType[*smithyhttp.RequestSendError](err); ok {
@@ -97,7 +99,13 @@ type serverError struct {
 	status        int
 	code, message string
 	right, advice string // of the request
+	isPathStyle   bool   // whether the request had the bucket in its path
 }
+
+// pathStyleRefusal matches how Aliyun OSS, Tencent COS, Huawei OBS and their like refuse a bucket in the path. It only adds advice.
+var pathStyleRefusal = regexp.MustCompile(`(?i)SecondLevelDomain|path.?style|virtual.?host|third.level domain`)
+
+const pathStyleAdvice = "the server wants the bucket in the host name: add addressing_style = virtual to the profile in ~/.aws/config, or in the file of AWS_CONFIG_FILE"
 
 // answerOf returns the answer in an error of the SDK. Its status is 0 if there is none.
 func answerOf(err error) (e serverError) {
@@ -119,6 +127,8 @@ func (e serverError) Error() string {
 	switch {
 	case e.isLock():
 		return text + "; the bucket does not allow this object to be replaced or deleted"
+	case e.isPathStyle && pathStyleRefusal.MatchString(e.code+" "+e.message):
+		return text + "; " + pathStyleAdvice
 	case !e.Is(fs.ErrPermission):
 		return text
 	case e.advice != "":

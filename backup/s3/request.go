@@ -30,6 +30,7 @@ const (
 
 var (
 	listingElement = regexp.MustCompile(`<(\w+:)?List(Bucket|Objects)`)
+	resultElement  = regexp.MustCompile(`<(\w+:)?(Bucket|ETag|Error)[\s>/]`)
 	regionElement  = regexp.MustCompile(`<Region>\s*([\w-]+)\s*</Region>`)
 )
 
@@ -93,6 +94,9 @@ func (r *request) follow(first *http.Request) (*http.Response, error) {
 		case ok && first.URL.Query().Has("list-type") && !listingElement.Match(body):
 			// The SDK takes any XML or HTML for an empty listing, and so for a location without backups.
 			return nil, fmt.Errorf("the answer is not a listing; check the endpoint: %.100q", body)
+		case ok && first.Method == http.MethodPost && first.URL.Query().Has("uploadId") && !resultElement.Match(body):
+			// A server sends the status 200 before it joins the parts. The SDK takes an answer that ends there for a success.
+			return nil, errors.New("the server did not confirm the upload")
 		case r.store.adoptRegion(first, response, body):
 			return nil, fmt.Errorf("the bucket is in the region %s", *r.store.region.Load())
 		case !isGet || response.StatusCode/100 != 3 || response.Header.Get("Location") == "":

@@ -62,6 +62,7 @@ func TestOpen_RegionAndEndpoint(t *testing.T) {
 		{variables: []string{"AWS_ENDPOINT_URL=all", "AWS_ENDPOINT_URL_S3=http://[::1]:9000/"}, want: "us-east-1 [::1]:9000/bkt/p/a"},
 		{variables: []string{"AWS_ENDPOINT_URL=https://u:p@gateway/storage/v1/s3/"}, want: "us-east-1 gateway/storage/v1/s3/bkt/p/a"},
 		{variables: []string{"AWS_ENDPOINT_URL=https://s3.dualstack.eu-west-1.amazonaws.com"}, want: "us-east-1 s3.dualstack.eu-west-1.amazonaws.com/bkt/p/a"},
+		{variables: []string{"AWS_ENDPOINT_URL=minio:9000", "AWS_REGION=dc_1"}, want: "dc_1 minio:9000/bkt/p/a"},
 		{variables: []string{"AWS_ENDPOINT_URL_S3=a", "AWS_REGION=b"}, config: Config{Endpoint: "http://set", Region: "auto"}, want: "auto set/bkt/p/a"},
 	} {
 		t.Run("", func(t *testing.T) {
@@ -213,6 +214,16 @@ func TestProxy_IsNotForTheRolesOfThisMachine(t *testing.T) {
 					t.Errorf("%s%s: through the proxy: %v", r.Host, r.URL.Path, proxied)
 				}
 			}
+		})
+	}
+}
+
+func TestStore_AdvisesVirtualHostsIfPathsAreRefused(t *testing.T) {
+	for _, code := range []string{"SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired"} {
+		withMock(t, func(t *testing.T, m *mock) {
+			m.fail("list", always, refuse(403, code))
+			_, err := m.storeAt("s3://bkt/p", Config{Endpoint: "http://oss"}).List(t.Context(), "")
+			wantError(t, err, code, "addressing_style = virtual")
 		})
 	}
 }

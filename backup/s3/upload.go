@@ -167,13 +167,9 @@ func (u *upload) complete() error {
 	s, r := u.store, u.request()
 	r.extra = time.Duration(u.sent/firstPartBytes) * assemblyPerPart
 	err := u.commit(r, func(ifNoneMatch *string) error {
-		completed, err := s.client.CompleteMultipartUpload(u.ctx, &awss3.CompleteMultipartUploadInput{
+		_, err := s.client.CompleteMultipartUpload(u.ctx, &awss3.CompleteMultipartUploadInput{
 			Bucket: &s.bucket, Key: &r.key, UploadId: u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts}, IfNoneMatch: ifNoneMatch,
 		}, r.send)
-		// A server sends the status 200 before it joins the parts. The SDK takes an answer that ends there for a success.
-		if err == nil && completed.Bucket == nil && completed.ETag == nil {
-			return errors.New("the server did not confirm the upload")
-		}
 		return err
 	})
 	if r.attempts > 1 && hasCode(err, "NoSuchUpload") { // an earlier attempt may have succeeded, and lost its answer

@@ -135,3 +135,18 @@ func TestPut_Limits(t *testing.T) {
 		wantError(t, err, "limited to 796 GiB")
 	})
 }
+
+func TestPut_RetriesACompletionThatEndsEarly(t *testing.T) {
+	for _, answer := range []string{"", "\n\n", `<?xml version="1.0" encoding="UTF-8"?>` + "\n "} {
+		withMock(t, func(t *testing.T, m *mock) {
+			m.fail("complete", 2, reply("%s", answer))
+			must(t, m.store().Put(t.Context(), "a", func(w io.Writer) error {
+				_, err := w.Write(twoParts)
+				return err
+			}))
+			if m.count("complete") != 3 || m.count("abort") != 0 || len(m.objects) != 1 {
+				t.Errorf("%q: %d completions, %d aborts and %d objects", answer, m.count("complete"), m.count("abort"), len(m.objects))
+			}
+		})
+	}
+}
