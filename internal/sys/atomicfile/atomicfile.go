@@ -17,10 +17,11 @@ import (
 const PartSuffix = ".part-"
 
 // Write writes a file beside the one that it replaces once it is complete and on disk. Only the
-// user can read it. It replaces only a regular file: the data would never reach a pipe, a device or the target of a link.
+// user can read it. It replaces only a regular file, which a symbolic link may name: the data would never reach a pipe or a device.
 func Write(name string, write func(io.Writer) error) error {
-	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%q is not a regular file: name a file, or write - and redirect the output", name)
+	name, err := resolve(name)
+	if err != nil {
+		return err
 	}
 	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+PartSuffix+"*")
 	if err != nil {
@@ -28,6 +29,28 @@ func Write(name string, write func(io.Writer) error) error {
 	}
 	platform.MakePrivate(file)
 	return complete(file, name, write)
+}
+
+// resolve returns the regular file that a name stands for, or the name if nothing has it.
+func resolve(name string) (string, error) {
+	if info, err := os.Lstat(name); err != nil || info.Mode().IsRegular() {
+		return name, nil
+	}
+	// Stat goes first, so that the system can refuse another user's link in a shared directory.
+	if target, err := os.Stat(name); err == nil && target.Mode().IsRegular() && !isOutput(target) {
+		return filepath.EvalSymlinks(name)
+	}
+	return "", fmt.Errorf("%q is not a regular file: name a file, or write - and redirect the output", name)
+}
+
+// isOutput reports whether a file is an output of this process, as behind the link /dev/stdout. It may be a log.
+func isOutput(file os.FileInfo) bool {
+	for _, output := range []*os.File{os.Stdout, os.Stderr} {
+		if info, err := output.Stat(); err == nil && os.SameFile(info, file) {
+			return true
+		}
+	}
+	return false
 }
 
 // WriteShared is Write for a file that the accounts which share its directory can read too: see platform.CreateShared.

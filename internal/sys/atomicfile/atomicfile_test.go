@@ -35,7 +35,7 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-func TestWrite_RefusesToReplaceALink(t *testing.T) {
+func TestWrite_FollowsALinkOnlyToARegularFile(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "latest.qbk")
 	if err := os.Symlink("state.qbk", link); err != nil {
 		t.Skipf("this account cannot create links: %v", err)
@@ -43,5 +43,17 @@ func TestWrite_RefusesToReplaceALink(t *testing.T) {
 	err := atomicfile.Write(link, func(io.Writer) error { return nil })
 	if target, _ := os.Readlink(link); err == nil || !strings.Contains(err.Error(), "not a regular file") || target != "state.qbk" {
 		t.Errorf("got %v, and the link leads to %q", err, target)
+	}
+	file := filepath.Join(filepath.Dir(link), "state.qbk")
+	if err := os.WriteFile(file, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err = atomicfile.Write(link, func(w io.Writer) error {
+		_, err := io.WriteString(w, "new")
+		return err
+	})
+	content, _ := os.ReadFile(file)
+	if target, _ := os.Readlink(link); err != nil || string(content) != "new" || target != "state.qbk" {
+		t.Errorf("got %v; the link leads to %q, which has %q", err, target, content)
 	}
 }
