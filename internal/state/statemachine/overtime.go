@@ -2,11 +2,13 @@ package statemachine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/calls/retry"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/sys/stopsignal"
 )
 
@@ -21,6 +23,9 @@ import (
 
 // QueryTimeMax bounds a slice of queries, unless the time limit of a call is higher. A query keeps a snapshot of the state.
 const QueryTimeMax = time.Minute
+
+// nearLimit is how much of QueryTimeMax a client may have kept for the way of its request and of the reply.
+const nearLimit = time.Second
 
 // Asker is whoever waits for a slice of queries.
 type Asker struct {
@@ -77,10 +82,12 @@ func (o *overtime) reasonToEnd(now time.Time) error {
 			return err
 		}
 	}
-	if most := max(QueryTimeMax, o.after); now.Sub(o.began) >= most {
-		return retry.StillReading(fmt.Sprintf("after %v, which is the limit: read less at a time", most))
+	// A client may allow no more than the limit, less the time for its request. A deadline that close to the limit cannot be raised.
+	ended, most := retry.QueryEnded(o.Context), max(QueryTimeMax, o.after)
+	if ran := now.Sub(o.began); ran >= most || errors.Is(ended, context.DeadlineExceeded) && ran >= most-nearLimit {
+		return core.WithCause(retry.StillReading(fmt.Sprintf("after %v, which is the limit: read less at a time", most)), o.Context.Err())
 	}
-	return retry.QueryEnded(o.Context)
+	return ended
 }
 
 // left returns how much longer than the time limit of a call a query may run that begins now.

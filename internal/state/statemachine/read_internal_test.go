@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"runtime"
 	"sync/atomic"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -92,7 +93,8 @@ func TestLimitedView_UnsupervisedQueryEndsAtItsDeadline(t *testing.T) {
 	defer s.Close()
 	view := s.View()
 	defer view.Release()
-	for deadline, want := range map[time.Duration]time.Duration{time.Millisecond: time.Second, 5 * time.Second: 5 * time.Second, time.Hour: QueryTimeMax} {
+	const almost = QueryTimeMax - 300*time.Millisecond // a client allows no more
+	for deadline, want := range map[time.Duration]time.Duration{time.Millisecond: time.Second, 5 * time.Second: 5 * time.Second, almost: almost, time.Hour: QueryTimeMax} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), deadline)
 			defer cancel()
@@ -101,6 +103,8 @@ func TestLimitedView_UnsupervisedQueryEndsAtItsDeadline(t *testing.T) {
 			defer func() {
 				if took := time.Since(began); recover() == nil || l.aborted.Load() == nil || took < want || took > want+time.Second/4 {
 					t.Errorf("with a deadline of %v, the query has ended after %v", deadline, took)
+				} else if err := l.overtime.reasonToEnd(time.Now()); strings.Contains(err.Error(), "more time") != (deadline < almost) {
+					t.Errorf("with a deadline of %v, the error is %v", deadline, err)
 				}
 			}()
 			for ; time.Since(began) < 2*QueryTimeMax; time.Sleep(time.Millisecond) {
