@@ -26,7 +26,7 @@ func (s *Server) CheckHost(next http.Handler) http.Handler {
 }
 
 // CheckHost is Server.CheckHost for routes of your own, without its exceptions. It refuses a request with the status 403
-// unless its header Host is an IP address, localhost or one of hosts, which have the form of Config.Hosts.
+// unless its header Host is an IP address, localhost, a name without a dot or one of hosts, which have the form of Config.Hosts.
 //
 // Routes without a login need this check even on loopback: http.CrossOriginProtection does not stop DNS rebinding.
 func CheckHost(next http.Handler, hosts ...string) http.Handler {
@@ -47,12 +47,12 @@ func refuseHost(w http.ResponseWriter, r *http.Request, how string) {
 	})
 }
 
-// hasHost reports whether the header Host names a server with these hosts. No other site can have an IP address or
-// localhost as its name. Only programs omit the header.
+// hasHost reports whether the header Host names a server with these hosts. No site on the internet can have an IP address,
+// localhost or a name without a dot, such as that of a container. Only programs omit the header.
 func hasHost(hosts []string, header string) bool {
 	address := url.URL{Host: header}
 	host := strings.ToLower(strings.TrimSuffix(address.Hostname(), "."))
-	if host == "" || host == "localhost" || strings.HasSuffix(host, ".localhost") {
+	if isLocal := !strings.Contains(address.Hostname(), "."); isLocal || host == "localhost" || strings.HasSuffix(host, ".localhost") {
 		return true
 	}
 	for _, known := range hosts {
