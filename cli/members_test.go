@@ -112,7 +112,7 @@ func TestMembers_Backups(t *testing.T) {
 	scheduled := strings.Replace(lost, "{", `{"backups":true,`, 1)
 	status := strings.Replace(members(leader, voter, scheduled), "{", `{"backups":{"last":"2026-12-21T14:00:03Z","error":"no member makes backups"},`, 1)
 	node := mustServe(t, &fake{reply: done}, withStatus(status))
-	const line = "\nbackups  up to date at 2026-12-21T14:00:03Z; no member makes backups\n"
+	const line = "\nbackups  newest backup as of 2026-12-21T14:00:03Z; no member makes backups\n"
 	const table = `
 NAME  ID  ADDRESS        ROLE    LAG  CONTACT    VERSION  BACKUP SCHEDULE
 n1    1   10.0.0.1:7302  leader  0    now        v1.2.0   no

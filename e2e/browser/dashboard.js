@@ -180,7 +180,7 @@ async function cluster(page, folder, backups) {
   await press(page, `Make leader: ${follower}`);
   await press(page.getByRole('dialog'), 'Make leader');
   await says(page.locator('.events'), new RegExp(`${follower} leads in term`));
-  await says(page.locator('#facts'), new RegExp(`Backups\\s+made by ${follower}, up to date at \\S+, log archived up to \\S+\\s+Window\\s+restorable from`));
+  await says(page.locator('#facts'), new RegExp(`Backups\\s+made by ${follower}, newest backup as of \\S+, log archived up to \\S+\\s+Window\\s+restorable from`));
   await says(page.locator('#facts'), /Election\s+(?!.*has seen no change)\S/);
   await says(page.locator('h1.ok'), healthy);
   assert.ok(await page.locator('#attention').isHidden());

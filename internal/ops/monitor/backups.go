@@ -34,7 +34,7 @@ func describeNewest(b *node.BackupStatus) string {
 	}
 	switch {
 	case !b.Last.IsZero():
-		facts = append(facts, "up to date at "+b.Last.UTC().Format(time.RFC3339))
+		facts = append(facts, "newest backup as of "+b.Last.UTC().Format(time.RFC3339))
 	case b.Member == "" && b.Error != "":
 		facts = append(facts, "none known") // a member that does not answer may have made some
 	default:

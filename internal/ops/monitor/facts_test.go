@@ -27,7 +27,7 @@ job: index city (filling, 7 done)
 job: index old (dropping, 0 done)
 job: totals spent (waiting, 0 done)
 job: migration tags (waiting, 0 done)
-backups: made by n1, up to date at 2026-12-21T14:00:03Z, log archived up to 2026-12-21T14:01:03Z
+backups: made by n1, newest backup as of 2026-12-21T14:00:03Z, log archived up to 2026-12-21T14:01:03Z
 window: restorable from 2026-12-21T13:00:03Z to 30s ago, a backup every 1m0s, in /b
 election: n2 stopped
 level: 2

@@ -22,7 +22,7 @@ func DescribeChecks(s node.Status) string {
 	switch last := s.LastComparison(); {
 	case last == nil:
 	case len(last.Differences) == 0:
-		facts = append(facts, fmt.Sprintf("%d members equal at %s", len(last.Members), inUTC(last.Ended)))
+		facts = append(facts, "no differences between members at "+inUTC(last.Ended))
 	default:
 		facts = append(facts, "members differed at "+inUTC(last.Ended))
 	}
