@@ -17,16 +17,9 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/text/notation"
-	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
 )
-
-// valueBytesMax bounds a value that is read from standard input. It is above the limit of a call, whose error has the size.
-const valueBytesMax = 2 * quorate.SizeLimitMax
-
-// jsonInputBytesMax is valueBytesMax for JSON.
-const jsonInputBytesMax = callargs.JSONBytesMax * (quorate.SizeLimitMax / quorate.ArgsBytesMax)
 
 // argumentFlags is the arguments of one operation as they are typed: as words in the order of the
 // fields, or each by its flag.
@@ -38,7 +31,9 @@ type argumentFlags struct {
 	object string
 	// cursor is the argument that continues a listing, or nil. It is set by placeWords.
 	cursor *argumentFlag
-	in     io.Reader // nil once it has been read
+	in     io.Reader
+	// stdin is the flag --stdin.
+	stdin inputFlag
 	// asStrings, asJSON and escaped are the flags --string, --json and --escaped.
 	asStrings, asJSON, escaped bool
 }
@@ -47,11 +42,13 @@ type argumentFlags struct {
 type argumentFlag struct {
 	argument callargs.Argument
 	name     string
-	texts    []string // as typed
+	// alias is a second name of the flag, or "".
+	alias string
+	texts []string // as typed
 	// convert, if not nil, returns the usual form of another spelling, such as a time for a number of milliseconds.
-	convert func(text string) string
-	// keepsDash, if not nil, reports whether a - among the texts is a plain word after all.
-	keepsDash func(texts []string) bool
+	convert func(text string) (string, error)
+	// isSyntax, if not nil, reports whether a - among the words of the argument is a part of their syntax, and so no value.
+	isSyntax func(words []string) bool
 	// flagOnly is true if the argument is never typed as a word.
 	flagOnly bool
 	// place is the number of the argument's word, from 1; 0 if it has none. It is set by placeWords.
@@ -65,13 +62,16 @@ const argumentMark = "quorate_argument"
 // that name, it begins with arg-.
 func newArgumentFlags(cmd *cobra.Command, op *quorate.Operation, in io.Reader) *argumentFlags {
 	g := &argumentFlags{cmd: cmd, op: op, in: in}
-	flags := cmd.Flags()
 	for _, argument := range bridge.Operation(op).Signature().Arguments() {
 		f := &argumentFlag{argument: argument, name: nameOf(argument.Name)}
-		for f.name == "" || f.name == "help" || slices.Contains(clientFlagNames, f.name) || flags.Lookup(f.name) != nil {
+		for f.name == "" || f.name == "help" || slices.Contains(clientFlagNames, f.name) || g.named(f.name) != nil {
 			f.name = strings.TrimSuffix("arg-"+f.name, "-")
 		}
-		made := flags.VarPF(f, f.name, "", f.usage())
+		// A query has no call id, and a write no staleness. Such an argument has both names.
+		if plain := nameOf(argument.Name); plain == g.unusedClientFlag() && g.named(plain) == nil {
+			f.name, f.alias = plain, f.name
+		}
+		made := cmd.Flags().VarPF(f, f.name, "", f.usage())
 		made.Annotations = map[string][]string{argumentMark: nil}
 		if argument.Type.Kind() == reflect.Bool && !argument.List {
 			made.NoOptDefVal = "true"
@@ -79,6 +79,15 @@ func newArgumentFlags(cmd *cobra.Command, op *quorate.Operation, in io.Reader) *
 		g.flags = append(g.flags, f)
 	}
 	return g
+}
+
+// named returns the argument whose flag has a name or an alias, or nil.
+func (g *argumentFlags) named(name string) *argumentFlag {
+	i := slices.IndexFunc(g.flags, func(f *argumentFlag) bool { return name != "" && (f.name == name || f.alias == name) })
+	if i < 0 {
+		return nil
+	}
+	return g.flags[i]
 }
 
 // isTransaction reports whether the operation takes one JSON object.
@@ -171,9 +180,6 @@ func (f *argumentFlag) usage() string {
 	case f.argument.Optional:
 		more = f.shownDefault()
 	}
-	if f.readsInput() {
-		more = strings.TrimSuffix(more, ")") + "; - reads standard input)"
-	}
 	return strings.TrimSpace(text + " " + more)
 }
 
@@ -214,15 +220,6 @@ func (f *argumentFlag) isSwitch() bool {
 	return f.argument.Optional && !f.argument.List && f.argument.Type.Kind() == reflect.Bool
 }
 
-// readsInput reports whether - means standard input. In a string, such as a key, it is a plain -.
-func (f *argumentFlag) readsInput() bool {
-	word := typeWord(f.argument.Type)
-	if own := gotype.Of(f.argument.Type); own.Unmarshaler != nil && own.Adapter == nil || word == "value" {
-		word = plainTypeWord(f.argument.Type)
-	}
-	return word == "int|string" || word == "bytes" || word == "json"
-}
-
 // usage returns the words after the command, in capitals.
 func (g *argumentFlags) usage() string {
 	if g.isTransaction() {
@@ -246,31 +243,26 @@ func (g *argumentFlags) usage() string {
 	return text.String()
 }
 
-// setWords sets the arguments that were typed as words, and reads standard input for a -.
-func (g *argumentFlags) setWords(words []string) (err error) {
+// setWords sets the arguments that were typed as words, and then the argument of --stdin.
+func (g *argumentFlags) setWords(words []string) error {
 	if g.isTransaction() {
-		if len(words) == 0 {
-			return missing(g.cmd, "JSON")
-		}
-		g.object, words = words[0], words[1:]
-		if g.object == "-" && !g.escaped {
-			g.object, err = g.readText()
-		}
+		return g.setObject(words)
 	}
 	for _, f := range g.flags {
-		if len(words) > 0 && f.isWord() {
-			count := 1
-			if f.argument.List {
-				count = len(words)
-			}
-			if len(f.texts) > 0 {
-				return misfit(f.argument.Name, "%s is given twice, as the word %.40q and as --%s: leave one of them out",
-					f.argument.Name, words[0], f.name)
-			}
-			f.texts, words = slices.Clone(words[:count]), words[count:]
+		if len(words) == 0 || !f.isWord() {
+			continue
 		}
-		if err == nil {
-			err = g.replaceDashes(f)
+		count := 1
+		if f.argument.List {
+			count = len(words)
+		}
+		if len(f.texts) > 0 {
+			return misfit(f.argument.Name, "%s is given twice, as the word %.40q and as --%s: leave one of them out",
+				f.argument.Name, words[0], f.name)
+		}
+		f.texts, words = slices.Clone(words[:count]), words[count:]
+		if err := g.refuseDash(f); err != nil {
+			return err
 		}
 	}
 	switch {
@@ -279,75 +271,25 @@ func (g *argumentFlags) setWords(words []string) (err error) {
 	case len(words) > 0:
 		return unexpected(g.cmd, words[0])
 	}
-	return err
+	return g.readArgument()
 }
 
-// replaceDashes reads standard input for a - among the texts of an argument.
-func (g *argumentFlags) replaceDashes(f *argumentFlag) (err error) {
-	if g.escaped || !slices.Contains(f.texts, "-") || !f.readsInput() || f.keepsDash != nil && f.keepsDash(f.texts) {
-		return nil
+// setObject is setWords for a transaction. Its word is a JSON document and no value, so - is the name of standard input.
+func (g *argumentFlags) setObject(words []string) (err error) {
+	if g.stdin.isSet {
+		words = append([]string{stdio}, words...)
 	}
-	for i, text := range f.texts {
-		switch {
-		case text != "-":
-		case g.asJSON || typeWord(f.argument.Type) == "json":
-			f.texts[i], err = g.readText()
-		default:
-			f.texts[i], err = g.readInput()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// inputBytesMax returns the limit of an argument from standard input or from a file.
-func (g *argumentFlags) inputBytesMax() int {
-	isJSON := func(f *argumentFlag) bool { return typeWord(f.argument.Type) == "json" }
-	if g.isTransaction() || g.asJSON || slices.ContainsFunc(g.flags, isJSON) {
-		return jsonInputBytesMax
-	}
-	return valueBytesMax
-}
-
-// readInput returns the bytes of standard input, including a newline at the end.
-func (g *argumentFlags) readInput() (string, error) {
-	content, err := g.takeInput()
-	return string(content), err
-}
-
-// readText is readInput for input that is parsed, such as JSON, and so is decoded. A value that is stored stays exact.
-func (g *argumentFlags) readText() (string, error) {
-	content, err := g.takeInput()
-	if err != nil {
-		return "", err
-	}
-	if content, err = textfile.Decode(content); err != nil {
-		return "", usage("%v", err)
-	}
-	return string(content), nil
-}
-
-func (g *argumentFlags) takeInput() ([]byte, error) {
-	in := g.in
-	if in == nil {
-		return nil, usage("only one argument can be read from standard input")
-	}
-	g.in = nil
-	return readLimited(in, "standard input", g.inputBytesMax())
-}
-
-// readLimited returns the input for one call.
-func readLimited(in io.Reader, name string, limit int) ([]byte, error) {
-	text, err := io.ReadAll(io.LimitReader(in, int64(limit)+1))
 	switch {
-	case err != nil:
-		return nil, failed("read %s: %v", name, err)
-	case len(text) > limit:
-		return nil, usage("%s has more than %d bytes, the limit of one call", name, limit)
+	case len(words) == 0:
+		return missing(g.cmd, "JSON")
+	case len(words) > 1:
+		return unexpected(g.cmd, words[1])
+	case words[0] == stdio:
+		g.object, err = g.readText()
+	default:
+		g.object = words[0]
 	}
-	return text, nil
+	return err
 }
 
 // args returns the arguments of the call.
@@ -402,9 +344,11 @@ func (g *argumentFlags) text() (text [][]byte, err error) {
 }
 
 // usualForm returns a text of the argument as callargs reads it.
-func (f *argumentFlag) usualForm(text string) (string, error) {
+func (f *argumentFlag) usualForm(text string) (_ string, err error) {
 	if f.convert != nil {
-		text = f.convert(text)
+		if text, err = f.convert(text); err != nil {
+			return "", err
+		}
 	}
 	if f.unit() != 0 {
 		return f.inUnits(text)

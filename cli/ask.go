@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
@@ -106,7 +107,7 @@ func (d *dialer) ask(ctx context.Context, addr string, greet func(ctx context.Co
 			return resp.Value{}, unsentError{exchangeError(ctx, addr, err)}
 		}
 	}
-	answer, err := exchange(wire, nil, command)
+	answer, _, err := exchange(wire, nil, command)
 	switch {
 	case err != nil:
 		return resp.Value{}, exchangeError(ctx, addr, err)
@@ -128,21 +129,18 @@ func exchangeError(ctx context.Context, addr string, err error) error {
 	return fmt.Errorf("ask %s: %w", addr, err)
 }
 
-// exchange sends AUTH, if there is one in login, and a command, and returns the reply.
-func exchange(wire net.Conn, login, command []byte) (answer resp.Value, err error) {
-	lines := 1
-	if len(login) > 0 {
-		command = append(login, command...)
-		lines++
-	}
-	if _, err := wire.Write(command); err != nil {
-		return answer, err
+// exchange sends AUTH, if there is one in login, and a command. It returns the reply to the command if loggedIn is true, and
+// otherwise the refusal of the login.
+func exchange(wire net.Conn, login, command []byte) (answer resp.Value, loggedIn bool, err error) {
+	if _, err := wire.Write(slices.Concat(login, command)); err != nil {
+		return answer, false, err
 	}
 	replies := resp.NewReplyReader(wire, resp.DefaultReplyLimits())
-	for range lines {
+	if len(login) > 0 {
 		if answer, err = replies.Read(); err != nil || answer.IsError() {
-			break
+			return answer, false, err
 		}
 	}
-	return answer, err
+	answer, err = replies.Read()
+	return answer, true, err
 }

@@ -42,7 +42,6 @@ into --temp-dir or TMPDIR.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&tables, "table", nil, "print only the rows of this table; repeat the flag for several")
-	markAsArguments(cmd.Flags())
 	flags.addTo(cmd, "print")
 	return cmd
 }

@@ -160,7 +160,7 @@ func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen
 	config.Addrs, config.Login, config.Timeout, config.Stale = nodes.addrs, nodes.login, nodes.timeout, time.Duration(nodes.stale)
 	config.Dial = dialer.dial
 	if config.Proto == loadgen.HTTP {
-		config.Dial = dialer.open
+		dialer.tls, config.Dial = nodes.tls, dialer.open
 	}
 	if isTerminal(p.log) {
 		config.Progress = p.log
@@ -174,6 +174,9 @@ func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen
 	case ctx.Err() != nil && (err != nil || report.Elapsed == 0):
 		return interrupted("interrupted before anything was measured")
 	case err != nil:
+		if f := nodes.askUnfounded(ctx); f != nil {
+			return f
+		}
 		if e, ok := errors.AsType[*quorate.Error](err); ok {
 			return callFailure(e, false)
 		}

@@ -9,14 +9,16 @@
 // If a built-in command already has the name, the operation's
 // command gets the prefix call-: an operation STATUS becomes call-status. Some built-in
 // commands, such as upgrade, yield to an operation instead. Either way, the built-in command is reachable with the
-// prefix quorate-, as in quorate-upgrade. If a flag of the client, such as --id or --timeout, has the
-// name of an argument, the argument's flag is --arg-id, and the client's flag is --quorate-id. A command line
+// prefix quorate-, as in quorate-upgrade. If a flag that the client uses for the operation, such as --timeout or
+// the --id of a write, has the name of an argument, the argument's flag is --arg-id, and the client's flag is --quorate-id. A command line
 // whose plain name could mean either one is refused with exit code 2.
 //
 // An operation can return its result in pages: it then has an argument named after, and its
 // result has the fields next and more. Its command prints all pages, or as many rows as a flag --limit says.
-// The argument after of such an operation, or of a query that returns a list, is a cursor. A cursor and the arguments
-// that follow it can only be flags.
+// The argument after of such an operation, or of a query that returns a list, is a cursor if it is optional. A cursor and the
+// arguments that follow it can only be flags.
+//
+// The flag --stdin reads an argument from standard input. The value of a flag is always itself.
 //
 // Standard output carries only data. Errors and logs go to standard error; with -o json, errors are
 // JSON.
@@ -39,6 +41,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/internal/sys/job"
 	"github.com/quorate/quorate/respapi"
@@ -82,7 +85,7 @@ func (p *program) run(ctx context.Context, args []string) int {
 	if f == nil {
 		return exitOK
 	}
-	if strings.Contains(f.Message, " migrate --data-dir ") {
+	if errors.Is(f.cause, datadir.ErrUnmigrated) {
 		f.Message = p.withOwnNames(f.Message)
 	}
 	f.print(p.log, p.wantsJSON(args))
@@ -98,11 +101,14 @@ func (p *program) execute(ctx context.Context, args []string) *failure {
 	if len(args) > 0 && (strings.TrimPrefix(args[0], reservedPrefix) == "completion" || strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)) {
 		root.Use = filepath.Base(p.name) // the shell completes it by this name
 	}
-	p.args = args
-	spellings, isCall := p.shadowedOperation(root, args)
-	if isCall {
-		return usage("%s", spellings)
+	call, spellings, f := p.resolveShadowed(root, args)
+	if f != nil {
+		return f
 	}
+	if call != nil {
+		root, args = p.rootCommand(), call
+	}
+	p.args = args
 	root.SetArgs(protectNegatives(root, args))
 	ran, err := root.ExecuteContextC(ctx)
 	f, ok := errors.AsType[*failure](err)

@@ -38,11 +38,11 @@ func TestOperation_ArgumentsOfKV(t *testing.T) {
 		{"", []string{"put", "k", "-0"}, kv.Put{Key: "k", Value: text("-0")}},
 		{"", []string{"put", "k", "+1"}, kv.Put{Key: "k", Value: text("+1")}},
 		{"", []string{"put", "k", ""}, kv.Put{Key: "k", Value: text("")}},
-		{"piped", []string{"put", "k", "-"}, kv.Put{Key: "k", Value: text("piped")}},
-		{"42", []string{"put", "k", "-"}, kv.Put{Key: "k", Value: number(42)}},
-		{"42\n", []string{"put", "k", "-"}, kv.Put{Key: "k", Value: text("42\n")}},
+		{"piped", []string{"put", "k", "--stdin"}, kv.Put{Key: "k", Value: text("piped")}},
+		{"42", []string{"put", "k", "--stdin"}, kv.Put{Key: "k", Value: number(42)}},
+		{"42\n", []string{"put", "k", "--stdin"}, kv.Put{Key: "k", Value: text("42\n")}},
 		{"", []string{"put", "k", "@ann"}, kv.Put{Key: "k", Value: text("@ann")}},
-		{"\x00<&>\u2028", []string{"put", "k", "-"}, kv.Put{Key: "k", Value: text("\x00<&>\u2028")}},
+		{"\x00<&>\u2028", []string{"put", "k", "--stdin"}, kv.Put{Key: "k", Value: text("\x00<&>\u2028")}},
 		{"", []string{"put", "-", "v"}, kv.Put{Key: "-", Value: text("v")}},
 		{"", []string{"put", "\xff", "v"}, kv.Put{Key: "\xff", Value: text("v")}},
 		{"", []string{"put", "k", "v", "--ttl", "1.5s", "--nx"}, kv.Put{Key: "k", Value: text("v"), TTL: new(int64(1500)), NX: new(true)}},
@@ -53,9 +53,9 @@ func TestOperation_ArgumentsOfKV(t *testing.T) {
 		{"", []string{"cas", "k", "8", "--string", "--ttl", "1s"}, kv.Cas{Key: "k", Value: text("8"), TTL: new(int64(1000))}},
 		{"", []string{"cas", "k", "8", "--expect", `"7"`, "--json", "--keepttl"}, kv.Cas{Key: "k", Value: number(8), Expect: new(text("7")), KeepTTL: new(true)}},
 		{"", []string{"mput", "a", `"1"`, "2", "2", "--json"}, kv.MPut{Pairs: []quorate.Value{text("a"), text("1"), text("2"), number(2)}}},
-		{`{"value":"7","revision":3}` + "\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: text("7")}},
-		{`{"value":7,"revision":3,"more":1}` + "\r\n", []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: number(7)}},
-		{`{"base64":"/w=="}`, []string{"put", "k", "-", "--json"}, kv.Put{Key: "k", Value: text("\xff")}},
+		{`{"value":"7","revision":3}` + "\n", []string{"put", "k", "--stdin", "--json"}, kv.Put{Key: "k", Value: text("7")}},
+		{`{"value":7,"revision":3,"more":1}` + "\r\n", []string{"put", "k", "--stdin", "--json"}, kv.Put{Key: "k", Value: number(7)}},
+		{`{"base64":"/w=="}`, []string{"put", "k", "--stdin", "--json"}, kv.Put{Key: "k", Value: text("\xff")}},
 		{"piped", []string{"put", "a+20+2B+FF", "--value", "+2D", "--escaped"}, kv.Put{Key: "a +\xff", Value: text("-")}},
 		{"", []string{"put", "k", "+40ann", "--string", "--escaped"}, kv.Put{Key: "k", Value: text("@ann")}},
 		{"", []string{"get", "color"}, kv.Get{Key: "color"}},
@@ -71,7 +71,7 @@ func TestOperation_ArgumentsOfKV(t *testing.T) {
 		{"", []string{"cas", "k", "-2", "--expect", "-1"}, kv.Cas{Key: "k", Value: number(-2), Expect: new(number(-1))}},
 		{"", []string{"cas", "k", "2"}, kv.Cas{Key: "k", Value: number(2)}},
 		{"", []string{"mget", "a", "-5"}, kv.MGet{Keys: []kv.Key{"a", "-5"}}},
-		{"p", []string{"mput", "a", "1", "7", "-"}, kv.MPut{Pairs: []quorate.Value{text("a"), number(1), number(7), text("p")}}},
+		{"p", []string{"mput", "a", "1", "7", "--stdin"}, kv.MPut{Pairs: []quorate.Value{text("a"), number(1), number(7), text("p")}}},
 		{"", []string{"mput", "a", "1", "--nx"}, kv.MPut{NX: new(true), Pairs: []quorate.Value{text("a"), number(1)}}},
 		{"", []string{"expire", "k", "90s"}, kv.Expire{Key: "k", TTL: new(int64(90_000))}},
 		{"", []string{"ttl", "k"}, kv.TTL{Key: "k"}},
@@ -170,7 +170,7 @@ func TestExitCode_ErrorOfNode(t *testing.T) {
 	}{
 		{"get", refusing(quorate.CodeNotFound, sure, `key "k" does not exist`), 3, `key "k" does not exist`},
 		{"put", conflict(values.Bytes("blue")), 6, `not as expected: it is "blue"`},
-		{"put", conflict(quorate.Value{}), 6, `not as expected: there is nothing`},
+		{"put", conflict(quorate.Value{}), 6, `not as expected`},
 		{"put", refusing(quorate.CodeWrongType, sure, "holds a string"), 1, `holds a string`},
 		{"put", refusing(quorate.CodeOverflow, sure, "does not fit"), 1, `does not fit`},
 		{"put", refusing(quorate.CodeInvalid, sure, "the key is empty"), 2, `the key is empty`},
@@ -270,9 +270,9 @@ func TestRun_InvalidCommandLine(t *testing.T) {
 		{"", []string{"put", "k", "v", "--id", "a b"}, "printable ASCII"},
 		{"", []string{"put", "k", "v", "--id", strings.Repeat("x", quorate.CallIDBytesMax+1)}, "over the limit"},
 		{"", []string{"get", "k", "--id", "x"}, "unknown flag: --id"},
-		{large + large, []string{"put", "k", "-"}, "standard input has more than 16777216 bytes, the limit of one call"},
-		{large[1:], []string{"put", "k", "-"}, "arguments of 8388609 bytes are over the limit of 8388608"},
-		{"v", []string{"cas", "k", "-", "-"}, "only one argument can be read from standard input"},
+		{large + large, []string{"put", "k", "--stdin"}, "standard input has more than 16777216 bytes, the limit of one call"},
+		{large[1:], []string{"put", "k", "--stdin"}, "arguments of 8388609 bytes are over the limit of 8388608"},
+		{"v", []string{"cas", "k", "--stdin", "--stdin=expect"}, "only one argument can be read from standard input"},
 		{"", []string{"inc", "k", "1.5"}, `argument value is "1.5", not an integer`},
 		{"", []string{"-5"}, "-5"},
 		{"", []string{"serve"}, "--data-dir is missing; it can also be set with QUORATE_DATA_DIR"},
@@ -349,7 +349,7 @@ func TestPut_LargestValue(t *testing.T) {
 		node := &fake{reply: done}
 		// A byte each for the key and what tells bytes from digits.
 		value := strings.Repeat(text, (1<<20-2)/len(text))
-		if got := run(t, value, "put", "k", "-", "--addr", mustServe(t, node)); got.exit != 0 {
+		if got := run(t, value, "put", "k", "--stdin", "--addr", mustServe(t, node)); got.exit != 0 {
 			t.Fatalf("%q: exit %d: %s", text, got.exit, got.log)
 		}
 		if got := node.last(t); !sameCall(t, kv.Service, got, kv.Put{Key: "k", Value: values.Bytes(value)}) {

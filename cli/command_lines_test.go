@@ -26,7 +26,7 @@ type Store struct {
 func (Store) Apply(*quorate.Tx) (bool, error) { return true, nil }
 
 var (
-	// shop has a PUT of its own, whose options had variables too.
+	// shop has a PUT of its own.
 	shop = quorate.Define("shop", quorate.Write[Store]("PUT", ""))
 	// stock has the PUT of the key-value service without its flag --string.
 	stock = quorate.Define("stock", quorate.Write[kv.Put]("PUT", ""))
@@ -78,9 +78,9 @@ func TestCommandLines_MeanWhatTheySay(t *testing.T) {
 		{line: "mput --pairs k --pairs @seven --string", want: kv.MPut{Pairs: []quorate.Value{text("k"), text("@seven")}}},
 		{line: "mput @seven 1 --string", want: kv.MPut{Pairs: []quorate.Value{text("@seven"), text("1")}}},
 		{line: "mput - 1 --string --escaped", want: kv.MPut{Pairs: []quorate.Value{text("-"), text("1")}}},
-		{line: "mput 1 - --string --nx", want: kv.MPut{NX: yes, Pairs: []quorate.Value{text("1"), text("12")}}},
+		{line: "mput 1 --stdin --string --nx", want: kv.MPut{NX: yes, Pairs: []quorate.Value{text("1"), text("12")}}},
 		{line: "put k -7 --string --ttl 1m --xx", want: kv.Put{Key: "k", Value: text("-7"), TTL: minute, XX: yes}},
-		{line: "put - - --string", want: kv.Put{Key: "-", Value: text("12")}},
+		{line: "put - --stdin --string", want: kv.Put{Key: "-", Value: text("12")}},
 		{line: "put k 7 --string=false", want: kv.Put{Key: "k", Value: number(7)}},
 		{line: "put k 007 --string=false", want: kv.Put{Key: "k", Value: text("007")}},
 		{line: "put k +7 --string=false", want: kv.Put{Key: "k", Value: text("+7")}},
@@ -91,7 +91,8 @@ func TestCommandLines_MeanWhatTheySay(t *testing.T) {
 		{line: "exec PUT k v", refusal: `"exec"`},
 		{line: "cas --absent k 7", refusal: "--absent"},
 		{line: "cas k 1 2 1s", refusal: `unexpected argument "1s"`},
-		{line: "delete a b", refusal: `unexpected argument "b"`},
+		{line: "delete a b", want: kv.MDelete{Keys: []kv.Key{"a", "b"}}},
+		{line: "delete a b --key c", refusal: "given twice"},
 		{line: "inc k @seven", refusal: "@seven"},
 		{line: "inc k -", refusal: "integer"},
 		{line: "txn @txn", refusal: "JSON"},
@@ -106,36 +107,26 @@ func TestCommandLines_MeanWhatTheySay(t *testing.T) {
 		{service: shop, line: "put k @seven --string s --ttl 5", want: Store{Key: "k", Value: text("@seven"), TTL: new(int64(5)), String: new("s")}},
 		{service: stock, line: "put k 7 --string", refusal: "--string"},
 
-		// The variables of options.
-		{line: "QUORATE_TTL=1m put k v", refusal: "QUORATE_TTL: unset it, and use --ttl"},
-		{line: "QUORATE_NX=true put k v --ttl 1m", refusal: "QUORATE_NX: unset it, and use --nx"},
-		{line: "QUORATE_XX=1 put k v --string", refusal: "QUORATE_XX"},
-		{line: "QUORATE_NX=1 mput k v", refusal: "QUORATE_NX"},
-		{line: "QUORATE_STRING=1 put k 7", refusal: "QUORATE_STRING: unset it, and use --string"},
-		{line: "QUORATE_STRING=1 mput k 7", refusal: "QUORATE_STRING"},
-		{line: "QUORATE_STRING=1 cas k 7", refusal: "QUORATE_STRING"},
-		{line: "QUORATE_STRING=1 cas k 2 1", refusal: "QUORATE_STRING"},
-		{line: "QUORATE_LIMIT=2 scan", refusal: "QUORATE_LIMIT: unset it, and use --limit"},
-		{line: "QUORATE_VALUES=1 scan p --limit 1", refusal: "QUORATE_VALUES"},
-		{service: shop, line: "SHOP_NX=1 put k v", refusal: "SHOP_NX"},
-		{line: "QUORATE_TTL=1h put k v --ttl 1m", want: kv.Put{Key: "k", Value: text("v"), TTL: minute}},
-		{line: "QUORATE_TTL=1h put k 7 1m", want: kv.Put{Key: "k", Value: number(7), TTL: minute}},
-		{line: "QUORATE_TTL=1h put k v --keepttl", refusal: "QUORATE_TTL"},
-		{line: "QUORATE_TTL=soon put --key k --value v", refusal: "QUORATE_TTL"},
-		{line: "QUORATE_NX=1 getput k v", refusal: "QUORATE_NX"},
-		{line: "QUORATE_NX=1 expire k 1m", refusal: "QUORATE_NX"},
-		{line: "QUORATE_ABSENT=1 cas k 7", want: kv.Cas{Key: "k", Value: number(7)}},
-		{line: "QUORATE_LIMIT=2 scan --pattern a*", refusal: "QUORATE_LIMIT"},
-		{service: odd, line: "_1_ODD_SERVICE_LIMIT=2 scan p", refusal: "_1_ODD_SERVICE_LIMIT"},
-		{service: shop, line: "QUORATE_NX=1 put k 7", want: Store{Key: "k", Value: number(7)}},
+		// Standard input.
+		{line: "put k -", refusal: "replace it with --stdin; for a dash, write --value=-"},
+		{line: "put k - --json", refusal: "--stdin"},
+		{line: "put -- k -", refusal: "--stdin"},
+		{line: "cas k 1 -", refusal: "replace it with --stdin=expect; for a dash, write --expect=-"},
+		{line: "mput a - b 1", refusal: "write --pairs=-"},
+		{line: "put k --value -", want: kv.Put{Key: "k", Value: text("-")}},
+		{line: "cas k --value=- --expect -", want: kv.Cas{Key: "k", Value: text("-"), Expect: new(text("-"))}},
+		{line: "put --stdin k", want: kv.Put{Key: "k", Value: number(12)}},
+		{line: "put help --stdin 1m", want: kv.Put{Key: "help", Value: number(12), TTL: minute}},
+		{line: "put --stdin=key -1", want: kv.Put{Key: "12", Value: number(-1)}},
+		{line: "cas k 1 --stdin=expect", want: kv.Cas{Key: "k", Value: number(1), Expect: new(number(12))}},
+		{line: "get --stdin", want: kv.Get{Key: "12"}},
+		{line: "put k --value 1 --stdin", refusal: "given twice"},
+		{line: "put k --stdin=nothing", refusal: "must name the flag of an argument"},
 
-		// The variables of lock.
-		{service: composed, line: "SHOP_TTL=1m lock name", refusal: "SHOP_TTL: unset it, and use --ttl"},
-		{service: composed, line: "SHOP_LIMIT=2 lock name", refusal: "SHOP_LIMIT: unset it, and use --limit"},
-		{service: composed, line: "SHOP_WAIT=1s lock name", refusal: "SHOP_WAIT: unset it, and use --wait"},
-		{service: composed, line: "SHOP_LOCK_TTL=1m lock name", refusal: "SHOP_LOCK_TTL: unset it, and use --ttl"},
-		{service: composed, line: "SHOP_LOCK_LIMIT=2 quorate-lock name", refusal: "SHOP_LOCK_LIMIT: unset it, and use --limit"},
-		{service: composed, line: "SHOP_LOCK_WAIT=1s lock name", refusal: "SHOP_LOCK_WAIT: unset it, and use --wait"},
+		// No variable sets an argument or an option.
+		{line: "QUORATE_TTL=1m QUORATE_NX=1 QUORATE_STRING=1 QUORATE_STDIN=1 put k 7", want: kv.Put{Key: "k", Value: number(7)}},
+		{line: "QUORATE_LIMIT=2 QUORATE_VALUES=1 scan --limit 1", want: kv.Scan{Limit: 1}},
+		{service: shop, line: "SHOP_NX=1 put k 7", want: Store{Key: "k", Value: number(7)}},
 
 		// A service that is only named kv.
 		{service: namesake, line: "export gold", refusal: "call-export"},
@@ -164,12 +155,12 @@ func TestCommandLines_MeanWhatTheySay(t *testing.T) {
 
 func TestTypeFlags_InvalidCommandLines(t *testing.T) {
 	for line, want := range map[string]string{
-		"put k v --string --nx --xx":  "nx and xx cannot be combined",
-		"put k v --string --ttl soon": `ttl is "soon"`,
-		"put k 7 --string --json":     "either --string or --json",
-		"put k seven --json":          "must be an integer, a string in double quotes",
-		"put k null --json":           "must be an integer, a string in double quotes",
-		"cas --string k - --expect -": "only one argument can be read from standard input",
+		"put k v --string --nx --xx":            "nx and xx cannot be combined",
+		"put k v --string --ttl soon":           `ttl is "soon"`,
+		"put k 7 --string --json":               "either --string or --json",
+		"put k seven --json":                    "must be an integer, a string in double quotes",
+		"put k null --json":                     "must be an integer, a string in double quotes",
+		"cas --string k --stdin --stdin=expect": "only one argument can be read from standard input",
 	} {
 		if got := runLine(t, kv.Service, nobody(t), line); got.exit != 2 || !strings.Contains(got.log, want) {
 			t.Errorf("%s: exit %d, errors %q, want exit 2 and %q", line, got.exit, got.log, want)

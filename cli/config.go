@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,6 +62,9 @@ func fromConfigFile(flags *pflag.FlagSet) error {
 		return usage("%s: %v", name, errors.Unwrap(err))
 	}
 	pairs, err := parseMapping(content)
+	if err != nil && quotedBackslash.Match(content) {
+		return usage("%s: %v; %s", name, err, backslashAdvice)
+	}
 	if err != nil {
 		return usage("%s: %v", name, err)
 	}
@@ -117,6 +121,9 @@ func parseMapping(content []byte) ([]*yaml.Node, error) {
 // backslashAdvice is for a path of Windows in double quotes.
 const backslashAdvice = "within double quotes, YAML treats a backslash as an escape: use single quotes, or none"
 
+// quotedBackslash matches a line with a backslash in double quotes, before any comment or single quote.
+var quotedBackslash = regexp.MustCompile(`(?m)^[^#'"\n]*("[^"\\\n]*"[^#'"\n]*)*"[^"\n]*\\`)
+
 // flagOfKey returns the flag of a key, or an error that names the most similar one.
 func flagOfKey(flags *pflag.FlagSet, key string) (*pflag.Flag, error) {
 	if f := flags.Lookup(key); f != nil && isSetting(f) {
@@ -152,20 +159,25 @@ func similarSetting(flags *pflag.FlagSet, key string) (similar string) {
 // isSetting reports whether a flag may be in the file.
 func isSetting(f *pflag.Flag) bool { return f.Name != configFlag && f.Name != "help" }
 
-// editDistance returns the Levenshtein distance of two strings, in bytes.
+// editDistance returns how many bytes must be inserted, deleted, replaced or swapped with their neighbor to turn a into b.
 func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
+	// The rows have the distances of three consecutive prefixes of a from each prefix of b.
+	older, previous, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
 	for i := range len(a) {
-		diagonal := row[0]
+		older, previous, row = previous, row, older
 		row[0] = i + 1
 		for j := range len(b) {
+			replaced := previous[j]
 			if a[i] != b[j] {
-				diagonal++
+				replaced++
 			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+			row[j+1] = min(replaced, row[j]+1, previous[j+1]+1)
+			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
+				row[j+1] = min(row[j+1], older[j-1]+1)
+			}
 		}
 	}
 	return row[len(b)]
@@ -206,7 +218,7 @@ func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
 func (p *program) configCommand() *cobra.Command {
 	var check *cobra.Command
 	check = p.serveWith(func(s *serverFlags, _ context.Context) error {
-		for _, variable := range p.unknownVariables(check.Flags()) {
+		for _, variable := range p.misspelledVariables() {
 			fmt.Fprintln(p.log, "warning: an environment variable is not a setting of the node:", escape(variable))
 		}
 		if err := s.checkStart(); err != nil {
@@ -222,7 +234,7 @@ open the node's ports or change its data directory, so the node may be running. 
 the node's machine, because it checks local addresses and directories.
 
 It prints the given settings as a configuration file, with the source of each setting.
-Like serve, it names each unknown environment variable that has the program's prefix.`
+Like serve, it warns of an environment variable that looks like a misspelled setting.`
 	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"
 	cmd := &cobra.Command{
 		Use:     "config",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/pki"
 )
@@ -18,7 +19,9 @@ type credentials struct {
 	secretFile, ca, user, passwordFile string
 
 	// The results of read.
-	tls      *tls.Config
+	tls *tls.Config
+	// redisTLS is tls for the Redis port. With only a secret, it reaches a node on this machine whatever its certificate is.
+	redisTLS *tls.Config
 	secret   *pki.Secret
 	password *passwordFile // nil without a file
 }
@@ -36,11 +39,13 @@ func (c *credentials) read() (err error) {
 	if c.tls, err = readCA(c.ca); err != nil {
 		return err
 	}
+	c.redisTLS = c.tls
 	if c.secretFile != "" {
 		if c.secret, err = pki.OpenSecret(c.secretFile, slog.New(slog.DiscardHandler)); err != nil {
 			return failed("--secret-file: %v", err)
 		}
 		c.tls = cmp.Or(c.tls, c.secret.ClientTLS())
+		c.redisTLS = cmp.Or(c.redisTLS, inner.Of(c.secret).LocalClientTLS())
 	}
 	if c.passwordFile != "" {
 		c.password, err = openPasswordFile("password-file", c.passwordFile)

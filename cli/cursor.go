@@ -9,15 +9,18 @@ import (
 // A cursor is never a word, because it would pass for a filter: flush cache: would delete all keys that sort after cache:.
 
 // placeWords gives the arguments their places among the words. Those after a cursor get none either, so that a word which is
-// meant as the cursor never sets another argument.
+// meant as the cursor never sets another argument. A required argument is no cursor, since the first page has none.
 func (g *argumentFlags) placeWords() {
 	place := 0
+	g.cursor = nil
 	for _, f := range g.flags {
+		f.place = 0
 		switch {
-		case f.argument.Name == "after" && f.Type() != "duration" && returnsPages(g.op):
+		case g.cursor != nil:
+		case f.argument.Name == "after" && !f.isRequired() && f.Type() != "duration" && returnsPages(g.op):
 			g.cursor = f
-			return
-		case !f.isSwitch() && !f.flagOnly:
+		case f.isSwitch(), f.flagOnly, g.stdin.reads(f) && !f.argument.List:
+		default:
 			place++
 			f.place = place
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"unicode"
@@ -67,7 +68,7 @@ func (s *serverFlags) greet(addrs map[string]string) {
 // the flags of the client in access.
 func (p *program) firstCall(access string) (command, path string) {
 	if p.hasKV {
-		return p.commandOf["INC"] + " hits" + access, typedExample("INC -d", `{"key":"hits"}`)
+		return p.commandOf["INC"] + " hits" + access, "INC -d " + quotedJSON(`{"key":"hits"}`, runtime.GOOS)
 	}
 	op := p.exampleOperation()
 	if bridge.Operation(op).Signature().Arguments() == nil {
@@ -78,7 +79,16 @@ func (p *program) firstCall(access string) (command, path string) {
 		access = strings.ReplaceAll(access, " --"+name+" ", " --"+given.clientName(name)+" ")
 	}
 	command, _ = given.examples(given.cmd.Name())
-	return command + access, typedExample(op.Name()+" -d", string(callargs.JSONFromText(op, exampleOf(op))))
+	return command + access, op.Name() + " -d " + quotedJSON(string(callargs.JSONFromText(op, exampleOf(op))), runtime.GOOS)
+}
+
+// quotedJSON returns the program's own JSON as a word for the usual shell of a system. On Windows that is cmd, which has no
+// single quotes.
+func quotedJSON(text, system string) string {
+	if system == "windows" {
+		return `"` + strings.ReplaceAll(text, `"`, `\"`) + `"`
+	}
+	return typedExample("", text)[1:]
 }
 
 // dirName returns the name of the service for file names. It does not depend on the file name of the program.

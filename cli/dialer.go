@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -57,14 +58,15 @@ type probe struct {
 type probeKind int
 
 const (
-	unreachable probeKind = iota // or not tried yet
-	closedPort                   // refuses connections
-	unresolved                   // the lookup has failed
-	silent                       // accepts connections, but has not answered yet
-	noHost                       // the host does not exist
-	hungUp                       // has closed a connection without an answer, as a node that dies or its proxy does
-	refusesNow                   // refuses this client for now
-	notANode                     // or not one for this client
+	unreachable   probeKind = iota // or not tried yet
+	closedPort                     // refuses connections
+	unresolved                     // the lookup has failed
+	silent                         // accepts connections, but has not answered yet
+	noHost                         // the host does not exist
+	hungUp                         // has closed a connection without an answer, as a node that dies or its proxy does
+	refusesNow                     // refuses this client for now
+	wrongPassword                  // is a node that refuses the login
+	notANode                       // or not one for this client
 	isNode
 )
 
@@ -73,7 +75,7 @@ const greetingBytesMax = 512
 
 func newDialer(nodes *clientFlags, onNoNode func()) *dialer {
 	addrs := slices.Compact(slices.Sorted(slices.Values(nodes.addrs)))
-	return &dialer{addrs: addrs, connect: nodes.connect, network: nodes.network, tls: nodes.tls, passwordHint: passwordHint(nodes.password.current()), onNoNode: onNoNode, probes: make(map[string]probe)}
+	return &dialer{addrs: addrs, connect: nodes.connect, network: nodes.network, tls: nodes.redisTLS, passwordHint: passwordHint(nodes.password.current()), onNoNode: onNoNode, probes: make(map[string]probe)}
 }
 
 // dial connects to the Redis address of a node. It is the Dial of client.Config.
@@ -136,14 +138,21 @@ func (d *dialer) handshake(ctx context.Context, wire net.Conn, addr string) (net
 func handshakeFailure(addr string, config *tls.Config, err error) probe {
 	untrusted, isCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
+	case isCertificate && config.RootCAs == nil && isOfSecret(untrusted.UnverifiedCertificates):
+		return probe{notANode, addr + " uses a different secret from the one in --secret-file"}
 	case isCertificate && config.RootCAs == nil:
-		return probe{notANode, addr + " uses a different secret from the one in --secret-file; if it has a certificate from your own PKI, add --tls-ca"}
+		return probe{notANode, addr + " has a certificate from your own PKI: add --tls-ca, or run the command on that node's machine"}
 	case isCertificate:
 		return probe{notANode, fmt.Sprintf("--tls-ca does not cover the certificate of %s: %v", addr, untrusted.Err)}
 	case strings.Contains(err.Error(), "tls: "): // most errors of crypto/tls have no type, and alerts an unexported one
 		return probe{notANode, fmt.Sprintf("TLS handshake with %s failed: %v; omit --tls-ca and --secret-file if it does not use TLS", addr, err)}
 	}
 	return probe{hungUp, fmt.Sprintf("the connection to %s broke during the TLS handshake: %v", addr, err)}
+}
+
+// isOfSecret reports whether a chain looks like one that package pki has derived from a secret. It only chooses a message.
+func isOfSecret(chain []*x509.Certificate) bool {
+	return len(chain) > 0 && chain[0].Subject.CommonName == "quorate node"
 }
 
 // record stores the result for an address. A node stays a node: its later errors are those of
@@ -163,6 +172,13 @@ func (d *dialer) record(addr string, f probe) {
 		}
 	}
 	d.onNoNode()
+}
+
+// hasAnswer reports whether a node has answered at any address, if only with a temporary refusal.
+func (d *dialer) hasAnswer() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.addrs, func(addr string) bool { return d.probes[addr].kind == isNode || d.probes[addr].kind == refusesNow })
 }
 
 // failure returns the failure of a call if no address is a node, otherwise nil.
@@ -185,10 +201,9 @@ func (d *dialer) failure(program string) *failure {
 	switch most.kind {
 	case unreachable, closedPort:
 		return d.nothingAnswers(program)
+	case wrongPassword:
+		return failed("%s%s", most.text, d.passwordHint)
 	case notANode:
-		if strings.HasSuffix(most.text, wrongPassword) {
-			most.text += d.passwordHint
-		}
 		return failed("%s", most.text)
 	}
 	return unavailable(false, "%s", most.text)
@@ -255,7 +270,7 @@ func classify(addr string, greeting []byte) probe {
 	case strings.HasPrefix(text, "-NOAUTH"):
 		return probe{notANode, addr + " requires a password: add --password-file"}
 	case strings.HasPrefix(text, "-WRONGPASS"):
-		return probe{notANode, addr + wrongPassword}
+		return probe{wrongPassword, addr + " refuses the password in --password-file"}
 	case strings.HasPrefix(text, "-ERR unknown command"):
 		return probe{notANode, addr + " speaks the Redis protocol, but is not a node"}
 	case strings.HasPrefix(text, "-ERR AUTH"):

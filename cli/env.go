@@ -29,19 +29,21 @@ var sharedVariables = []string{
 	"timeout", "output",
 }
 
-// momentFlags maps each flag that chooses the moment of a restore to the flag that does so in other commands.
-var momentFlags = map[string]string{"until": "restore-until", "history": "restore-history", "restore-until": "until", "restore-history": "history"}
+// momentFlags has the flags of serve that choose the moment of a restore. They have no variables.
+var momentFlags = []string{"restore-until", "restore-history"}
 
 // hasVariable reports whether an environment variable sets a flag of a command.
 func hasVariable(cmd *cobra.Command, f *pflag.Flag) bool {
 	if _, configuresNode := cmd.Annotations[nodeMark]; configuresNode {
-		_, choosesMoment := momentFlags[f.Name]
-		return !choosesMoment && f.Name != "help"
+		return !slices.Contains(momentFlags, f.Name) && f.Name != "help"
 	}
-	return !isArgument(f) && slices.Contains(sharedVariables, f.Name)
+	return !isArgument(f) && slices.Contains(sharedVariables, settingOf(f))
 }
 
-// bindEnvironment makes a command and its subcommands read their variables, and refuse those of their other flags. A flag on
+// settingOf returns the name of a flag without the prefix that it gets beside a flag of the program.
+func settingOf(f *pflag.Flag) string { return strings.TrimPrefix(f.Name, reservedPrefix) }
+
+// bindEnvironment makes a command and its subcommands read their variables. A flag on
 // the command line wins over its variable, and both over the configuration file.
 func (p *program) bindEnvironment(cmd *cobra.Command) {
 	for _, child := range cmd.Commands() {
@@ -53,14 +55,14 @@ func (p *program) bindEnvironment(cmd *cobra.Command) {
 	useNotation(cmd.Flags())
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if hasVariable(cmd, f) {
-			variable := p.variable(f.Name)
+			variable := p.variable(settingOf(f))
 			p.variables[variable] = true
 			f.Usage += " [$" + variable + "]"
 		}
 	})
 	check := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, words []string) error {
-		if err := p.fromEnvironment(cmd, words); err != nil {
+		if err := p.fromEnvironment(cmd); err != nil {
 			return delayHookFailure(cmd, err)
 		}
 		if err := fromConfigFile(cmd.Flags()); err != nil {
@@ -103,29 +105,19 @@ func variableName(prefix, flag string) string {
 	return name
 }
 
-// fromEnvironment sets the flags that are not on the command line, where words are the other arguments. It ignores empty
-// variables.
-func (p *program) fromEnvironment(cmd *cobra.Command, words []string) (err error) {
+// fromEnvironment sets the flags that are not on the command line. It ignores empty variables, and all variables that the command
+// does not read: they may belong to the program itself, or to another program.
+func (p *program) fromEnvironment(cmd *cobra.Command) (err error) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		argument, isField := f.Value.(*argumentFlag)
-		isTyped := f.Changed || isField && argument.isAmong(words)
-		switch {
-		case err != nil, isTyped, f.Name == "help":
-		case hasVariable(cmd, f):
+		if err == nil && !f.Changed && hasVariable(cmd, f) {
 			err = p.setFromVariable(f)
-		case f.Name == "id":
-			// Programs and machines often have an ID of their own in this variable.
-		case isArgument(f) && p.variables[p.variable(f.Name)]:
-			// The variable has a purpose: NAME is the name of a node, also beside an operation with the argument name.
-		default:
-			err = p.refuseVariablesOf(cmd, f)
 		}
 	})
 	return err
 }
 
 func (p *program) setFromVariable(f *pflag.Flag) error {
-	variable := p.variable(f.Name)
+	variable := p.variable(settingOf(f))
 	value := os.Getenv(variable)
 	if value == "" {
 		return nil
@@ -137,30 +129,15 @@ func (p *program) setFromVariable(f *pflag.Flag) error {
 	return nil
 }
 
-// refuseVariablesOf fails if a variable is named after a flag that has none. Whoever has set it expects an effect, and without
-// that effect the command could restore the wrong moment, or store a key that never expires.
-func (p *program) refuseVariablesOf(cmd *cobra.Command, f *pflag.Flag) error {
-	err := p.refuseVariable(f.Name, "--"+f.Name)
-	if other, choosesMoment := momentFlags[f.Name]; err == nil && choosesMoment && !isArgument(f) {
-		return p.refuseVariable(other, "--"+f.Name)
-	}
-	if err == nil && cmd.GroupID != groupOperations && strings.TrimPrefix(cmd.Name(), reservedPrefix) == "lock" {
-		return p.refuseVariable("lock-"+f.Name, "--"+f.Name) // as LOCK_TTL
-	}
-	return err
-}
-
-// refuseVariable fails if the variable for a name is set.
-func (p *program) refuseVariable(name, replacement string) error {
-	variable := p.variable(name)
-	if value := os.Getenv(variable); value != "" && !isServiceLink(variable, value) {
-		return refusedVariable(variable, replacement)
+// refuseMomentVariables fails if a restore is about to ignore the moment in a variable that is named after a setting of serve. The
+// new cluster would begin with the very damage that the restore is meant to undo. prefix begins the flags of the command.
+func (p *program) refuseMomentVariables(until moment, prefix string) error {
+	for name, isGiven := range map[string]bool{"until": until.String() != "", "history": until.History != ""} {
+		if variable := p.variable("restore-" + name); !isGiven && os.Getenv(variable) != "" {
+			return usage("%s does not choose the moment of a restore: unset it, and use --%s%s instead", variable, prefix, name)
+		}
 	}
 	return nil
-}
-
-func refusedVariable(variable, replacement string) error {
-	return usage("this command does not read the environment variable %s: unset it, and use %s instead", variable, replacement)
 }
 
 // choice is a flag with a fixed set of values.

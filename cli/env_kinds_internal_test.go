@@ -25,9 +25,9 @@ var flagsWithVariable = map[string]string{
 	"output":     "output",
 }
 
-// flagsWithoutVariable has the flags whose variables are refused, by command.
+// flagsWithoutVariable has the flags whose variables are ignored, by command.
 var flagsWithoutVariable = map[string]string{
-	"any operation":     "db quorate-db escaped quorate-escaped wait quorate-wait stale string json",
+	"any operation":     "db quorate-db escaped quorate-escaped wait quorate-wait stale stdin quorate-stdin string json",
 	"backup log":        "history leases since",
 	"backup rows":       "history table temp-dir until",
 	"bench":             "call clean clients duration key-space mix pipeline proto rate seed slo stale svg value-size warmup",
@@ -61,7 +61,6 @@ var flagsWithoutVariable = map[string]string{
 // What a command does with the variable that is named after one of its flags.
 const (
 	variableSets    = "sets the flag"
-	variableRefused = "is refused"
 	variableIgnored = "is ignored"
 )
 
@@ -73,10 +72,8 @@ func expectedEffect(cmd *cobra.Command, f *pflag.Flag) string {
 		command = "any operation"
 	}
 	switch {
-	case f.Name == "id", isField(f) && listed: // NAME is for the node
+	case f.Name == "id", isField(f), slices.Contains(strings.Fields(flagsWithoutVariable[command]), f.Name):
 		return variableIgnored
-	case isField(f), slices.Contains(strings.Fields(flagsWithoutVariable[command]), f.Name):
-		return variableRefused
 	case listed:
 		return variableSets
 	}
@@ -91,7 +88,7 @@ func effectOf(t *testing.T, cmd *cobra.Command, f *pflag.Flag, variable string) 
 		return all
 	}
 	value := "1"
-	if !isField(f) {
+	if _, isInput := f.Value.(*inputFlag); !isField(f) && !isInput {
 		value = samplesOf(t, f).one
 	}
 	before := valuesOfFlags()
@@ -99,8 +96,8 @@ func effectOf(t *testing.T, cmd *cobra.Command, f *pflag.Flag, variable string) 
 	err := cmd.ValidateArgs(nil)
 	t.Setenv(variable, "")
 	after := valuesOfFlags()
-	if refusal, ok := err.(*failure); ok && refusal.exit == exitUsage && strings.Contains(refusal.Message, variable+": unset it") {
-		return variableRefused
+	if err != nil && strings.Contains(err.Error(), variable) {
+		return "is refused"
 	}
 	if maps.Equal(before, after) && !f.Changed {
 		return variableIgnored
@@ -133,19 +130,24 @@ func TestVariables_OnlyTheListedKindsHaveAnEffect(t *testing.T) {
 			}
 		})
 	}
-	if len(counts) != 3 {
+	if len(counts) != 2 {
 		t.Errorf("the flags that were found are %v", counts)
 	}
 }
 
-func TestUnknownVariables(t *testing.T) {
+func TestMisspelledVariables(t *testing.T) {
 	for pair, want := range map[string]string{
 		"QUORATE_BACKUP_DIR=/b":                      "QUORATE_BACKUP_DIR (did you mean QUORATE_BACKUP_TO?)",
 		"QUORATE_DATADIR=/d":                         "QUORATE_DATADIR (did you mean QUORATE_DATA_DIR?)",
-		"QUORATE_HTTP_PORT=7300":                     "QUORATE_HTTP_PORT",
-		"QUORATE_PORT=7300":                          "QUORATE_PORT",
-		"QUORATE_SIGNING_KEY=s":                      "QUORATE_SIGNING_KEY",
-		"QUORATE_YES=true":                           "QUORATE_YES",
+		"QUORATE_JION=a:7302":                        "QUORATE_JION (did you mean QUORATE_JOIN?)",
+		"QUORATE_LOG_LEVL=info":                      "QUORATE_LOG_LEVL (did you mean QUORATE_LOG_LEVEL?)",
+		"QUORATE_PORT=7300":                          "",
+		"QUORATE_SIGNING_KEY=s":                      "",
+		"QUORATE_STAFF_TOKEN=s":                      "",
+		"QUORATE_DB_NAME=shop":                       "",
+		"QUORATE_DEBUG=1":                            "",
+		"QUORATE_ENV=production":                     "",
+		"QUORATE_YES=true":                           "",
 		"QUORATE_BACKUP_DIR=":                        "",
 		"QUORATE_BACKUP_TO=/b":                       "",
 		"QUORATE_ADDR=a:7301":                        "",
@@ -172,11 +174,8 @@ func TestUnknownVariables(t *testing.T) {
 			}
 			t.Setenv(name, value)
 			p := newProgram(programService, "quorate", nil, nil, nil)
-			serve, _, err := p.rootCommand().Find([]string{"serve"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := strings.Join(p.unknownVariables(serve.Flags()), ", "); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			p.rootCommand()
+			if got := strings.Join(p.misspelledVariables(), ", "); !strings.HasPrefix(got, want) || want == "" && got != "" {
 				t.Errorf("%q, want %q", got, want)
 			}
 		})

@@ -1,33 +1,48 @@
 package cli
 
 import (
+	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/spf13/pflag"
 )
 
-// unknownVariables describes the environment variables with the program's prefix that no command reads, given the flags of
-// serve. Such a variable may be a misspelled setting. It is no error, because the program may also read it by itself.
-// A description never has the value, which may be a secret.
-func (p *program) unknownVariables(settings *pflag.FlagSet) (described []string) {
+// misspelledVariables describes the environment variables that no command reads, but whose names nearly are those of settings.
+// Such a variable is no error, because the program may read it by itself. A description never has the value, which may be a secret.
+func (p *program) misspelledVariables() (described []string) {
 	for _, pair := range os.Environ() {
 		name, value, _ := strings.Cut(pair, "=")
 		upper := strings.ToUpper(name)
-		key, hasPrefix := strings.CutPrefix(upper, p.variable(""))
 		isRead := p.variables[upper] && os.Getenv(upper) != "" // only Windows ignores the case of a name
-		if !hasPrefix || value == "" || isRead || key == "ID" || isServiceLink(upper, value) {
+		if !strings.HasPrefix(upper, p.variable("")) || value == "" || isRead || isServiceLink(upper, value) {
 			continue
 		}
-		if similar := p.variable(similarSetting(settings, key)); p.variables[similar] {
-			name += " (did you mean " + similar + "?)"
+		if similar := p.nearestVariable(upper); similar != "" {
+			described = append(described, name+" (did you mean "+similar+"?)")
 		}
-		described = append(described, name)
 	}
 	slices.Sort(described)
 	return described
+}
+
+// nearestVariable returns the variable of a setting from which a name differs in at most a third of its letters, or "".
+func (p *program) nearestVariable(name string) (nearest string) {
+	letters := func(variable string) string {
+		return strings.ReplaceAll(strings.TrimPrefix(variable, p.variable("")), "_", "")
+	}
+	typed := letters(name)
+	least := min(len(typed)/3, 3) + 1
+	for _, variable := range slices.Sorted(maps.Keys(p.variables)) {
+		setting := letters(variable)
+		distance := editDistance(typed, setting)
+		isCloser := distance < least || distance == least && len(variable) < len(nearest) // BACKUP_DIR is BACKUP_TO, not BACKUP_SSE
+		keepsMost := 2*distance < len(setting)                                            // DB_NAME is not NAME
+		if isCloser && keepsMost {
+			nearest, least = variable, distance
+		}
+	}
+	return nearest
 }
 
 // serviceLink matches the variables that Kubernetes adds for each Service in the namespace of a pod, such as a Service with the

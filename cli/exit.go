@@ -47,6 +47,10 @@ type failure struct {
 	exit int
 	// hint is a line of advice after the message. JSON omits it.
 	hint string
+	// current ends the message with the value that caused a conflict. JSON has that value in a field.
+	current string
+	// cause is the first error among the arguments of the message, or nil.
+	cause error
 	// logged is true if the log already has the message.
 	logged bool
 }
@@ -58,12 +62,12 @@ func (f *failure) Error() string {
 
 // usage returns the failure of an invalid command line.
 func usage(format string, args ...any) *failure {
-	return &failure{problem: problem{Message: fmt.Sprintf(format, args...), Code: codeUsage}, exit: exitUsage}
+	return &failure{problem: problem{Message: fmt.Sprintf(format, args...), Code: codeUsage}, exit: exitUsage, cause: causeIn(args)}
 }
 
 // failed returns the failure of a command that could not be completed.
 func failed(format string, args ...any) *failure {
-	return &failure{problem: problem{Message: fmt.Sprintf(format, args...), Code: quorate.CodeFailed}, exit: exitFailure}
+	return &failure{problem: problem{Message: fmt.Sprintf(format, args...), Code: quorate.CodeFailed}, exit: exitFailure, cause: causeIn(args)}
 }
 
 // printed returns the failure for an error of standard output.
@@ -95,7 +99,7 @@ func callFailure(e *quorate.Error, writes bool) *failure {
 	if !writes {
 		p.Message = retry.Reason(e)
 	}
-	if e.Code == quorate.CodeConflict || e.Value.Kind() != values.KindNone {
+	if e.Value.Kind() != values.KindNone {
 		p.Value = jsonOf(e.Value)
 	}
 	return &failure{problem: p, exit: exitOf(p)}
@@ -129,21 +133,31 @@ func (f *failure) print(w io.Writer, asJSON bool) {
 			fmt.Fprintf(w, "%s\n", line)
 		}
 	default:
-		fmt.Fprintln(w, f.Error()+f.currentValue())
+		fmt.Fprintln(w, f.Error()+f.current)
 		if f.hint != "" {
 			fmt.Fprintln(w, f.hint)
 		}
 	}
 }
 
-// currentValue returns the value that caused a conflict, for the end of the message. JSON has it in
-// a field.
-func (f *failure) currentValue() string {
-	switch {
-	case f.Code != quorate.CodeConflict || len(f.Value) == 0:
-		return ""
-	case string(f.Value) == "null":
-		return ": there is nothing"
+// addCurrentValue completes the conflict of an operation for which callreply.ConflictHasValue is true.
+func (f *failure) addCurrentValue(op *quorate.Operation) {
+	if f.Value != nil {
+		f.current = fmt.Sprintf(": it is %.80s", f.Value)
+		return
 	}
-	return fmt.Sprintf(": it is %.80s", f.Value)
+	f.Value = json.RawMessage("null")
+	if op.Name() == "CAS" { // the other messages say that the key does not exist
+		f.current = ": there is nothing"
+	}
+}
+
+// causeIn returns the first error among the arguments of a message, or nil.
+func causeIn(args []any) error {
+	for _, arg := range args {
+		if err, ok := arg.(error); ok {
+			return err
+		}
+	}
+	return nil
 }

@@ -38,7 +38,7 @@ func TestFlags_AllUseNotation(t *testing.T) {
 			if c, ok := f.Value.(*choice); ok {
 				spelling = [2]string{strings.ToUpper(c.words[1]), c.words[1]}
 			}
-			if isArgument(f) || kind == "string" || kind == "stringArray" {
+			if isArgument(f) || kind == "string" || kind == "stringArray" || kind == "json" {
 				return
 			}
 			delete(unused, kind)

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -70,7 +72,7 @@ func (r *clientFlags) awaitHTTPMembers(ctx context.Context) ([]node.Member, erro
 			return nil, unavailable(false, "no member has an HTTP API")
 		}
 		if !pause(ctx, end) {
-			return nil, unavailable(false, "no member with an HTTP API answers yet: see status")
+			return nil, cmp.Or(unfounded(status), unavailable(false, "no member with an HTTP API answers yet: see status"))
 		}
 	}
 }
@@ -85,6 +87,9 @@ func (r *clientFlags) memberURL(m node.Member, path string) string {
 // The error is an unsentError if the request has not left.
 func (r *clientFlags) sendHTTP(m node.Member, request *http.Request, within time.Duration) (*http.Response, error) {
 	conn, err := r.connectHTTP(request.Context(), m, within)
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted && r.ca == "" {
+		return nil, unsentError{fmt.Errorf("%w; if the node has its own --tls-cert, add --tls-ca; otherwise %s", err, r.httpAdvice())}
+	}
 	if err != nil {
 		return nil, unsentError{fmt.Errorf("%w; %s", err, r.httpAdvice())}
 	}

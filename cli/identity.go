@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 
 	"github.com/quorate/quorate/internal/base/lineage"
@@ -69,7 +68,7 @@ func (r *clientFlags) identifyRESP(ctx context.Context, wire net.Conn, addr stri
 	user, password := r.login()
 	if id := r.cluster.get(); id != "" && password != "" && r.tls == nil && !r.network.IsConfirmed(addr, wire) {
 		// A remembered address may belong to another server, which must not get the password.
-		answer, err := exchange(wire, nil, resp.AppendCall(nil, "QUORATE", []byte("BELONGS-TO"), []byte(id)))
+		answer, _, err := exchange(wire, nil, resp.AppendCall(nil, "QUORATE", []byte("BELONGS-TO"), []byte(id)))
 		if err == nil && answer.Text() != id {
 			err = r.network.Confirm(ctx, addr, wire)
 		}
@@ -77,13 +76,13 @@ func (r *clientFlags) identifyRESP(ctx context.Context, wire net.Conn, addr stri
 			return err
 		}
 	}
-	answer, err := exchange(wire, resp.AppendAuth(nil, user, password), resp.AppendCall(nil, "QUORATE", []byte("CLUSTER")))
+	answer, loggedIn, err := exchange(wire, resp.AppendAuth(nil, user, password), resp.AppendCall(nil, "QUORATE", []byte("CLUSTER")))
 	switch {
 	case err != nil:
 		return err
 	case !answer.IsError():
 		return r.cluster.admit(addr, answer.List())
-	case r.cluster.get() == "" && strings.HasSuffix(answer.Text(), resp.NotJoinedText): // it has a status
+	case loggedIn && answer.Prefix() == "TRYAGAIN" && r.cluster.get() == "": // the node has no cluster, but it has a status
 		return nil
 	}
 	return &refusal{addr, answer}

@@ -51,12 +51,12 @@ func TestStandardInput_JSONIsDecodedAndValuesAreExact(t *testing.T) {
 			if got := run(t, string(content), "txn", "-", "--addr", addr); !strings.Contains(got.out, `"value":"ж"`) {
 				t.Errorf("txn in %s: %+v", name, got)
 			}
-			if got := run(t, string(content), "put", "k", "-", "-o", "raw", "--addr", addr); got.out != string(content) {
+			if got := run(t, string(content), "put", "k", "--stdin", "-o", "raw", "--addr", addr); got.out != string(content) {
 				t.Errorf("put in %s: %+v", name, got)
 			}
 		}
 		for name, content := range testkit.RefusedEncodings(`{"then":[{"put":{"key":"k","value":"` + strings.Repeat("v", 50) + `"}}]}`) {
-			for _, command := range []string{"txn -", "put k - --json", "rows put kv k -"} {
+			for _, command := range []string{"txn -", "txn --stdin", "put k --stdin --json", "rows put kv k -"} {
 				if got := run(t, string(content), append(strings.Fields(command), "--addr", addr)...); !isRefusedText(got) {
 					t.Errorf("%s in %s: %+v", command, name, got)
 				}
@@ -78,7 +78,7 @@ func TestRedis_Dash(t *testing.T) {
 			in      io.Reader
 			command string
 		}{
-			{null, "redis RPUSH l - -"}, {strings.NewReader("piped"), "redis RPUSH l -"}, {null, "redis-ro LRANGE l 0 -1"},
+			{null, "redis RPUSH l - - --escaped"}, {strings.NewReader("piped"), "redis RPUSH l --stdin"}, {null, "redis-ro LRANGE l 0 -1"},
 			{null, "redis ZADD z -inf a"}, {strings.NewReader("x"), "redis-ro ZRANGEBYLEX z - +"}, {strings.NewReader("x"), "redis-ro zrange z - + bylex"},
 		} {
 			cli.Run(t.Context(), kvredis.Service, append(strings.Fields(step.command), "--addr", addr), step.in, &out, &out, networkOptions(t)...)
@@ -104,6 +104,18 @@ func TestConfigCheck_RefusesFilesThatAreNotText(t *testing.T) {
 			if got := run(t, "", "config", "check", "--data-dir", t.TempDir(), "--http", "127.0.0.1:1", "--peer", "127.0.0.1:2", flag, mustWrite(t, "file", string(content))); !isRefusedText(got) {
 				t.Errorf("%s in %s: %+v", flag, name, got)
 			}
+		}
+	}
+}
+
+func TestConfigCheck_AdvisesSingleQuotesForBackslashes(t *testing.T) {
+	for text, advises := range map[string]bool{
+		`data-dir: "C:\dir"`: true, `data-dir: "C:\Users\ann"`: true, `data-dir: "C:\data\"`: true, `log-file: "D:\temp\n1.log"`: true,
+		`join: ["a:1", "b\q"]`: true, "data-dir: 'C:\\dir'\nname: [": false, "# \"C:\\dir\"\nname: [": false,
+	} {
+		got := run(t, "", "config", "check", "--config", mustWrite(t, "node.yaml", text))
+		if got.exit != 2 || strings.Contains(got.log, "use single quotes") != advises {
+			t.Errorf("%s: %+v", text, got)
 		}
 	}
 }

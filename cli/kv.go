@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"io"
-	"io/fs"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -70,7 +67,7 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 		}
 	case "REDIS", "REDIS_RO":
 		if f := given.flag("args"); f != nil {
-			f.keepsDash = func(words []string) bool { return hasLexicalRange(words) || isDevice(p.in) }
+			f.isSyntax = takesDash
 		}
 	}
 }
@@ -80,35 +77,37 @@ func (p *program) isDeletePrefix(given *argumentFlags) bool {
 }
 
 // limitOfPage returns the limit for one call of kv.Scan. The limit of the command applies to all pages, and may be higher.
-func limitOfPage(text string) string {
+func limitOfPage(text string) (string, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > kv.ScanMax {
-		return strconv.Itoa(kv.ScanMax)
+		return strconv.Itoa(kv.ScanMax), nil
 	}
-	return text
+	return text, nil
 }
 
-// timeAsMilliseconds converts a time to milliseconds since 1970, and returns any other text as it is.
-func timeAsMilliseconds(text string) string {
+// timeAsMilliseconds converts a time to milliseconds since 1970, and returns a number as it is.
+func timeAsMilliseconds(text string) (string, error) {
 	t, err := notation.Time(text)
-	if err != nil {
-		return text
+	if err == nil {
+		return strconv.FormatInt(t.UnixMilli(), 10), nil
 	}
-	return strconv.FormatInt(t.UnixMilli(), 10)
+	if _, err := strconv.ParseFloat(text, 64); err == nil {
+		return text, nil
+	}
+	return "", misfit("until", "argument until is %.40q: give a time with a zone, such as 2030-01-01T00:00:00Z, or milliseconds since 1970", text)
 }
 
-// hasLexicalRange reports whether - is the lowest member of a sorted set in a Redis command.
-func hasLexicalRange(words []string) bool {
-	name := strings.ToUpper(words[0])
-	isOption := func(word string) bool { return strings.EqualFold(word, "BYLEX") }
-	return strings.Contains(name, "LEX") || strings.HasPrefix(name, "ZRANGE") && slices.ContainsFunc(words, isOption)
-}
-
-// isDevice reports whether standard input is a terminal or the null device, so that no file or pipe has a value for it.
-func isDevice(in io.Reader) bool {
-	file, ok := in.(fs.File)
-	if !ok {
-		return in == nil
+// acceptSeveralKeys makes the command of kv.Delete call kv.MDelete for several words, as DEL of Redis does.
+func (p *program) acceptSeveralKeys(given *argumentFlags, nodes *clientFlags) {
+	if given.op.Name() != "DELETE" || !p.has("DELETE", kv.Delete{Key: "k"}) || !p.has("MDELETE", kv.MDelete{Keys: []kv.Key{"k"}}) {
+		return
 	}
-	info, err := file.Stat()
-	return err == nil && info.Mode()&fs.ModeCharDevice != 0
+	given.cmd.Use += " [KEY...]"
+	given.cmd.Long += " With several keys, it is mdelete."
+	deleteOne := given.cmd.RunE
+	given.cmd.RunE = func(cmd *cobra.Command, words []string) error {
+		if key := given.flags[0]; len(words) < 2 || len(key.texts) > 0 || given.stdin.isSet {
+			return deleteOne(cmd, words)
+		}
+		return p.printCall(cmd, nodes, p.callOf(p.commandOf["MDELETE"]), words)
+	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -57,7 +58,7 @@ the others still change, and the exit code is 1.`,
 // namedMembers returns the members with the given names, ids or peer addresses, or all members if there are none.
 func namedMembers(status node.Status, names []string) (members []node.Member, err error) {
 	if len(status.Members) == 0 {
-		return nil, unavailable(false, "the node knows no members yet: use /v1/log/level on its HTTP port")
+		return nil, cmp.Or(unfounded(status), unavailable(false, "the node knows no members yet: use /v1/log/level on its HTTP port"))
 	}
 	if len(names) == 0 {
 		return status.Members, nil

@@ -164,6 +164,9 @@ func (r *clientFlags) awaitMember(ctx context.Context, end time.Time, member str
 		if err != nil {
 			return node.Member{}, err
 		}
+		if f := unfounded(status); f != nil {
+			return node.Member{}, f
+		}
 		m, err := findMember(status, member)
 		if err == nil {
 			return m, checkUnique(status, member)

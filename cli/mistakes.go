@@ -12,6 +12,7 @@ import (
 func (p *program) refuseMistakes(given *argumentFlags) {
 	run := given.cmd.RunE
 	given.cmd.RunE = func(cmd *cobra.Command, words []string) error {
+		given.placeWords() // the argument of --stdin takes no word
 		if err := given.refuseShadowedFlags(p.args, words); err != nil {
 			return err
 		}
@@ -59,7 +60,7 @@ func (g *argumentFlags) refuseSlips(words []string) error {
 		}
 		word, mistake := words[f.place-1], ""
 		switch {
-		case len(words) == 1 && slices.Contains([]string{"help", "?", "/?"}, word):
+		case len(words) == 1 && !g.stdin.isSet && slices.Contains([]string{"help", "?", "/?"}, word):
 			mistake = "would be the argument " + f.word() + " of a command that changes data (for help, use --help)"
 		case !f.argument.Optional || f.argument.List:
 		case f.place == 1 && word == "":

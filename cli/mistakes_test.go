@@ -22,7 +22,7 @@ type purgeOrders struct {
 
 func (purgeOrders) Apply(*quorate.Tx) (kv.Flushed, error) { return kv.Flushed{}, nil }
 
-// listOrders is a query in pages whose result is only a list, and whose cursor is required.
+// listOrders is a query in pages whose result is only a list, and whose argument after is required, and so no cursor.
 type listOrders struct {
 	Owner string
 	After int64
@@ -74,9 +74,9 @@ func TestMistakes_AreRefusedBeforeAnyCall(t *testing.T) {
 		"size a b":                 cursor,
 		"delete-prefix a b":        cursor,
 		"purge ann bob":            cursor,
-		"list ann 7":               cursor,
+		"list ann 7":               listOrders{Owner: "ann", After: 7},
 		"page x":                   cursor,
-		"list ann":                 "usage: cli.test list OWNER --after AFTER",
+		"list ann":                 "usage: cli.test list OWNER AFTER [LIMIT]",
 		"flush --after k":          kv.Flush{After: new(kv.Key("k"))},
 		"list ann --after 7":       listOrders{Owner: "ann", After: 7},
 		"insert wash dry":          insertStep{Step: "wash", After: "dry"},
@@ -91,26 +91,29 @@ func TestMistakes_AreRefusedBeforeAnyCall(t *testing.T) {
 		"scan --values true":       "not the value of --values",
 		"scan --values no":         "pass it with --prefix",
 		"lock x --try true -- job": "put the whole command after --",
-		"ORDERS_RESTORE_UNTIL=3 restore b --data-dir d": "ORDERS_RESTORE_UNTIL: unset it, and use --until",
-		"ORDERS_UNTIL=3 config check":                   "ORDERS_UNTIL: unset it, and use --restore-until",
-		"get help":                                      kv.Get{Key: "help"},
-		"put help me":                                   kv.Put{Key: "help", Value: values.Bytes("me")},
-		"delete --key help":                             kv.Delete{Key: "help"},
-		"purge ann --force":                             purgeOrders{Owner: new("ann"), Force: new(true)},
-		"purge --owner ''":                              purgeOrders{Owner: new("")},
-		"getex k 3600":                                  "not a duration",
-		"pause 60":                                      "not a duration",
-		"pause 1500ms":                                  "not a multiple of 1s",
-		"pause 1s 500us":                                "not a multiple of 1ms",
-		"pause 1s --exact 2":                            "not a duration",
-		"pause 1s --span 2":                             "not a duration",
-		"pause 1m 2s 1500ms 3s 4":                       pauseOrders{60, new(int64(2000)), new(1.5), new(3 * time.Second), new(int64(4))},
-		"ORDERS_OWNER=ann purge":                        "ORDERS_OWNER: unset it, and use --owner",
-		"ORDERS_STALE=1h get k":                         "ORDERS_STALE",
-		"ORDERS_DB=3 get k":                             "ORDERS_DB",
-		"ORDERS_PORT=80 insert a b":                     "ORDERS_PORT",
-		"ORDERS_OWNER=ann purge bob":                    purgeOrders{Owner: new("bob")},
-		"ORDERS_PORT=tcp://10.0.0.1:80 insert a b":      insertStep{Step: "a", After: "b"},
+		"ORDERS_RESTORE_UNTIL=3 restore b --data-dir d":     "unset it, and use --until",
+		"ORDERS_RESTORE_HISTORY=3 config check --restore b": "unset it, and use --restore-history",
+		"rows tables --addr a":                              "the commands of rows are: delete, get, list",
+		"rows list":                                         "The tables are: ",
+		"put k v --until 2030-01-01":                        "give a time with a zone",
+		"get help":                                          kv.Get{Key: "help"},
+		"put help me":                                       kv.Put{Key: "help", Value: values.Bytes("me")},
+		"delete --key help":                                 kv.Delete{Key: "help"},
+		"purge ann --force":                                 purgeOrders{Owner: new("ann"), Force: new(true)},
+		"purge --owner ''":                                  purgeOrders{Owner: new("")},
+		"getex k 3600":                                      "not a duration",
+		"pause 60":                                          "not a duration",
+		"pause 1500ms":                                      "not a multiple of 1s",
+		"pause 1s 500us":                                    "not a multiple of 1ms",
+		"pause 1s --exact 2":                                "not a duration",
+		"pause 1s --span 2":                                 "not a duration",
+		"pause 1m 2s 1500ms 3s 4":                           pauseOrders{60, new(int64(2000)), new(1.5), new(3 * time.Second), new(int64(4))},
+		"ORDERS_OWNER=ann purge":                            purgeOrders{},
+		"ORDERS_STALE=1h get k":                             kv.Get{Key: "k"},
+		"ORDERS_DB=3 get k":                                 kv.Get{Key: "k"},
+		"ORDERS_PORT=80 insert a b":                         insertStep{Step: "a", After: "b"},
+		"ORDERS_OWNER=ann purge bob":                        purgeOrders{Owner: new("bob")},
+		"ORDERS_PORT=tcp://10.0.0.1:80 insert a b":          insertStep{Step: "a", After: "b"},
 	} {
 		t.Run(line, func(t *testing.T) {
 			node := &fake{service: orders, reply: done}
@@ -136,7 +139,7 @@ func TestMistakes_AreRefusedBeforeAnyCall(t *testing.T) {
 }
 
 func TestMistakes_ExamplesAreNone(t *testing.T) {
-	for name, want := range map[string]string{"list": " list owner --after 1\n", "pause": " pause 1s\n"} {
+	for name, want := range map[string]string{"list": " list owner 1\n", "pause": " pause 1s\n"} {
 		if help := runOf(t, orders, name, "--help").out; !strings.Contains(help, want) {
 			t.Errorf("the help lacks %q:\n%s", want, help)
 		}

@@ -37,8 +37,8 @@ type serverFlags struct {
 	security  securityFlags
 	backups   backupFlags
 	logs      logFlags
-	// unknownVariables is logged at the start.
-	unknownVariables []string
+	// misspelledVariables is logged at the start.
+	misspelledVariables []string
 	// endsWithTerminal leaves SIGHUP its default meaning, so that closing the window ends the node.
 	endsWithTerminal bool
 	// listening is called with the addresses of the open ports, by name. No request is answered before it returns, so a
@@ -181,7 +181,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 		defer log.makeDefault()()
 	}
 	s.config.Log = log.Logger
-	for _, variable := range s.unknownVariables {
+	for _, variable := range s.misspelledVariables {
 		log.Warn("an environment variable is not a setting of the node", "variable", variable)
 	}
 	config, err := s.serverConfig()

@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 )
 
@@ -80,20 +81,25 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		cmd.Short = cmd.Long
 	}
 	cmd.Example = p.example(op, given, p.name+" "+name)
-	cmd.RunE = func(cmd *cobra.Command, words []string) error {
-		if err := given.setWords(words); err != nil {
-			return err
-		}
-		return callPages(cmd, nodes, given, func(reply quorate.Reply) error {
-			return printed(printReply(p.out, nodes.output.value, reply, nodes.stale > 0))
-		})
-	}
+	cmd.RunE = func(cmd *cobra.Command, words []string) error { return p.printCall(cmd, nodes, given, words) }
+	p.acceptSeveralKeys(given, nodes)
 	if p.isDeletePrefix(given) {
 		p.adaptDeletePrefix(given, nodes)
 	}
 	p.refuseMistakes(given)
+	given.acceptInput()
 	given.acceptEscapes()
 	return cmd
+}
+
+// printCall calls an operation and prints its result.
+func (p *program) printCall(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, words []string) error {
+	if err := given.setWords(words); err != nil {
+		return err
+	}
+	return callPages(cmd, nodes, given, func(reply quorate.Reply) error {
+		return printed(printReply(p.out, nodes.output.value, reply, nodes.stale > 0))
+	})
 }
 
 // callPages calls an operation and delivers its result. If that is a page, it continues until the last one. If the
@@ -142,7 +148,11 @@ func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, err
 		}
 		bridge.Raw(&call).Refusal = e
 	}
-	return l.run(call, op.Writes())
+	reply, err := l.run(call, op.Writes())
+	if f, ok := errors.AsType[*failure](err); ok && f.Code == quorate.CodeConflict && callreply.ConflictHasValue(op) {
+		f.addCurrentValue(op)
+	}
+	return reply, err
 }
 
 // recall returns the cached reply of a call whose arguments this release cannot read, or else that error.

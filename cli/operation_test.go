@@ -297,7 +297,7 @@ func TestEnvironment_NamedAfterService(t *testing.T) {
 	if got := runOf(t, tickets, "take", "car"); got.exit != 0 || !sameCall(t, tickets, node.last(t), Take{Queue: "car"}) || got.out != `{"value":1,"revision":17}`+"\n" {
 		t.Errorf("exit %d, output %q: %s", got.exit, got.out, got.log)
 	}
-	if got := runOf(t, tickets, "take"); got.exit != 2 || !strings.Contains(got.log, `TICKETS_QUEUE: unset it, and use --queue`) {
+	if got := runOf(t, tickets, "take"); got.exit != 2 || !strings.Contains(got.log, `QUEUE is missing`) {
 		t.Errorf("exit %d, errors %q", got.exit, got.log)
 	}
 	t.Setenv("_1_ODD_SERVICE_TIMEOUT", "soon")

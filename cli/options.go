@@ -2,10 +2,10 @@ package cli
 
 import (
 	"flag"
-	"fmt"
 	"regexp"
+	"strings"
 
-	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/respapi"
@@ -50,8 +50,8 @@ func Wrap(wrap func(next quorate.Executor) quorate.Executor) Option {
 // Listener adds a port for your own protocol to the serve and dev commands. A listener with the name grpc has the
 // flag --grpc, its environment variable, and the key grpc in the configuration file. Addr is their default.
 //
-// The name may contain only lower-case letters and digits. Each flag that a later release adds has a dash in
-// its name, so it does not collide.
+// The name consists of letters and digits, with single dashes, underscores or dots between them. The program refuses to start if a
+// built-in flag has the same name or variable. Each flag that a later release adds has a dash, so a name of one word never collides.
 func Listener(listener server.Listener) Option {
 	return newOption(func(p *program) { p.listeners = append(p.listeners, listener) })
 }
@@ -67,7 +67,7 @@ func Flags(flags *flag.FlagSet) Option {
 	})
 }
 
-var ownName = regexp.MustCompile(`^[a-z][a-z0-9]*$`)
+var ownName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9]*([-_.][a-zA-Z0-9]+)*$`)
 
 // checkOwnNames returns a failure for a listener or a flag of the program that cannot have a flag and a variable of its name.
 func (p *program) checkOwnNames() *failure {
@@ -87,25 +87,23 @@ func (p *program) checkOwnNames() *failure {
 	plain.ownFlags = nil
 	serve := plain.serveCommand()
 	serve.InitDefaultHelpFlag()
-	// The variables of clients are often set for a whole shell, and a client refuses or ignores those of its other flags.
-	client, nodes := new(cobra.Command), p.newClientFlags()
-	nodes.addTo(client)
-	nodes.idFlag(client)
-	nodes.staleFlag(client)
-	seen := make(map[string]bool)
+	// Names that differ only in case or punctuation have the same variable, so owners has the variables.
+	owners := map[string]string{p.variable("lock-token"): "lock already sets the variable " + p.variable("lock-token")}
+	for _, name := range sharedVariables {
+		owners[p.variable(name)] = "clients already have a flag for the variable " + p.variable(name)
+	}
+	serve.Flags().VisitAll(func(f *pflag.Flag) { owners[p.variable(f.Name)] = "serve already has the flag --" + f.Name })
 	for _, u := range uses {
 		var reason string
-		switch {
+		switch variable := p.variable(u.name); {
 		case !ownName.MatchString(u.name):
-			reason = "use lower-case letters and digits, beginning with a letter"
-		case seen[u.name]:
-			reason = "another listener or flag has that name"
-		case serve.Flags().Lookup(u.name) != nil:
-			reason = fmt.Sprintf("serve already has the flag --%s; choose another name", u.name)
-		case client.Flags().Lookup(u.name) != nil:
-			reason = fmt.Sprintf("clients already have a flag for the variable %s; choose another name", p.variable(u.name))
+			reason = "use letters and digits, beginning with a letter, and single dashes between words"
+		case strings.HasPrefix(u.name, reservedPrefix):
+			reason = "the prefix " + reservedPrefix + " is for built-in flags"
+		case owners[variable] != "":
+			reason = owners[variable] + "; choose another name"
 		default:
-			seen[u.name] = true
+			owners[variable] = "another listener or flag has that name"
 			continue
 		}
 		return usage("invalid name %q in %s: %s", u.name, u.option, reason)

@@ -35,7 +35,8 @@ func listeners(names ...string) (options []cli.Option) {
 func TestListener_InvalidName(t *testing.T) {
 	for names, want := range map[string]string{
 		"http": "serve already has the flag --http", "help": "--help", "config": "--config", "addr": "the variable TICKETS_ADDR",
-		"a a": "another listener or flag has that name", "my-port": "lower-case letters and digits",
+		"a a": "another listener or flag has that name", "my--port": "letters and digits", "quorate-port": "is for built-in flags",
+		"a-b a_b": "another listener or flag has that name", "data_dir": "serve already has the flag --data-dir", "http-addr": "TICKETS_HTTP_ADDR",
 	} {
 		if got := runWith(t, listeners(strings.Fields(names)...), "serve"); got.exit != 2 || !strings.Contains(got.log, want) {
 			t.Errorf("%s: %+v, want %q", names, got, want)
@@ -66,7 +67,7 @@ func TestListener_Settings(t *testing.T) {
 func TestFlags_InvalidName(t *testing.T) {
 	for name, want := range map[string]string{
 		"join": "serve already has the flag --join", "timeout": "the variable TICKETS_TIMEOUT",
-		"web": "another listener or flag has that name", "zone-file": "lower-case letters and digits",
+		"web": "another listener or flag has that name", "zone file": "letters and digits",
 	} {
 		own := new(flag.FlagSet)
 		own.String(name, "", "")
@@ -79,10 +80,10 @@ func TestFlags_InvalidName(t *testing.T) {
 
 func TestFlags_AreSettings(t *testing.T) {
 	own := new(flag.FlagSet)
-	zone, every, short := own.String("zone", "", "zone file"), own.Duration("every", time.Minute, ""), own.Bool("h", false, "")
+	zone, every, short := own.String("zone-file", "", "zone file"), own.Duration("every", time.Minute, ""), own.Bool("h", false, "")
 	options := []cli.Option{cli.Flags(own)}
 	check := []string{"config", "check", "--data-dir=data", "--http=127.0.0.1:2", "--peer=127.0.0.1:3"}
-	t.Setenv("TICKETS_ZONE", "zone.txt")
+	t.Setenv("TICKETS_ZONE_FILE", "zone.txt")
 	got := runWith(t, options, append(check, "--h", "--config", mustWrite(t, "node.yaml", "every: 2d"))...)
 	if values := fmt.Sprintln(*zone, *every, *short); got.exit != 0 || values != "zone.txt 48h0m0s true\n" {
 		t.Errorf("%+v, with the values %s", got, values)
@@ -91,7 +92,7 @@ func TestFlags_AreSettings(t *testing.T) {
 		t.Errorf("an invalid value: %+v", got)
 	}
 	for _, command := range []string{"serve", "dev"} {
-		if got := runWith(t, options, command, "--help"); !strings.Contains(got.out, "zone file [$TICKETS_ZONE]") {
+		if got := runWith(t, options, command, "--help"); !strings.Contains(got.out, "zone file [$TICKETS_ZONE_FILE]") {
 			t.Errorf("the help of %s lacks the flag: %+v", command, got)
 		}
 	}

@@ -32,7 +32,7 @@ func TestOperation_OwnTypes(t *testing.T) {
 	addr := mustServe(t, inmem.New(service))
 	const want = `{"addr":"::1","level":"WARN","weight":100000000000000000001,"meta":{"a":1}}` + "\n"
 	route := func(level string) result {
-		return runService(t.Context(), t, service, `{"a":1}`, "route", "::1", level, "100000000000000000001", "-", "--addr", addr, "--timeout", "1h")
+		return runService(t.Context(), t, service, `{"a":1}`, "route", "::1", level, "100000000000000000001", "--stdin=meta", "--addr", addr, "--timeout", "1h")
 	}
 	if got := route("WARN"); got.out != want {
 		t.Errorf("%+v, want %s", got, want)

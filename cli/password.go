@@ -60,11 +60,7 @@ func passwordIn(text string) string {
 	return text[begin:end]
 }
 
-// wrongPassword follows a node's address in the message that the node has refused a login. The dialer builds that message,
-// and later recognizes it by this ending to append passwordHint. The text is not sent between processes.
-const wrongPassword = " refuses the password in --password-file"
-
-// passwordHint returns a remark for the end of that message if the refused password has characters that its user probably did
+// passwordHint returns a remark for the end of the message about a refused login, if the refused password has characters that its user probably did
 // not intend. Otherwise it returns "".
 func passwordHint(password string) string {
 	switch {

@@ -128,7 +128,7 @@ func (o *ownNode) readStatus(ctx context.Context) (node.Status, error) {
 	}
 	if secret := o.nodes.secret; secret != nil {
 		local := *o.nodes
-		local.credentials = credentials{secret: secret, tls: inner.Of(secret).LocalClientTLS()}
+		local.credentials = credentials{secret: secret, tls: secret.ClientTLS(), redisTLS: inner.Of(secret).LocalClientTLS()}
 		status, err := o.ask(ctx, &local)
 		if err == nil || o.nodes.ca == "" && o.nodes.password == nil {
 			return status, err

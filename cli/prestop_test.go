@@ -61,7 +61,7 @@ func TestPrestop_NoErrorEndsTheWait(t *testing.T) {
 		own, ca := mustCertify(t)
 		secret := mustWrite(t, "secret", pki.NewSecret())
 		stranger := mustServe(t, &fake{}, func(c *respapi.Config) { c.TLS, c.Users = own, auth.New(nil, auth.Config{Password: "other"}) })
-		waits("uses a different secret", stranger, "--secret-file", secret)
+		waits("has a certificate from your own PKI", stranger, "--secret-file", secret)
 		waits("refuses the password", stranger, "--secret-file", secret, "--tls-ca", ca)
 		waits("read the secret", stranger, "--secret-file", filepath.Join(t.TempDir(), "missing"))
 		waits("has 2 addresses", stranger+","+stranger)

@@ -108,7 +108,7 @@ func TestReleased_NewServerFlagsHaveADash(t *testing.T) {
 	p := newProgram(programService, "quorate", nil, nil, nil)
 	for _, cmd := range []*cobra.Command{p.serveCommand(), p.devCommand()} {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if ownName.MatchString(f.Name) && !slices.Contains(released, f.Name) {
+			if !strings.Contains(f.Name, "-") && !slices.Contains(released, f.Name) {
 				t.Errorf("--%s of %s may be the name of a listener: give it a name with a dash", f.Name, cmd.Name())
 			}
 		})

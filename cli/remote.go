@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -72,32 +73,30 @@ func (r *clientFlags) staleFlag(cmd *cobra.Command) {
 
 // waitFlag adds the flag of operations, after their arguments: one of those keeps the name wait.
 func (r *clientFlags) waitFlag(cmd *cobra.Command) {
-	addYieldingFlag(cmd, &r.waitFor, "wait", "wait up to this long while the operation is blocked")
+	addYieldingFlag(cmd, &r.waitFor, "wait", "", "wait up to this long while the operation is blocked")
 }
 
 // databaseFlag adds the flag that selects a database, if the service has several.
 func (r *clientFlags) databaseFlag(cmd *cobra.Command, usage string) {
 	if multidb.DatabasesOf(r.service) > 1 {
-		addYieldingFlag(cmd, (*databaseNumber)(&r.database), "db", usage)
+		addYieldingFlag(cmd, (*databaseNumber)(&r.database), "db", "", usage)
 	}
 }
 
-// addYieldingFlag adds a flag under its reserved name, and under its own name unless that is taken.
-func addYieldingFlag(cmd *cobra.Command, value pflag.Value, own, usage string) {
+// addYieldingFlag adds a flag under its reserved name, and under its own name unless that is taken. It returns the name that the
+// help shows. If bare is not empty, it is the value of the flag without one.
+func addYieldingFlag(cmd *cobra.Command, value pflag.Value, own, bare, usage string) (shown string) {
 	flags := cmd.Flags()
-	shown := false
 	for _, name := range []string{own, reservedPrefix + own} {
 		if flags.Lookup(name) != nil {
 			continue
 		}
 		f := flags.VarPF(value, name, "", usage)
-		f.Hidden = shown
-		if value.Type() == "bool" {
-			f.NoOptDefVal = "true"
-		}
+		f.Hidden, f.NoOptDefVal = shown != "", bare
 		f.Annotations = map[string][]string{argumentMark: nil}
-		shown = true
+		shown = cmp.Or(shown, name)
 	}
+	return shown
 }
 
 // databaseNumber is a flag that names a database of package kv.
@@ -252,11 +251,21 @@ func (l *session) outcome(writes bool, err error) *failure {
 	case interrupted:
 		return failed("interrupted")
 	default:
-		if f := l.dialer.failure(l.flags.program); f != nil {
+		if f := l.unserved(); f != nil {
 			return f
 		}
 	}
 	return callFailure(e, writes)
+}
+
+// unserved returns why no node has served a call, if the cause is the addresses or a missing cluster.
+func (l *session) unserved() *failure {
+	if l.dialer.hasAnswer() {
+		if f := l.flags.askUnfounded(l.interrupt); f != nil {
+			return f
+		}
+	}
+	return l.dialer.failure(l.flags.program)
 }
 
 // isTemporary reports whether another node, or the same one later, may serve the call.

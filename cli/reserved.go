@@ -13,6 +13,7 @@ const reservedPrefix = "quorate-"
 // addYielding adds the built-in commands that yield to an operation of the same name, so these are added last. A new
 // built-in command belongs here: otherwise it would take the name from the operation of an existing service.
 func (p *program) addYielding(root *cobra.Command) {
+	p.yielded = nil
 	for _, cmd := range []*cobra.Command{p.upgradeCommand(), p.migrateCommand(), p.prestopCommand(), p.openAPICommand(), p.verifyCommand(), p.rowsCommand(), p.logLevelCommand(), p.initCommand()} {
 		name := cmd.Name()
 		addReserved(root, cmd)

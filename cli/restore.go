@@ -41,6 +41,9 @@ their existing data. serve --restore performs the same restore for init.`,
 			if dir == "" {
 				return usage("--data-dir is missing; it can also be set with %s", p.variable("data-dir"))
 			}
+			if err := p.refuseMomentVariables(until, ""); err != nil {
+				return err
+			}
 			file, err := p.openRestore(cmd.Context(), words[0], until)
 			if err != nil {
 				return failed("%v", err)

@@ -56,24 +56,17 @@ changes some fields, and keeps what others write meanwhile.`,
 	flags.BoolVar(&change.Overwrite, "overwrite", false, "set omitted fields to zero, and replace a row that cannot be printed whole")
 	conditionFlags(flags, &change.Condition)
 	flags.BoolVar(&change.IfAbsent, "if-absent", false, "only if the row does not exist")
-	markAsArguments(flags)
 	return p.rowCommand(change, cmd)
 }
 
 func (p *program) deleteRowCommand() *cobra.Command {
 	cmd, change := &cobra.Command{Use: "delete TABLE KEY", Short: "Delete a row, and print it"}, new(repair.Change)
 	conditionFlags(cmd.Flags(), &change.Condition)
-	markAsArguments(cmd.Flags())
 	return p.rowCommand(change, cmd)
 }
 
 func expiresFlag(flags *pflag.FlagSet, change *repair.Change) {
 	flags.StringVar(&change.Expires, "expires", "", "time at which the row expires, or never (default: unchanged)")
-}
-
-// markAsArguments keeps environment variables from setting the flags so far.
-func markAsArguments(flags *pflag.FlagSet) {
-	flags.VisitAll(func(f *pflag.Flag) { f.Annotations = map[string][]string{argumentMark: nil} })
 }
 
 // rowCommand completes a command on one row. change is nil if the command only reads.
@@ -181,7 +174,6 @@ has begun, --timeout does not end the command.`,
 	cmd.Flags().String("table", "", "only rows of this table; the keys of database 0 are in kv, and of database 3 in kv.3")
 	cmd.Flags().String("key", "", "only the row with this key in --table")
 	overwrite := cmd.Flags().Bool("overwrite", false, "replace rows that exist, although they may be newer")
-	markAsArguments(cmd.Flags())
 	nodes.addTo(cmd)
 	nodes.httpFlag(cmd)
 	nodes.idFlag(cmd)

@@ -8,11 +8,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	repair "github.com/quorate/quorate/rows"
 )
 
@@ -41,7 +44,6 @@ has begun, --timeout does not end it.`,
 	flags.StringArrayVar(&to, "to", nil, "highest key, given like --key")
 	flags.BoolVar(&query.Backward, "backward", false, "begin with the highest key")
 	flags.IntVar(&query.Limit, "limit", 0, "print at most this many lines (default: all)")
-	markAsArguments(flags)
 	nodes := p.newClientFlags()
 	nodes.addTo(cmd)
 	nodes.httpFlag(cmd)
@@ -49,7 +51,9 @@ has begun, --timeout does not end it.`,
 		// An empty flag, as from an unset variable, never selects everything.
 		switch {
 		case len(words) == 0:
-			return missing(cmd, "TABLE")
+			f := missing(cmd, "TABLE")
+			f.hint = "The tables are: " + strings.Join(core.RowTables(bridge.Service(p.service)), ", ")
+			return f
 		case len(words) > 1:
 			return unexpected(cmd, words[1])
 		case flags.Changed("index") && query.Index == "", flags.Changed("totals") && query.Totals == "":

@@ -31,7 +31,6 @@ condition does not hold, nothing changes, and the exit code is 6.`,
 	flags.IntVar(&change.Version, "version", 0, "only if rows get shows the row in this version of the table")
 	expiresFlag(flags, change)
 	conditionFlags(flags, &change.Condition)
-	markAsArguments(flags)
 	return p.rowCommand(change, cmd)
 }
 

@@ -70,7 +70,6 @@ func (r *clientFlags) sendRows(ctx context.Context, post rowsPost) (answer []byt
 		members = append(members, members[0])
 	}
 	f := callFailure(last, post.route != "get" && post.route != "list")
-	f.Value = nil // a conflict has no current value here
 	if f.mayHaveBeenApplied() && isTemporary(last.Code) {
 		f.Message += "; repeat the command with " + sameID(post.id) + ", under which it takes effect once"
 		f.ID = post.id

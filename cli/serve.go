@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
@@ -22,7 +23,7 @@ func claimWait(election time.Duration) time.Duration { return 2*election + claim
 
 func (p *program) serveCommand() (cmd *cobra.Command) {
 	return p.serveWith(func(s *serverFlags, ctx context.Context) error {
-		s.unknownVariables = p.unknownVariables(cmd.Flags())
+		s.misspelledVariables = p.misspelledVariables()
 		cmd.Root().ResetCommands() // the other commands would take a tenth of an idle node's heap
 		p.shareWithService(s.config.Dir)
 		return s.run(ctx)
@@ -47,6 +48,7 @@ observers lists its own address in --join.
 With --alone, the node is a cluster by itself. It needs no init, and admits no other
 member. To grow it, restart it with --join instead. With an empty data directory and
 --peer not on loopback, it first listens for 3 s, and stops if a cluster dials it.
+Without --http and --peer, it has the addresses of dev.
 
 With --never-vote, the node is an observer: it has all data and serves every API, but it
 never votes, leads or founds a cluster. Observers may come and go without an operator.
@@ -73,6 +75,9 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if s.config.Alone {
+				s.useDevAddresses(cmd.Flags())
+			}
 			if s.config.ReplaceAfter == 0 {
 				s.config.ReplaceAfter = -1
 			}
@@ -91,6 +96,9 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 			}
 			if s.restore == "" && until != (moment{}) {
 				return usage("--restore-until needs --restore")
+			}
+			if err := p.refuseMomentVariables(until, "restore-"); err != nil && s.restore != "" {
+				return err
 			}
 			if err := checkScheme(s.restore); err != nil && !strings.HasPrefix(s.restore, s3Scheme) {
 				return usage("--restore: %v", err)
@@ -135,4 +143,19 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 	s.backups.addTo(cmd)
 	s.logs.addTo(cmd, "info")
 	return cmd
+}
+
+// useDevAddresses gives a lone node the addresses of dev that it cannot do without. It opens a Redis port only if the flags name
+// no port for clients at all.
+func (s *serverFlags) useDevAddresses(flags *pflag.FlagSet) {
+	if !flags.Changed("peer") {
+		s.config.Peer = defaultPeer
+	}
+	if flags.Changed("http") {
+		return
+	}
+	s.http = defaultHTTP
+	if !flags.Changed("resp") {
+		s.resp.addr = defaultRESP
+	}
 }

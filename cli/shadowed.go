@@ -17,11 +17,29 @@ import (
 // addYieldingFlag.
 var clientFlagNames = []string{"addr", "timeout", "output", "secret-file", "tls-ca", "username", "password-file", "id", "stale"}
 
-// reserveClientFlags makes the command of an operation accept the flags of the client under their reserved names too.
+// unusedClientFlag returns the name in clientFlagNames that the client does not use for the operation.
+func (g *argumentFlags) unusedClientFlag() string {
+	if g.op.Writes() {
+		return "stale"
+	}
+	return "id"
+}
+
+// isClientFlag reports whether a name belongs to a flag of the client in the command of the operation.
+func (g *argumentFlags) isClientFlag(name string) bool {
+	return slices.Contains(clientFlagNames, name) && name != g.unusedClientFlag()
+}
+
+// reserveClientFlags makes the command of an operation accept the flags of the client under their reserved names too, and the
+// arguments under their aliases.
 func (g *argumentFlags) reserveClientFlags() {
 	g.cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if f := g.named(name); f != nil {
+			return pflag.NormalizedName(f.name)
+		}
 		if strings.HasPrefix(name, reservedPrefix) {
-			if i := slices.IndexFunc(clientFlagNames, func(plain string) bool { return g.reservedFlag(plain) == name }); i >= 0 {
+			isReserved := func(plain string) bool { return g.isClientFlag(plain) && g.reservedFlag(plain) == name }
+			if i := slices.IndexFunc(clientFlagNames, isReserved); i >= 0 {
 				name = clientFlagNames[i]
 			}
 		}
@@ -32,24 +50,19 @@ func (g *argumentFlags) reserveClientFlags() {
 		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && g.shadowedBy(bad.GetFlag().Name) != nil {
 			return usage("%v; %s", badFlag(cmd, err), g.spellings(bad.GetFlag().Name))
 		}
-		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && g.shadowedBy(unknown.GetSpecifiedName()) != nil {
-			return usage("%v; %s", err, g.spellings(unknown.GetSpecifiedName()))
-		}
 		return badFlag(cmd, err)
 	})
 }
 
 // reservedFlag returns the reserved name of a flag of the client.
 func (g *argumentFlags) reservedFlag(plain string) string {
-	return reservedName(plain, func(name string) bool {
-		return slices.ContainsFunc(g.flags, func(f *argumentFlag) bool { return f.name == name })
-	})
+	return reservedName(plain, func(name string) bool { return g.named(name) != nil })
 }
 
 // shadowedBy returns the argument that has the name of a flag of the client, or nil.
 func (g *argumentFlags) shadowedBy(plain string) *argumentFlag {
 	i := slices.IndexFunc(g.flags, func(f *argumentFlag) bool { return nameOf(f.argument.Name) == plain })
-	if i < 0 || !slices.Contains(clientFlagNames, plain) {
+	if i < 0 || !g.isClientFlag(plain) {
 		return nil
 	}
 	return g.flags[i]
@@ -66,21 +79,18 @@ func (g *argumentFlags) clientName(plain string) string {
 // spellings names the unambiguous flags for a name that an argument shares with a flag of the client.
 func (g *argumentFlags) spellings(plain string) string {
 	f := g.shadowedBy(plain)
-	text := fmt.Sprintf("for the argument %s, use --%s", f.argument.Name, f.name)
-	if g.cmd.Flags().Lookup(plain) != nil { // a query has no --id, and a write no --stale
-		text += ", and for the client's flag, --" + g.reservedFlag(plain)
-	}
-	return text
+	return fmt.Sprintf("for the argument %s, use --%s, and for the client's flag, --%s", f.argument.Name, f.name, g.reservedFlag(plain))
 }
 
 // refuseShadowedFlags fails if a command line has the plain name of an argument that it does not give. If it gives the argument,
-// the plain name can only mean the flag of the client.
+// the plain name can only mean the flag of the client. The name never falls to the argument: with an unset variable,
+// cancel $ORDER --id retry-1 would cancel the order retry-1.
 func (g *argumentFlags) refuseShadowedFlags(args, words []string) error {
 	flags, _, _ := splitArgs(g.cmd.Root(), args)
 	for i := 0; i < len(flags); i++ {
 		typed, _, _ := strings.Cut(flags[i], "=")
 		plain := strings.TrimPrefix(typed, "--")
-		if f := g.shadowedBy(plain); f != nil && len(f.texts) == 0 && !f.isAmong(words) {
+		if f := g.shadowedBy(plain); f != nil && len(f.texts) == 0 && !f.isAmong(words) && !g.stdin.reads(f) {
 			return misfit(f.argument.Name, "%s is ambiguous: %s", typed, g.spellings(plain))
 		}
 		if takesValue([]*cobra.Command{g.cmd}, flags[i]) {
@@ -90,32 +100,56 @@ func (g *argumentFlags) refuseShadowedFlags(args, words []string) error {
 	return nil
 }
 
-// shadowedOperation names the unambiguous commands if a command line begins with a built-in command that has the name of an
-// operation. isCall reports whether the command of that operation would accept the rest of the line.
-func (p *program) shadowedOperation(root *cobra.Command, args []string) (spellings string, isCall bool) {
+// resolveShadowed decides a command line that begins with a built-in command which has the name of an operation. It returns the
+// line for the operation's command if only that command accepts it, and a failure if both may. Otherwise the line is for the
+// built-in command, and spellings names the unambiguous commands. The operation's command cannot be run afterwards.
+func (p *program) resolveShadowed(root *cobra.Command, args []string) (call []string, spellings string, _ *failure) {
 	_, words, _ := splitArgs(root, args)
 	if len(words) == 0 || p.callOf(words[0]) != nil {
-		return "", false
+		return nil, "", nil
 	}
 	name := words[0]
-	given := p.operationNamed(name)
+	given, builtIn := p.operationNamed(name), commandOf(root, words)
 	if given == nil {
-		return "", false
+		return nil, "", nil
 	}
 	spellings = fmt.Sprintf("%s is ambiguous: for the operation %s, use %s", name, given.op.Name(), given.cmd.Name())
-	if builtIn := commandOf(root, words); len(builtIn) == 1 && len(builtIn[0].Aliases) > 0 {
+	if len(builtIn) == 1 && len(builtIn[0].Aliases) > 0 {
 		spellings += ", and for the built-in command, " + builtIn[0].Aliases[0]
 	}
-	call := slices.Clone(args)
+	call = slices.Clone(args)
 	call[slices.Index(call, name)] = given.cmd.Name()
-	return spellings, given.accepts(protectNegatives(root, call))
+	switch {
+	case !given.accepts(protectNegatives(root, call)):
+		return nil, spellings, nil
+	// A mistyped built-in command, such as recover n2 without its --lost, must never change data.
+	case !given.op.Writes() && len(builtIn) == 1 && given.isForeignTo(builtIn[0]):
+		return call, "", nil
+	}
+	return nil, "", usage("%s", spellings)
+}
+
+// isForeignTo reports whether the line that the operation has accepted has an argument that a built-in command cannot take.
+func (g *argumentFlags) isForeignTo(builtIn *cobra.Command) bool {
+	takesWords := builtIn.HasSubCommands() || builtIn.Use != builtIn.Name()
+	if hasWords := g.cmd.Flags().NArg() > 1; hasWords && !takesWords {
+		return true
+	}
+	return !builtIn.HasSubCommands() && slices.ContainsFunc(g.flags, func(f *argumentFlag) bool {
+		return g.cmd.Flags().Changed(f.name) && builtIn.Flags().Lookup(f.name) == nil
+	})
 }
 
 // accepts reports whether a command line has only flags of the command, and all of its arguments. The command cannot be
 // run afterwards.
 func (g *argumentFlags) accepts(args []string) bool {
-	g.escaped = true // standard input belongs to the command that runs
-	if g.cmd.ParseFlags(args) != nil || g.cmd.Flags().NArg() == 0 || g.setWords(g.cmd.Flags().Args()[1:]) != nil {
+	g.in = strings.NewReader("") // standard input belongs to the command that runs
+	if g.cmd.ParseFlags(args) != nil || g.cmd.Flags().NArg() == 0 {
+		return false
+	}
+	g.escaped = true // a dash is a word like any other
+	g.placeWords()
+	if g.setWords(g.cmd.Flags().Args()[1:]) != nil {
 		return false
 	}
 	_, err := g.text()

@@ -46,7 +46,9 @@ func TestShadowed_Flag_IsRefusedIfAmbiguous(t *testing.T) {
 		"register web --username ann":        "--arg-username",
 		"register web --timeout soon":        "use --arg-timeout, and for the client's flag, --quorate-timeout",
 		"register web --output file":         "--arg-output",
-		"register web --stale yes":           "--arg-stale",
+		"register web --stale yes":           "",
+		"register web --arg-stale yes":       "",
+		"register web --quorate-stale 1s":    "unknown flag",
 		"register web --id a --quorate-id b": "--arg-id",
 		"register web --id a7 --escaped":     "--arg-id",
 		"request --timeout 30s":              "--arg-timeout",
@@ -118,9 +120,6 @@ func TestShadowed_Command_IsRefusedIfAmbiguous(t *testing.T) {
 		"secret":                  "for the operation SECRET, use call-secret, and for the built-in command, quorate-secret\n",
 		"help secret":             "use call-help, and for the built-in command, quorate-help\n",
 		"completion bash":         "use call-completion, and for the built-in command, quorate-completion\n",
-		"version x":               "use call-version",
-		"version -5":              "use call-version",
-		"version --of x":          "use call-version",
 		"version x y":             "use call-version",
 		"version":                 "", // the operation needs an argument
 		"secret --help":           "",
@@ -134,6 +133,31 @@ func TestShadowed_Command_IsRefusedIfAmbiguous(t *testing.T) {
 		}
 		if want != "" && (got.exit != 2 || got.out != "" || strings.Count(got.log, want) != 1) {
 			t.Errorf("%s: %+v, want exit 2 and %q", line, got, want)
+		}
+	}
+}
+
+// Order is a query, for which the client has no call id.
+type Order struct{ ID int64 }
+
+// Read implements quorate.Query.
+func (Order) Read(*quorate.View) (int64, error) { return 0, nil }
+
+func TestShadowed_LineWithOneMeaning_CallsTheOperation(t *testing.T) {
+	service := quorate.Define("shadowed", quorate.Read[Order]("STATUS", ""), quorate.Write[promote]("RECOVER", ""))
+	node := &fake{service: service, reply: done}
+	t.Setenv("SHADOWED_ADDR", mustServe(t, node))
+	t.Setenv("SHADOWED_TIMEOUT", "1m")
+	for line, id := range map[string]int64{
+		"call-status --id 1": 1, "call-status --arg-id 2": 2, "status 3": 3, "status -4": -4, "status --id 5": 5, "-o json status --id=6": 6,
+	} {
+		if got := runOf(t, service, strings.Fields(line)...); got.exit != 0 || !sameCall(t, service, node.last(t), Order{id}) {
+			t.Errorf("%s: %+v", line, got)
+		}
+	}
+	for line, want := range map[string]string{"call-status --quorate-id 1": "unknown flag", "recover n2": "use call-recover"} {
+		if got := runOf(t, service, strings.Fields(line)...); got.exit != 2 || !strings.Contains(got.log, want) {
+			t.Errorf("%s: %+v, want %q", line, got, want)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func sameID(id string) string {
 func (g *argumentFlags) acceptEscapes() {
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	own.BoolVar(&g.escaped, "escaped", false, "")
-	addYieldingFlag(g.cmd, own.Lookup("escaped").Value, "escaped", "in the arguments, +XX is the byte with this hexadecimal code, and - is not standard input")
+	addYieldingFlag(g.cmd, own.Lookup("escaped").Value, "escaped", "true", "in the arguments, +XX is the byte with this hexadecimal code, and - is a dash")
 	run := g.cmd.RunE
 	g.cmd.RunE = func(cmd *cobra.Command, words []string) (err error) {
 		if !g.escaped {

@@ -18,6 +18,13 @@ func noWords(cmd *cobra.Command, words []string) error {
 
 // unexpected returns the failure of a command with too many arguments.
 func unexpected(cmd *cobra.Command, word string) *failure {
+	if cmd.HasSubCommands() && cmd.Use == cmd.Name() {
+		var names []string
+		for _, child := range cmd.Commands() {
+			names = append(names, child.Name())
+		}
+		return usage("unexpected argument %.40q; the commands of %s are: %s", word, cmd.Name(), strings.Join(names, ", "))
+	}
 	return usage("unexpected argument %.40q; usage: %s", word, cmd.UseLine())
 }
 
@@ -34,6 +41,10 @@ func (p *program) cobraFailure(cmd *cobra.Command, err error) *failure {
 			name, _ := strconv.Unquote(quoted) // always valid
 			return p.unknownCommand(cmd.Root(), name)
 		}
+	}
+	// cobra reads the flags before it finds that a word is no subcommand, and the flag is then the wrong thing to blame.
+	if words := cmd.Flags().Args(); len(words) > 0 && cmd.HasSubCommands() && cmd.Use == cmd.Name() && cmd.HasParent() {
+		return unexpected(cmd, words[0])
 	}
 	if !cmd.Runnable() {
 		return usage("%s; see: %s --help", text, cmd.CommandPath())

@@ -64,7 +64,6 @@ or that a member has not taken part.`,
 		},
 	}
 	cmd.Flags().String("choose", "", "instead of verifying, end a difference in favor of the member with this name or id")
-	markAsArguments(cmd.Flags())
 	nodes.addTo(cmd)
 	nodes.httpFlag(cmd)
 	return cmd

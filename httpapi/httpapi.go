@@ -44,7 +44,7 @@
 //	code     a code from package quorate or from the service
 //	field    the invalid field of the body, such as then[0].inc.key
 //	outcome  not_applied or unknown, for commands and for status 503
-//	value    the data of the error; for the code conflict the current value, which can be null
+//	value    the data of the error; for a conflict of put or cas, the current value, which can be null
 //
 // A write without an Idempotency-Key whose outcome is unknown has the status 504 instead of 503, because
 // 503 indicates that a retry is safe.
@@ -124,7 +124,7 @@ type Config struct {
 	LocallyReady func() error
 	// Hosts lists the host names that clients use for this server, without a port. A name that begins
 	// with a dot matches all names that end with it. Serve refuses requests for other names, except
-	// localhost and IP addresses: they may come from a page of another site. A server of your own that
+	// localhost, names without a dot and IP addresses: they may come from a page of another site. A server of your own that
 	// uses Handler must check the names itself, or with Server.CheckHost.
 	Hosts []string
 	// TLS, if not nil, is used by Serve. Only health checks are answered without TLS, unless AlsoPlain is set.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/sys/crosssite"
 	"github.com/quorate/quorate/internal/sys/httpserver"
@@ -72,8 +73,10 @@ const (
 
 // failure is the response to a request that failed.
 type failure struct {
-	status int
-	err    quorate.Error
+	// showsNoValue is true if an error without a value has the field value, as null.
+	showsNoValue bool
+	status       int
+	err          quorate.Error
 	// effect is true if the request could have had an effect. The response then has the
 	// outcome.
 	effect bool
@@ -113,6 +116,7 @@ func (f failure) ofQuery() failure {
 // failed returns the failure of a request. op is nil if it was not for an operation.
 func (s *Server) failed(op *quorate.Operation, err error) failure {
 	f := failureOf(s.config.Log, err)
+	f.showsNoValue = f.err.Code == quorate.CodeConflict && callreply.ConflictHasValue(op)
 	if op == nil || !op.Writes() {
 		return f.ofQuery()
 	}
@@ -129,7 +133,7 @@ func (f *failure) append(dst []byte) []byte {
 	if f.effect {
 		dst = appendString(append(dst, `,"outcome":`...), retry.Outcome(f.err.OutcomeUnknown))
 	}
-	if f.err.Code == quorate.CodeConflict || f.err.Value.Kind() != values.KindNone {
+	if f.showsNoValue || f.err.Value.Kind() != values.KindNone {
 		var err error
 		if dst, err = f.err.Value.AppendJSON(append(dst, `,"value":`...)); err != nil {
 			panic(fmt.Errorf("write an error as JSON: %w", err))

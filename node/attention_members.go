@@ -50,11 +50,12 @@ func noMajority(s *Status) []Concern {
 	if s.Tolerance() >= 0 {
 		return nil
 	}
-	next := "Start the missing voters again, and check the network between them."
+	cause, next := s.describe(), "Start the missing voters again, and check the network between them."
 	switch voters, _ := s.countVoters(); {
 	case voters == 0 && s.NeverVote:
 		return nil // an observer that waits to join knows nothing of the cluster
 	case voters == 0:
+		cause = "the node knows no voters"
 		next = "Start the other nodes in --join, and check that they reach the peer port of this node and have the same credentials. " +
 			"If the cluster is new, then run init. If it has had data, do not: start a member that has the data, or restore a backup."
 	case s.failing(FailureRejected) != nil:
@@ -70,7 +71,7 @@ func noMajority(s *Status) []Concern {
 	if slices.ContainsFunc(s.Members, func(m Member) bool { return m.Unstartable }) {
 		next = unstartableAdvice
 	}
-	return []Concern{{Cause: s.describe(), Next: next}}
+	return []Concern{{Cause: cause, Next: next}}
 }
 
 func noLeader(s *Status) []Concern {
@@ -142,8 +143,9 @@ func (s *Status) adviseReplacement(lost *Member) string {
 	return "One of the standbys " + peerinfo.JoinNames(standbys) + orNow + remove
 }
 
-func notReady(_ *Status, m *Member) []Concern {
-	if m.NotReady == "" {
+func notReady(s *Status, m *Member) []Concern {
+	// A node without a cluster does not return by itself. The summary has its reason, and noMajority the next step.
+	if voters, _ := s.countVoters(); m.NotReady == "" || voters == 0 {
 		return nil
 	}
 	return []Concern{{Cause: m.Name + " cannot serve: " + m.NotReady, Next: "It returns by itself when the cause ends. If the cause lasts, read its log."}}

@@ -101,7 +101,11 @@ func quorateCluster(c *conn, _ [][]byte) {
 	member := c.server.member
 	id := member.Cluster()
 	if id == "" && member.Clustered {
-		c.replyError(prefixAgain, "the node "+resp.NotJoinedText)
+		reason := "the node " + resp.NotJoinedText
+		if err := member.Health(); err != nil {
+			reason = err.Error() + "; " + reason // it says when to run init
+		}
+		c.replyError(prefixAgain, reason)
 		return
 	}
 	answer := []resp.Value{resp.BulkValue(id)}

@@ -60,8 +60,8 @@ func (c *Config) expiries() map[string]func() time.Time {
 	return all
 }
 
-// redisTLS returns the TLS of the Redis port. The command prestop reaches that port with only the secret, whatever
-// certificate the other clients get.
+// redisTLS returns the TLS of the Redis port. On this machine, the command line reaches that port with only the secret,
+// whatever certificate the other clients get.
 func (s *Server) redisTLS() *tls.Config {
 	if s.config.Secret == nil {
 		return s.tls

@@ -49,7 +49,7 @@ func TestRedirectedOutput_IsPrivate(t *testing.T) {
 // Each command is stopped while it waits for a pipe: backup rows for its reader, and upgrade check for its writer.
 func TestUnpackedState_IsRemoved(t *testing.T) {
 	node, backup := startEmptyNode(t), filepath.Join(t.TempDir(), "state.qbk")
-	node.mustRun(t, strings.Repeat("x", 1_000_000), "put", "large", "-")
+	node.mustRun(t, strings.Repeat("x", 1_000_000), "put", "large", "--stdin")
 	node.mustRun(t, "", "backup", backup)
 	temp := t.TempDir()
 	left := func() []string {

@@ -3,6 +3,7 @@ package datadir
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,9 @@ import (
 )
 
 // Stored(v0.1.0): this file handles the data directories of that release, before and after their migration.
+
+// ErrUnmigrated is wrapped by the errors that advise the command migrate.
+var ErrUnmigrated = errors.New("it was written by Quorate release v0.1.0")
 
 // checkMigrated returns an error for the node.json of a directory that package migrate has to convert
 // first, or has not finished converting. That of release v0.1.0 has version 1 too, but neither starts nor
@@ -29,9 +33,9 @@ func checkMigrated(dir string, data []byte) error {
 	case json.Unmarshal(data, &found) != nil, found.Node == "", found.Starts != nil, found.Checksum != nil:
 		return nil
 	case found.Migrating:
-		return fatal.Permanent(fmt.Errorf("its migration from Quorate release v0.1.0 was interrupted; finish it with: %s", migrateCommand(dir)))
+		return fatal.Permanent(fmt.Errorf("%w, and its migration was interrupted; finish it with: %s", ErrUnmigrated, migrateCommand(dir)))
 	case found.Version == 1:
-		return fatal.Permanent(fmt.Errorf("it was written by Quorate release v0.1.0; stop all nodes of the cluster, and convert the directory of each with: %s", migrateCommand(dir)))
+		return fatal.Permanent(fmt.Errorf("%w; stop all nodes of the cluster, and convert the directory of each with: %s", ErrUnmigrated, migrateCommand(dir)))
 	}
 	return nil
 }

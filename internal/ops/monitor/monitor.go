@@ -79,7 +79,11 @@ type Monitor struct {
 func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	if m.sampledAt.IsZero() {
 		m.sampled, m.sampledAt = status, now
-		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + Describe(status)})
+		state := Describe(status)
+		if status.Cluster == "" && len(status.Members) == 0 {
+			state = "the node has no cluster yet" // the summary has the long advice
+		}
+		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + state})
 	} else {
 		m.note(changes(now, m.last, status)...)
 	}

@@ -25,6 +25,7 @@ func TestChart(t *testing.T) {
 	t.Run("scenario", func(t *testing.T) {
 		for name, scenario := range map[string]func(*namespace){
 			"install": install, "upgrade": upgrade, "sick-pod": sickPod, "scale": scale, "rescale": rescale, "restore": restore, "secret": newSecret,
+			"own-certificate": ownCertificate,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
