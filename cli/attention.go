@@ -16,16 +16,16 @@ func (p *program) printAttention(w io.Writer, s node.Status, access string) erro
 		if c.Detail != "" {
 			fmt.Fprintf(&text, "  error  %s\n", escape(c.Detail))
 		}
-		fmt.Fprintf(&text, "  next   %s\n", escape(p.ownCommands(c.Next, access)))
+		fmt.Fprintf(&text, "  next   %s\n", escape(p.withOwnCommands(c.Next, access)))
 		fmt.Fprintf(&text, "  see    %s\n", escape(c.Manual))
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
 }
 
-// ownCommands rewrites the commands in Concern.Next for this program. access is the result of typedAccess: without
+// withOwnCommands rewrites the commands in Concern.Next for this program. access is the result of typedAccess: without
 // it, a copied command could reach another cluster.
-func (p *program) ownCommands(next, access string) string {
+func (p *program) withOwnCommands(next, access string) string {
 	parts := strings.Split(next, "`")
 	for i, part := range parts {
 		if words, ok := strings.CutPrefix(part, "quorate "); ok && i%2 == 1 {

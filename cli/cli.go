@@ -20,6 +20,8 @@
 //
 // The flag --stdin reads an argument from standard input. The value of a flag is always itself.
 //
+// The option [Command] adds a command of your own.
+//
 // Standard output carries only data. Errors and logs go to standard error; with -o json, errors are
 // JSON.
 package cli
@@ -98,6 +100,9 @@ func (p *program) execute(ctx context.Context, args []string) *failure {
 		return f
 	}
 	root := p.rootCommand()
+	if p.invalid != nil {
+		return p.invalid
+	}
 	if len(args) > 0 && (strings.TrimPrefix(args[0], reservedPrefix) == "completion" || strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)) {
 		root.Use = filepath.Base(p.name) // the shell completes it by this name
 	}
@@ -132,7 +137,10 @@ type program struct {
 	listeners []server.Listener
 	wrap      func(quorate.Executor) quorate.Executor // server.Config.Wrap
 	// ownFlags is the flags that the option Flags adds to serve and dev.
-	ownFlags []*flag.Flag
+	ownFlags    []*flag.Flag
+	ownCommands []ownCommand
+	// invalid is the failure of an option that rootCommand could not apply, or nil.
+	invalid *failure
 	// commandOf has the name of the command of each operation.
 	commandOf map[string]string
 	// calls has the arguments and the command of each operation.
@@ -206,6 +214,7 @@ serve uses 9 when a restart would not help: see serve --help.`,
 		&cobra.Group{ID: groupServer, Title: "Run a node:"},
 		&cobra.Group{ID: groupClient, Title: "Use a cluster:"},
 		&cobra.Group{ID: groupOperations, Title: "Operations of the " + p.service.Name() + " service:"},
+		&cobra.Group{ID: groupOwn, Title: "Commands of this program:"},
 	)
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
 	root.AddCommand(p.secretCommand(), p.caCommand(), p.usersCommand(), p.auditCommand(), p.topCommand())
@@ -215,6 +224,7 @@ serve uses 9 when a restart would not help: see serve --help.`,
 	}
 	root.AddCommand(p.operationCommands(root.Commands())...)
 	p.reserveShadowing(root)
+	p.invalid = p.addOwnCommands(root)
 	p.addYielding(root)
 	p.variables = map[string]bool{p.variable("lock-token"): true}
 	p.bindEnvironment(root)
@@ -228,4 +238,5 @@ const (
 	groupServer     = "server"
 	groupClient     = "client"
 	groupOperations = "operations"
+	groupOwn        = "own"
 )

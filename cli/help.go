@@ -59,7 +59,7 @@ func (p *program) overview(root *cobra.Command) string {
 		return describeCommands(root.Groups()[i].Title, groups[id])
 	}
 	return "Usage: " + root.Use + " COMMAND [flags] | --version\n\n" +
-		described(groupOperations) + nameCommands(kvTitle, ofKV) + nameCommands("Sessions and locks:", ofLease) +
+		described(groupOperations) + described(groupOwn) + nameCommands(kvTitle, ofKV) + nameCommands("Sessions and locks:", ofLease) +
 		described(groupServer) + described(groupClient) + nameCommands("Other commands:", others) +
 		fmt.Sprintf("\"%s COMMAND --help\" describes a command, and \"%[1]s man\" describes all.\n", root.Use)
 }
@@ -83,8 +83,11 @@ func (p *program) operationsByOrigin() (own, ofKV, ofLease []string) {
 	return own, ofKV, ofLease
 }
 
-// describeCommands returns a section of the help with a line for each command.
+// describeCommands returns a section of the help with a line for each command, or "" if there are none.
 func describeCommands(title string, commands []*cobra.Command) string {
+	if len(commands) == 0 {
+		return ""
+	}
 	width := 10 // of most names, so that the sections line up
 	for _, cmd := range commands {
 		width = max(width, len(cmd.Name()))

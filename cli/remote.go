@@ -179,7 +179,7 @@ func (r *clientFlags) open(ctx context.Context) (*session, error) {
 	l := &session{flags: r, interrupt: ctx}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.dialer = newDialer(r, l.cancel)
-	config := client.Config{Addrs: r.addrs, Login: r.login, Dial: r.keepCluster(l.dialer.dial), Log: slog.New(slog.DiscardHandler)}
+	config := client.Config{Addrs: r.addrs, Login: r.login, Timeout: r.timeout, Dial: r.keepCluster(l.dialer.dial), Log: slog.New(slog.DiscardHandler)}
 	dial.SetForClient(&config, r.network)
 	var err error
 	l.client, err = client.Open(r.service, config)

@@ -28,9 +28,7 @@ func (p *program) addYielding(root *cobra.Command) {
 
 // addReserved adds a command under its reserved name, and under its own name unless that is taken.
 func addReserved(root, cmd *cobra.Command) {
-	taken := func(name string) bool {
-		return slices.ContainsFunc(root.Commands(), func(other *cobra.Command) bool { return other.Name() == name || other.HasAlias(name) })
-	}
+	taken := func(name string) bool { return hasCommand(root, name) }
 	name := cmd.Name()
 	reserved := reservedName(name, taken)
 	if taken(name) {
@@ -40,6 +38,11 @@ func addReserved(root, cmd *cobra.Command) {
 		cmd.Aliases = append(cmd.Aliases, reserved)
 	}
 	root.AddCommand(cmd)
+}
+
+// hasCommand reports whether a command has a name or an alias.
+func hasCommand(root *cobra.Command, name string) bool {
+	return slices.ContainsFunc(root.Commands(), func(cmd *cobra.Command) bool { return cmd.Name() == name || cmd.HasAlias(name) })
 }
 
 // reservedName returns the name of a built-in command or flag with reservedPrefix, as often as it takes to find a free name.

@@ -120,7 +120,7 @@ func (t *topScreen) attentionLines() (lines []screenLine) {
 		if c.Detail != "" {
 			lines = append(lines, labeled(step, "  error", c.Detail))
 		}
-		lines = append(lines, wrapped(step, "  next", t.program.ownCommands(c.Next, t.flags)), labeled(rankSpace, "  see", c.Manual))
+		lines = append(lines, wrapped(step, "  next", t.program.withOwnCommands(c.Next, t.flags)), labeled(rankSpace, "  see", c.Manual))
 	}
 	return lines
 }
