@@ -65,8 +65,10 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/calls/admin"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/sys/httpserver"
@@ -136,7 +138,12 @@ type Config struct {
 	Users *auth.Users
 	// Log receives internal errors. Default: slog.Default().
 	Log *slog.Logger
+
+	verbsPart
 }
+
+// verbsPart has the administrative verbs if package server sets them. They replace the functions of a Config.
+type verbsPart = inner.Part[[]admin.Verb]
 
 // Server serves one service over HTTP.
 type Server struct {

@@ -4,22 +4,15 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/calls/admin"
 )
 
-const (
-	membersPath    = "/v1/members"
-	removePath     = membersPath + "/remove"
-	makeLeaderPath = membersPath + "/make-leader"
-	setVotersPath  = membersPath + "/set-voters"
-	// initPath has two segments after /v1, so it takes no name from a service.
-	initPath = "/v1/cluster/init"
-)
+const membersPath = "/v1/members"
 
 // members serves GET /v1/members.
 func (s *Server) members(w http.ResponseWriter, r *http.Request) {
@@ -32,11 +25,22 @@ func (s *Server) members(w http.ResponseWriter, r *http.Request) {
 	}{s.config.Members(r.Context())})
 }
 
-// changeMember returns the handler of a request that names a member in its body, which is also the
-// response.
-func (s *Server) changeMember(action string, change func(ctx context.Context, member string) error) http.HandlerFunc {
+// verbs returns the administrative verbs of a server: those of package server, or else those of the fields.
+func (c *Config) verbs() []admin.Verb {
+	if verbs := inner.Of(c); verbs != nil {
+		return verbs
+	}
+	f := admin.Functions{RemoveMember: c.RemoveMember, MakeLeader: c.MakeLeader, SetVoters: c.SetVoters, Init: c.Init}
+	if c.UpgradeStatus != nil {
+		f.FinishUpgrade = c.FinishUpgrade
+	}
+	return admin.Verbs(f)
+}
+
+// administer returns the handler of a verb. If the verb has no result, the response repeats the body of the request.
+func (s *Server) administer(verb admin.Verb) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		member, err := readMember(w, r)
+		request, err := readArgument(w, r, verb)
 		if err != nil {
 			s.fail(w, nil, err)
 			return
@@ -48,89 +52,55 @@ func (s *Server) changeMember(action string, change func(ctx context.Context, me
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()
-		if err = inner.Of(s.users).Administer(ctx, fmt.Sprintf("%s %.128q", action, member)); err == nil {
-			err = change(ctx, member)
-		}
-		if err != nil {
+		switch result, err := verb.Run(ctx, inner.Of(s.users), s.member.Cluster() != "", request); {
+		case err != nil:
 			sendFailure(w, failureOf(s.config.Log, err))
-			return
+		case verb.Name == admin.FinishUpgrade:
+			sendJSON(w, s.config.UpgradeStatus(r.Context()))
+		case result != nil:
+			sendJSON(w, result)
+		default:
+			sendJSON(w, request)
 		}
-		sendJSON(w, memberRequest{member})
 	}
 }
 
-// votersRequest is the body of a request with a number of voters.
-type votersRequest struct {
-	Voters *int `json:"voters"`
+// readArgument reads the request of a verb. Some verbs cannot be undone, so a request that may mean something else is refused.
+func readArgument(w http.ResponseWriter, r *http.Request, verb admin.Verb) (request admin.Request, err error) {
+	switch verb.Takes {
+	case admin.Nothing:
+		err = readEmptyRequest(w, r, verb.Path)
+	case admin.Member:
+		request.Member, err = readMember(w, r)
+	default:
+		request.Voters, err = readVoters(w, r, verb)
+	}
+	return request, err
 }
 
-// readVoters returns the number of voters in the body of a request, or 0 if it has none. The node knows the upper limit.
-func readVoters(w http.ResponseWriter, r *http.Request, misfit error) (int, error) {
-	var request votersRequest
+// readVoters returns the number of voters in the body of a request, or 0 if it is optional and absent.
+func readVoters(w http.ResponseWriter, r *http.Request, verb admin.Verb) (int, error) {
+	body := "a positive number of voters"
+	if verb.Takes == admin.OptionalVoters {
+		body = "empty, {} or " + body
+	}
+	misfit := quorate.Errorf(quorate.CodeInvalid, `%s has no query parameters, and its body is %s, such as {"voters":5}`, verb.Path, body)
 	if r.URL.RawQuery != "" {
 		return 0, misfit
 	}
-	if r.ContentLength == 0 {
+	var request struct{ Voters *int }
+	if r.ContentLength != 0 {
+		if err := readRequest(w, r, &request, misfit); err != nil {
+			return 0, err
+		}
+	}
+	switch {
+	case request.Voters == nil && verb.Takes == admin.OptionalVoters:
 		return 0, nil
-	}
-	if err := readRequest(w, r, &request, misfit); err != nil || request.Voters == nil {
-		return 0, err
-	}
-	if *request.Voters < 1 {
+	case request.Voters == nil || *request.Voters < 1:
 		return 0, misfit
 	}
 	return *request.Voters, nil
-}
-
-// serveVoters reads a request with a number of voters, and answers with the result of act.
-func (s *Server) serveVoters(w http.ResponseWriter, r *http.Request, misfit error, act func(ctx context.Context, voters int) (any, error)) {
-	voters, err := readVoters(w, r, misfit)
-	if err != nil {
-		s.fail(w, nil, err)
-		return
-	}
-	timeout, err := readTimeout(r.Header)
-	if err != nil {
-		s.fail(w, nil, err)
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	result, err := act(ctx, voters)
-	if err != nil {
-		sendFailure(w, failureOf(s.config.Log, err))
-		return
-	}
-	sendJSON(w, result)
-}
-
-// setVoters returns the handler of POST /v1/members/set-voters, whose body is also the response.
-func (s *Server) setVoters(set func(ctx context.Context, voters int) error) http.HandlerFunc {
-	misfit := quorate.Errorf(quorate.CodeInvalid, `%s has no query parameters, and its body is a positive number of voters, such as {"voters":5}`, setVotersPath)
-	return func(w http.ResponseWriter, r *http.Request) {
-		s.serveVoters(w, r, misfit, func(ctx context.Context, voters int) (any, error) {
-			if voters == 0 {
-				return nil, misfit
-			}
-			if err := inner.Of(s.users).Administer(ctx, fmt.Sprintf("set-voters %d", voters)); err != nil {
-				return nil, err
-			}
-			return votersRequest{&voters}, set(ctx, voters)
-		})
-	}
-}
-
-// initCluster returns the handler of POST /v1/cluster/init.
-func (s *Server) initCluster(found func(ctx context.Context, voters int) (any, error)) http.HandlerFunc {
-	misfit := quorate.Errorf(quorate.CodeInvalid, `%s has no query parameters, and its body is empty, {} or a positive number of voters, such as {"voters":5}`, initPath)
-	return func(w http.ResponseWriter, r *http.Request) {
-		s.serveVoters(w, r, misfit, func(ctx context.Context, voters int) (any, error) {
-			if err := inner.Of(s.users).AdmitInit(ctx, s.member.Cluster() != ""); err != nil {
-				return nil, err
-			}
-			return found(ctx, voters)
-		})
-	}
 }
 
 // memberRequest is the body of a request about a member.

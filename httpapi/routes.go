@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/admin"
 	"github.com/quorate/quorate/internal/types/args"
 )
 
@@ -41,21 +42,14 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 	if s.config.Members != nil {
 		list("GET "+membersPath, s.members)
 	}
-	if s.config.RemoveMember != nil {
-		list("POST "+removePath, s.changeMember("remove-member", s.config.RemoveMember))
-	}
-	if s.config.MakeLeader != nil {
-		list("POST "+makeLeaderPath, s.changeMember("make-leader", s.config.MakeLeader))
-	}
-	if s.config.SetVoters != nil {
-		list("POST "+setVotersPath, s.setVoters(s.config.SetVoters))
-	}
-	if s.config.Init != nil {
-		list("POST "+initPath, s.initCluster(s.config.Init))
-	}
-	if s.config.UpgradeStatus != nil && s.config.FinishUpgrade != nil {
-		list("GET "+upgradeStatusPath, s.upgradeStatus)
-		list("POST "+upgradeFinishPath, s.finishUpgrade)
+	for _, verb := range s.config.verbs() {
+		if !verb.IsServed {
+			continue
+		}
+		if verb.Name == admin.FinishUpgrade {
+			list("GET "+upgradeStatusPath, s.upgradeStatus)
+		}
+		list("POST "+verb.Path, s.administer(verb))
 	}
 	if s.config.Verify != nil {
 		list("POST "+verifyPath, s.verify)

@@ -1,11 +1,9 @@
 package respapi
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +16,7 @@ import (
 
 // quorateCommands returns the commands that Redis does not have.
 func quorateCommands() map[string]*command {
-	return map[string]*command{
+	commands := map[string]*command{
 		"QUORATE": {
 			docs: NewDocs("quorate", -2, "noscript", "server", "A container for Quorate commands"),
 			subcommands: map[string]*command{
@@ -53,26 +51,6 @@ func quorateCommands() map[string]*command {
 				"CLUSTER": {docs: NewDocs("quorate|cluster", 2, "noscript", "server", "Returns the id of the node's cluster, the Redis addresses of its members, and the clusters from which it was recovered or restored"), handler: quorateCluster},
 				"HEALTH":  {docs: NewDocs("quorate|health", -2, "noscript", "server", "Returns OK if the node can serve, and otherwise an error with the reason"), handler: quorateHealth},
 				"STATUS":  {docs: NewDocs("quorate|status", 2, "noscript", "server", "Returns the status of the node as JSON"), handler: quorateStatus},
-				"REMOVE-MEMBER": {
-					docs:    NewDocs("quorate|remove-member", -3, "noscript", "server", "Removes a member, given by its name, id or peer address, from the cluster"),
-					handler: func(c *conn, args [][]byte) { c.changeMember(c.server.config.RemoveMember, args) },
-				},
-				"MAKE-LEADER": {
-					docs:    NewDocs("quorate|make-leader", -3, "noscript", "server", "Transfers leadership to a member, given by its name, id or peer address"),
-					handler: func(c *conn, args [][]byte) { c.changeMember(c.server.config.MakeLeader, args) },
-				},
-				"INIT": {
-					docs:    NewDocs("quorate|init", -2, "noscript", "server", "Founds a new cluster of the nodes that wait for one"),
-					handler: initCluster,
-				},
-				"SET-VOTERS": {
-					docs:    NewDocs("quorate|set-voters", -3, "noscript", "server", "Sets the number of voters of the cluster"),
-					handler: setVoters,
-				},
-				"FINISH-UPGRADE": {
-					docs:    NewDocs("quorate|finish-upgrade", -2, "noscript", "server", "Raises the cluster to the highest level that its members support"),
-					handler: finishUpgrade,
-				},
 				"RECOVER": {
 					docs:    NewDocs("quorate|recover", -3, "noscript", "server", "Plans (PLAN) or performs (YES) the recovery of a cluster after permanent loss of quorum"),
 					handler: recoverCluster,
@@ -93,6 +71,8 @@ func quorateCommands() map[string]*command {
 			handler: handleOptions, immediate: true, batched: true,
 		},
 	}
+	addVerbs(commands["QUORATE"].subcommands)
+	return commands
 }
 
 // quorateCluster answers QUORATE CLUSTER. Clients of Quorate use it on each connection, so that
@@ -151,28 +131,6 @@ func quorateHealth(c *conn, args [][]byte) {
 	}
 }
 
-// changeMember answers QUORATE REMOVE-MEMBER and QUORATE MAKE-LEADER <member> [<milliseconds>].
-func (c *conn) changeMember(change func(ctx context.Context, member string) error, args [][]byte) {
-	if change == nil {
-		c.reply(ErrorReply(errorf("this server cannot change the members")))
-		return
-	}
-	action := fmt.Sprintf("%s %.128q", bytes.ToLower(args[1]), args[2])
-	c.administer(action, args[3:], func(ctx context.Context) error { return change(ctx, string(args[2])) })
-}
-
-// finishUpgrade answers QUORATE FINISH-UPGRADE [<milliseconds>].
-func finishUpgrade(c *conn, args [][]byte) {
-	switch {
-	case c.server.config.FinishUpgrade == nil:
-		c.reply(ErrorReply(errorf("this server cannot finish an upgrade")))
-	case len(args) > 3:
-		c.reply(ErrorReply(errorf("usage: QUORATE FINISH-UPGRADE [<timeout in milliseconds>]")))
-	default:
-		c.administer("finish-upgrade", args[2:], c.server.config.FinishUpgrade)
-	}
-}
-
 // markStopping answers QUORATE STOPPING <awaited voter> [<awaited voter> ...]. It must work without a majority, and is
 // repeated every second, so it adds nothing to the audit trail.
 // The preStop hook sends it. It needs +@admin, and sets stopping in the status of the node for 10 s.
@@ -192,29 +150,6 @@ func markStopping(c *conn, args [][]byte) {
 		awaited = append(awaited, string(member))
 	}
 	c.server.config.MarkStopping(awaited...)
-	c.replyOK()
-}
-
-// administer runs the action of an administrator. rest may begin with a timeout.
-func (c *conn) administer(action string, rest [][]byte, run func(context.Context) error) {
-	timeout := c.server.config.Timeout
-	if len(rest) > 0 {
-		var err error
-		if timeout, err = readTimeout(rest[0]); err != nil {
-			c.reply(ErrorReply(err))
-			return
-		}
-	}
-	ctx, cancel := c.callContext(timeout)
-	defer cancel()
-	err := inner.Of(c.server.config.Users).Administer(ctx, action)
-	if err == nil {
-		err = run(ctx)
-	}
-	if err != nil {
-		c.reply(ErrorReply(err))
-		return
-	}
 	c.replyOK()
 }
 

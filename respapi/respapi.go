@@ -58,6 +58,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/calls/admin"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 )
@@ -115,7 +117,12 @@ type Config struct {
 	Version string
 	// Log receives internal errors, and reports of misbehaving clients at debug level. Default: slog.Default().
 	Log *slog.Logger
+
+	verbsPart
 }
+
+// verbsPart has the administrative verbs if package server sets them. They replace the functions of a Config.
+type verbsPart = inner.Part[[]admin.Verb]
 
 // Limits of one connection, and of all. Package resp bounds what a client may send at once.
 const (

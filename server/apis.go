@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/calls/admin"
 	"github.com/quorate/quorate/metrics"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/respapi"
@@ -18,16 +19,11 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 	routes := in.dashboard.Routes()
 	routes["GET /metrics"] = metrics.Handler(s.metricsOf(in))
 	s.addLogLevel(routes, in.users)
-	return httpapi.New(httpapi.Config{
+	config := httpapi.Config{
 		Executor:      in.executor,
 		Status:        func(ctx context.Context) any { return n.Status(ctx) },
 		Members:       func(ctx context.Context) any { return n.Status(ctx).Members },
-		RemoveMember:  n.RemoveMember,
-		MakeLeader:    n.MakeLeader,
-		Init:          initOf(n),
-		SetVoters:     n.SetVoters,
 		UpgradeStatus: func(ctx context.Context) any { return n.Status(ctx).Upgrade() },
-		FinishUpgrade: n.FinishUpgrade,
 		Verify:        func(ctx context.Context) (any, error) { return verify(ctx, n) },
 		ChooseCopy:    n.ChooseCopy,
 		ContentHash:   inner.Of(n).ContentHash,
@@ -43,6 +39,15 @@ func (s *Server) newHTTP(in *instance) *httpapi.Server {
 		Users:         in.users,
 		Hosts:         s.config.hosts(),
 		Log:           s.config.Log,
+	}
+	inner.Set(&config, verbsOf(n))
+	return httpapi.New(config)
+}
+
+// verbsOf returns the administrative verbs that both APIs serve through a node.
+func verbsOf(n *node.Node) []admin.Verb {
+	return admin.Verbs(admin.Functions{
+		RemoveMember: n.RemoveMember, MakeLeader: n.MakeLeader, SetVoters: n.SetVoters, Init: initOf(n), FinishUpgrade: n.FinishUpgrade,
 	})
 }
 
@@ -62,21 +67,16 @@ func verify(ctx context.Context, n *node.Node) (any, error) {
 // newRESP returns the server of the Redis protocol, which clients reach at an address.
 func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 	n := in.node
-	return respapi.New(respapi.Config{
-		Executor:      in.executor,
-		Table:         s.config.Redis,
-		Address:       address,
-		TLS:           s.redisTLS(),
-		AlsoPlain:     s.config.Node.AlsoPlain,
-		Users:         in.users,
-		MaxClients:    s.config.RESPMaxClients,
-		Status:        func(ctx context.Context) any { return n.Status(ctx) },
-		RemoveMember:  n.RemoveMember,
-		MakeLeader:    n.MakeLeader,
-		Init:          initOf(n),
-		SetVoters:     n.SetVoters,
-		FinishUpgrade: n.FinishUpgrade,
-		MarkStopping:  inner.Of(n).MarkStopping,
+	config := respapi.Config{
+		Executor:     in.executor,
+		Table:        s.config.Redis,
+		Address:      address,
+		TLS:          s.redisTLS(),
+		AlsoPlain:    s.config.Node.AlsoPlain,
+		Users:        in.users,
+		MaxClients:   s.config.RESPMaxClients,
+		Status:       func(ctx context.Context) any { return n.Status(ctx) },
+		MarkStopping: inner.Of(n).MarkStopping,
 		Recover: func(ctx context.Context, confirmed bool, lost []string) (any, error) {
 			if confirmed {
 				return n.Recover(ctx, lost...)
@@ -86,7 +86,9 @@ func (s *Server) newRESP(in *instance, address string) *respapi.Server {
 		Voters:  inner.Of(n).Voters,
 		Version: s.version(),
 		Log:     s.config.Log,
-	})
+	}
+	inner.Set(&config, verbsOf(n))
+	return respapi.New(config)
 }
 
 // version returns the version of the program, or unknown.

@@ -34,3 +34,8 @@ func As[T any](owner any) (found T, ok bool) {
 	}
 	return found, ok
 }
+
+func (p *Part[T]) set(methods T) { p.methods = methods }
+
+// Set replaces the value in the Part of an owner. It lets a sibling package add to a public Config what is no API.
+func Set[T any](owner interface{ set(T) }, methods T) { owner.set(methods) }
