@@ -6,30 +6,41 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/notation"
-	"github.com/quorate/quorate/kv"
-	"github.com/quorate/quorate/values"
 )
 
 // builtInName is the name of the built-in service in environment variables and file names.
 const builtInName = "quorate"
 
+// The command line knows the operations of packages kv and lease by their names and their mark. It must not import kv, which
+// every program would then have to compile.
+const (
+	// kvName is the name of kv.Service.
+	kvName = "kv"
+	// scanMax is kv.ScanMax.
+	scanMax = 10_000
+)
+
 // findKV reports whether the service includes the key-value service, under any name. It looks for the operations
 // that export, import and demo call.
 func (p *program) findKV() bool {
-	const key = "k"
-	return p.has("SCAN", kv.Scan{}) && p.has("GET", kv.Get{Key: key}) && p.has("TTL", kv.TTL{Key: key}) &&
-		p.has("PUT", kv.Put{Key: key, Value: values.Int(1)}) && p.has("INC", kv.Inc{Key: key})
+	return p.hasBuiltIn("SCAN") && p.hasBuiltIn("GET") && p.hasBuiltIn("TTL") && p.hasBuiltIn("PUT") && p.hasBuiltIn("INC")
 }
 
-// has reports whether the operation with a name is of the type of a sample.
-func (p *program) has(name string, sample any) bool {
-	call, err := p.service.Call(sample)
-	return err == nil && call.Name == name
+// hasBuiltIn reports whether the service has the library's own operation of a name.
+func (p *program) hasBuiltIn(name string) bool {
+	op, ok := bridge.OperationIn(p.service, name, 0)
+	return ok && isBuiltIn(op, name)
+}
+
+func isBuiltIn(op *quorate.Operation, name string) bool {
+	return op.Name() == name && bridge.Operation(op).BuiltIn()
 }
 
 // namedKV reports whether the service has the name of the built-in one.
-func (p *program) namedKV() bool { return p.service.Name() == kv.Service.Name() }
+func (p *program) namedKV() bool { return p.service.Name() == kvName }
 
 // kvCommands returns the commands that only the key-value service has.
 func (p *program) kvCommands() []*cobra.Command {
@@ -41,8 +52,8 @@ func (p *program) kvCommands() []*cobra.Command {
 
 // acceptKVForms adds the spellings that only operations of the key-value service have.
 func (p *program) acceptKVForms(given *argumentFlags) {
-	if given.op.Name() == "SCAN" && p.has("SCAN", kv.Scan{}) {
-		given.flag("limit").convert = limitOfPage
+	if f := given.flag("limit"); f != nil && isBuiltIn(given.op, "SCAN") {
+		f.convert = limitOfPage
 	}
 	if !p.hasKV {
 		return
@@ -52,10 +63,9 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 	}
 	switch given.op.Name() {
 	case "CAS":
-		if p.has("CAS", kv.Cas{Key: "k", Value: values.Int(1)}) {
-			given.flag("ttl").flagOnly = true // a fourth word is a mistake
-			given.flag("until").flagOnly = true
-			given.flag("until").convert = timeAsMilliseconds
+		if ttl, until := given.flag("ttl"), given.flag("until"); ttl != nil && until != nil && isBuiltIn(given.op, "CAS") {
+			ttl.flagOnly, until.flagOnly = true, true // a fourth word is a mistake
+			until.convert = timeAsMilliseconds
 		}
 	case "PUT", "GETPUT", "EXPIRE", "GETEX":
 		if f := given.flag("until"); f != nil && f.Type() == "int" {
@@ -72,14 +82,10 @@ func (p *program) acceptKVForms(given *argumentFlags) {
 	}
 }
 
-func (p *program) isDeletePrefix(given *argumentFlags) bool {
-	return given.op.Name() == "DELETE_PREFIX" && p.has("DELETE_PREFIX", kv.DeletePrefix{Prefix: "k"})
-}
-
 // limitOfPage returns the limit for one call of kv.Scan. The limit of the command applies to all pages, and may be higher.
 func limitOfPage(text string) (string, error) {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > kv.ScanMax {
-		return strconv.Itoa(kv.ScanMax), nil
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > scanMax {
+		return strconv.Itoa(scanMax), nil
 	}
 	return text, nil
 }
@@ -98,7 +104,7 @@ func timeAsMilliseconds(text string) (string, error) {
 
 // acceptSeveralKeys makes the command of kv.Delete call kv.MDelete for several words, as DEL of Redis does.
 func (p *program) acceptSeveralKeys(given *argumentFlags, nodes *clientFlags) {
-	if given.op.Name() != "DELETE" || !p.has("DELETE", kv.Delete{Key: "k"}) || !p.has("MDELETE", kv.MDelete{Keys: []kv.Key{"k"}}) {
+	if !isBuiltIn(given.op, "DELETE") || !p.hasBuiltIn("MDELETE") {
 		return
 	}
 	given.cmd.Use += " [KEY...]"

@@ -33,7 +33,7 @@ type lockFlags struct {
 
 // leaseCommands returns the commands of a service that includes package lease.
 func (p *program) leaseCommands() []*cobra.Command {
-	if !p.has("LEASE.OPEN", lease.Open{TTL: lease.TTLMin}) {
+	if !p.hasBuiltIn("LEASE.OPEN") {
 		return nil
 	}
 	f := &lockFlags{nodes: p.newClientFlags(), ttl: positiveDuration(10 * time.Second)}

@@ -83,7 +83,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 	cmd.Example = p.example(op, given, p.name+" "+name)
 	cmd.RunE = func(cmd *cobra.Command, words []string) error { return p.printCall(cmd, nodes, given, words) }
 	p.acceptSeveralKeys(given, nodes)
-	if p.isDeletePrefix(given) {
+	if isBuiltIn(op, "DELETE_PREFIX") {
 		p.adaptDeletePrefix(given, nodes)
 	}
 	p.refuseMistakes(given)

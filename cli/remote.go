@@ -16,13 +16,13 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
+	"github.com/quorate/quorate/internal/acl"
 	numbering "github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/sys/dial"
-	"github.com/quorate/quorate/kv"
 )
 
 // clientFlags is the flags of commands that call a node.
@@ -108,8 +108,8 @@ func (d *databaseNumber) String() string { return strconv.Itoa(int(*d)) }
 // Set implements pflag.Value.
 func (d *databaseNumber) Set(text string) error {
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 || n >= kv.Databases {
-		return fmt.Errorf("must be a number from 0 to %d", kv.Databases-1)
+	if err != nil || n < 0 || n >= acl.Databases {
+		return fmt.Errorf("must be a number from 0 to %d", acl.Databases-1)
 	}
 	*d = databaseNumber(n)
 	return nil
@@ -211,7 +211,7 @@ func (l *session) run(call quorate.Call, writes bool) (quorate.Reply, error) {
 	}
 	wait := time.Duration(l.flags.waitFor)
 	quorate.Wait(wait)(&call)
-	kv.InDatabase(l.flags.database)(&call)
+	bridge.Raw(&call).Database = l.flags.database
 	bridge.Raw(&call).Shows = true
 	ctx, cancel := context.WithTimeout(l.ctx, wait+l.flags.timeout)
 	defer cancel()

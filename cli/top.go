@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/ops/monitor"
-	"github.com/quorate/quorate/lease"
 )
 
 func (p *program) topCommand() *cobra.Command {
@@ -79,7 +78,7 @@ func (t *topScreen) run(ctx context.Context, nodes *clientFlags, count uint64) e
 func (t *topScreen) updateLocks(ctx context.Context, nodes *clientFlags) {
 	p := t.program
 	switch {
-	case !p.has("LEASE.OVERVIEW", lease.Overview{}) || t.view.Status.Service != p.service.Name():
+	case !p.hasBuiltIn("LEASE.OVERVIEW") || t.view.Status.Service != p.service.Name():
 	case quorate.CodeOf(t.locks.err) == quorate.CodeForbidden:
 	case t.view.Health == monitor.Down:
 		t.locks = lockPanel{err: errors.New("the cluster cannot serve")}

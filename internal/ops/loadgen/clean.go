@@ -7,7 +7,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/client"
-	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/callargs"
+	"github.com/quorate/quorate/internal/calls/callreply"
 )
 
 // DeleteKeys deletes all keys that begin with KeyPrefix. It starts over until there are none, since
@@ -29,19 +31,27 @@ func (l *Load) DeleteKeys(ctx context.Context) error {
 	}
 }
 
-// pageMax bounds the keys of one call, so that it delays no others.
-const pageMax = 1000
-
-// deleteKeys deletes the keys page by page.
-func deleteKeys(ctx context.Context, c *client.Client) (deleted int, err error) {
-	for page := (kv.Page{More: true}); page.More; deleted += len(page.Keys) {
-		page, err = quorate.Ask(ctx, c, kv.Scan{Prefix: KeyPrefix, After: page.Next, Limit: pageMax})
-		if err == nil && len(page.Keys) > 0 {
-			_, err = quorate.Do(ctx, c, kv.MDelete{Keys: page.Keys})
-		}
+// deleteKeys deletes the keys batch by batch. It calls kv.DeletePrefix by its name, so that a program without package kv need not
+// compile it.
+func deleteKeys(ctx context.Context, c *client.Client) (deleted int64, err error) {
+	op, ok := bridge.OperationIn(c.Service(), "DELETE_PREFIX", 0)
+	if !ok {
+		return 0, quorate.Errorf(quorate.CodeUnknownOperation, "the service has no operation DELETE_PREFIX")
+	}
+	for after, more := "", true; more; {
+		args, err := callargs.FromText(op, [][]byte{[]byte(KeyPrefix), []byte("false"), []byte(after)})
 		if err != nil {
 			return deleted, err
 		}
+		reply := c.Execute(ctx, []quorate.Call{bridge.Wire{Name: op.Name(), Args: args}.Call()})[0]
+		if reply.Err == nil {
+			reply.Value, reply.Err = callreply.Shown(reply.Value)
+		}
+		if reply.Err != nil {
+			return deleted, reply.Err
+		}
+		deleted += reply.Value.Field("keys").Int()
+		after, more = reply.Value.Field("next").Text(), reply.Value.Field("more").Bool()
 	}
 	return deleted, nil
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/kv"
+	"github.com/quorate/quorate/internal/bridge"
 )
 
 const (
@@ -23,8 +23,8 @@ const (
 
 // HasMix reports whether Config.Mix can be used: the service has the operations of package kv.
 func HasMix(s *quorate.Service) bool {
-	_, err := s.Call(kv.Get{Key: KeyPrefix})
-	return err == nil
+	get, ok := bridge.OperationIn(s, "GET", 0)
+	return ok && bridge.Operation(get).BuiltIn()
 }
 
 // mix is the calls to make.
