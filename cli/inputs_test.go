@@ -119,3 +119,17 @@ func TestConfigCheck_AdvisesSingleQuotesForBackslashes(t *testing.T) {
 		}
 	}
 }
+
+func TestServe_Alone_HasTheAddressesOfDev(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--debug-addr 127.0.0.1:7300":                    "--http 127.0.0.1:7300 and",
+		"--debug-addr 127.0.0.1:7301":                    "--resp 127.0.0.1:7301 and",
+		"--debug-addr 127.0.0.1:7302":                    "--peer 127.0.0.1:7302 and",
+		"--debug-addr 127.0.0.1:7301 --http 127.0.0.1:1": "alone: true", // no Redis port
+	} {
+		got := run(t, "", append([]string{"config", "check", "--alone", "--data-dir", t.TempDir()}, strings.Fields(flags)...)...)
+		if !strings.Contains(got.out+got.log, want) {
+			t.Errorf("%s: %+v, want %q", flags, got, want)
+		}
+	}
+}

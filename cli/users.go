@@ -189,5 +189,8 @@ func (r *clientFlags) acl(ctx context.Context, words ...string) (resp.Value, err
 			return answer, failed("%s", reason)
 		}
 	}
+	if f := r.askUnfounded(ctx); f != nil {
+		err = f // the node has waited for a cluster
+	}
 	return answer, unavailable(true, "%v", err) // any of the nodes that were asked may have done it
 }

@@ -65,11 +65,7 @@ func TestStatusOf(t *testing.T) {
 		"sold_out":                   409, // of a user's own command
 	} {
 		response := post(answering(quorate.Reply{Err: quorate.Errorf(code, "no")}), "/inc", `{"key":1}`)
-		value := ""
-		if code == quorate.CodeConflict {
-			value = `,"value":null`
-		}
-		body := fmt.Sprintf(`{"error":"no","code":"%s","outcome":"not_applied"%s}`, code, value) + "\n"
+		body := fmt.Sprintf(`{"error":"no","code":"%s","outcome":"not_applied"}`, code) + "\n"
 		if response.Code != want || response.Body.String() != body {
 			t.Errorf("%s is %d %s, want %d %s", code, response.Code, response.Body, want, body)
 		}

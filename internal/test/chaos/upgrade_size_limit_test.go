@@ -22,8 +22,8 @@ func largeValue(key string) string { return strings.Repeat(key, 1_100_000/len(ke
 // putLarge stores the largeValue of a key with the command line of a program.
 func (c *cluster) putLarge(program, key string) {
 	c.t.Helper()
-	put := c.command(program, "put", key, "-")
-	put.Stdin = strings.NewReader(largeValue(key))
+	put := c.command(program, "txn", "-") // each release reads a transaction from standard input in the same way
+	put.Stdin = strings.NewReader(`{"then":[{"put":{"key":"` + key + `","value":"` + largeValue(key) + `"}}]}`)
 	if out, err := put.CombinedOutput(); err != nil {
 		c.t.Fatalf("put %s: %v: %s", key, err, out)
 	}
@@ -48,14 +48,14 @@ func TestUpgrade_RaiseTheSizeLimit(t *testing.T) {
 		cmd.Stdin = strings.NewReader(input)
 		return cmd
 	}
-	c.mustRefuse(withInput(value, "put", "large", "-"), exitUsage, "over the limit of 1048576")
+	c.mustRefuse(withInput(value, "put", "large", "--stdin"), exitUsage, "over the limit of 1048576")
 	for i, p := range c.nodes {
 		c.stop(i)
 		p.program, p.env = binary, []string{"QUORATE_SIZE_LIMIT=4MiB"}
 		c.start(i)
 		c.waitReady(i)
 	}
-	c.must(withInput(value, "put", "large", "-").Run())
+	c.must(withInput(value, "put", "large", "--stdin").Run())
 	exported := c.mustRun(binary, "export", "-")
 	c.mustRun(binary, "delete", "large")
 	if out, err := withInput(exported, "import", "-").CombinedOutput(); err != nil {
