@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/text/notation"
+	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/values"
 )
@@ -54,9 +56,6 @@ type argumentFlag struct {
 	// place is the number of the argument's word, from 1; 0 if it has none. It is set by placeWords.
 	place int
 }
-
-// argumentMark annotates the flags that are the data of one call. No variable sets them, whatever their names are.
-const argumentMark = "quorate_argument"
 
 // newArgumentFlags adds a flag for each argument of an operation. If the command has another flag of
 // that name, it begins with arg-.
@@ -127,6 +126,9 @@ func (f *argumentFlag) Type() string {
 	}
 	return word
 }
+
+// ParsesItself keeps package notation from reading the text first.
+func (*argumentFlag) ParsesItself() {}
 
 // timeUnits has the values of the tag unit with which a number is typed as a duration. web/ui/command.js has the same list.
 var timeUnits = map[string]time.Duration{
@@ -381,4 +383,29 @@ func misfit(field, format string, args ...any) *failure {
 	f := usage("%s", fmt.Sprintf(format, args...))
 	f.Field = field
 	return f
+}
+
+// acceptEscapes adds the flag --escaped, with which a suggested command can pass any text in any shell.
+func (g *argumentFlags) acceptEscapes() {
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	own.BoolVar(&g.escaped, "escaped", false, "")
+	addYieldingFlag(g.cmd, own.Lookup("escaped").Value, "escaped", "true", "in the arguments, +XX is the byte with this hexadecimal code, and - is a dash")
+	run := g.cmd.RunE
+	g.cmd.RunE = func(cmd *cobra.Command, words []string) (err error) {
+		if !g.escaped {
+			return run(cmd, words)
+		}
+		lists := [][]string{words}
+		for _, f := range g.flags {
+			lists = append(lists, f.texts)
+		}
+		for _, list := range lists {
+			for i := range list {
+				if list[i], err = shellword.Unescape(list[i]); err != nil {
+					return usage("%v", err)
+				}
+			}
+		}
+		return run(cmd, words)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,9 +15,6 @@ import (
 	"github.com/quorate/quorate/internal/sys/atomicfile"
 	"github.com/quorate/quorate/node"
 )
-
-// stdio is the file name that stands for standard output or standard input.
-const stdio = "-"
 
 func (p *program) backupCommand() *cobra.Command {
 	nodes := p.newClientFlags()
@@ -45,14 +41,14 @@ output is complete only if the exit code is 0.`,
 			if words[0] == stdio {
 				p.out = unescaped(p.out)
 				keepPrivate(p.out)
-				_, err := nodes.backup(cmd.Context(), p.meteredOutput(meter, step))
+				_, err := fetchBackup(cmd.Context(), nodes, p.meteredOutput(meter, step))
 				return err
 			}
 			ctx, stop := p.untilHangup(cmd.Context())
 			defer stop()
 			var info node.BackupInfo
 			err := atomicfile.Write(words[0], func(w io.Writer) (err error) {
-				info, err = nodes.backup(ctx, meter.Writer(step, w))
+				info, err = fetchBackup(ctx, nodes, meter.Writer(step, w))
 				return err
 			})
 			meter.Stop()
@@ -64,7 +60,7 @@ output is complete only if the exit code is 0.`,
 	}
 	nodes.addTo(cmd)
 	nodes.httpFlag(cmd)
-	output := choice{outputTable, []string{outputTable, outputJSON}}
+	output := oneOf(outputTable, outputTable, outputJSON)
 	verify := &cobra.Command{
 		Use:   "verify FILE",
 		Short: "Verify a backup and describe its contents",
@@ -91,34 +87,12 @@ Exit code 1 means that the backup is truncated, corrupt or has extra data.`,
 	return cmd
 }
 
-// oneFile is the cobra.PositionalArgs of a command with a file. It replaces the word with the path that it means.
-func oneFile(cmd *cobra.Command, words []string) error {
-	switch len(words) {
-	case 0:
-		return missing(cmd, "FILE")
-	case 1:
-		if err := (*pathValue)(&words[0]).Set(words[0]); err != nil {
-			return usage("%q: %v", words[0], err)
-		}
-		return nil
-	}
-	return unexpected(cmd, words[1])
-}
-
 // oneLocation is the cobra.PositionalArgs of a command with the location of regular backups.
 func oneLocation(cmd *cobra.Command, words []string) error {
 	if len(words) == 0 {
 		return missing(cmd, "LOCATION")
 	}
 	return oneFile(cmd, words)
-}
-
-// asFailure returns err, or the failure of a command for it.
-func asFailure(err error) error {
-	if f, ok := errors.AsType[*failure](err); ok {
-		return f
-	}
-	return failed("%v", err)
 }
 
 // printBackup describes a backup.
@@ -131,9 +105,9 @@ func (p *program) printBackup(output string, info node.BackupInfo) error {
 	return printed(err)
 }
 
-// backup writes a backup of the cluster to w. It asks one member after another until one sends it.
-func (r *clientFlags) backup(ctx context.Context, w io.Writer) (info node.BackupInfo, err error) {
-	members, err := r.awaitHTTPMembers(ctx)
+// fetchBackup writes a backup of the cluster to w. It asks one member after another until one sends it.
+func fetchBackup(ctx context.Context, nodes *clientFlags, w io.Writer) (info node.BackupInfo, err error) {
+	members, err := nodes.awaitHTTPMembers(ctx)
 	if err != nil {
 		return info, err
 	}
@@ -142,7 +116,7 @@ func (r *clientFlags) backup(ctx context.Context, w io.Writer) (info node.Backup
 	})
 	for _, m := range members {
 		var body io.ReadCloser
-		if body, err = r.requestBackup(ctx, m); err != nil {
+		if body, err = requestBackup(ctx, nodes, m); err != nil {
 			continue
 		}
 		defer body.Close()
@@ -154,21 +128,13 @@ func (r *clientFlags) backup(ctx context.Context, w io.Writer) (info node.Backup
 	return info, err
 }
 
-// rank orders members for a backup: the leader is the last one that should have the work.
-func rank(m node.Member) int {
-	if m.Role == node.Leader {
-		return 1
-	}
-	return 0
-}
-
 // requestBackup returns the backup that a member sends. The timeout is for its beginning.
-func (r *clientFlags) requestBackup(ctx context.Context, m node.Member) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.memberURL(m, "/v1/backup"), nil)
+func requestBackup(ctx context.Context, nodes *clientFlags, m node.Member) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, nodes.memberURL(m, "/v1/backup"), nil)
 	if err != nil {
 		return nil, failed("%v", err)
 	}
-	response, err := r.sendHTTP(m, request, r.timeout)
+	response, err := nodes.sendHTTP(m, request, nodes.timeout)
 	if err != nil {
 		return nil, unavailable(false, "%s did not send a backup: %v", m.Name, err)
 	}

@@ -85,6 +85,9 @@ func (l *lifetime) Set(text string) error {
 // Type implements pflag.Value.
 func (l *lifetime) Type() string { return "duration" }
 
+// ParsesItself keeps package notation from reading the text first.
+func (*lifetime) ParsesItself() {}
+
 // The help of the flags --until and --history.
 const (
 	untilHelp   = "restore the state before this log entry or time"

@@ -13,7 +13,7 @@ import (
 )
 
 func (p *program) backupListCommand() *cobra.Command {
-	output := choice{outputTable, []string{outputTable, outputJSON}}
+	output := oneOf(outputTable, outputTable, outputJSON)
 	cmd := &cobra.Command{
 		Use:   "list LOCATION",
 		Short: "List the histories of regular backups and what can be restored",

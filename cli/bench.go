@@ -26,7 +26,7 @@ func (p *program) benchCommand() *cobra.Command {
 	nodes := p.newClientFlags()
 	load := &loadgen.Config{Service: p.service, ValueSize: 1, Dial: p.network.Dial, Sleep: p.sleep}
 	load.Redis = slices.ContainsFunc(p.table.Commands, func(c respapi.Command) bool { return c.Name == "SET" })
-	proto := choice{loadgen.Go, []string{loadgen.HTTP, loadgen.RESP, loadgen.Go}}
+	proto := oneOf(loadgen.Go, loadgen.HTTP, loadgen.RESP, loadgen.Go)
 	var svg string
 	hasMix := loadgen.HasMix(p.service)
 	example := p.exampleLoad()
@@ -87,7 +87,7 @@ are printed first).`,
 
 	nodes.addTo(cmd)
 	nodes.staleFlag(cmd)
-	nodes.output = choice{loadgen.Table, []string{loadgen.Table, loadgen.JSON, loadgen.CSV, loadgen.HGRM}}
+	nodes.output = oneOf(loadgen.Table, loadgen.Table, loadgen.JSON, loadgen.CSV, loadgen.HGRM)
 	flags := cmd.Flags()
 	flags.Lookup("addr").Usage = "addresses of nodes for --proto"
 	flags.Lookup("timeout").Usage = "how long a call may take before it counts as failed"

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/resp"
 )
@@ -67,4 +68,19 @@ func changeFailure(err error) *failure {
 		return unavailable(unknown, "%v", err)
 	}
 	return failed("%v", err)
+}
+
+const (
+	// pollTimeout bounds one question for the status while a command waits.
+	pollTimeout = 2 * time.Second
+	// pollInterval is the pause between two questions.
+	pollInterval = 100 * time.Millisecond
+)
+
+// pause waits before another attempt, and returns false if there is no time for one.
+func pause(ctx context.Context, end time.Time) bool {
+	if time.Until(end) < 2*pollInterval {
+		return false
+	}
+	return backoff.Sleep(ctx, pollInterval)
 }

@@ -128,7 +128,7 @@ func (p *program) execute(ctx context.Context, args []string) *failure {
 
 // program is one run of the binary.
 type program struct {
-	service *quorate.Service
+	*process
 	// hasKV is the result of findKV.
 	hasKV bool
 	table respapi.Table
@@ -145,40 +145,33 @@ type program struct {
 	commandOf map[string]string
 	// calls has the arguments and the command of each operation.
 	calls []*argumentFlags
-	// variables has the environment variables that some command reads or sets.
-	variables map[string]bool
 	// args is the command line as it was typed.
 	args []string
 	// yielded has pairs of names: that of a built-in command which an operation has taken, and its reserved name.
 	yielded []string
-	// name is the program as the user typed it.
-	name string // under which the user called it
-	in   io.Reader
-	out  io.Writer // data only
-	log  io.Writer // errors and logs
 
 	// hangup gets SIGHUP, or what a Windows service gets instead.
 	hangup chan os.Signal
-	// ownsSignals is set by Main. Under Run, the signals of the process belong to the calling program.
-	ownsSignals bool
 	// interrupted is whether the command of lock has died of a SIGINT that this process has received too.
 	interrupted bool
 
-	// network opens connections to nodes, and sleep is loadgen.Config.Sleep. Tests change both to
-	// run commands on virtual time.
-	network *dial.Dialer
-	sleep   func(time.Duration)
+	// sleep is loadgen.Config.Sleep. Tests change it to run commands on virtual time.
+	sleep func(time.Duration)
 }
 
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
 	p := &program{
-		service: service, name: name, in: in, out: out, log: log,
-		hangup: make(chan os.Signal, 1), network: new(dial.Dialer),
+		process: &process{service: service, name: name, in: in, out: out, log: log, network: new(dial.Dialer)},
+		hangup:  make(chan os.Signal, 1),
 	}
 	if isTerminal(out) {
 		p.out = &terminal{file: out}
 	}
 	p.hasKV = p.findKV()
+	p.environment = newEnvironment(service.Name())
+	if p.namedKV() && p.hasKV {
+		p.environment = newEnvironment(builtInName)
+	}
 	return p
 }
 
@@ -226,17 +219,25 @@ serve uses 9 when a restart would not help: see serve --help.`,
 	p.reserveShadowing(root)
 	p.invalid = p.addOwnCommands(root)
 	p.addYielding(root)
-	p.variables = map[string]bool{p.variable("lock-token"): true}
+	p.declare("lock-token")
 	p.bindEnvironment(root)
 	p.useOverview(root)
 	keepHelpPlain(root)
 	return root
 }
 
-// The groups of commands in the help text.
-const (
-	groupServer     = "server"
-	groupClient     = "client"
-	groupOperations = "operations"
-	groupOwn        = "own"
-)
+// wantsJSON reports whether errors should be JSON. It looks for the flag itself, because the error
+// may be that the flags are invalid.
+func (p *program) wantsJSON(args []string) bool {
+	asked := os.Getenv(p.variable("output"))
+	for i, arg := range args {
+		for _, name := range []string{"--output", "--" + reservedPrefix + "output", "-o"} {
+			if arg == name && i+1 < len(args) {
+				asked = args[i+1]
+			} else if word, ok := strings.CutPrefix(arg, name); ok {
+				asked = strings.TrimPrefix(word, "=")
+			}
+		}
+	}
+	return isChoice(asked, outputJSON)
+}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v4"
 
@@ -215,40 +213,8 @@ func setFromFile(f *pflag.Flag, value *yaml.Node, place string) error {
 	return nil
 }
 
-func (p *program) configCommand() *cobra.Command {
-	var check *cobra.Command
-	check = p.serveWith(func(s *serverFlags, _ context.Context) error {
-		for _, variable := range p.misspelledVariables() {
-			fmt.Fprintln(p.log, "warning: an environment variable is not a setting of the node:", escape(variable))
-		}
-		if err := s.checkStart(); err != nil {
-			return err
-		}
-		return printed(p.printSettings(check.Flags()))
-	})
-	check.Use, check.GroupID = "check", ""
-	check.Short = "Check the settings of serve without starting a node"
-	check.Long = `Check the settings of serve without starting a node. The command accepts the same file,
-environment variables and flags, and reads the secret and the certificates. It does not
-open the node's ports or change its data directory, so the node may be running. Run it on
-the node's machine, because it checks local addresses and directories.
-
-It prints the given settings as a configuration file, with the source of each setting.
-Like serve, it warns of an environment variable that looks like a misspelled setting.`
-	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"
-	cmd := &cobra.Command{
-		Use:     "config",
-		Short:   "Check a configuration file",
-		GroupID: groupServer,
-		Args:    noWords,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return missing(cmd, "check") },
-	}
-	cmd.AddCommand(check)
-	return cmd
-}
-
 // printSettings prints the flags that have a value as YAML, with its source in a comment.
-func (p *program) printSettings(flags *pflag.FlagSet) error {
+func (e *environment) printSettings(w io.Writer, flags *pflag.FlagSet) error {
 	onCommandLine := make(map[*pflag.Flag]bool)
 	flags.Visit(func(f *pflag.Flag) { onCommandLine[f] = true })
 	settings := yaml.Node{Kind: yaml.MappingNode}
@@ -266,7 +232,7 @@ func (p *program) printSettings(flags *pflag.FlagSet) error {
 				value.Content = append(value.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: item})
 			}
 		}
-		value.LineComment = "$" + p.variable(f.Name)
+		value.LineComment = "$" + e.variable(f.Name)
 		if place, ok := f.Annotations[lineMark]; ok {
 			value.LineComment = place[0]
 		} else if onCommandLine[f] {
@@ -276,7 +242,7 @@ func (p *program) printSettings(flags *pflag.FlagSet) error {
 	})
 	text, err := yaml.Marshal(&settings)
 	if err == nil {
-		_, err = p.out.Write(text)
+		_, err = w.Write(text)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/server"
@@ -80,4 +83,36 @@ func checkLocal(addr string) error {
 		return cmp.Or(errors.Unwrap(err), err) // without the port
 	}
 	return listener.Close()
+}
+
+func (p *program) configCommand() *cobra.Command {
+	var check *cobra.Command
+	check = p.serveWith(func(s *serverFlags, _ context.Context) error {
+		for _, variable := range p.misspelledVariables() {
+			fmt.Fprintln(p.log, "warning: an environment variable is not a setting of the node:", escape(variable))
+		}
+		if err := s.checkStart(); err != nil {
+			return err
+		}
+		return printed(p.printSettings(p.out, check.Flags()))
+	})
+	check.Use, check.GroupID = "check", ""
+	check.Short = "Check the settings of serve without starting a node"
+	check.Long = `Check the settings of serve without starting a node. The command accepts the same file,
+environment variables and flags, and reads the secret and the certificates. It does not
+open the node's ports or change its data directory, so the node may be running. Run it on
+the node's machine, because it checks local addresses and directories.
+
+It prints the given settings as a configuration file, with the source of each setting.
+Like serve, it warns of an environment variable that looks like a misspelled setting.`
+	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"
+	cmd := &cobra.Command{
+		Use:     "config",
+		Short:   "Check a configuration file",
+		GroupID: groupServer,
+		Args:    noWords,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return missing(cmd, "check") },
+	}
+	cmd.AddCommand(check)
+	return cmd
 }

@@ -36,7 +36,7 @@ func terminalSize(w io.Writer) screenSize {
 	if err != nil {
 		return screenSize{}
 	}
-	return screenSize{int(size.Col), int(size.Row)}
+	return screenSize{columns: int(size.Col), rows: int(size.Row)}
 }
 
 // programPath returns the program as the user typed it.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -12,11 +13,23 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/demo"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/sys/ports"
+	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/web"
 )
 
-func (p *program) demoCommand() *cobra.Command {
-	s := serverFlags{program: p}
+// demoFlags is the flags of demo, and what the program adds to them.
+type demoFlags struct {
+	http, resp string
+	logs       logFlags
+	redis      respapi.Table
+	// commandLine describes the commands for the dashboard. They end with flags.
+	commandLine func(flags string) *web.CommandLine
+}
+
+func demoCommand(p *process, redis respapi.Table, commandLine func(flags string) *web.CommandLine) *cobra.Command {
+	s := demoFlags{redis: redis, commandLine: commandLine}
 	var noBrowser bool
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -29,23 +42,22 @@ The data is kept in a temporary directory, which is deleted on exit.`,
 		GroupID: groupServer,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, addr := range []string{s.http, s.resp.addr} {
+			for _, addr := range []string{s.http, s.resp} {
 				if err := checkAddress(addr, defaultHTTP); err != nil || ports.LeavesMachine(addr) {
 					return usage("%q is not an address on loopback, such as %s: the demo has no login", addr, defaultHTTP)
 				}
 			}
-			return runDemo(cmd.Context(), &s, !noBrowser && isTerminal(p.out))
+			return runDemo(cmd.Context(), p, &s, !noBrowser && isTerminal(p.out))
 		},
 	}
 	cmd.Flags().StringVar(&s.http, "http", defaultHTTP, "listen address for the page and the HTTP API")
-	cmd.Flags().StringVar(&s.resp.addr, "resp", defaultRESP, "listen address for the Redis protocol")
+	cmd.Flags().StringVar(&s.resp, "resp", defaultRESP, "listen address for the Redis protocol")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "do not open the page in a browser")
 	s.logs.addTo(cmd, "error")
 	return cmd
 }
 
-func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
-	p := s.program
+func runDemo(ctx context.Context, p *process, s *demoFlags, browse bool) error {
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP) // a window that is closed must not leave the data behind
@@ -56,16 +68,16 @@ func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 		return err
 	}
 	defer log.close()
-	opened, err := ports.Open(ports.Port{Name: ports.HTTP, Addr: s.http}, ports.Port{Name: ports.RESP, Addr: s.resp.addr})
+	opened, err := ports.Open(ports.Port{Name: ports.HTTP, Addr: s.http}, ports.Port{Name: ports.RESP, Addr: s.resp})
 	if err != nil {
-		return s.failure(err)
+		return cmp.Or(listenFailure(err, "--http and --resp"), failed("%v", err))
 	}
 	defer opened.Close()
 	dir, err := os.MkdirTemp("", "quorate-demo-")
 	if err != nil {
 		return failed("%v", err)
 	}
-	defer removeTemporary(dir)
+	defer platform.Patiently(func() error { return os.RemoveAll(dir) })
 	addrs := opened.Addrs()
 	cluster, err := demo.Start(ctx, demo.Config{Service: p.service, Dir: dir, HTTP: addrs[ports.HTTP], Log: log.Logger})
 	if ctx.Err() != nil && err != nil {
@@ -81,7 +93,7 @@ func runDemo(ctx context.Context, s *serverFlags, browse bool) error {
 	if browse {
 		openBrowser(page)
 	}
-	if err := cluster.Serve(ctx, demo.Front{Listeners: opened, Redis: p.table, CommandLine: p.commandLine(flags), Version: p.version()}); err != nil {
+	if err := cluster.Serve(ctx, demo.Front{Listeners: opened, Redis: s.redis, CommandLine: s.commandLine(flags), Version: p.version()}); err != nil {
 		return failed("%v", err)
 	}
 	return nil

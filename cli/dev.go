@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"unicode"
 
@@ -103,13 +101,4 @@ func (p *program) dirName() string {
 		}
 		return '-'
 	}, p.service.Name())
-}
-
-// typed returns what the user types to run this program, which can be go run.
-func (p *program) typed() string {
-	build, ok := debug.ReadBuildInfo()
-	if ok && strings.Contains(os.Args[0], "go-build") {
-		return "go run " + build.Path
-	}
-	return typedProgram(programPath())
 }

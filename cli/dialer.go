@@ -282,3 +282,10 @@ func classify(addr string, greeting []byte) probe {
 	}
 	return probe{notANode, fmt.Sprintf("%s answers %.40q: is it the Redis address of a node?", addr, text)}
 }
+
+// kindOf returns what an address has turned out to be.
+func (d *dialer) kindOf(addr string) probeKind {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.probes[addr].kind
+}

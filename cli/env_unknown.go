@@ -10,15 +10,15 @@ import (
 
 // misspelledVariables describes the environment variables that no command reads, but whose names nearly are those of settings.
 // Such a variable is no error, because the program may read it by itself. A description never has the value, which may be a secret.
-func (p *program) misspelledVariables() (described []string) {
+func (e *environment) misspelledVariables() (described []string) {
 	for _, pair := range os.Environ() {
 		name, value, _ := strings.Cut(pair, "=")
 		upper := strings.ToUpper(name)
-		isRead := p.variables[upper] && os.Getenv(upper) != "" // only Windows ignores the case of a name
-		if !strings.HasPrefix(upper, p.variable("")) || value == "" || isRead || isServiceLink(upper, value) {
+		isRead := e.variables[upper] && os.Getenv(upper) != "" // only Windows ignores the case of a name
+		if !strings.HasPrefix(upper, e.variable("")) || value == "" || isRead || isServiceLink(upper, value) {
 			continue
 		}
-		if similar := p.nearestVariable(upper); similar != "" {
+		if similar := e.nearestVariable(upper); similar != "" {
 			described = append(described, name+" (did you mean "+similar+"?)")
 		}
 	}
@@ -27,13 +27,13 @@ func (p *program) misspelledVariables() (described []string) {
 }
 
 // nearestVariable returns the variable of a setting from which a name differs in at most a third of its letters, or "".
-func (p *program) nearestVariable(name string) (nearest string) {
+func (e *environment) nearestVariable(name string) (nearest string) {
 	letters := func(variable string) string {
-		return strings.ReplaceAll(strings.TrimPrefix(variable, p.variable("")), "_", "")
+		return strings.ReplaceAll(strings.TrimPrefix(variable, e.variable("")), "_", "")
 	}
 	typed := letters(name)
 	least := min(len(typed)/3, 3) + 1
-	for _, variable := range slices.Sorted(maps.Keys(p.variables)) {
+	for _, variable := range slices.Sorted(maps.Keys(e.variables)) {
 		setting := letters(variable)
 		distance := editDistance(typed, setting)
 		isCloser := distance < least || distance == least && len(variable) < len(nearest) // BACKUP_DIR is BACKUP_TO, not BACKUP_SSE

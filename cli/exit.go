@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -140,18 +141,6 @@ func (f *failure) print(w io.Writer, asJSON bool) {
 	}
 }
 
-// addCurrentValue completes the conflict of an operation for which callreply.ConflictHasValue is true.
-func (f *failure) addCurrentValue(op *quorate.Operation) {
-	if f.Value != nil {
-		f.current = fmt.Sprintf(": it is %.80s", f.Value)
-		return
-	}
-	f.Value = json.RawMessage("null")
-	if op.Name() == "CAS" { // the other messages say that the key does not exist
-		f.current = ": there is nothing"
-	}
-}
-
 // causeIn returns the first error among the arguments of a message, or nil.
 func causeIn(args []any) error {
 	for _, arg := range args {
@@ -160,4 +149,20 @@ func causeIn(args []any) error {
 		}
 	}
 	return nil
+}
+
+// mayHaveBeenApplied reports whether f is the failure of a write of unknown outcome.
+func (f *failure) mayHaveBeenApplied() bool { return f.Outcome == retry.Outcome(true) }
+
+// isTemporary reports whether another node, or the same one later, may serve the call.
+func isTemporary(code quorate.Code) bool {
+	return code == quorate.CodeUnavailable || code == quorate.CodeOverloaded || code == quorate.CodeTooStale
+}
+
+// asFailure returns err, or the failure of a command for it.
+func asFailure(err error) error {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f
+	}
+	return failed("%v", err)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/sys/atomicfile"
 )
 
-func (p *program) exportCommand() *cobra.Command {
+func exportCommand(p *process) *cobra.Command {
 	nodes := p.newClientFlags()
 	cmd := &cobra.Command{
 		Use:   "export FILE",
@@ -44,11 +44,11 @@ With --stale, a node exports its own state even if there is no majority.`,
 			defer s.close()
 			meter := p.showProgress(cmd)
 			defer meter.Stop()
-			left := p.newOmissions(nodes, meter)
+			left := newOmissions(p, nodes, meter)
 			if words[0] == stdio {
-				err = s.export(p.meteredOutput(meter, "exporting"), left)
+				err = exportKeys(s, p.meteredOutput(meter, "exporting"), left)
 			} else {
-				err = atomicfile.Write(words[0], func(to io.Writer) error { return s.export(meter.Writer("exporting", to), left) })
+				err = atomicfile.Write(words[0], func(to io.Writer) error { return exportKeys(s, meter.Writer("exporting", to), left) })
 			}
 			if err != nil {
 				return asFailure(err)
@@ -64,15 +64,15 @@ With --stale, a node exports its own state even if there is no majority.`,
 	return cmd
 }
 
-func (l *session) cluster(left *omissions) dump.Cluster {
-	return dump.Cluster{Executor: l.client, Timeout: l.flags.timeout, Omit: left.add}
+func dumpCluster(s *session, left *omissions) dump.Cluster {
+	return dump.Cluster{Executor: s.client, Timeout: s.flags.timeout, Omit: left.add}
 }
 
-// export writes all keys.
-func (l *session) export(to io.Writer, left *omissions) error {
-	err := l.cluster(left).Export(l.ctx, to, time.Duration(l.flags.stale))
+// exportKeys writes all keys.
+func exportKeys(s *session, to io.Writer, left *omissions) error {
+	err := dumpCluster(s, left).Export(s.ctx, to, time.Duration(s.flags.stale))
 	if call, ok := errors.AsType[*dump.CallError](err); ok {
-		return l.outcome(false, call.Err)
+		return s.outcome(false, call.Err)
 	}
 	return err
 }

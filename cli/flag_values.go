@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -17,7 +19,7 @@ import (
 func useNotation(flags *pflag.FlagSet) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		switch f.Value.(type) {
-		case *argumentFlag, *positiveDuration, *lifetime, *byteSize, *afterValue, typedValue, typedList:
+		case ownParser, *positiveDuration, *byteSize, typedValue, typedList:
 			return
 		}
 		switch f.Value.Type() {
@@ -36,6 +38,9 @@ func useNotation(flags *pflag.FlagSet) {
 		}
 	})
 }
+
+// ownParser is a value of a flag that gets its text as it was typed, whatever its Type says.
+type ownParser interface{ ParsesItself() }
 
 // typedValue is a value of pflag that gets each text in the form which pflag parses.
 type typedValue struct {
@@ -158,3 +163,77 @@ func (s *byteSize) Set(text string) error {
 
 // Type implements pflag.Value.
 func (s *byteSize) Type() string { return "uint64" }
+
+// choice is a flag with a fixed set of values.
+type choice struct {
+	value string
+	words []string
+}
+
+// oneOf returns a choice among words with its default.
+func oneOf(value string, words ...string) choice { return choice{value, words} }
+
+// String implements pflag.Value.
+func (c *choice) String() string { return c.value }
+
+// Set implements pflag.Value.
+func (c *choice) Set(word string) error {
+	for _, known := range c.words {
+		if isChoice(word, known) {
+			c.value = known
+			return nil
+		}
+	}
+	return fmt.Errorf("must be one of %s", strings.Join(c.words, ", "))
+}
+
+// isChoice reports whether a text names a choice.
+func isChoice(text, word string) bool { return strings.EqualFold(strings.TrimSpace(text), word) }
+
+// Type implements pflag.Value.
+func (c *choice) Type() string { return strings.Join(c.words, "|") }
+
+// positiveDuration is a duration flag over 0. 0 means that it is not set.
+type positiveDuration time.Duration
+
+// String implements pflag.Value.
+func (s *positiveDuration) String() string {
+	if *s == 0 {
+		return ""
+	}
+	return time.Duration(*s).String()
+}
+
+// Set implements pflag.Value.
+func (s *positiveDuration) Set(text string) error {
+	d, err := parsePositiveDuration(text)
+	*s = positiveDuration(d)
+	return err
+}
+
+// Type implements pflag.Value.
+func (s *positiveDuration) Type() string { return "duration" }
+
+func parsePositiveDuration(text string) (time.Duration, error) {
+	d, err := notation.Duration(text)
+	if err != nil || d <= 0 {
+		return 0, errors.New("must be a positive duration such as 500ms")
+	}
+	return d, nil
+}
+
+// addYieldingFlag adds a flag under its reserved name, and under its own name unless that is taken. It returns the name that the
+// help shows. If bare is not empty, it is the value of the flag without one.
+func addYieldingFlag(cmd *cobra.Command, value pflag.Value, own, bare, usage string) (shown string) {
+	flags := cmd.Flags()
+	for _, name := range []string{own, reservedPrefix + own} {
+		if flags.Lookup(name) != nil {
+			continue
+		}
+		f := flags.VarPF(value, name, "", usage)
+		f.Hidden, f.NoOptDefVal = shown != "", bare
+		f.Annotations = map[string][]string{argumentMark: nil}
+		shown = cmp.Or(shown, name)
+	}
+	return shown
+}

@@ -168,3 +168,11 @@ func (r *clientFlags) askMember(ctx context.Context, m node.Member, method, path
 	body, err = io.ReadAll(io.LimitReader(response.Body, answerBytesMax))
 	return response.StatusCode, body, err
 }
+
+// rank orders members for a backup: the leader is the last one that should have the work.
+func rank(m node.Member) int {
+	if m.Role == node.Leader {
+		return 1
+	}
+	return 0
+}

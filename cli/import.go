@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,11 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/ops/dump"
 	"github.com/quorate/quorate/internal/text/progress"
 )
 
-func (p *program) importCommand() *cobra.Command {
+func importCommand(p *process) *cobra.Command {
 	nodes := p.newClientFlags()
 	var keyPrefix string
 	var leaseTTL positiveDuration
@@ -56,13 +59,13 @@ or connections fail. After an error, all lines can be imported again.`,
 			if typed, ok := p.in.(io.Writer); from != stdio || !ok || !isTerminal(typed) {
 				meter = p.showProgress(cmd)
 			}
-			left := p.newOmissions(nodes, meter)
-			report, err := p.importFrom(s, from, left, dump.Options{
+			left := newOmissions(p, nodes, meter)
+			report, err := importFrom(p, s, from, left, dump.Options{
 				KeyPrefix: keyPrefix, LeaseTTL: time.Duration(leaseTTL),
 				Database: nodes.database, NamesDatabase: cmd.Flags().Changed("db") || cmd.Flags().Changed(reservedPrefix+"db"),
 			})
 			meter.Stop()
-			return p.reportImport(s, report, left, err)
+			return reportImport(p, s, report, left, err)
 		},
 	}
 	nodes.addTo(cmd)
@@ -73,10 +76,10 @@ or connections fail. After an error, all lines can be imported again.`,
 }
 
 // importFrom imports a file or a Redis server.
-func (p *program) importFrom(s *session, from string, left *omissions, options dump.Options) (dump.Report, error) {
+func importFrom(p *process, s *session, from string, left *omissions, options dump.Options) (dump.Report, error) {
 	if dump.IsRedis(from) {
 		options.Progress = func(done, total int64) { left.meter.SetKeys("importing", done, total) }
-		return s.importTarget(left).ImportRedis(s.ctx, from, os.Getenv("REDISCLI_AUTH"), options)
+		return importTarget(s, left).ImportRedis(s.ctx, from, os.Getenv("REDISCLI_AUTH"), options)
 	}
 	file, err := p.openFile(s.ctx, from)
 	if err != nil {
@@ -84,7 +87,7 @@ func (p *program) importFrom(s *session, from string, left *omissions, options d
 	}
 	defer file.Close()
 	options.Piped = !isRegular(file)
-	return s.importTarget(left).Import(s.ctx, left.meter.Reader("importing", file), options)
+	return importTarget(s, left).Import(s.ctx, left.meter.Reader("importing", file), options)
 }
 
 // isRegular reports whether an input is a regular file or an object in S3, and not a pipe.
@@ -98,11 +101,11 @@ func isRegular(input io.Reader) bool {
 }
 
 // reportImport prints the result of an import, or returns its failure.
-func (p *program) reportImport(s *session, report dump.Report, left *omissions, err error) error {
+func reportImport(p *process, s *session, report dump.Report, left *omissions, err error) error {
 	var f *failure
 	switch {
 	case err != nil:
-		f = s.importFailure(report.Stored, err)
+		f = importFailure(s, report.Stored, err)
 		left.addTo(f)
 	case left.count > 0:
 		f = left.failure(fmt.Sprintf("the import is incomplete: %d stored", report.Stored))
@@ -129,10 +132,10 @@ func (p *program) reportImport(s *session, report dump.Report, left *omissions, 
 }
 
 // importFailure returns the failure of an import that has ended early.
-func (l *session) importFailure(stored int, err error) *failure {
+func importFailure(s *session, stored int, err error) *failure {
 	stop, ok := errors.AsType[*dump.StopError](err)
 	switch {
-	case !ok && l.interrupt.Err() != nil:
+	case !ok && s.interrupt.Err() != nil:
 		return failed("interrupted; the %d preceding keys were stored", stored)
 	case !ok && stored == 0:
 		return failed("%v", err)
@@ -150,7 +153,7 @@ func (l *session) importFailure(stored int, err error) *failure {
 	if !ok {
 		return usage("%v; the preceding %s were stored", stop, unit)
 	}
-	f := l.outcome(true, call.Err)
+	f := s.outcome(true, call.Err)
 	if f.exit != exitUnavailable { // then the cause is in what was sent
 		f.Message = stop.Position.String() + ": " + f.Message
 	}
@@ -160,4 +163,23 @@ func (l *session) importFailure(stored int, err error) *failure {
 		f.Message += ", and later ones may be: import all " + unit + " again"
 	}
 	return f
+}
+
+// sizedClient is a client whose service has the size limit of the node.
+type sizedClient struct {
+	quorate.Executor
+	service *quorate.Service
+}
+
+// Service implements quorate.Executor.
+func (c sizedClient) Service() *quorate.Service { return c.service }
+
+// importTarget returns the cluster for an import, which divides its input by the size limit.
+func importTarget(s *session, left *omissions) dump.Cluster {
+	ctx, cancel := context.WithTimeout(s.ctx, s.flags.timeout)
+	defer cancel()
+	limit, _ := s.client.SizeLimit(ctx) // without a node, the import fails and says where to resume
+	target := dumpCluster(s, left)
+	target.Executor = sizedClient{s.client, bridge.WithSizeLimit(s.client.Service(), limit)}
+	return target
 }

@@ -37,7 +37,7 @@ type omission struct {
 	Reason string         `json:"reason"`
 }
 
-func (p *program) newOmissions(nodes *clientFlags, meter *progress.Meter) *omissions {
+func newOmissions(p *process, nodes *clientFlags, meter *progress.Meter) *omissions {
 	return &omissions{log: p.log, meter: meter, asJSON: nodes.output.value == outputJSON}
 }
 

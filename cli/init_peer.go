@@ -1,17 +1,19 @@
 package cli
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
-	"net"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/pki"
 )
@@ -73,25 +75,101 @@ func (in *initFlags) askPeerPort(ctx context.Context, addr string, timeout time.
 	return result, quorate.Errorf(quorate.CodeFailed, "%v", err)
 }
 
-// kindOf returns what an address has turned out to be.
-func (d *dialer) kindOf(addr string) probeKind {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.probes[addr].kind
+// initConnectTimeout bounds one attempt to connect. A machine that is still booting may drop the packets of an early attempt.
+const initConnectTimeout = 5 * time.Second
+
+// initFlags is the flags of init.
+type initFlags struct {
+	*clientFlags
+	options node.InitOptions
+	peer    peerPort
 }
 
-// initAtPeerPort returns the command that founds the cluster of a node without a Redis port.
-func (s *serverFlags) initAtPeerPort() string {
-	addr := cmp.Or(s.config.Advertise, s.config.Peer)
-	if host, port, err := net.SplitHostPort(addr); err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
-		addr = net.JoinHostPort("localhost", port)
+// run repeats init until a node has executed it, a node refuses it permanently, or the time is over. interrupted is true if
+// the outcome of an earlier attempt is unknown.
+func (in *initFlags) run(ctx context.Context) (result node.InitResult, interrupted bool, _ *failure) {
+	end := time.Now().Add(in.timeout)
+	var reason *quorate.Error // of the newest attempt that says more than that the time is over
+	var earlier node.InitResult
+	for {
+		for i, addr := range in.addrs {
+			share := time.Until(end) / time.Duration(len(in.addrs)-i)
+			result, err := in.attempt(ctx, addr, share)
+			// An attempt may found the cluster, and end before there is a leader.
+			result.Founded, result.Restored = result.Founded || earlier.Founded, result.Restored || earlier.Restored
+			if err == nil {
+				return result, interrupted, nil
+			}
+			earlier = result
+			interrupted = interrupted || err.OutcomeUnknown || result.Founded
+			if ctx.Err() != nil {
+				return result, interrupted, initUnfinished(interrupted, "interrupted")
+			}
+			if !isTemporary(err.Code) {
+				return result, interrupted, failed("%s", retry.Reason(err))
+			}
+			if reason == nil || time.Until(end) > 0 {
+				reason = err
+			}
+		}
+		if !pause(ctx, end) {
+			return result, interrupted, initUnfinished(interrupted, retry.Reason(reason))
+		}
 	}
-	command := s.program.typed() + s.program.withOwnNames(" init ") + typedFlag("addr", addr)[1:]
-	switch f := &s.security; {
-	case f.peerCert != "":
-		return command + typedFlag("peer-cert", f.peerCert) + typedFlag("peer-key", f.peerKey) + typedFlag("peer-ca", f.peerCA)
-	case f.secretFile != "":
-		return command + typedFlag("secret-file", f.secretFile)
+}
+
+// initUnfinished returns the failure of an init that has waited in vain.
+func initUnfinished(interrupted bool, reason string) *failure {
+	f := unavailable(interrupted, "%s", reason)
+	f.hint = "It is safe to repeat the command."
+	return f
+}
+
+// attempt sends init to an address once, in the protocol of the port there.
+func (in *initFlags) attempt(ctx context.Context, addr string, timeout time.Duration) (node.InitResult, *quorate.Error) {
+	end := time.Now().Add(timeout)
+	if in.peer.isAt[addr] {
+		return in.askPeerPort(ctx, addr, timeout)
 	}
-	return command
+	result, mayBePeerPort, err := in.askRedisPort(ctx, addr, timeout)
+	if !mayBePeerPort {
+		return result, err
+	}
+	result, peerErr := in.askPeerPort(ctx, addr, min(time.Until(end), peerProbeTimeout))
+	// A peer port that rejects the credentials says more than one that has hung up on the Redis protocol.
+	if in.peer.isAt[addr] || isTemporary(err.Code) && (!isTemporary(peerErr.Code) || in.peer.cert != "") {
+		return result, peerErr
+	}
+	return result, err
+}
+
+// askRedisPort makes one attempt in the Redis protocol. mayBePeerPort is true if something has accepted the connection, and has not
+// answered in that protocol: a peer port hangs up, or shows a certificate that is not for clients.
+func (in *initFlags) askRedisPort(ctx context.Context, addr string, timeout time.Duration) (result node.InitResult, mayBePeerPort bool, _ *quorate.Error) {
+	words := []string{"INIT"}
+	if in.options.Voters != 0 {
+		words = append(words, "VOTERS", strconv.Itoa(in.options.Voters))
+	}
+	one := *in.clientFlags
+	one.addrs = []string{addr}
+	d := newDialer(&one, func() {})
+	timed, cancel := context.WithTimeout(dial.WithConnectTimeout(ctx, min(timeout, initConnectTimeout)), timeout)
+	defer cancel()
+	answer, err := d.ask(timed, addr, in.identifyRESP, changeQuestion(words...)(timeout))
+	if err == nil {
+		if err := json.Unmarshal([]byte(answer.Text()), &result); err != nil {
+			return result, false, quorate.Errorf(quorate.CodeFailed, "read the result of init: %v", err)
+		}
+		return result, false, nil
+	}
+	unknown := mayHaveArrived(err)
+	_, isRefusal := errors.AsType[*refusal](err)
+	kind := d.kindOf(addr)
+	if kind == closedPort {
+		return result, false, quorate.Errorf(quorate.CodeUnavailable, "nothing answers at %s: start the nodes with serve --join, and check --addr", addr)
+	}
+	if f := d.failure(in.program); f != nil && (!isRefusal || f.exit != exitUnavailable) {
+		err = f
+	}
+	return result, !isRefusal && (kind == hungUp || kind == notANode), attemptError(err, unknown)
 }

@@ -3,17 +3,7 @@ package cli
 import (
 	"context"
 	"io"
-	"os/signal"
-	"syscall"
 )
-
-// untilHangup returns a context that also ends at SIGHUP, for a command that has files to remove when its terminal is closed.
-func (p *program) untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
-	if !p.ownsSignals || signal.Ignored(syscall.SIGHUP) { // nohup ignores it
-		return ctx, func() {}
-	}
-	return signal.NotifyContext(ctx, syscall.SIGHUP)
-}
 
 // interruptibly returns the result of a read or a write, or the error of ctx as soon as that ends. No call can cancel a
 // transfer on standard input or output, so it then continues in the background, and keeps its buffer.

@@ -47,7 +47,7 @@ func (p *program) kvCommands() []*cobra.Command {
 	if !p.hasKV {
 		return nil
 	}
-	return []*cobra.Command{p.exportCommand(), p.importCommand(), p.demoCommand()}
+	return allCommands(p.process, p.table, p.commandLine)
 }
 
 // acceptKVForms adds the spellings that only operations of the key-value service have.

@@ -10,26 +10,14 @@ import (
 	"github.com/quorate/quorate/internal/sys/ports"
 )
 
-// portFailure returns the failure for an error about a port, which names its flag; nil for other errors.
-func (s *serverFlags) portFailure(err error) *failure {
-	if e, ok := errors.AsType[*ports.ExposedError](err); ok {
-		if e.Own {
-			return usage("--%s %s is not on loopback, and that port has no login, even with a secret or a password: "+
-				"use 127.0.0.1, or add --insecure if a firewall protects the port", e.Name, e.Addr)
-		}
-		return usage("--%s %s is not on loopback, and other machines could read and destroy all data without a login: "+
-			"run `%s secret > cluster.secret`, and start each node with `--secret-file cluster.secret`; or add --insecure if a firewall protects the ports",
-			e.Name, e.Addr, s.program.name)
-	}
+// listenFailure returns the failure for a port that cannot be opened; nil for other errors. flags names the flags with which
+// a second node can run on this machine.
+func listenFailure(err error, flags string) *failure {
 	e, ok := errors.AsType[*ports.ListenError](err)
 	switch {
 	case !ok:
 		return nil
 	case e.Name == ports.HTTP && nodeAnswers(e.Addr):
-		flags := "--http, --resp, --peer and --data-dir"
-		if s.config.Dir == "" {
-			flags = "--http and --resp" // demo has no other flags
-		}
 		return failed("a node already runs here: it answers at http://%s; stop it, or start another with %s", e.Addr, flags)
 	case e.Name == ports.HTTP:
 		return failed("open the HTTP port: %v; choose another with --http", e.Err)

@@ -107,7 +107,7 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 	case ctx.Err() != nil:
 		return failed("interrupted")
 	case errors.Is(err, lease.ErrHeld), errors.Is(err, context.DeadlineExceeded) && f.wait > 0:
-		return &failure{problem: problem{Message: fmt.Sprintf("the lock %q is held by %s", name, s.describeHolders(name)), Code: lease.ErrHeld.Code}, exit: exitConflict}
+		return &failure{problem: problem{Message: fmt.Sprintf("the lock %q is held by %s", name, describeHolders(s, name)), Code: lease.ErrHeld.Code}, exit: exitConflict}
 	case errors.Is(err, lease.ErrEnded):
 		return unavailable(false, "the session expired while waiting for the lock %q", name)
 	case quorate.CodeOf(err) == quorate.CodeConflict:

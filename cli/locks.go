@@ -35,7 +35,7 @@ To take a lock away from its holder, run: ` + p.name + ` lease.break NAME`,
 				return err
 			}
 			defer s.close()
-			claims, err := s.listClaims(append(words, "")[0])
+			claims, err := listClaims(s, append(words, "")[0])
 			if err != nil {
 				return s.outcome(false, err)
 			}
@@ -46,10 +46,10 @@ To take a lock away from its holder, run: ` + p.name + ` lease.break NAME`,
 	return cmd
 }
 
-func (l *session) listClaims(prefix string) (claims []lease.Claim, err error) {
+func listClaims(s *session, prefix string) (claims []lease.Claim, err error) {
 	for page := (lease.ClaimPage{More: true}); page.More && err == nil; {
-		ctx, cancel := context.WithTimeout(l.ctx, l.flags.timeout)
-		page, err = quorate.Ask(ctx, l.client, lease.Locks{Prefix: prefix, After: page.Next})
+		ctx, cancel := context.WithTimeout(s.ctx, s.flags.timeout)
+		page, err = quorate.Ask(ctx, s.client, lease.Locks{Prefix: prefix, After: page.Next})
 		cancel()
 		claims = append(claims, page.Claims...)
 	}
@@ -81,10 +81,10 @@ func (p *program) printClaims(output string, claims []lease.Claim) error {
 }
 
 // describeHolders names the holders of a lock in a message, as far as they are known.
-func (l *session) describeHolders(name string) string {
-	ctx, cancel := context.WithTimeout(l.ctx, min(l.flags.timeout, time.Second))
+func describeHolders(s *session, name string) string {
+	ctx, cancel := context.WithTimeout(s.ctx, min(s.flags.timeout, time.Second))
 	defer cancel()
-	page, _ := quorate.Ask(ctx, l.client, lease.Locks{Prefix: name}) // after an error it is empty
+	page, _ := quorate.Ask(ctx, s.client, lease.Locks{Prefix: name}) // after an error it is empty
 	holders := slices.DeleteFunc(page.Claims, func(c lease.Claim) bool { return c.Name != name || c.State == lease.StateQueued })
 	if len(holders) == 0 || holders[0].Process == 0 {
 		return "others"

@@ -20,12 +20,12 @@ type logFlags struct {
 }
 
 func logLevels(initial string) choice {
-	return choice{initial, []string{"debug", "info", "warn", "error"}}
+	return oneOf(initial, "debug", "info", "warn", "error")
 }
 
 func (l *logFlags) addTo(cmd *cobra.Command, level string) {
 	l.level = logLevels(level)
-	l.format = choice{"auto", []string{"auto", "text", "json"}}
+	l.format = oneOf("auto", "auto", "text", "json")
 	cmd.Flags().Var(&l.level, "log-level", "minimum level")
 	cmd.Flags().Var(&l.format, "log-format", "log format; auto is text on a terminal, otherwise JSON")
 	pathVar(cmd.Flags(), &l.file, "log-file", "append the log to this file and reopen it on SIGHUP (default: standard error)")

@@ -78,7 +78,7 @@ func (p *program) exchangeLogLevels(ctx context.Context, nodes *clientFlags, mem
 	levels := make(map[string]string)
 	var problems []string
 	for _, m := range members {
-		if current, err := nodes.findAndExchange(ctx, m, level); err != nil {
+		if current, err := findAndExchange(ctx, nodes, m, level); err != nil {
 			problems = append(problems, escape(m.Name)+": "+err.Error())
 		} else {
 			levels[m.Name] = current
@@ -100,12 +100,12 @@ func (p *program) exchangeLogLevels(ctx context.Context, nodes *clientFlags, mem
 }
 
 // findAndExchange is exchangeLogLevel at the address of --http-addr that belongs to the member, if that flag is set.
-func (r *clientFlags) findAndExchange(ctx context.Context, m node.Member, level string) (current string, err error) {
-	if len(r.httpAddrs) == 0 {
-		return r.exchangeLogLevel(ctx, m, level)
+func findAndExchange(ctx context.Context, nodes *clientFlags, m node.Member, level string) (current string, err error) {
+	if len(nodes.httpAddrs) == 0 {
+		return exchangeLogLevel(ctx, nodes, m, level)
 	}
-	for _, m.HTTP = range r.httpAddrs {
-		current, err = r.exchangeLogLevel(ctx, m, level)
+	for _, m.HTTP = range nodes.httpAddrs {
+		current, err = exchangeLogLevel(ctx, nodes, m, level)
 		if _, unsent := errors.AsType[unsentError](err); !unsent {
 			break
 		}
@@ -113,17 +113,17 @@ func (r *clientFlags) findAndExchange(ctx context.Context, m node.Member, level 
 	return current, err
 }
 
-func (r *clientFlags) exchangeLogLevel(ctx context.Context, m node.Member, level string) (string, error) {
+func exchangeLogLevel(ctx context.Context, nodes *clientFlags, m node.Member, level string) (string, error) {
 	if m.HTTP == "" {
 		return "", errors.New("its HTTP address is unknown")
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	ctx, cancel := context.WithTimeout(ctx, nodes.timeout)
 	defer cancel()
 	method, body := http.MethodGet, ""
 	if level != "" {
 		method, body = http.MethodPost, fmt.Sprintf(`{"level":%q}`, level)
 	}
-	code, answer, err := r.askMember(ctx, m, method, "/v1/log/level", body)
+	code, answer, err := nodes.askMember(ctx, m, method, "/v1/log/level", body)
 	switch {
 	case err != nil:
 		return "", err

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
@@ -51,7 +50,7 @@ With --wait, the command waits for these conditions until the timeout:
 			if err := checkConditions(conditions); err != nil {
 				return err
 			}
-			status, err := nodes.wait(cmd.Context(), conditions)
+			status, err := awaitConditions(cmd.Context(), nodes, conditions)
 			if err != nil {
 				return err
 			}
@@ -105,7 +104,7 @@ func (p *program) memberCommand(name, word, done, short, long string) *cobra.Com
 			if err := nodes.check(); err != nil {
 				return err
 			}
-			name, err := nodes.changeMember(cmd.Context(), word, words[0])
+			name, err := changeMember(cmd.Context(), nodes, word, words[0])
 			if err != nil {
 				return err
 			}
@@ -119,26 +118,19 @@ func (p *program) memberCommand(name, word, done, short, long string) *cobra.Com
 	return cmd
 }
 
-const (
-	// pollTimeout bounds one question for the status while a command waits.
-	pollTimeout = 2 * time.Second
-	// pollInterval is the pause between two questions.
-	pollInterval = 100 * time.Millisecond
-)
-
 // changeMember asks for a change until it is made, is refused, or the time is over. It returns the
 // name of the member.
-func (r *clientFlags) changeMember(ctx context.Context, word, member string) (name string, err error) {
-	end := time.Now().Add(r.timeout)
-	m, err := r.awaitMember(ctx, end, member)
+func changeMember(ctx context.Context, nodes *clientFlags, word, member string) (name string, err error) {
+	end := time.Now().Add(nodes.timeout)
+	m, err := awaitMember(ctx, nodes, end, member)
 	if err != nil {
 		return "", err
 	}
-	refused, f := r.change(ctx, end, word, m.ID)
+	refused, f := nodes.change(ctx, end, word, m.ID)
 	if f == nil {
 		// The node that the next command asks may learn of it a moment later.
 		for known := time.Now().Add(min(time.Until(end), time.Second)); ; {
-			_, current, err := r.readStatus(ctx, pollTimeout)
+			_, current, err := nodes.readStatus(ctx, pollTimeout)
 			if err != nil || changed(current, word, m.ID) || !pause(ctx, known) {
 				return m.Name, nil
 			}
@@ -147,7 +139,7 @@ func (r *clientFlags) changeMember(ctx context.Context, word, member string) (na
 	// A status alone proves no removal, because it also shows one that is not committed. A node refuses the id only
 	// once the removal is committed.
 	if refused || word == "MAKE-LEADER" {
-		if _, current, err := r.readStatus(ctx, pollTimeout); err == nil && changed(current, word, m.ID) {
+		if _, current, err := nodes.readStatus(ctx, pollTimeout); err == nil && changed(current, word, m.ID) {
 			return m.Name, nil // by an attempt whose answer was lost
 		}
 	}
@@ -158,9 +150,9 @@ func (r *clientFlags) changeMember(ctx context.Context, word, member string) (na
 }
 
 // awaitMember returns the member with a name, id or peer address. It waits while the status may be incomplete.
-func (r *clientFlags) awaitMember(ctx context.Context, end time.Time, member string) (node.Member, error) {
+func awaitMember(ctx context.Context, nodes *clientFlags, end time.Time, member string) (node.Member, error) {
 	for {
-		_, status, err := r.readStatus(ctx, time.Until(end))
+		_, status, err := nodes.readStatus(ctx, time.Until(end))
 		if err != nil {
 			return node.Member{}, err
 		}
@@ -205,14 +197,6 @@ func changed(status node.Status, word, id string) bool {
 	return status.Leader != "" && !slices.ContainsFunc(status.Members, func(m node.Member) bool { return m.ID == id })
 }
 
-// pause waits before another attempt, and returns false if there is no time for one.
-func pause(ctx context.Context, end time.Time) bool {
-	if time.Until(end) < 2*pollInterval {
-		return false
-	}
-	return backoff.Sleep(ctx, pollInterval)
-}
-
 // isCalled reports whether text is the name, the id or the peer address of a member.
 func isCalled(m node.Member, text string) bool {
 	return text == m.Name || text == m.ID || text == m.Peer
@@ -255,15 +239,15 @@ func checkConditions(conditions []string) error {
 	return nil
 }
 
-// wait returns the status once it meets all conditions.
-func (r *clientFlags) wait(ctx context.Context, conditions []string) (node.Status, error) {
-	end := time.Now().Add(r.timeout)
+// awaitConditions returns the status once it meets all conditions.
+func awaitConditions(ctx context.Context, nodes *clientFlags, conditions []string) (node.Status, error) {
+	end := time.Now().Add(nodes.timeout)
 	for {
-		timeout := r.timeout
+		timeout := nodes.timeout
 		if len(conditions) > 0 {
 			timeout = min(time.Until(end), pollTimeout)
 		}
-		_, status, err := r.readStatus(ctx, timeout)
+		_, status, err := nodes.readStatus(ctx, timeout)
 		if err == nil {
 			lacking := unmet(status, conditions)
 			if lacking == "" {

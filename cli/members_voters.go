@@ -80,12 +80,6 @@ It needs cluster level 5, and is safe to repeat.`,
 	return cmd
 }
 
-// defaultTimeout changes the default of --timeout, after addTo.
-func (r *clientFlags) defaultTimeout(cmd *cobra.Command, timeout time.Duration) {
-	r.timeout = timeout
-	cmd.Flags().Lookup("timeout").DefValue = timeout.String()
-}
-
 // hasSettled reports whether a status shows the end of a change to a number of voters.
 func hasSettled(status node.Status, count int) bool {
 	voters := len(voterNames(status))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -252,10 +251,16 @@ func exitOfNode(err error) int {
 	return exitFailure
 }
 
-// absolute returns the absolute path, or dir if the working directory does not exist.
-func absolute(dir string) string {
-	if path, err := filepath.Abs(dir); err == nil {
-		return path
+// portFailure returns the failure for an error about a port, which names its flag; nil for other errors.
+func (s *serverFlags) portFailure(err error) *failure {
+	if e, ok := errors.AsType[*ports.ExposedError](err); ok {
+		if e.Own {
+			return usage("--%s %s is not on loopback, and that port has no login, even with a secret or a password: "+
+				"use 127.0.0.1, or add --insecure if a firewall protects the port", e.Name, e.Addr)
+		}
+		return usage("--%s %s is not on loopback, and other machines could read and destroy all data without a login: "+
+			"run `%s secret > cluster.secret`, and start each node with `--secret-file cluster.secret`; or add --insecure if a firewall protects the ports",
+			e.Name, e.Addr, s.program.name)
 	}
-	return dir
+	return listenFailure(err, "--http, --resp, --peer and --data-dir")
 }

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,9 +117,9 @@ func callPages(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, del
 		var reply quorate.Reply
 		args, err := given.args()
 		if err == nil {
-			reply, err = s.call(op, args)
+			reply, err = callOperation(s, op, args)
 		} else {
-			reply, err = s.recall(given, err)
+			reply, err = recall(s, given, err)
 		}
 		if err != nil {
 			return err
@@ -134,30 +136,30 @@ func callPages(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, del
 	}
 }
 
-// call calls an operation. Invalid arguments need no node to be refused, unless the user gave an id: the call may
+// callOperation calls an operation. Invalid arguments need no node to be refused, unless the user gave an id: the call may
 // be a retry.
-func (l *session) call(op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
+func callOperation(s *session, op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
 	call := bridge.Wire{Name: op.Name(), Args: args}.Call()
-	if _, err := bridge.Check(l.flags.service, call); bridge.Service(l.flags.service).LeaveSizeToNode(bridge.Call(&call), err) != nil {
+	if _, err := bridge.Check(s.flags.service, call); bridge.Service(s.flags.service).LeaveSizeToNode(bridge.Call(&call), err) != nil {
 		e, ok := errors.AsType[*quorate.Error](err)
 		if !ok {
 			return quorate.Reply{}, usage("%v", err)
 		}
-		if l.flags.id == "" {
+		if s.flags.id == "" {
 			return quorate.Reply{}, callFailure(e, op.Writes())
 		}
 		bridge.Raw(&call).Refusal = e
 	}
-	reply, err := l.run(call, op.Writes())
+	reply, err := s.run(call, op.Writes())
 	if f, ok := errors.AsType[*failure](err); ok && f.Code == quorate.CodeConflict && callreply.ConflictHasValue(op) {
-		f.addCurrentValue(op)
+		addCurrentValue(f, op)
 	}
 	return reply, err
 }
 
 // recall returns the cached reply of a call whose arguments this release cannot read, or else that error.
-func (l *session) recall(given *argumentFlags, unreadable error) (quorate.Reply, error) {
-	if l.flags.id == "" {
+func recall(s *session, given *argumentFlags, unreadable error) (quorate.Reply, error) {
+	if s.flags.id == "" {
 		return quorate.Reply{}, unreadable
 	}
 	var guess [][]byte // strings and integers are the same as text and as arguments
@@ -168,7 +170,7 @@ func (l *session) recall(given *argumentFlags, unreadable error) (quorate.Reply,
 	}
 	call := quorate.Call{Name: given.op.Name()}
 	callargs.RefuseGuessed(&call, guess, quorate.Errorf(quorate.CodeInvalid, "%v", unreadable))
-	reply, err := l.run(call, true)
+	reply, err := s.run(call, true)
 	if retry.NeverApplied(reply) {
 		return reply, unreadable
 	}
@@ -222,4 +224,16 @@ func nameOf(field string) string {
 		before = r
 	}
 	return strings.Trim(name.String(), "-.")
+}
+
+// addCurrentValue completes the conflict of an operation for which callreply.ConflictHasValue is true.
+func addCurrentValue(f *failure, op *quorate.Operation) {
+	if f.Value != nil {
+		f.current = fmt.Sprintf(": it is %.80s", f.Value)
+		return
+	}
+	f.Value = json.RawMessage("null")
+	if op.Name() == "CAS" { // the other messages say that the key does not exist
+		f.current = ": there is nothing"
+	}
 }

@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,22 +21,6 @@ const (
 	outputJSON  = "json"
 	outputRaw   = "raw"
 )
-
-// wantsJSON reports whether errors should be JSON. It looks for the flag itself, because the error
-// may be that the flags are invalid.
-func (p *program) wantsJSON(args []string) bool {
-	asked := os.Getenv(p.variable("output"))
-	for i, arg := range args {
-		for _, name := range []string{"--output", "--" + reservedPrefix + "output", "-o"} {
-			if arg == name && i+1 < len(args) {
-				asked = args[i+1]
-			} else if word, ok := strings.CutPrefix(arg, name); ok {
-				asked = strings.TrimPrefix(word, "=")
-			}
-		}
-	}
-	return isChoice(asked, outputJSON)
-}
 
 // printReply writes the value of a reply. JSON is the whole reply, as over HTTP, and raw is only
 // the bytes of the value. A list or a page is printed as rows.
@@ -143,15 +125,4 @@ func shownOnTerminal(v quorate.Value) string {
 		return string(jsonOf(v))
 	}
 	return shown(v)
-}
-
-// printJSON writes a JSON object on one line and keeps its numbers as they are.
-func printJSON(w io.Writer, object []byte) error {
-	var line bytes.Buffer
-	if err := json.Compact(&line, object); err != nil {
-		return failed("the reply is not valid JSON: %v", err)
-	}
-	line.WriteByte('\n')
-	_, err := line.WriteTo(w)
-	return err
 }

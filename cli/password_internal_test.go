@@ -56,3 +56,15 @@ func TestReadPassword_SameBytesOrRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestReadPassword_AsWindowsWritesIt(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "password")
+	for _, content := range []string{"pä\r\n", "\ufeffpä\r\n", "\xff\xfep\x00\xe4\x00\r\x00\n\x00"} {
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if password, err := readPassword("password-file", file); password != "pä" || err != nil {
+			t.Errorf("%q has the password %q (%v)", content, password, err)
+		}
+	}
+}

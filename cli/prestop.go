@@ -29,8 +29,6 @@ const (
 	// allStoppingMin is how long all voters that answer must be marked as stopping before they no longer wait for the others.
 	// It is three times the lifetime of a mark, so the mark of a hook that was killed expires first.
 	allStoppingMin = 30 * time.Second
-	// hookMark is the annotation of the command prestop.
-	hookMark = "hook"
 )
 
 // nodeGoneError is the error for an address at which no process listens.
@@ -74,16 +72,6 @@ On the node's own machine, --secret-file is sufficient whatever certificate the 
 	}
 	nodes.addTo(cmd)
 	return cmd
-}
-
-// delayHookFailure returns the error of an invalid environment variable: after --timeout if the command is prestop,
-// and otherwise immediately.
-func delayHookFailure(cmd *cobra.Command, err error) error {
-	if _, isHook := cmd.Annotations[hookMark]; isHook {
-		timeout, _ := cmd.Flags().GetDuration("timeout") // the flag exists
-		backoff.Sleep(cmd.Context(), timeout)
-	}
-	return err
 }
 
 // stoppingNode is the node that will stop.

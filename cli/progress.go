@@ -10,7 +10,7 @@ import (
 )
 
 // showProgress returns a meter on standard error. It is nil if that is no terminal, or has errors as JSON.
-func (p *program) showProgress(cmd *cobra.Command) *progress.Meter {
+func (p *process) showProgress(cmd *cobra.Command) *progress.Meter {
 	output := os.Getenv(p.variable("output"))
 	if flag := cmd.Flags().Lookup("output"); flag != nil {
 		output = flag.Value.String()
@@ -23,7 +23,7 @@ func (p *program) showProgress(cmd *cobra.Command) *progress.Meter {
 
 // meteredOutput returns standard output as a step of a meter. If the output is a terminal too, its first byte stops
 // the meter instead, whose line would garble it.
-func (p *program) meteredOutput(meter *progress.Meter, step string) io.Writer {
+func (p *process) meteredOutput(meter *progress.Meter, step string) io.Writer {
 	if isTerminal(p.out) {
 		return afterMeter{meter, p.out}
 	}

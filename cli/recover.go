@@ -60,7 +60,7 @@ Never rehearse on a copy of a directory: its recovery stops the original cluster
 					err = failed("%v", err)
 				}
 			} else {
-				found, err = nodes.recover(cmd.Context(), yes, lost)
+				found, err = askRecovery(cmd.Context(), nodes, yes, lost)
 				again = p.typedAddrs(nodes.addrs...) + p.typedLogin(cmd.Flags()) + typedFlag("lost", lostList(found)...)
 			}
 			if err != nil {
@@ -98,14 +98,6 @@ func isOnCommandLine(flags *pflag.FlagSet, name string) (typed bool) {
 	return typed
 }
 
-// typedAddrs returns --addr as it has to be typed again, with a space before it.
-func (p *program) typedAddrs(addrs ...string) string {
-	if !slices.Equal(addrs, []string{defaultRESP}) {
-		return typedFlag("addr", addrs...)
-	}
-	return ""
-}
-
 // typedLogin returns the other flags on the command line that are needed to reach the nodes, as they have to be typed again.
 func (p *program) typedLogin(flags *pflag.FlagSet) (typed string) {
 	flags.Visit(func(f *pflag.Flag) {
@@ -130,9 +122,9 @@ func lostList(found node.Recovery) (members []string) {
 	return members
 }
 
-// recover asks a node for a recovery. If it is confirmed, it waits until the new cluster has a leader.
-func (r *clientFlags) recover(ctx context.Context, confirmed bool, lost []string) (found node.Recovery, err error) {
-	end, what := time.Now().Add(r.timeout), "PLAN"
+// askRecovery asks a node for a recovery. If it is confirmed, it waits until the new cluster has a leader.
+func askRecovery(ctx context.Context, nodes *clientFlags, confirmed bool, lost []string) (found node.Recovery, err error) {
+	end, what := time.Now().Add(nodes.timeout), "PLAN"
 	if confirmed {
 		what = "YES"
 	}
@@ -140,7 +132,7 @@ func (r *clientFlags) recover(ctx context.Context, confirmed bool, lost []string
 	for _, member := range lost {
 		words = append(words, []byte(member))
 	}
-	answer, unknown, err := r.askEach(ctx, r.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
+	answer, unknown, err := nodes.askEach(ctx, nodes.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
 	if err != nil {
 		f := changeFailure(attemptError(err, unknown && confirmed))
 		if f.mayHaveBeenApplied() {
@@ -152,7 +144,7 @@ func (r *clientFlags) recover(ctx context.Context, confirmed bool, lost []string
 		return found, failed("the answer is not valid: %v", err)
 	}
 	for confirmed {
-		_, status, err := r.readStatus(ctx, max(time.Until(end), pollInterval))
+		_, status, err := nodes.readStatus(ctx, max(time.Until(end), pollInterval))
 		if err == nil && status.Leader != "" && status.Cluster != found.Cluster {
 			return found, nil
 		}

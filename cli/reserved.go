@@ -7,9 +7,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// reservedPrefix begins a name under which a built-in command is always reachable.
-const reservedPrefix = "quorate-"
-
 // addYielding adds the built-in commands that yield to an operation of the same name, so these are added last. A new
 // built-in command belongs here: otherwise it would take the name from the operation of an existing service.
 func (p *program) addYielding(root *cobra.Command) {

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -93,4 +95,65 @@ func (p *program) restoreFrom(ctx context.Context, from string, until moment) (o
 		}
 		return state, err
 	}, name
+}
+
+// refuseMomentVariables fails if a restore is about to ignore the moment in a variable that is named after a setting of serve. The
+// new cluster would begin with the very damage that the restore is meant to undo. prefix begins the flags of the command.
+func (p *program) refuseMomentVariables(until moment, prefix string) error {
+	for name, isGiven := range map[string]bool{"until": until.String() != "", "history": until.History != ""} {
+		if variable := p.variable("restore-" + name); !isGiven && os.Getenv(variable) != "" {
+			return usage("%s does not choose the moment of a restore: unset it, and use --%s%s instead", variable, prefix, name)
+		}
+	}
+	return nil
+}
+
+// openRestore opens what a cluster is restored from: a backup, or the newest one in a location with regular
+// backups and the log after it, in both cases as of before a moment.
+func (p *program) openRestore(ctx context.Context, from string, until moment) (io.ReadCloser, error) {
+	if !holdsBackups(from) {
+		if until != (moment{}) {
+			return nil, cmp.Or(checkScheme(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a point-in-time restore needs", from))
+		}
+		return p.openFile(ctx, from)
+	}
+	state, err := p.openPoint(ctx, from, until)
+	// A key that may only read one object cannot list.
+	noPrefix := errors.Is(err, backup.ErrNoBackups) || errors.Is(err, fs.ErrPermission)
+	if !noPrefix || until != (moment{}) || !namesObject(from) {
+		return state, err
+	}
+	object, objectErr := openObject(ctx, from)
+	switch {
+	case errors.Is(objectErr, fs.ErrNotExist):
+		return nil, err
+	case objectErr != nil:
+		return nil, fmt.Errorf("%w; as a single backup: %v", err, objectErr)
+	case object.Size() == 0: // some servers and tools show a folder so
+		return nil, errors.Join(err, object.Close())
+	}
+	return object, nil
+}
+
+// openPoint opens the state before a moment in a location with regular backups.
+func (p *program) openPoint(ctx context.Context, location string, until moment) (io.ReadCloser, error) {
+	store, err := openStore(location)
+	if err != nil {
+		return nil, err
+	}
+	state, err := backup.OpenAt(ctx, store, p.service.Name(), backup.Point(until))
+	if err != nil {
+		return nil, err
+	}
+	return state, nil
+}
+
+// holdsBackups reports whether a location is one with regular backups, and not a backup. In S3, it may turn out to be
+// a backup all the same.
+func holdsBackups(location string) bool {
+	if strings.HasPrefix(location, s3Scheme) {
+		return !strings.HasSuffix(location, ".qbk")
+	}
+	info, err := os.Stat(location)
+	return err == nil && info.IsDir()
 }

@@ -4,9 +4,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
 	"github.com/quorate/quorate/internal/text/shellword"
 )
 
@@ -51,27 +48,10 @@ func sameID(id string) string {
 	return "the same --id"
 }
 
-// acceptEscapes adds the flag --escaped, with which a suggested command can pass any text in any shell.
-func (g *argumentFlags) acceptEscapes() {
-	own := pflag.NewFlagSet("", pflag.ContinueOnError)
-	own.BoolVar(&g.escaped, "escaped", false, "")
-	addYieldingFlag(g.cmd, own.Lookup("escaped").Value, "escaped", "true", "in the arguments, +XX is the byte with this hexadecimal code, and - is a dash")
-	run := g.cmd.RunE
-	g.cmd.RunE = func(cmd *cobra.Command, words []string) (err error) {
-		if !g.escaped {
-			return run(cmd, words)
-		}
-		lists := [][]string{words}
-		for _, f := range g.flags {
-			lists = append(lists, f.texts)
-		}
-		for _, list := range lists {
-			for i := range list {
-				if list[i], err = shellword.Unescape(list[i]); err != nil {
-					return usage("%v", err)
-				}
-			}
-		}
-		return run(cmd, words)
+// absolute returns the absolute path, or dir if the working directory does not exist.
+func absolute(dir string) string {
+	if path, err := filepath.Abs(dir); err == nil {
+		return path
 	}
+	return dir
 }

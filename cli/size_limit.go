@@ -1,15 +1,12 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"strconv"
 
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/ops/dump"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
@@ -38,22 +35,3 @@ func (l *sizeLimit) Set(text string) error {
 
 // Type implements pflag.Value.
 func (l *sizeLimit) Type() string { return "size" }
-
-// sizedClient is a client whose service has the size limit of the node.
-type sizedClient struct {
-	quorate.Executor
-	service *quorate.Service
-}
-
-// Service implements quorate.Executor.
-func (c sizedClient) Service() *quorate.Service { return c.service }
-
-// importTarget returns the cluster for an import, which divides its input by the size limit.
-func (l *session) importTarget(left *omissions) dump.Cluster {
-	ctx, cancel := context.WithTimeout(l.ctx, l.flags.timeout)
-	defer cancel()
-	limit, _ := l.client.SizeLimit(ctx) // without a node, the import fails and says where to resume
-	target := l.cluster(left)
-	target.Executor = sizedClient{l.client, bridge.WithSizeLimit(l.client.Service(), limit)}
-	return target
-}

@@ -1,10 +1,9 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/internal/ops/monitor"
-	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )
 
@@ -62,21 +60,6 @@ A leader election alone does not cause it.`,
 	}
 	nodes.addTo(cmd)
 	return cmd
-}
-
-// readStatus returns the status of the first node that answers.
-func (r *clientFlags) readStatus(ctx context.Context, timeout time.Duration) (answer []byte, status node.Status, err error) {
-	answer, err = r.ask(ctx, timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", []byte("STATUS")) })
-	if err != nil {
-		if f, ok := errors.AsType[*failure](err); ok {
-			return nil, status, f
-		}
-		return nil, status, unavailable(false, "%v", err)
-	}
-	if err := json.Unmarshal(answer, &status); err != nil {
-		return nil, status, failed("the reply is not a valid status: %v", err)
-	}
-	return answer, status, nil
 }
 
 // majorityPause is how long status waits before it reports that there is no majority.
@@ -196,4 +179,15 @@ func yes(b bool) string {
 		return "yes"
 	}
 	return "no"
+}
+
+// printJSON writes a JSON object on one line and keeps its numbers as they are.
+func printJSON(w io.Writer, object []byte) error {
+	var line bytes.Buffer
+	if err := json.Compact(&line, object); err != nil {
+		return failed("the reply is not valid JSON: %v", err)
+	}
+	line.WriteByte('\n')
+	_, err := line.WriteTo(w)
+	return err
 }

@@ -32,22 +32,22 @@ func troubledScreen(text string) *topScreen {
 }
 
 func TestTopScreen_NoAnswer_HasNoOldFigures(t *testing.T) {
-	screen := troubledScreen("x")
-	screen.view.Samples = []monitor.Sample{{Writes: 299}}
-	screen.view = screen.view.Unanswered(errors.New("nothing answers"))
-	if text := screen.text(screenSize{}); strings.Contains(text, "299") || strings.Contains(text, "held") || strings.Contains(text, "warning") || !strings.Contains(text, "n1 leads") {
+	top := troubledScreen("x")
+	top.view.Samples = []monitor.Sample{{Writes: 299}}
+	top.view = top.view.Unanswered(errors.New("nothing answers"))
+	if text := top.text(screenSize{}); strings.Contains(text, "299") || strings.Contains(text, "held") || strings.Contains(text, "warning") || !strings.Contains(text, "n1 leads") {
 		t.Errorf("the screen is\n%s", text)
 	}
 }
 
 func TestStatusAndTop_ListJobs(t *testing.T) {
-	screen := troubledScreen("cannot reap")
+	top := troubledScreen("cannot reap")
 	var status strings.Builder
-	if err := screen.program.printStatus(&status, screen.view.Status, ""); err != nil {
+	if err := top.program.printStatus(&status, top.view.Status, ""); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"job      index city (filling, 7 done)\n", "job trigger reaper has been failing since 1970-01-01T00:01:00Z\n  error  cannot reap\n"} {
-		if both := status.String() + screen.text(screenSize{}); strings.Count(both, want) != 2 {
+		if both := status.String() + top.text(screenSize{}); strings.Count(both, want) != 2 {
 			t.Errorf("not both have %q:\n%s", want, both)
 		}
 	}
@@ -74,9 +74,9 @@ func TestTopScreen_ManyObservers_HideNothingElse(t *testing.T) {
 	for i := range 32 {
 		status.Members = append(status.Members, node.Member{Name: fmt.Sprint("app", i), NeverVote: true, Reached: true})
 	}
-	screen := troubledScreen("x")
-	screen.view = new(monitor.Monitor).Observe(time.Now(), status)
-	text := screen.text(screenSize{80, 24})
+	top := troubledScreen("x")
+	top.view = new(monitor.Monitor).Observe(time.Now(), status)
+	text := top.text(screenSize{80, 24})
 	for _, want := range []string{"n1     leader", "app0   observer", "backups", "p99"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the screen lacks %q:\n%s", want, text)
@@ -97,10 +97,10 @@ func awkwardText(random *rand.Rand) (text string) {
 func TestTopScreen_FitsAnyTerminal(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 10 {
-		screen := troubledScreen(awkwardText(random) + "\nFAKE")
+		top := troubledScreen(awkwardText(random) + "\nFAKE")
 		for range 30 {
 			size := screenSize{2 + random.IntN(120), 1 + random.IntN(50)}
-			text, row, column := screen.text(size), 1, 0
+			text, row, column := top.text(size), 1, 0
 			for _, char := range text {
 				width := 1 + strings.Count(string(char), "界")
 				switch {

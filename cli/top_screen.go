@@ -66,19 +66,19 @@ func (t *topScreen) print(out io.Writer, format string, clears bool) error {
 }
 
 func (t *topScreen) printJSON(out io.Writer) error {
-	screen := struct {
+	shown := struct {
 		monitor.View
 		Locks json.RawMessage `json:"locks,omitempty"`
 	}{View: t.view}
-	screen.Samples = screen.Samples[max(0, len(screen.Samples)-topSamples):]
+	shown.Samples = shown.Samples[max(0, len(shown.Samples)-topSamples):]
 	if t.locks.summary != nil {
 		locks, err := values.Of(*t.locks.summary)
 		if err != nil {
 			return err
 		}
-		screen.Locks = jsonOf(locks)
+		shown.Locks = jsonOf(locks)
 	}
-	return json.NewEncoder(out).Encode(screen)
+	return json.NewEncoder(out).Encode(shown)
 }
 
 func (t *topScreen) text(size screenSize) string {

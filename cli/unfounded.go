@@ -2,8 +2,11 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"time"
 
+	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/node"
 )
 
@@ -28,4 +31,19 @@ func (r *clientFlags) askUnfounded(ctx context.Context) *failure {
 		return nil // the command's own failure stands
 	}
 	return unfounded(status)
+}
+
+// readStatus returns the status of the first node that answers.
+func (r *clientFlags) readStatus(ctx context.Context, timeout time.Duration) (answer []byte, status node.Status, err error) {
+	answer, err = r.ask(ctx, timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", []byte("STATUS")) })
+	if err != nil {
+		if f, ok := errors.AsType[*failure](err); ok {
+			return nil, status, f
+		}
+		return nil, status, unavailable(false, "%v", err)
+	}
+	if err := json.Unmarshal(answer, &status); err != nil {
+		return nil, status, failed("the reply is not a valid status: %v", err)
+	}
+	return answer, status, nil
 }

@@ -34,7 +34,9 @@ levels, so you can roll back to it even after finish.`,
 	}
 	cmd.AddCommand(
 		p.upgradeSubcommand("status", "Show the level of the cluster, and the level that each member supports", "",
-			func(ctx context.Context, nodes *clientFlags) (node.Status, error) { return nodes.wait(ctx, nil) }),
+			func(ctx context.Context, nodes *clientFlags) (node.Status, error) {
+				return awaitConditions(ctx, nodes, nil)
+			}),
 		p.upgradeSubcommand("finish", "Raise the cluster to the highest level that its members support", `
 
 Every member, including learners, must run the new release and be reachable. Afterwards,

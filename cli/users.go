@@ -28,7 +28,7 @@ func (p *program) usersCommand() *cobra.Command {
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			lines, err := nodes.acl(cmd.Context(), "LIST")
+			lines, err := askACL(cmd.Context(), nodes, "LIST")
 			if err != nil {
 				return err
 			}
@@ -88,7 +88,7 @@ has no rights. Quote the rules, and put -- before them if they begin with a minu
 			if generate {
 				rules = append(rules, ">"+generated)
 			}
-			_, err := nodes.acl(cmd.Context(), append([]string{"SETUSER", words[0]}, rules...)...)
+			_, err := askACL(cmd.Context(), nodes, append([]string{"SETUSER", words[0]}, rules...)...)
 			// After a lost answer the password may be in force too.
 			if generate && (err == nil || asFailure(err).(*failure).Outcome == retry.Outcome(true)) {
 				return cmp.Or(printSecret(p.out, generated), err)
@@ -115,7 +115,7 @@ func (p *program) deleteUserCommand() *cobra.Command {
 			if len(words) > 1 {
 				return unexpected(cmd, words[1])
 			}
-			deleted, err := nodes.acl(cmd.Context(), "DELUSER", words[0])
+			deleted, err := askACL(cmd.Context(), nodes, "DELUSER", words[0])
 			if err == nil && deleted.Int() == 0 {
 				return callFailure(quorate.Errorf(quorate.CodeNotFound, "there is no user %q", words[0]), false)
 			}
@@ -134,7 +134,7 @@ func (p *program) auditCommand() *cobra.Command {
 		GroupID: groupClient,
 		Args:    noWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			events, err := nodes.acl(cmd.Context(), "AUDIT")
+			events, err := askACL(cmd.Context(), nodes, "AUDIT")
 			if err != nil {
 				return err
 			}
@@ -171,16 +171,16 @@ func printRows(w io.Writer, output string, rows []map[string]string, columns ...
 	return printed(table.Flush())
 }
 
-// acl sends the command ACL.
-func (r *clientFlags) acl(ctx context.Context, words ...string) (resp.Value, error) {
-	if err := r.check(); err != nil {
+// askACL sends the command ACL.
+func askACL(ctx context.Context, nodes *clientFlags, words ...string) (resp.Value, error) {
+	if err := nodes.check(); err != nil {
 		return resp.Value{}, err
 	}
 	var args [][]byte
 	for _, word := range words {
 		args = append(args, []byte(word))
 	}
-	answer, err := r.askValue(ctx, r.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "ACL", args...) })
+	answer, err := nodes.askValue(ctx, nodes.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "ACL", args...) })
 	if _, explained := errors.AsType[*failure](err); explained || err == nil {
 		return answer, err
 	}
@@ -189,7 +189,7 @@ func (r *clientFlags) acl(ctx context.Context, words ...string) (resp.Value, err
 			return answer, failed("%s", reason)
 		}
 	}
-	if f := r.askUnfounded(ctx); f != nil {
+	if f := nodes.askUnfounded(ctx); f != nil {
 		err = f // the node has waited for a cluster
 	}
 	return answer, unavailable(true, "%v", err) // any of the nodes that were asked may have done it

@@ -44,7 +44,7 @@ or that a member has not taken part.`,
 			if choose := cmd.Flag("choose"); choose.Changed {
 				return p.chooseCopy(cmd.Context(), nodes, choose.Value.String())
 			}
-			answer, err := nodes.postIntegrity(cmd.Context(), "verify", "", "verification")
+			answer, err := postIntegrity(cmd.Context(), nodes, "verify", "", "verification")
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ func (p *program) chooseCopy(ctx context.Context, nodes *clientFlags, member str
 		return usage("--choose needs the name or id of a member")
 	}
 	body, _ := json.Marshal(map[string]string{"member": member}) // strings always have JSON
-	answer, err := nodes.postIntegrity(ctx, "choose", string(body), "choice")
+	answer, err := postIntegrity(ctx, nodes, "choose", string(body), "choice")
 	if err != nil {
 		return err
 	}
@@ -86,15 +86,15 @@ func (p *program) chooseCopy(ctx context.Context, nodes *clientFlags, member str
 }
 
 // postIntegrity sends a request to one member after another, and returns the first result. Errors call it by a noun.
-func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun string) ([]byte, error) {
-	members, err := r.awaitHTTPMembers(ctx)
+func postIntegrity(ctx context.Context, nodes *clientFlags, route, body, noun string) ([]byte, error) {
+	members, err := nodes.awaitHTTPMembers(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var last *failure
 	var lacking []string
 	for _, m := range members {
-		code, answer, err := r.askMember(ctx, m, http.MethodPost, "/v1/integrity/"+route, body)
+		code, answer, err := nodes.askMember(ctx, m, http.MethodPost, "/v1/integrity/"+route, body)
 		switch {
 		case ctx.Err() != nil:
 			return nil, failed("interrupted")
@@ -115,7 +115,7 @@ func (r *clientFlags) postIntegrity(ctx context.Context, route, body, noun strin
 		slices.Sort(lacking)
 		return nil, failed("the HTTP API of %s does not serve a %s", strings.Join(lacking, ", "), noun)
 	}
-	if len(r.httpAddrs) > 0 {
+	if len(nodes.httpAddrs) > 0 {
 		last.Message += "; give --http-addr the address of a member that can serve"
 	}
 	return nil, last

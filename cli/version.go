@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -32,9 +31,6 @@ func (p *program) versionCommand() *cobra.Command {
 func (p *program) build() string {
 	return fmt.Sprintf("%s %s %s/%s", p.version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
-
-// version returns the version of the program, or unknown.
-func (p *program) version() string { return cmp.Or(p.service.ProgramVersion(), "unknown") }
 
 // commit returns the commit of the program, or unknown.
 func commit() string {

@@ -69,7 +69,7 @@ Tables: ` + strings.Join(tables, ", "),
 	flags.BoolVar(&watch.Follow, "follow", true, "wait for changes; if false, exit once caught up")
 	nodes.addTo(cmd)
 	nodes.databaseFlag(cmd, "database of the keys, from 0 to 15")
-	nodes.output = choice{outputTable, []string{outputTable, outputJSON}}
+	nodes.output = oneOf(outputTable, outputTable, outputJSON)
 	flags.Lookup("output").Usage = "output format"
 	flags.Lookup("timeout").Usage = "time limit for the initial connection to the cluster"
 	return cmd
@@ -96,6 +96,9 @@ func (a *afterValue) Set(text string) error {
 	*a = afterValue(after)
 	return nil
 }
+
+// ParsesItself keeps package notation from reading the text first.
+func (*afterValue) ParsesItself() {}
 
 // printWatch prints changes until the user interrupts it. It tries for the whole timeout to begin, and from then
 // on outlasts any outage.
