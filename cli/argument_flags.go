@@ -15,6 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/text/notation"
@@ -71,7 +74,7 @@ func newArgumentFlags(cmd *cobra.Command, op *quorate.Operation, in io.Reader) *
 			f.name, f.alias = plain, f.name
 		}
 		made := cmd.Flags().VarPF(f, f.name, "", f.usage())
-		made.Annotations = map[string][]string{argumentMark: nil}
+		made.Annotations = map[string][]string{settings.ArgumentMark: nil}
 		if argument.Type.Kind() == reflect.Bool && !argument.List {
 			made.NoOptDefVal = "true"
 		}
@@ -188,7 +191,7 @@ func (f *argumentFlag) usage() string {
 // shownDefault returns the default unless it is empty, which goes without saying.
 func (f *argumentFlag) shownDefault() string {
 	v := f.argument.Default
-	text := content(v)
+	text := screen.Content(v)
 	switch text {
 	case "", "0", "0s", "false":
 		return "(optional)"
@@ -271,7 +274,7 @@ func (g *argumentFlags) setWords(words []string) error {
 	case len(words) > 0 && g.cursor != nil:
 		return misplacedCursor(g, words[0])
 	case len(words) > 0:
-		return unexpected(g.cmd, words[0])
+		return settings.Unexpected(g.cmd, words[0])
 	}
 	return g.readArgument()
 }
@@ -279,14 +282,14 @@ func (g *argumentFlags) setWords(words []string) error {
 // setObject is setWords for a transaction. Its word is a JSON document and no value, so - is the name of standard input.
 func (g *argumentFlags) setObject(words []string) (err error) {
 	if g.stdin.isSet {
-		words = append([]string{stdio}, words...)
+		words = append([]string{settings.Stdio}, words...)
 	}
 	switch {
 	case len(words) == 0:
-		return missing(g.cmd, "JSON")
+		return settings.Missing(g.cmd, "JSON")
 	case len(words) > 1:
-		return unexpected(g.cmd, words[1])
-	case words[0] == stdio:
+		return settings.Unexpected(g.cmd, words[1])
+	case words[0] == settings.Stdio:
 		g.object, err = g.readText()
 	default:
 		g.object = words[0]
@@ -315,8 +318,8 @@ func (g *argumentFlags) args() (args [][]byte, err error) {
 }
 
 // invalidArguments returns the failure of arguments that an operation does not accept.
-func invalidArguments(err error) *failure {
-	f := usage("%v", err)
+func invalidArguments(err error) *failure.Error {
+	f := failure.Usage("%v", err)
 	if e, ok := errors.AsType[*quorate.Error](err); ok {
 		f.Field = e.Field
 	}
@@ -331,7 +334,7 @@ func (g *argumentFlags) text() (text [][]byte, err error) {
 		case f.argument.Optional:
 			text = append(text, nil)
 		default:
-			failure := missing(g.cmd, f.word())
+			failure := settings.Missing(g.cmd, f.word())
 			failure.Field = f.argument.Name
 			return nil, failure
 		}
@@ -379,8 +382,8 @@ func (f *argumentFlag) inUnits(text string) (string, error) {
 }
 
 // misfit returns the failure of a command line with one invalid argument.
-func misfit(field, format string, args ...any) *failure {
-	f := usage("%s", fmt.Sprintf(format, args...))
+func misfit(field, format string, args ...any) *failure.Error {
+	f := failure.Usage("%s", fmt.Sprintf(format, args...))
 	f.Field = field
 	return f
 }
@@ -389,7 +392,7 @@ func misfit(field, format string, args ...any) *failure {
 func (g *argumentFlags) acceptEscapes() {
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	own.BoolVar(&g.escaped, "escaped", false, "")
-	addYieldingFlag(g.cmd, own.Lookup("escaped").Value, "escaped", "true", "in the arguments, +XX is the byte with this hexadecimal code, and - is a dash")
+	settings.AddYieldingFlag(g.cmd, own.Lookup("escaped").Value, "escaped", "true", "in the arguments, +XX is the byte with this hexadecimal code, and - is a dash")
 	run := g.cmd.RunE
 	g.cmd.RunE = func(cmd *cobra.Command, words []string) (err error) {
 		if !g.escaped {
@@ -402,7 +405,7 @@ func (g *argumentFlags) acceptEscapes() {
 		for _, list := range lists {
 			for i := range list {
 				if list[i], err = shellword.Unescape(list[i]); err != nil {
-					return usage("%v", err)
+					return failure.Usage("%v", err)
 				}
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -36,9 +38,9 @@ func (g *argumentFlags) acceptInput() {
 	g.stdin = inputFlag{given: g, argument: g.usualInput()}
 	switch {
 	case g.isTransaction():
-		g.stdin.name = addYieldingFlag(g.cmd, &g.stdin, "stdin", "true", "read JSON from standard input")
+		g.stdin.name = settings.AddYieldingFlag(g.cmd, &g.stdin, "stdin", "true", "read JSON from standard input")
 	case g.stdin.argument != nil:
-		g.stdin.name = addYieldingFlag(g.cmd, &g.stdin, "stdin", g.stdin.argument.name, "read this argument, or the last element of this list, from standard input")
+		g.stdin.name = settings.AddYieldingFlag(g.cmd, &g.stdin, "stdin", g.stdin.argument.name, "read this argument, or the last element of this list, from standard input")
 	}
 }
 
@@ -97,7 +99,7 @@ func (f *argumentFlag) holdsValue() bool {
 
 // refuseDash fails if a - among the words of an argument could mean standard input as well as itself.
 func (g *argumentFlags) refuseDash(f *argumentFlag) error {
-	if g.escaped || !f.holdsValue() || !slices.Contains(f.texts, stdio) || f.isSyntax != nil && f.isSyntax(f.texts) {
+	if g.escaped || !f.holdsValue() || !slices.Contains(f.texts, settings.Stdio) || f.isSyntax != nil && f.isSyntax(f.texts) {
 		return nil
 	}
 	input, literal := "--"+g.stdin.name, "write --"+f.name+"=-"
@@ -153,7 +155,7 @@ func (g *argumentFlags) readText() (string, error) {
 		return "", err
 	}
 	if content, err = textfile.Decode(content); err != nil {
-		return "", usage("%v", err)
+		return "", failure.Usage("%v", err)
 	}
 	return string(content), nil
 }
@@ -163,9 +165,9 @@ func readLimited(in io.Reader, name string, limit int) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(in, int64(limit)+1))
 	switch {
 	case err != nil:
-		return nil, failed("read %s: %v", name, err)
+		return nil, failure.New("read %s: %v", name, err)
 	case len(text) > limit:
-		return nil, usage("%s has more than %d bytes, the limit of one call", name, limit)
+		return nil, failure.Usage("%s has more than %d bytes, the limit of one call", name, limit)
 	}
 	return text, nil
 }

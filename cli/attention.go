@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/node"
 )
 
@@ -12,12 +13,12 @@ import (
 func (p *program) printAttention(w io.Writer, s node.Status, access string) error {
 	var text strings.Builder
 	for _, c := range s.Attention {
-		fmt.Fprintf(&text, "\n%-8s %s\n", escape(string(c.Severity)), escape(c.Cause))
+		fmt.Fprintf(&text, "\n%-8s %s\n", screen.Escape(string(c.Severity)), screen.Escape(c.Cause))
 		if c.Detail != "" {
-			fmt.Fprintf(&text, "  error  %s\n", escape(c.Detail))
+			fmt.Fprintf(&text, "  error  %s\n", screen.Escape(c.Detail))
 		}
-		fmt.Fprintf(&text, "  next   %s\n", escape(p.withOwnCommands(c.Next, access)))
-		fmt.Fprintf(&text, "  see    %s\n", escape(c.Manual))
+		fmt.Fprintf(&text, "  next   %s\n", screen.Escape(p.withOwnCommands(c.Next, access)))
+		fmt.Fprintf(&text, "  see    %s\n", screen.Escape(c.Manual))
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
@@ -29,7 +30,7 @@ func (p *program) withOwnCommands(next, access string) string {
 	parts := strings.Split(next, "`")
 	for i, part := range parts {
 		if words, ok := strings.CutPrefix(part, "quorate "); ok && i%2 == 1 {
-			parts[i] = p.typed() + strings.TrimSuffix(p.withOwnNames(" "+words+" "), " ") + access
+			parts[i] = p.Typed() + strings.TrimSuffix(p.withOwnNames(" "+words+" "), " ") + access
 		}
 	}
 	return strings.Join(parts, "`")

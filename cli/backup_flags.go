@@ -13,6 +13,9 @@ import (
 
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/backup/s3"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/text/notation"
 )
 
@@ -28,7 +31,7 @@ type backupFlags struct {
 func (f *backupFlags) addTo(cmd *cobra.Command) {
 	f.keep = 7 * day
 	flags := cmd.Flags()
-	pathVar(flags, &f.to, "backup-to", "directory or s3://BUCKET/PREFIX for regular backups")
+	settings.PathVar(flags, &f.to, "backup-to", "directory or s3://BUCKET/PREFIX for regular backups")
 	flags.DurationVar(&f.every, "backup-every", time.Hour, "interval between regular backups")
 	flags.Var(&f.keep, "backup-keep", "retention period for point-in-time restore")
 	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this cluster takes over --backup-to")
@@ -38,22 +41,22 @@ func (f *backupFlags) addTo(cmd *cobra.Command) {
 
 // schedule returns the schedule that the flags describe. Without --backup-to, it has no Store.
 func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
-	if f.bucket != (s3.Config{}) && !strings.HasPrefix(f.to, s3Scheme) {
-		return backup.Schedule{}, usage("--backup-sse and --backup-sse-kms-key-id need --backup-to s3://BUCKET/PREFIX: only S3 encrypts backups")
+	if f.bucket != (s3.Config{}) && !strings.HasPrefix(f.to, process.S3Scheme) {
+		return backup.Schedule{}, failure.Usage("--backup-sse and --backup-sse-kms-key-id need --backup-to s3://BUCKET/PREFIX: only S3 encrypts backups")
 	}
 	if f.to == "" {
 		return backup.Schedule{}, nil
 	}
 	if f.every < time.Second {
-		return backup.Schedule{}, usage("--backup-every is %v: must be at least 1s", f.every)
+		return backup.Schedule{}, failure.Usage("--backup-every is %v: must be at least 1s", f.every)
 	}
-	store, err := openStoreWith(f.to, f.bucket)
+	store, err := process.OpenStoreWith(f.to, f.bucket)
 	if err != nil {
-		return backup.Schedule{}, usage("--backup-to: %v", err)
+		return backup.Schedule{}, failure.Usage("--backup-to: %v", err)
 	}
 	schedule := backup.Schedule{Store: store, Every: f.every, Keep: cmp.Or(time.Duration(f.keep), time.Nanosecond), Replaces: f.replaces, Log: log}
 	if _, err := backup.NewScheduler(schedule); err != nil {
-		return backup.Schedule{}, usage("--backup-replaces: %v", err)
+		return backup.Schedule{}, failure.Usage("--backup-replaces: %v", err)
 	}
 	return schedule, nil
 }

@@ -10,10 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 func (p *program) backupListCommand() *cobra.Command {
-	output := oneOf(outputTable, outputTable, outputJSON)
+	output := settings.OneOf(screen.Table, screen.Table, screen.JSON)
 	cmd := &cobra.Command{
 		Use:   "list LOCATION",
 		Short: "List the histories of regular backups and what can be restored",
@@ -24,27 +28,27 @@ accepts any time or log entry within a window; the log has a gap between two win
 A history is current, replaced by a later history, waiting for its first backup, or refused
 because it ran concurrently with the current history. Exit code 1 means that some files
 cannot be read.`,
-		Example: "  " + p.name + " backup list s3://backups/" + p.dirName(),
+		Example: "  " + p.Name + " backup list s3://backups/" + p.dirName(),
 		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			store, err := openStore(words[0])
+			store, err := process.OpenStore(words[0])
 			if err != nil {
-				return failed("%v", err)
+				return failure.New("%v", err)
 			}
-			histories, readErr := backup.Histories(cmd.Context(), store, p.service.Name())
+			histories, readErr := backup.Histories(cmd.Context(), store, p.Service.Name())
 			switch {
 			case len(histories) == 0 && readErr == nil:
-				return failed("%s: %v of the service %q", store, backup.ErrNoBackups, p.service.Name())
+				return failure.New("%s: %v of the service %q", store, backup.ErrNoBackups, p.Service.Name())
 			case len(histories) == 0:
-			case output.value == outputJSON:
-				err = json.NewEncoder(p.out).Encode(histories)
+			case output.Value == screen.JSON:
+				err = json.NewEncoder(p.Out).Encode(histories)
 			default:
-				_, err = io.WriteString(p.out, describeHistories(histories))
+				_, err = io.WriteString(p.Out, describeHistories(histories))
 			}
 			if readErr != nil {
-				return failed("%v", readErr)
+				return failure.New("%v", readErr)
 			}
-			return printed(err)
+			return failure.OfOutput(err)
 		},
 	}
 	cmd.Flags().VarP(&output, "output", "o", "output format")
@@ -57,7 +61,7 @@ func (p *program) printWarning(state io.ReadCloser) io.ReadCloser {
 	if !ok || r.Warning() == "" {
 		return state
 	}
-	fmt.Fprintf(p.log, "warning: %s\n", r.Warning())
+	fmt.Fprintf(p.Log, "warning: %s\n", r.Warning())
 	return warnedReader{r}
 }
 

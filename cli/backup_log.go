@@ -13,6 +13,9 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
@@ -35,36 +38,36 @@ Pass the number or the time to restore --until to restore the state before that 
 
 The keys follow "set", "delete" or "expire". Here "expire" means that the row was given a
 TTL, as by the command expire. A row whose TTL has ended is listed under "delete".`,
-		Example: "  " + p.name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",
+		Example: "  " + p.Name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",
 		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			store, err := openStore(words[0])
+			store, err := process.OpenStore(words[0])
 			if err != nil {
-				return failed("%v", err)
+				return failure.New("%v", err)
 			}
-			keepPrivateIfNew(p.out)
-			out := bufio.NewWriter(p.out)
+			screen.KeepPrivateIfNew(p.Out)
+			out := bufio.NewWriter(p.Out)
 			history := ""
-			for e, err := range backup.Entries(cmd.Context(), store, p.service.Name(), backup.Point(since)) {
+			for e, err := range backup.Entries(cmd.Context(), store, p.Service.Name(), backup.Point(since)) {
 				if !withLeases {
-					e.Changes = slices.DeleteFunc(e.Changes, func(c backup.Change) bool { return isLeaseTable(p.service, c.Table) })
+					e.Changes = slices.DeleteFunc(e.Changes, func(c backup.Change) bool { return isLeaseTable(p.Service, c.Table) })
 				}
 				if err == nil && len(e.Changes) == 0 && e.Level == 0 {
 					continue
 				}
 				if err == nil && history != "" && e.History != history {
 					err = out.Flush()
-					fmt.Fprintf(p.log, "the following entries belong to cluster %s\n", e.History)
+					fmt.Fprintf(p.Log, "the following entries belong to cluster %s\n", e.History)
 				}
 				history = e.History
 				if err == nil {
-					_, err = fmt.Fprintln(out, describeEntry(p.service, e))
+					_, err = fmt.Fprintln(out, describeEntry(p.Service, e))
 				}
 				if err != nil {
-					return failed("%v", errors.Join(err, out.Flush()))
+					return failure.New("%v", errors.Join(err, out.Flush()))
 				}
 			}
-			return printed(out.Flush())
+			return failure.OfOutput(out.Flush())
 		},
 	}
 	cmd.Flags().Var(&since, "since", "start at this log entry or time")

@@ -8,6 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/text/progress"
 	"github.com/quorate/quorate/node"
 )
@@ -25,19 +28,19 @@ their password hashes. With --table, only the rows of those tables are printed.
 
 Use - for standard input. LOCATION has the same meaning as for restore. The state is unpacked
 into --temp-dir or TMPDIR.`,
-		Example: "  " + p.name + " backup - | " + p.name + " backup rows - > rows.json",
-		Args:    oneFile,
+		Example: "  " + p.Name + " backup - | " + p.Name + " backup rows - > rows.json",
+		Args:    settings.OneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if slices.Contains(tables, "") {
-				return usage("--table is empty")
+				return failure.Usage("--table is empty")
 			}
-			keepPrivate(p.out)
+			screen.KeepPrivate(p.Out)
 			return p.withBackup(cmd, words[0], flags, func(ctx context.Context, config node.Config, file io.Reader, meter *progress.Meter) error {
-				out := &interruptibleWriter{ctx: ctx, to: p.meteredOutput(meter, "writing rows")}
+				out := &screen.InterruptibleWriter{Context: ctx, To: p.MeteredOutput(meter, "writing rows")}
 				if tables != nil {
-					return node.ExportTables(p.service, config, file, out, tables...)
+					return node.ExportTables(p.Service, config, file, out, tables...)
 				}
-				return node.ExportRows(p.service, config, file, out)
+				return node.ExportRows(p.Service, config, file, out)
 			})
 		},
 	}
@@ -48,13 +51,13 @@ into --temp-dir or TMPDIR.`,
 
 // printRestoredRows describes a restore of rows.
 func (p *program) printRestoredRows(info node.BackupInfo, dir string) error {
-	text := fmt.Sprintf("stored %d rows in %s: start this node with serve, and the others with --join\n", info.Keys, absolute(dir))
+	text := fmt.Sprintf("stored %d rows in %s: start this node with serve, and the others with --join\n", info.Keys, screen.Absolute(dir))
 	if info.Users > 0 {
 		text += fmt.Sprintf("stored %d users\n", info.Users)
 	}
 	if info.Expired > 0 {
 		text += fmt.Sprintf("left out %d rows that have expired\n", info.Expired)
 	}
-	_, err := fmt.Fprint(p.out, text)
-	return printed(err)
+	_, err := fmt.Fprint(p.Out, text)
+	return failure.OfOutput(err)
 }

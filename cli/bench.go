@@ -13,6 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/ops/loadgen"
 	"github.com/quorate/quorate/respapi"
@@ -23,23 +28,23 @@ const codeMissed quorate.Code = "slo_missed"
 
 // benchCommand returns the command that measures a cluster with package loadgen.
 func (p *program) benchCommand() *cobra.Command {
-	nodes := p.newClientFlags()
-	load := &loadgen.Config{Service: p.service, ValueSize: 1, Dial: p.network.Dial, Sleep: p.sleep}
+	nodes := p.NewClientFlags()
+	load := &loadgen.Config{Service: p.Service, ValueSize: 1, Dial: p.Network.Dial, Sleep: p.sleep}
 	load.Redis = slices.ContainsFunc(p.table.Commands, func(c respapi.Command) bool { return c.Name == "SET" })
-	proto := oneOf(loadgen.Go, loadgen.HTTP, loadgen.RESP, loadgen.Go)
+	proto := settings.OneOf(loadgen.Go, loadgen.HTTP, loadgen.RESP, loadgen.Go)
 	var svg string
-	hasMix := loadgen.HasMix(p.service)
+	hasMix := loadgen.HasMix(p.Service)
 	example := p.exampleLoad()
 
 	atRate := ` --rate 5000 --duration 1m --slo "p99<10ms,errors<0.1%"`
-	mix, examples := "", "  "+typedExample(p.name+" bench --call", example)+atRate
+	mix, examples := "", "  "+screen.TypedExample(p.Name+" bench --call", example)+atRate
 	if hasMix {
 		mix = `
 --mix writes only keys that begin with ` + loadgen.KeyPrefix + ` and leaves them after the run, unless
 --clean deletes them, together with those of earlier runs.
 `
-		examples = "  " + p.name + ` bench --mix "put=50,get=50"` + " --proto resp --pipeline 16\n" +
-			"  " + p.name + " bench" + atRate
+		examples = "  " + p.Name + ` bench --mix "put=50,get=50"` + " --proto resp --pipeline 16\n" +
+			"  " + p.Name + " bench" + atRate
 	}
 	cmd := &cobra.Command{
 		Use:   "bench",
@@ -55,8 +60,8 @@ loop). This finds the maximum throughput.
 ` + loadgen.Placeholder + ` is a random number below --key-space. Multiple calls have equal weight.
 Their writes are not cleaned up: use a cluster whose data you do not need.
 
---addr takes Redis addresses for --proto resp and go (default ` + defaultRESP + `),
-and HTTP addresses for http (default ` + defaultHTTP + `). Clients are spread over
+--addr takes Redis addresses for --proto resp and go (default ` + settings.DefaultRESP + `),
+and HTTP addresses for http (default ` + settings.DefaultHTTP + `). Clients are spread over
 them. With resp and http, each client has its own connection and does not
 retry. With go, they share a Go client for each address, which retries until
 --timeout. Failed calls are counted and do not end the run. A query that finds
@@ -66,15 +71,15 @@ nothing does not count as failed.
 Exit codes: 8 if an --slo was missed, 130 if interrupted (partial results
 are printed first).`,
 		Example: examples,
-		GroupID: groupClient,
-		Args:    noWords,
+		GroupID: process.GroupClient,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			load.Proto = proto.value
+			load.Proto = proto.Value
 			if len(load.Calls) > 0 && cmd.Flags().Changed("mix") {
-				return usage("use either --call or --mix")
+				return failure.Usage("use either --call or --mix")
 			}
 			if len(load.Calls) == 0 && !hasMix {
-				return usage("--call is missing: say what to call, such as %s", typedExample("--call", example))
+				return failure.Usage("--call is missing: say what to call, such as %s", screen.TypedExample("--call", example))
 			}
 			if load.Proto == loadgen.HTTP {
 				if err := checkHTTPLoad(cmd, nodes, load); err != nil {
@@ -85,9 +90,9 @@ are printed first).`,
 		},
 	}
 
-	nodes.addTo(cmd)
-	nodes.staleFlag(cmd)
-	nodes.output = oneOf(loadgen.Table, loadgen.Table, loadgen.JSON, loadgen.CSV, loadgen.HGRM)
+	nodes.AddTo(cmd)
+	nodes.StaleFlag(cmd)
+	nodes.Output = settings.OneOf(loadgen.Table, loadgen.Table, loadgen.JSON, loadgen.CSV, loadgen.HGRM)
 	flags := cmd.Flags()
 	flags.Lookup("addr").Usage = "addresses of nodes for --proto"
 	flags.Lookup("timeout").Usage = "how long a call may take before it counts as failed"
@@ -102,11 +107,11 @@ are printed first).`,
 	flags.Uint64Var(&load.KeySpace, "key-space", 100_000, "number of distinct keys or random numbers")
 	flags.Uint64Var(&load.Seed, "seed", 0, "random seed; 0 picks a new seed for each run")
 	flags.StringSliceVar(&load.SLO, "slo", nil, "objectives, such as p99<10ms, mean<2ms, max<1s, errors<0.1% or rate>10000")
-	pathVar(flags, &svg, "svg", "write a chart of latency by percentile to this file")
+	settings.PathVar(flags, &svg, "svg", "write a chart of latency by percentile to this file")
 	if hasMix {
 		flags.StringSliceVar(&load.Mix, "mix", []string{"put"}, "operations with weights, such as put=50,get=50; put, get and inc")
 		load.ValueSize = 8
-		flags.Var((*byteSize)(&load.ValueSize), "value-size", "value size, such as 100 or 4KiB")
+		flags.Var((*settings.ByteSize)(&load.ValueSize), "value-size", "value size, such as 100 or 4KiB")
 		flags.BoolVar(&load.Clean, "clean", false, "delete all keys that begin with "+loadgen.KeyPrefix+" at the end; not supported with http")
 	}
 	return cmd
@@ -126,7 +131,7 @@ func (p *program) exampleLoad() string {
 }
 
 // checkHTTPLoad refuses flags that HTTP does not have, and sets the addresses.
-func checkHTTPLoad(cmd *cobra.Command, nodes *clientFlags, load *loadgen.Config) error {
+func checkHTTPLoad(cmd *cobra.Command, nodes *remote.Flags, load *loadgen.Config) error {
 	for _, flag := range []struct {
 		name  string
 		given bool
@@ -135,16 +140,16 @@ func checkHTTPLoad(cmd *cobra.Command, nodes *clientFlags, load *loadgen.Config)
 		{"clean", load.Clean},
 	} {
 		if flag.given {
-			return usage("--%s cannot be used with --proto http", flag.name)
+			return failure.Usage("--%s cannot be used with --proto http", flag.name)
 		}
 	}
 	if !cmd.Flags().Changed("addr") {
-		nodes.addrs = []string{defaultHTTP}
+		nodes.Addrs = []string{settings.DefaultHTTP}
 	}
-	for i, text := range nodes.addrs {
-		nodes.addrs[i] = strings.TrimSuffix(strings.TrimPrefix(text, "http://"), "/")
-		if err := checkAddress(nodes.addrs[i], defaultHTTP); err != nil {
-			return usage("%v", err)
+	for i, text := range nodes.Addrs {
+		nodes.Addrs[i] = strings.TrimSuffix(strings.TrimPrefix(text, "http://"), "/")
+		if err := settings.CheckAddress(nodes.Addrs[i], settings.DefaultHTTP); err != nil {
+			return failure.Usage("%v", err)
 		}
 	}
 	return nil
@@ -152,46 +157,46 @@ func checkHTTPLoad(cmd *cobra.Command, nodes *clientFlags, load *loadgen.Config)
 
 // bench runs a load and prints the report. It fails if the run was interrupted, if no call was
 // answered, or if an objective was missed.
-func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen.Config, svg string) error {
-	if err := nodes.check(); err != nil {
+func (p *program) bench(ctx context.Context, nodes *remote.Flags, config *loadgen.Config, svg string) error {
+	if err := nodes.Check(); err != nil {
 		return err
 	}
-	dialer := newDialer(nodes, func() {})
-	config.Addrs, config.Login, config.Timeout, config.Stale = nodes.addrs, nodes.login, nodes.timeout, time.Duration(nodes.stale)
-	config.Dial = dialer.dial
+	dialer := remote.NewDialer(nodes, func() {})
+	config.Addrs, config.Login, config.Timeout, config.Stale = nodes.Addrs, nodes.Login, nodes.Timeout, time.Duration(nodes.Stale)
+	config.Dial = dialer.Dial
 	if config.Proto == loadgen.HTTP {
-		dialer.tls, config.Dial = nodes.tls, dialer.open
+		dialer.TLS, config.Dial = nodes.TLS, dialer.Open
 	}
-	if isTerminal(p.log) {
-		config.Progress = p.log
+	if screen.IsTerminal(p.Log) {
+		config.Progress = p.Log
 	}
 	load, err := loadgen.New(*config)
 	if err != nil {
-		return usage("%v", err)
+		return failure.Usage("%v", err)
 	}
 	report, err := load.Run(ctx)
 	switch {
 	case ctx.Err() != nil && (err != nil || report.Elapsed == 0):
 		return interrupted("interrupted before anything was measured")
 	case err != nil:
-		if f := nodes.askUnfounded(ctx); f != nil {
+		if f := nodes.AskUnfounded(ctx); f != nil {
 			return f
 		}
 		if e, ok := errors.AsType[*quorate.Error](err); ok {
-			return callFailure(e, false)
+			return failure.OfCall(e, false)
 		}
-		if f := dialer.failure(p.name); f != nil {
+		if f := dialer.Error(p.Name); f != nil {
 			return f
 		}
-		return unavailable(false, "%v", err)
+		return failure.Unavailable(false, "%v", err)
 	}
-	if err := report.Write(p.out, p.log, nodes.output.value); err != nil {
-		return printed(err)
+	if err := report.Write(p.Out, p.Log, nodes.Output.Value); err != nil {
+		return failure.OfOutput(err)
 	}
 	if svg != "" && report.Answered > 0 {
 		var picture bytes.Buffer
 		if err := errors.Join(report.WriteSVG(&picture), os.WriteFile(svg, picture.Bytes(), 0o666)); err != nil {
-			return failed("--svg: %v", err)
+			return failure.New("--svg: %v", err)
 		}
 	}
 	if report.Interrupted {
@@ -201,23 +206,23 @@ func (p *program) bench(ctx context.Context, nodes *clientFlags, config *loadgen
 		if err := load.DeleteKeys(ctx); ctx.Err() != nil {
 			return interrupted("interrupted")
 		} else if err != nil {
-			return failed("delete the keys: %v", err)
+			return failure.New("delete the keys: %v", err)
 		}
 	}
 	if e, ok := errors.AsType[*quorate.Error](report.Err()); ok {
-		return callFailure(e, true)
+		return failure.OfCall(e, true)
 	}
 	if missed := report.Missed(); missed != "" {
-		f := failed("missed: %s", missed)
-		f.Code, f.exit = codeMissed, exitSLOMissed
+		f := failure.New("missed: %s", missed)
+		f.Code, f.Exit = codeMissed, failure.ExitSLOMissed
 		return f
 	}
 	return nil
 }
 
 // interrupted returns the failure of a run that the user ended.
-func interrupted(message string) *failure {
-	f := failed("%s", message)
-	f.exit = exitInterrupted
+func interrupted(message string) *failure.Error {
+	f := failure.New("%s", message)
+	f.Exit = failure.ExitInterrupted
 	return f
 }

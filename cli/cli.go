@@ -42,6 +42,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/sys/dial"
@@ -62,7 +66,7 @@ func Main(service *quorate.Service, options ...Option) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	var ran *program
-	options = append(slices.Clip(options), newOption(func(p *program) { ran, p.ownsSignals = p, true }))
+	options = append(slices.Clip(options), newOption(func(p *program) { ran, p.OwnsSignals = p, true }))
 	code := Run(ctx, service, os.Args[1:], os.Stdin, os.Stdout, os.Stderr, options...)
 	if ran.interrupted {
 		job.DieOfInterrupt()
@@ -77,7 +81,7 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 	for _, option := range options {
 		option(&optionTarget{p})
 	}
-	defer p.network.Close()
+	defer p.Network.Close()
 	return p.run(ctx, args)
 }
 
@@ -85,17 +89,17 @@ func Run(ctx context.Context, service *quorate.Service, args []string, in io.Rea
 func (p *program) run(ctx context.Context, args []string) int {
 	f := p.execute(ctx, args)
 	if f == nil {
-		return exitOK
+		return failure.ExitOK
 	}
-	if errors.Is(f.cause, datadir.ErrUnmigrated) {
+	if errors.Is(f.Cause, datadir.ErrUnmigrated) {
 		f.Message = p.withOwnNames(f.Message)
 	}
-	f.print(p.log, p.wantsJSON(args))
-	return f.exit
+	f.Print(p.Log, p.wantsJSON(args))
+	return f.Exit
 }
 
 // execute runs one command and returns its failure, or nil.
-func (p *program) execute(ctx context.Context, args []string) *failure {
+func (p *program) execute(ctx context.Context, args []string) *failure.Error {
 	if f := p.checkOwnNames(); f != nil {
 		return f
 	}
@@ -103,8 +107,8 @@ func (p *program) execute(ctx context.Context, args []string) *failure {
 	if p.invalid != nil {
 		return p.invalid
 	}
-	if len(args) > 0 && (strings.TrimPrefix(args[0], reservedPrefix) == "completion" || strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)) {
-		root.Use = filepath.Base(p.name) // the shell completes it by this name
+	if len(args) > 0 && (strings.TrimPrefix(args[0], settings.ReservedPrefix) == "completion" || strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)) {
+		root.Use = filepath.Base(p.Name) // the shell completes it by this name
 	}
 	call, spellings, f := p.resolveShadowed(root, args)
 	if f != nil {
@@ -116,11 +120,11 @@ func (p *program) execute(ctx context.Context, args []string) *failure {
 	p.args = args
 	root.SetArgs(protectNegatives(root, args))
 	ran, err := root.ExecuteContextC(ctx)
-	f, ok := errors.AsType[*failure](err)
+	f, ok := errors.AsType[*failure.Error](err)
 	if err != nil && !ok {
 		f = p.cobraFailure(ran, err) // all other errors are *failure
 	}
-	if f != nil && f.exit == exitUsage && spellings != "" {
+	if f != nil && f.Exit == failure.ExitUsage && spellings != "" {
 		f.Message += "; " + spellings
 	}
 	return f
@@ -128,7 +132,7 @@ func (p *program) execute(ctx context.Context, args []string) *failure {
 
 // program is one run of the binary.
 type program struct {
-	*process
+	*process.Process
 	// hasKV is the result of findKV.
 	hasKV bool
 	table respapi.Table
@@ -140,7 +144,7 @@ type program struct {
 	ownFlags    []*flag.Flag
 	ownCommands []ownCommand
 	// invalid is the failure of an option that rootCommand could not apply, or nil.
-	invalid *failure
+	invalid *failure.Error
 	// commandOf has the name of the command of each operation.
 	commandOf map[string]string
 	// calls has the arguments and the command of each operation.
@@ -161,23 +165,23 @@ type program struct {
 
 func newProgram(service *quorate.Service, name string, in io.Reader, out, log io.Writer) *program {
 	p := &program{
-		process: &process{service: service, name: name, in: in, out: out, log: log, network: new(dial.Dialer)},
+		Process: &process.Process{Service: service, Name: name, In: in, Out: out, Log: log, Network: new(dial.Dialer)},
 		hangup:  make(chan os.Signal, 1),
 	}
-	if isTerminal(out) {
-		p.out = &terminal{file: out}
+	if screen.IsTerminal(out) {
+		p.Out = &screen.Terminal{File: out}
 	}
 	p.hasKV = p.findKV()
-	p.environment = newEnvironment(service.Name())
+	p.Environment = settings.NewEnvironment(service.Name())
 	if p.namedKV() && p.hasKV {
-		p.environment = newEnvironment(builtInName)
+		p.Environment = settings.NewEnvironment(builtInName)
 	}
 	return p
 }
 
 // programName returns the program's name as the user typed it, such as ./quorate.
 func programName() string {
-	name := programPath()
+	name := screen.ProgramPath()
 	if strings.Contains(name, "go-build") || strings.Contains(name, " ") {
 		return filepath.Base(name)
 	}
@@ -186,9 +190,9 @@ func programName() string {
 
 func (p *program) rootCommand() *cobra.Command {
 	root := &cobra.Command{
-		Use:   p.name,
-		Short: "Run and use the " + p.service.Name() + " service",
-		Long: "Run and use the " + p.service.Name() + ` service: replicated, durable and linearizable.
+		Use:   p.Name,
+		Short: "Run and use the " + p.Service.Name() + " service",
+		Long: "Run and use the " + p.Service.Name() + ` service: replicated, durable and linearizable.
 
 A flag with an environment variable next to it can also be set with that variable.
 Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unavailable or outcome
@@ -199,39 +203,39 @@ serve uses 9 when a restart would not help: see serve --help.`,
 		// Without a template: once text/template can run, the linker keeps every exported method.
 		Version: p.build(),
 	}
-	root.SetIn(p.in)
-	root.SetOut(p.out)
-	root.SetErr(p.log)
-	root.SetFlagErrorFunc(badFlag)
+	root.SetIn(p.In)
+	root.SetOut(p.Out)
+	root.SetErr(p.Log)
+	root.SetFlagErrorFunc(settings.BadFlag)
 	root.AddGroup(
-		&cobra.Group{ID: groupServer, Title: "Run a node:"},
-		&cobra.Group{ID: groupClient, Title: "Use a cluster:"},
-		&cobra.Group{ID: groupOperations, Title: "Operations of the " + p.service.Name() + " service:"},
-		&cobra.Group{ID: groupOwn, Title: "Commands of this program:"},
+		&cobra.Group{ID: process.GroupServer, Title: "Run a node:"},
+		&cobra.Group{ID: process.GroupClient, Title: "Use a cluster:"},
+		&cobra.Group{ID: process.GroupOperations, Title: "Operations of the " + p.Service.Name() + " service:"},
+		&cobra.Group{ID: process.GroupOwn, Title: "Commands of this program:"},
 	)
 	root.AddCommand(p.devCommand(), p.serveCommand(), p.restoreCommand(), p.recoverCommand(), p.statusCommand(), p.membersCommand(), p.backupCommand(), p.benchCommand(), p.versionCommand())
 	root.AddCommand(p.secretCommand(), p.caCommand(), p.usersCommand(), p.auditCommand(), p.topCommand())
 	root.AddCommand(p.configCommand(), p.healthCommand(), p.manCommand(), p.serviceCommand())
-	if len(bridge.Watches(p.service)) > 0 {
+	if len(bridge.Watches(p.Service)) > 0 {
 		root.AddCommand(p.watchCommand())
 	}
 	root.AddCommand(p.operationCommands(root.Commands())...)
 	p.reserveShadowing(root)
 	p.invalid = p.addOwnCommands(root)
 	p.addYielding(root)
-	p.declare("lock-token")
-	p.bindEnvironment(root)
+	p.Declare("lock-token")
+	p.Bind(root)
 	p.useOverview(root)
-	keepHelpPlain(root)
+	settings.KeepHelpPlain(root)
 	return root
 }
 
 // wantsJSON reports whether errors should be JSON. It looks for the flag itself, because the error
 // may be that the flags are invalid.
 func (p *program) wantsJSON(args []string) bool {
-	asked := os.Getenv(p.variable("output"))
+	asked := os.Getenv(p.Variable("output"))
 	for i, arg := range args {
-		for _, name := range []string{"--output", "--" + reservedPrefix + "output", "-o"} {
+		for _, name := range []string{"--output", "--" + settings.ReservedPrefix + "output", "-o"} {
 			if arg == name && i+1 < len(args) {
 				asked = args[i+1]
 			} else if word, ok := strings.CutPrefix(arg, name); ok {
@@ -239,5 +243,5 @@ func (p *program) wantsJSON(args []string) bool {
 			}
 		}
 	}
-	return isChoice(asked, outputJSON)
+	return settings.IsChoice(asked, screen.JSON)
 }

@@ -16,7 +16,7 @@ func (p *program) warningLog(meter *progress.Meter) *slog.Logger {
 		}
 		return a
 	}
-	return slog.New(slog.NewTextHandler(besideMeter{p.log, meter}, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: withoutTime}))
+	return slog.New(slog.NewTextHandler(besideMeter{p.Log, meter}, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: withoutTime}))
 }
 
 // besideMeter writes lines to the terminal on which a meter is shown.

@@ -13,6 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/server"
 )
@@ -23,23 +27,23 @@ func (s *serverFlags) checkStart() error {
 	s.config.Log = slog.New(slog.DiscardHandler)
 	config, err := s.serverConfig()
 	if err != nil {
-		return usage("%v", err)
+		return failure.Usage("%v", err)
 	}
-	if _, err := server.New(s.program.service, config); err != nil {
-		return usage("%s", s.failure(err).Message)
+	if _, err := server.New(s.program.Service, config); err != nil {
+		return failure.Usage("%s", s.failure(err).Message)
 	}
 	if !isOnDisk(s.restore) {
 		config.Node.Restore = nil // a pipe can be read only once, and only the node may have the keys for S3
 	}
-	if err := config.Node.CheckDir(s.program.service); err != nil {
-		return usage("%v", err)
+	if err := config.Node.CheckDir(s.program.Service); err != nil {
+		return failure.Usage("%v", err)
 	}
-	if err := checkLogFile(s.logs.file); err != nil {
-		return usage("--log-file: %v", err)
+	if err := checkLogFile(s.logs.File); err != nil {
+		return failure.Usage("--log-file: %v", err)
 	}
 	for _, port := range s.ports() {
 		if err := checkLocal(port.Addr); err != nil {
-			return usage("--%s %s: this machine cannot listen on that host: %v", port.Name, port.Addr, err)
+			return failure.Usage("--%s %s: this machine cannot listen on that host: %v", port.Name, port.Addr, err)
 		}
 	}
 	return nil
@@ -47,7 +51,7 @@ func (s *serverFlags) checkStart() error {
 
 // isOnDisk reports whether a location is a regular file or a directory, or would be one.
 func isOnDisk(location string) bool {
-	if location == stdio || strings.HasPrefix(location, s3Scheme) {
+	if location == settings.Stdio || strings.HasPrefix(location, process.S3Scheme) {
 		return false
 	}
 	info, err := os.Stat(location)
@@ -88,13 +92,13 @@ func checkLocal(addr string) error {
 func (p *program) configCommand() *cobra.Command {
 	var check *cobra.Command
 	check = p.serveWith(func(s *serverFlags, _ context.Context) error {
-		for _, variable := range p.misspelledVariables() {
-			fmt.Fprintln(p.log, "warning: an environment variable is not a setting of the node:", escape(variable))
+		for _, variable := range p.MisspelledVariables() {
+			fmt.Fprintln(p.Log, "warning: an environment variable is not a setting of the node:", screen.Escape(variable))
 		}
 		if err := s.checkStart(); err != nil {
 			return err
 		}
-		return printed(p.printSettings(p.out, check.Flags()))
+		return failure.OfOutput(p.PrintSettings(p.Out, check.Flags()))
 	})
 	check.Use, check.GroupID = "check", ""
 	check.Short = "Check the settings of serve without starting a node"
@@ -105,13 +109,13 @@ the node's machine, because it checks local addresses and directories.
 
 It prints the given settings as a configuration file, with the source of each setting.
 Like serve, it warns of an environment variable that looks like a misspelled setting.`
-	check.Example = "  " + p.name + " config check --config " + p.dirName() + ".yaml"
+	check.Example = "  " + p.Name + " config check --config " + p.dirName() + ".yaml"
 	cmd := &cobra.Command{
 		Use:     "config",
 		Short:   "Check a configuration file",
-		GroupID: groupServer,
-		Args:    noWords,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return missing(cmd, "check") },
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return settings.Missing(cmd, "check") },
 	}
 	cmd.AddCommand(check)
 	return cmd

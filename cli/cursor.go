@@ -2,6 +2,7 @@ package cli
 
 import (
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/types/args"
 )
@@ -38,11 +39,11 @@ func returnsPages(op *quorate.Operation) bool {
 }
 
 // misplacedCursor returns the failure of a word in the place of the cursor.
-func misplacedCursor(g *argumentFlags, word string) *failure {
+func misplacedCursor(g *argumentFlags, word string) *failure.Error {
 	f := misfit(g.cursor.argument.Name, "unexpected argument %.40q: a cursor is given with --%s, and the arguments that follow it with their flags; usage: %s",
 		word, g.cursor.name, g.cmd.UseLine())
 	if g.op.Name() == "FLUSH" && bridge.Operation(g.op).BuiltIn() {
-		f.hint = "flush takes no prefix: to delete the keys with a prefix, use delete-prefix"
+		f.Hint = "flush takes no prefix: to delete the keys with a prefix, use delete-prefix"
 	}
 	return f
 }

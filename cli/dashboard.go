@@ -11,12 +11,12 @@ import (
 
 // commandLine describes the commands of the operations for the dashboard. They end with flags.
 func (p *program) commandLine(flags string) *web.CommandLine {
-	line := &web.CommandLine{Program: p.typed(), Flags: flags, Commands: make(map[string]web.Command)}
+	line := &web.CommandLine{Program: p.Typed(), Flags: flags, Commands: make(map[string]web.Command)}
 	line.Renamed = make(map[string]string)
 	for names := range slices.Chunk(p.yielded, 2) {
 		line.Renamed[strings.TrimSpace(names[0])] = strings.TrimSpace(names[1])
 	}
-	operations := p.service.Operations()
+	operations := p.Service.Operations()
 	for i := range operations {
 		op := &operations[i]
 		command := web.Command{Name: p.commandOf[op.Name()]}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/sys/crosssite"
@@ -34,7 +35,7 @@ func serveDebug(addr string, hosts ...string) (stop func(), err error) {
 	}
 	listener, err := ports.Listen("tcp", addr)
 	if err != nil {
-		return nil, failed("open the port for profiles: %v; choose another with --debug-addr", err)
+		return nil, failure.New("open the port for profiles: %v; choose another with --debug-addr", err)
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /debug/pprof/{name}", sendProfile)

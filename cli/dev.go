@@ -10,6 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/sys/ports"
@@ -23,18 +26,18 @@ func (p *program) devCommand() *cobra.Command {
 		Short: "Run one durable node on this machine",
 		Long: `Run a single-node cluster on this machine. It is as durable as any other cluster.
 It admits no other member: to add nodes, run serve with its data directory instead.`,
-		GroupID: groupServer,
-		Args:    noWords,
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s.endsWithTerminal = isTerminal(p.out)
+			s.endsWithTerminal = screen.IsTerminal(p.Out)
 			s.listening = s.greet
 			return s.run(cmd.Context())
 		},
 	}
 	s.config.Alone = true
-	s.addTo(cmd, node.Config{Dir: "./" + p.dirName() + "-data", Peer: defaultPeer}, defaultHTTP, defaultRESP)
+	s.addTo(cmd, node.Config{Dir: "./" + p.dirName() + "-data", Peer: settings.DefaultPeer}, settings.DefaultHTTP, settings.DefaultRESP)
 	s.config.AloneAfter = -1 // a trial starts at once, on any address
-	s.logs.addTo(cmd, "warn")
+	s.logs.AddTo(cmd, "warn")
 	return cmd
 }
 
@@ -51,15 +54,15 @@ func (s *serverFlags) greet(addrs map[string]string) {
 	for _, l := range s.listeners {
 		fmt.Fprintf(&text, "%-5s %s\n", l.Name, cmp.Or(addrs[l.Name], "(not served)"))
 	}
-	fmt.Fprintf(&text, "peer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n", s.config.Peer, absolute(s.config.Dir))
-	command, path := p.firstCall(p.typedAddrs(resp) + security.typed())
+	fmt.Fprintf(&text, "peer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n", s.config.Peer, screen.Absolute(s.config.Dir))
+	command, path := p.firstCall(p.TypedAddrs(resp) + security.typed())
 	if resp != "" {
-		fmt.Fprintf(&text, "  %s %s\n", p.typed(), command)
+		fmt.Fprintf(&text, "  %s %s\n", p.Typed(), command)
 	}
 	if security.typed() == "" {
 		fmt.Fprintf(&text, "  curl http://%s/v1/%s\n", http, path)
 	}
-	io.WriteString(p.out, text.String())
+	io.WriteString(p.Out, text.String())
 }
 
 // firstCall returns a call to try: what is typed after the program, and after /v1/ in a URL. The command ends with
@@ -86,7 +89,7 @@ func quotedJSON(text, system string) string {
 	if system == "windows" {
 		return `"` + strings.ReplaceAll(text, `"`, `\"`) + `"`
 	}
-	return typedExample("", text)[1:]
+	return screen.TypedExample("", text)[1:]
 }
 
 // dirName returns the name of the service for file names. It does not depend on the file name of the program.
@@ -100,5 +103,5 @@ func (p *program) dirName() string {
 			return r
 		}
 		return '-'
-	}, p.service.Name())
+	}, p.Service.Name())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 )
@@ -22,10 +23,10 @@ var errParsed = errors.New("parsed")
 type samples struct{ one, other, bad string }
 
 func samplesOf(t *testing.T, f *pflag.Flag) samples {
-	if c, ok := f.Value.(*choice); ok {
-		return samples{c.words[len(c.words)-1], c.words[1], "nonsense"}
+	if c, ok := f.Value.(*settings.Choice); ok {
+		return samples{c.Words[len(c.Words)-1], c.Words[1], "nonsense"}
 	}
-	if f.Name == configFlag {
+	if f.Name == settings.ConfigFlag {
 		return samples{"testdata/empty.yaml", "./testdata/empty.yaml", ""}
 	}
 	switch f.Value.Type() {
@@ -87,7 +88,7 @@ func TestEnvironment_EveryFlag(t *testing.T) {
 	tested := 0
 	for _, cmd := range p.rootCommand().Commands() {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if !hasVariable(cmd, f) {
+			if !settings.HasVariable(cmd, f) {
 				return // see TestVariables_OnlyTheListedKindsHaveAnEffect
 			}
 			tested++
@@ -147,7 +148,7 @@ func TestEnvironment_InvalidValue(t *testing.T) {
 		{"serve", "snapshot-entries", "many", `environment variable QUORATE_SNAPSHOT_ENTRIES is "many": must be a non-negative integer`},
 	} {
 		t.Run(c.flag, func(t *testing.T) {
-			t.Setenv(newProgram(kv.Service, "quorate", nil, nil, nil).variable(c.flag), c.value)
+			t.Setenv(newProgram(kv.Service, "quorate", nil, nil, nil).Variable(c.flag), c.value)
 			if _, err := parse(t, c.command, c.flag); err == nil || err.Error() != c.want {
 				t.Errorf("%v, want %s", err, c.want)
 			}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate/cli/internal/process"
 )
 
 // Each flag of a built-in command must be in flagsWithVariable or in flagsWithoutVariable. Give a flag a variable only if
@@ -68,7 +70,7 @@ const (
 func expectedEffect(cmd *cobra.Command, f *pflag.Flag) string {
 	listed := slices.Contains(strings.Fields(strings.Join(slices.Collect(maps.Values(flagsWithVariable)), " ")), f.Name)
 	command := strings.TrimPrefix(cmd.CommandPath(), "quorate ")
-	if cmd.GroupID == groupOperations {
+	if cmd.GroupID == process.GroupOperations {
 		command = "any operation"
 	}
 	switch {
@@ -175,7 +177,7 @@ func TestMisspelledVariables(t *testing.T) {
 			t.Setenv(name, value)
 			p := newProgram(programService, "quorate", nil, nil, nil)
 			p.rootCommand()
-			if got := strings.Join(p.misspelledVariables(), ", "); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			if got := strings.Join(p.MisspelledVariables(), ", "); !strings.HasPrefix(got, want) || want == "" && got != "" {
 				t.Errorf("%q, want %q", got, want)
 			}
 		})

@@ -7,6 +7,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
@@ -24,12 +26,12 @@ func TestOutput_NamesOfNodes(t *testing.T) {
 	view := m.Observe(time.Now(), status)
 	view.Events = append(view.Events, monitor.Event{Text: name})
 	var out strings.Builder
-	p.out = &out
-	failed("%s", name).print(&out, false)
+	p.Out = &out
+	failure.New("%s", name).Print(&out, false)
 	err := errors.Join(
-		p.printStatus(&out, status, ""), p.printMembers(&out, status, ""), p.printUpgrade(status, ""), (&topScreen{program: p, view: view}).print(&out, outputTable, false),
+		p.printStatus(&out, status, ""), p.printMembers(&out, status, ""), p.printUpgrade(status, ""), (&topScreen{program: p, view: view}).print(&out, screen.Table, false),
 		printRecovery(&out, node.Recovery{Newest: name, Members: []node.Survivor{{Name: name, Lost: true, Error: name}}}, false),
-		printRows(&out, outputTable, []map[string]string{{"user": name}}, "user"),
+		printRows(&out, screen.Table, []map[string]string{{"user": name}}, "user"),
 	)
 	if text := out.String(); err != nil || strings.Contains(text, "\nFAKE") || strings.Contains(text, "\x1b") || !utf8.ValidString(text) {
 		t.Errorf("%v; the output is\n%s", err, text)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/types/args"
@@ -17,7 +18,7 @@ import (
 
 // exampleOperation returns the first operation whose example needs no JSON, or else the first one.
 func (p *program) exampleOperation() *quorate.Operation {
-	operations := p.service.Operations()
+	operations := p.Service.Operations()
 	for i := range operations {
 		op := &operations[i]
 		if bridge.Operation(op).Signature().Arguments() != nil && !slices.ContainsFunc(exampleOf(op), isJSON) {
@@ -32,7 +33,7 @@ func (p *program) example(op *quorate.Operation, given *argumentFlags, command s
 	if given.isTransaction() {
 		call := p.exampleOperation()
 		body := callargs.JSONFromText(call, exampleOf(call))
-		return "  " + typedExample(command, `{"then":[{"`+strings.ToLower(call.Name())+`":`+string(body)+"}]}")
+		return "  " + screen.TypedExample(command, `{"then":[{"`+strings.ToLower(call.Name())+`":`+string(body)+"}]}")
 	}
 	withWords, withFlags := given.examples(command)
 	if withWords == withFlags {
@@ -51,11 +52,11 @@ func (g *argumentFlags) examples(command string) (withWords, withFlags string) {
 		}
 		asFlag := " --" + f.name
 		if f.Type() != "bool" {
-			asFlag = typedExample(asFlag, word)
+			asFlag = screen.TypedExample(asFlag, word)
 		}
 		withFlags += asFlag
 		if f.isWord() {
-			withWords = typedExample(withWords, word)
+			withWords = screen.TypedExample(withWords, word)
 		} else {
 			withWords += asFlag
 		}
@@ -93,7 +94,7 @@ func exampleWord(name string, t reflect.Type) string {
 		return "{}"
 	case own.Readable():
 		zero, _ := values.Show(reflect.Zero(t).Interface()) // the only value that is known
-		return cmp.Or(content(zero), name)
+		return cmp.Or(screen.Content(zero), name)
 	case own.Unmarshaler != nil && own.Unmarshaler.IsText():
 		return name
 	case own.Adapter != nil:
@@ -129,7 +130,7 @@ func exampleObject(t reflect.Type) string {
 	var members []string
 	for _, f := range jsonwire.Fields(t) {
 		if !mayBeLeftOut(f) {
-			members = append(members, string(jsonOf(values.Bytes(f.JSON)))+":"+exampleJSON(nameOf(f.JSON), f.Type, f.Quoted))
+			members = append(members, string(screen.JSONOf(values.Bytes(f.JSON)))+":"+exampleJSON(nameOf(f.JSON), f.Type, f.Quoted))
 		}
 	}
 	return "{" + strings.Join(members, ",") + "}"

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -35,10 +36,10 @@ func TestFlags_AllUseNotation(t *testing.T) {
 				kind = "path"
 			}
 			spelling := spellings[kind]
-			if c, ok := f.Value.(*choice); ok {
-				spelling = [2]string{strings.ToUpper(c.words[1]), c.words[1]}
+			if c, ok := f.Value.(*settings.Choice); ok {
+				spelling = [2]string{strings.ToUpper(c.Words[1]), c.Words[1]}
 			}
-			if isArgument(f) || kind == "string" || kind == "stringArray" || kind == "json" {
+			if settings.IsArgument(f) || kind == "string" || kind == "stringArray" || kind == "json" {
 				return
 			}
 			delete(unused, kind)

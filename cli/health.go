@@ -13,6 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/sys/ports"
 )
 
@@ -22,7 +26,7 @@ const healthBytesMax = 64 << 10
 func (p *program) healthCommand() *cobra.Command {
 	var addr string
 	var local bool
-	timeout := positiveDuration(5 * time.Second)
+	timeout := settings.PositiveDuration(5 * time.Second)
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check whether a node is ready, for use as a container probe",
@@ -33,23 +37,23 @@ a login.
 The exit code is 0 if the node is ready and 1 otherwise, as Docker's HEALTHCHECK expects.
 Use --local if a failed check restarts the node or hides it from its peers, because
 neither helps a cluster to elect a leader.`,
-		GroupID: groupClient,
-		Args:    noWords,
+		GroupID: process.GroupClient,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			hostPort, _, _ := strings.Cut(addr, "/")
-			if err := checkAddress(hostPort, defaultHTTP); err != nil {
-				return usage("--http: %v", err)
+			if err := settings.CheckAddress(hostPort, settings.DefaultHTTP); err != nil {
+				return failure.Usage("--http: %v", err)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), time.Duration(timeout))
 			defer cancel()
-			if err := askReady(ctx, dialHTTP(p.network, time.Duration(timeout)), addr, local); err != nil {
+			if err := askReady(ctx, remote.DialHTTP(p.Network, time.Duration(timeout)), addr, local); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(p.out, "ready")
-			return printed(err)
+			_, err := fmt.Fprintln(p.Out, "ready")
+			return failure.OfOutput(err)
 		},
 	}
-	cmd.Flags().StringVar(&addr, "http", defaultHTTP, "address of the node's HTTP API, including any path prefix; the host defaults to this machine")
+	cmd.Flags().StringVar(&addr, "http", settings.DefaultHTTP, "address of the node's HTTP API, including any path prefix; the host defaults to this machine")
 	cmd.Flags().BoolVar(&local, "local", false, "do not require a leader: check only that the node is running and its disk responds")
 	cmd.Flags().Var(&timeout, "timeout", "time limit")
 	return cmd
@@ -67,12 +71,12 @@ func askReady(ctx context.Context, connect func(ctx context.Context, _, addr str
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return usage("--http: %v", err)
+		return failure.Usage("--http: %v", err)
 	}
 	direct := http.Transport{DialContext: connect, DisableKeepAlives: true} // without the proxy that a container may have in its environment
 	response, err := direct.RoundTrip(request)
 	if err != nil {
-		return failed("no node answers HTTP at %s: %v", addr, err)
+		return failure.New("no node answers HTTP at %s: %v", addr, err)
 	}
 	defer response.Body.Close()
 	var answer struct {
@@ -84,7 +88,7 @@ func askReady(ctx context.Context, connect func(ctx context.Context, _, addr str
 	case err == nil && answer.Ready:
 		return nil
 	case answer.Error != "":
-		return failed("%s", answer.Error)
+		return failure.New("%s", answer.Error)
 	}
-	return failed("%s is not a node: it answers /readyz with %s", addr, response.Status)
+	return failure.New("%s is not a node: it answers /readyz with %s", addr, response.Status)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/lease"
 )
@@ -50,7 +51,7 @@ func (p *program) overview(root *cobra.Command) string {
 		case cmd.Hidden:
 		case cmd.GroupID == "":
 			others = append(others, cmd.Name())
-		case cmd.GroupID != groupOperations || slices.Contains(own, cmd.Name()):
+		case cmd.GroupID != process.GroupOperations || slices.Contains(own, cmd.Name()):
 			groups[cmd.GroupID] = append(groups[cmd.GroupID], cmd)
 		}
 	}
@@ -59,14 +60,14 @@ func (p *program) overview(root *cobra.Command) string {
 		return describeCommands(root.Groups()[i].Title, groups[id])
 	}
 	return "Usage: " + root.Use + " COMMAND [flags] | --version\n\n" +
-		described(groupOperations) + described(groupOwn) + nameCommands(kvTitle, ofKV) + nameCommands("Sessions and locks:", ofLease) +
-		described(groupServer) + described(groupClient) + nameCommands("Other commands:", others) +
+		described(process.GroupOperations) + described(process.GroupOwn) + nameCommands(kvTitle, ofKV) + nameCommands("Sessions and locks:", ofLease) +
+		described(process.GroupServer) + described(process.GroupClient) + nameCommands("Other commands:", others) +
 		fmt.Sprintf("\"%s COMMAND --help\" describes a command, and \"%[1]s man\" describes all.\n", root.Use)
 }
 
 // operationsByOrigin returns the names of the commands of all operations.
 func (p *program) operationsByOrigin() (own, ofKV, ofLease []string) {
-	for _, op := range p.service.Operations() {
+	for _, op := range p.Service.Operations() {
 		name := p.commandOf[op.Name()]
 		same := func(other quorate.Operation) bool { return other.Name() == op.Name() && other.Doc() == op.Doc() }
 		switch {

@@ -9,6 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/node"
 )
@@ -17,7 +22,7 @@ import (
 const initTimeout = time.Minute
 
 func (p *program) initCommand() *cobra.Command {
-	in := &initFlags{clientFlags: p.newClientFlags()}
+	in := &remote.Init{Flags: p.NewClientFlags()}
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Found a new cluster of nodes that wait with serve --join",
@@ -35,44 +40,44 @@ has the secret or the password with which the node runs.
 
 For an application that has only a peer port, give that port as --addr, with the
 credentials of its nodes: --secret-file, or --peer-cert, --peer-key and --peer-ca.`,
-		Example: "  " + p.name + " init --addr 10.0.0.1:7301 --secret-file secret",
-		GroupID: groupServer,
-		Args:    noWords,
+		Example: "  " + p.Name + " init --addr 10.0.0.1:7301 --secret-file secret",
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := in.check(); err != nil {
+			if err := in.Check(); err != nil {
 				return err
 			}
-			if err := in.peer.read(in.secret); err != nil {
+			if err := in.Peer.Read(in.Secret); err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("voters") {
-				if err := membership.CheckVoters(in.options.Voters); err != nil {
-					return usage("--voters: %v", err)
+				if err := membership.CheckVoters(in.Options.Voters); err != nil {
+					return failure.Usage("--voters: %v", err)
 				}
 			}
-			result, interrupted, f := in.run(cmd.Context())
+			result, interrupted, f := in.Run(cmd.Context())
 			if f != nil {
 				return f
 			}
-			if in.output.value != outputTable {
-				return printed(json.NewEncoder(p.out).Encode(result))
+			if in.Output.Value != screen.Table {
+				return failure.OfOutput(json.NewEncoder(p.Out).Encode(result))
 			}
-			_, err := fmt.Fprintln(p.out, p.describeInit(result, interrupted, in.options.Voters))
-			return printed(err)
+			_, err := fmt.Fprintln(p.Out, p.describeInit(result, interrupted, in.Options.Voters))
+			return failure.OfOutput(err)
 		},
 	}
-	in.addTo(cmd)
-	in.peer.addTo(cmd)
+	in.AddTo(cmd)
+	in.Peer.AddTo(cmd)
 	cmd.Flags().Lookup("addr").Usage = "Redis or peer address of a node"
-	in.defaultTimeout(cmd, initTimeout)
+	in.DefaultTimeout(cmd, initTimeout)
 	cmd.Flags().Lookup("timeout").Usage = "how long to wait for the nodes to start and elect a leader"
-	cmd.Flags().IntVar(&in.options.Voters, "voters", 0, "number of voters; further members are standbys (default: the voting nodes in --join, at least 3)")
+	cmd.Flags().IntVar(&in.Options.Voters, "voters", 0, "number of voters; further members are standbys (default: the voting nodes in --join, at least 3)")
 	return cmd
 }
 
 // describeInit returns the result of init in a sentence. interrupted is true if an earlier attempt may have founded the cluster.
 func (p *program) describeInit(result node.InitResult, interrupted bool, voters int) string {
-	cluster, leader := escape(result.Cluster), escape(result.Leader)
+	cluster, leader := screen.Escape(result.Cluster), screen.Escape(result.Leader)
 	switch {
 	case result.Founded && result.Restored:
 		return fmt.Sprintf("founded cluster %s from the backup; %s leads", cluster, leader)
@@ -83,7 +88,7 @@ func (p *program) describeInit(result node.InitResult, interrupted bool, voters 
 	}
 	text := fmt.Sprintf("cluster %s exists already, and %s leads: nothing was changed", cluster, leader)
 	if voters != 0 {
-		text += fmt.Sprintf("\nTo change its number of voters, run: %s members set-voters %d", p.name, voters)
+		text += fmt.Sprintf("\nTo change its number of voters, run: %s members set-voters %d", p.Name, voters)
 	}
 	return text
 }
@@ -94,12 +99,12 @@ func (s *serverFlags) initAtPeerPort() string {
 	if host, port, err := net.SplitHostPort(addr); err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
 		addr = net.JoinHostPort("localhost", port)
 	}
-	command := s.program.typed() + s.program.withOwnNames(" init ") + typedFlag("addr", addr)[1:]
+	command := s.program.Typed() + s.program.withOwnNames(" init ") + screen.TypedFlag("addr", addr)[1:]
 	switch f := &s.security; {
 	case f.peerCert != "":
-		return command + typedFlag("peer-cert", f.peerCert) + typedFlag("peer-key", f.peerKey) + typedFlag("peer-ca", f.peerCA)
+		return command + screen.TypedFlag("peer-cert", f.peerCert) + screen.TypedFlag("peer-key", f.peerKey) + screen.TypedFlag("peer-ca", f.peerCA)
 	case f.secretFile != "":
-		return command + typedFlag("secret-file", f.secretFile)
+		return command + screen.TypedFlag("secret-file", f.secretFile)
 	}
 	return command
 }

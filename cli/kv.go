@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/kvcommands"
+	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/notation"
 )
@@ -31,7 +33,7 @@ func (p *program) findKV() bool {
 
 // hasBuiltIn reports whether the service has the library's own operation of a name.
 func (p *program) hasBuiltIn(name string) bool {
-	op, ok := bridge.OperationIn(p.service, name, 0)
+	op, ok := bridge.OperationIn(p.Service, name, 0)
 	return ok && isBuiltIn(op, name)
 }
 
@@ -40,14 +42,14 @@ func isBuiltIn(op *quorate.Operation, name string) bool {
 }
 
 // namedKV reports whether the service has the name of the built-in one.
-func (p *program) namedKV() bool { return p.service.Name() == kvName }
+func (p *program) namedKV() bool { return p.Service.Name() == kvName }
 
 // kvCommands returns the commands that only the key-value service has.
 func (p *program) kvCommands() []*cobra.Command {
 	if !p.hasKV {
 		return nil
 	}
-	return allCommands(p.process, p.table, p.commandLine)
+	return kvcommands.All(p.Process, p.table, p.commandLine)
 }
 
 // acceptKVForms adds the spellings that only operations of the key-value service have.
@@ -103,7 +105,7 @@ func timeAsMilliseconds(text string) (string, error) {
 }
 
 // acceptSeveralKeys makes the command of kv.Delete call kv.MDelete for several words, as DEL of Redis does.
-func (p *program) acceptSeveralKeys(given *argumentFlags, nodes *clientFlags) {
+func (p *program) acceptSeveralKeys(given *argumentFlags, nodes *remote.Flags) {
 	if !isBuiltIn(given.op, "DELETE") || !p.hasBuiltIn("MDELETE") {
 		return
 	}

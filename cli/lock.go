@@ -10,6 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/lease"
 )
 
@@ -21,14 +25,14 @@ const (
 
 // lockFlags is the flags of the command lock.
 type lockFlags struct {
-	nodes *clientFlags
-	ttl   positiveDuration
-	wait  positiveDuration
+	nodes *remote.Flags
+	ttl   settings.PositiveDuration
+	wait  settings.PositiveDuration
 	try   bool
 	limit int
 	value string
 	// holdMin is 0 unless it is set.
-	holdMin positiveDuration
+	holdMin settings.PositiveDuration
 }
 
 // leaseCommands returns the commands of a service that includes package lease.
@@ -36,13 +40,13 @@ func (p *program) leaseCommands() []*cobra.Command {
 	if !p.hasBuiltIn("LEASE.OPEN") {
 		return nil
 	}
-	f := &lockFlags{nodes: p.newClientFlags(), ttl: positiveDuration(10 * time.Second)}
+	f := &lockFlags{nodes: p.NewClientFlags(), ttl: settings.PositiveDuration(10 * time.Second)}
 	cmd := &cobra.Command{
 		Use:     "lock NAME [-- COMMAND [ARGUMENT...]]",
-		GroupID: groupClient,
+		GroupID: process.GroupClient,
 		Short:   "Run a command while holding a lock",
 		Long: `Wait for a lock, run a command, and release the lock when the command exits.
-The command receives the fencing token in $` + p.variable("lock-token") + `. Without a
+The command receives the fencing token in $` + p.Variable("lock-token") + `. Without a
 command, print the token and hold the lock until interrupted.
 
 The exit code is the command's exit code, 6 if others still hold the lock, or 4 if
@@ -50,18 +54,18 @@ the lock is lost. In that case the command and all processes that it has started
 killed before anyone else can acquire the lock or, after a break, a forced release
 or a restore, at the next renewal. Signals are forwarded, and the lock is held until
 all of those processes have exited.`,
-		Example: "  " + p.name + " lock report -- ./make-report.sh\n  " + p.name + " lock uploads --limit 4 --wait 1m -- rsync -a in/ out/\n  " +
-			p.name + " lock nightly --try --hold-at-least 10m -- ./nightly.sh",
+		Example: "  " + p.Name + " lock report -- ./make-report.sh\n  " + p.Name + " lock uploads --limit 4 --wait 1m -- rsync -a in/ out/\n  " +
+			p.Name + " lock nightly --try --hold-at-least 10m -- ./nightly.sh",
 		RunE: func(cmd *cobra.Command, words []string) error {
 			switch {
 			case len(words) == 0 || cmd.ArgsLenAtDash() == 0:
-				return missing(cmd, "NAME")
+				return settings.Missing(cmd, "NAME")
 			case cmd.ArgsLenAtDash() > 1: // as in --try true -- JOB, which would run the program true
-				return usage("%.64q stands between the name and --: put the whole command after --, and give a switch no value", words[1])
+				return failure.Usage("%.64q stands between the name and --: put the whole command after --, and give a switch no value", words[1])
 			case f.limit < 1 || f.limit > lease.HoldersMax:
-				return usage("--limit is %d: must be from 1 to %d", f.limit, lease.HoldersMax)
+				return failure.Usage("--limit is %d: must be from 1 to %d", f.limit, lease.HoldersMax)
 			case f.try && (f.wait > 0 || f.limit != 1):
-				return usage("--try cannot be combined with --wait or --limit")
+				return failure.Usage("--try cannot be combined with --wait or --limit")
 			}
 			return p.runLock(cmd.Context(), f, words[0], words[1:])
 		},
@@ -73,7 +77,7 @@ all of those processes have exited.`,
 	flags.IntVar(&f.limit, "limit", 1, "maximum number of concurrent holders")
 	flags.Var(&f.holdMin, "hold-at-least", "keep the lock taken for this long after the grant, even if the command or this process ends sooner")
 	flags.StringVar(&f.value, "value", "", "text that others see beside the holder")
-	f.nodes.addTo(cmd)
+	f.nodes.AddTo(cmd)
 	return []*cobra.Command{cmd, p.locksCommand()}
 }
 
@@ -84,47 +88,47 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 			return cannotStart(err)
 		}
 	}
-	s, err := f.nodes.open(ctx)
+	s, err := f.nodes.Open(ctx)
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	opening, cancel := context.WithTimeout(s.ctx, f.nodes.timeout)
+	defer s.Close()
+	opening, cancel := context.WithTimeout(s.Context, f.nodes.Timeout)
 	defer cancel()
-	session, err := lease.Keep(opening, s.client, time.Duration(f.ttl))
+	session, err := lease.Keep(opening, s.Client, time.Duration(f.ttl))
 	if err != nil {
-		return s.outcome(false, err) // a session that was opened after all expires
+		return s.Outcome(false, err) // a session that was opened after all expires
 	}
 	defer func() {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.nodes.timeout)
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.nodes.Timeout)
 		defer cancel()
 		if err := session.Close(closing); err != nil {
-			fmt.Fprintf(p.log, "the lock could not be released and will expire: %v\n", err)
+			fmt.Fprintf(p.Log, "the lock could not be released and will expire: %v\n", err)
 		}
 	}()
 	hold, err := f.acquire(ctx, session, name)
 	switch {
 	case ctx.Err() != nil:
-		return failed("interrupted")
+		return failure.New("interrupted")
 	case errors.Is(err, lease.ErrHeld), errors.Is(err, context.DeadlineExceeded) && f.wait > 0:
-		return &failure{problem: problem{Message: fmt.Sprintf("the lock %q is held by %s", name, describeHolders(s, name)), Code: lease.ErrHeld.Code}, exit: exitConflict}
+		return &failure.Error{Problem: failure.Problem{Message: fmt.Sprintf("the lock %q is held by %s", name, describeHolders(s, name)), Code: lease.ErrHeld.Code}, Exit: failure.ExitConflict}
 	case errors.Is(err, lease.ErrEnded):
-		return unavailable(false, "the session expired while waiting for the lock %q", name)
+		return failure.Unavailable(false, "the session expired while waiting for the lock %q", name)
 	case quorate.CodeOf(err) == quorate.CodeConflict:
-		return &failure{problem: problem{Message: err.Error(), Code: lease.ErrHeld.Code}, exit: exitConflict}
+		return &failure.Error{Problem: failure.Problem{Message: err.Error(), Code: lease.ErrHeld.Code}, Exit: failure.ExitConflict}
 	case err != nil:
-		return s.outcome(false, err)
+		return s.Outcome(false, err)
 	case len(command) > 0:
 		return p.runHolding(ctx, hold, command)
 	}
-	if _, err := fmt.Fprintln(p.out, hold.Token()); err != nil {
-		return printed(err)
+	if _, err := fmt.Fprintln(p.Out, hold.Token()); err != nil {
+		return failure.OfOutput(err)
 	}
 	select {
 	case <-ctx.Done():
 		return nil
 	case <-hold.Context().Done():
-		return unavailable(false, "the lock is lost: %v", context.Cause(hold.Context()))
+		return failure.Unavailable(false, "the lock is lost: %v", context.Cause(hold.Context()))
 	}
 }
 

@@ -11,45 +11,49 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/values"
 )
 
 func (p *program) locksCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:     "locks [PREFIX]",
-		GroupID: groupClient,
+		GroupID: process.GroupClient,
 		Short:   "List the holders and queues of locks",
 		Long: `List the holders of each lock, and then its queue in order. The state kept means that
 the holder has finished, and its minimum hold time has not passed.
 
-To take a lock away from its holder, run: ` + p.name + ` lease.break NAME`,
-		Example: "  " + p.name + " locks\n  " + p.name + " locks jobs: -o json",
+To take a lock away from its holder, run: ` + p.Name + ` lease.break NAME`,
+		Example: "  " + p.Name + " locks\n  " + p.Name + " locks jobs: -o json",
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if len(words) > 1 {
-				return usage("%s takes at most one prefix", cmd.CommandPath())
+				return failure.Usage("%s takes at most one prefix", cmd.CommandPath())
 			}
-			s, err := nodes.open(cmd.Context())
+			s, err := nodes.Open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer s.close()
+			defer s.Close()
 			claims, err := listClaims(s, append(words, "")[0])
 			if err != nil {
-				return s.outcome(false, err)
+				return s.Outcome(false, err)
 			}
-			return p.printClaims(nodes.output.value, claims)
+			return p.printClaims(nodes.Output.Value, claims)
 		},
 	}
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	return cmd
 }
 
-func listClaims(s *session, prefix string) (claims []lease.Claim, err error) {
+func listClaims(s *remote.Session, prefix string) (claims []lease.Claim, err error) {
 	for page := (lease.ClaimPage{More: true}); page.More && err == nil; {
-		ctx, cancel := context.WithTimeout(s.ctx, s.flags.timeout)
-		page, err = quorate.Ask(ctx, s.client, lease.Locks{Prefix: prefix, After: page.Next})
+		ctx, cancel := context.WithTimeout(s.Context, s.Flags.Timeout)
+		page, err = quorate.Ask(ctx, s.Client, lease.Locks{Prefix: prefix, After: page.Next})
 		cancel()
 		claims = append(claims, page.Claims...)
 	}
@@ -57,12 +61,12 @@ func listClaims(s *session, prefix string) (claims []lease.Claim, err error) {
 }
 
 func (p *program) printClaims(output string, claims []lease.Claim) error {
-	if output != outputTable {
+	if output != screen.Table {
 		list, err := values.Of(claims)
 		if err != nil {
 			return err
 		}
-		return printed(printReply(p.out, output, quorate.Reply{Value: list}, false))
+		return failure.OfOutput(screen.PrintReply(p.Out, output, quorate.Reply{Value: list}, false))
 	}
 	unlessZero := func(n uint64) string {
 		if n == 0 {
@@ -77,14 +81,14 @@ func (p *program) printClaims(output string, claims []lease.Claim) error {
 			"age": c.Age.Round(time.Second).String(), "session": unlessZero(uint64(c.Session)), "token": unlessZero(c.Token), "value": c.Value,
 		})
 	}
-	return printRows(p.out, output, rows, "name", "state", "host", "process", "user", "age", "session", "token", "value")
+	return printRows(p.Out, output, rows, "name", "state", "host", "process", "user", "age", "session", "token", "value")
 }
 
 // describeHolders names the holders of a lock in a message, as far as they are known.
-func describeHolders(s *session, name string) string {
-	ctx, cancel := context.WithTimeout(s.ctx, min(s.flags.timeout, time.Second))
+func describeHolders(s *remote.Session, name string) string {
+	ctx, cancel := context.WithTimeout(s.Context, min(s.Flags.Timeout, time.Second))
 	defer cancel()
-	page, _ := quorate.Ask(ctx, s.client, lease.Locks{Prefix: name}) // after an error it is empty
+	page, _ := quorate.Ask(ctx, s.Client, lease.Locks{Prefix: name}) // after an error it is empty
 	holders := slices.DeleteFunc(page.Claims, func(c lease.Claim) bool { return c.Name != name || c.State == lease.StateQueued })
 	if len(holders) == 0 || holders[0].Process == 0 {
 		return "others"

@@ -43,7 +43,7 @@ func TestMain_DefaultLogger_IsTheNodesLog(t *testing.T) {
 		file := filepath.Join(dir, "log")
 		args := []string{"dev", "--data-dir", filepath.Join(dir, "data"), "--http", "127.0.0.1:0", "--resp", "127.0.0.1:0", "--peer", testkit.FreeAddr(t), "--log-file", file}
 		var out strings.Builder
-		exit := Run(ctx, kv.Service, args, nil, io.Discard, &out, task, newOption(func(p *program) { p.ownsSignals = c.isMain }))
+		exit := Run(ctx, kv.Service, args, nil, io.Discard, &out, task, newOption(func(p *program) { p.OwnsSignals = c.isMain }))
 		stop()
 		lines, err := os.ReadFile(file)
 		if exit != 0 || err != nil {

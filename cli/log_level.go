@@ -14,11 +14,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/node"
 )
 
 func (p *program) logLevelCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:   "log-level [LEVEL [MEMBER...]]",
 		Short: "Show or change the log level of running members",
@@ -27,19 +32,19 @@ MEMBER, all members change. A restart returns a member to its --log-level.
 
 It needs +@admin and the HTTP ports of the members, but no majority. If a member fails,
 the others still change, and the exit code is 1.`,
-		GroupID: groupClient,
+		GroupID: process.GroupClient,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			level := logLevels("")
+			level := settings.LogLevels("")
 			if len(words) > 0 {
 				if err := level.Set(words[0]); err != nil {
-					return usage("the level %q: %v", words[0], err)
+					return failure.Usage("the level %q: %v", words[0], err)
 				}
 				words = words[1:]
 			}
-			if err := nodes.check(); err != nil {
+			if err := nodes.Check(); err != nil {
 				return err
 			}
-			_, status, err := nodes.readStatus(cmd.Context(), nodes.timeout)
+			_, status, err := nodes.ReadStatus(cmd.Context(), nodes.Timeout)
 			if err != nil {
 				return err
 			}
@@ -47,18 +52,18 @@ the others still change, and the exit code is 1.`,
 			if err != nil {
 				return err
 			}
-			return p.exchangeLogLevels(cmd.Context(), nodes, members, level.value)
+			return p.exchangeLogLevels(cmd.Context(), nodes, members, level.Value)
 		},
 	}
-	nodes.addTo(cmd)
-	nodes.httpFlag(cmd)
+	nodes.AddTo(cmd)
+	nodes.HTTPFlag(cmd)
 	return cmd
 }
 
 // namedMembers returns the members with the given names, ids or peer addresses, or all members if there are none.
 func namedMembers(status node.Status, names []string) (members []node.Member, err error) {
 	if len(status.Members) == 0 {
-		return nil, cmp.Or(unfounded(status), unavailable(false, "the node knows no members yet: use /v1/log/level on its HTTP port"))
+		return nil, cmp.Or(remote.Unfounded(status), failure.Unavailable(false, "the node knows no members yet: use /v1/log/level on its HTTP port"))
 	}
 	if len(names) == 0 {
 		return status.Members, nil
@@ -66,7 +71,7 @@ func namedMembers(status node.Status, names []string) (members []node.Member, er
 	for _, name := range names {
 		at := slices.IndexFunc(status.Members, func(m node.Member) bool { return name == m.Name || name == m.ID || name == m.Peer })
 		if at < 0 {
-			return nil, failed("there is no member %q", name)
+			return nil, failure.New("there is no member %q", name)
 		}
 		members = append(members, status.Members[at])
 	}
@@ -74,56 +79,56 @@ func namedMembers(status node.Status, names []string) (members []node.Member, er
 }
 
 // exchangeLogLevels sets the level of each member unless level is empty, and prints their levels.
-func (p *program) exchangeLogLevels(ctx context.Context, nodes *clientFlags, members []node.Member, level string) (err error) {
+func (p *program) exchangeLogLevels(ctx context.Context, nodes *remote.Flags, members []node.Member, level string) (err error) {
 	levels := make(map[string]string)
 	var problems []string
 	for _, m := range members {
 		if current, err := findAndExchange(ctx, nodes, m, level); err != nil {
-			problems = append(problems, escape(m.Name)+": "+err.Error())
+			problems = append(problems, screen.Escape(m.Name)+": "+err.Error())
 		} else {
 			levels[m.Name] = current
 		}
 	}
-	if nodes.output.value == outputTable {
-		table := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
+	if nodes.Output.Value == screen.Table {
+		table := tabwriter.NewWriter(p.Out, 0, 0, 2, ' ', 0)
 		for _, name := range slices.Sorted(maps.Keys(levels)) {
-			fmt.Fprintf(table, "%s\t%s\n", escape(name), escape(levels[name]))
+			fmt.Fprintf(table, "%s\t%s\n", screen.Escape(name), screen.Escape(levels[name]))
 		}
 		err = table.Flush()
 	} else {
-		err = json.NewEncoder(p.out).Encode(levels)
+		err = json.NewEncoder(p.Out).Encode(levels)
 	}
 	if err == nil && len(problems) > 0 {
-		return failed("%s", strings.Join(problems, "; "))
+		return failure.New("%s", strings.Join(problems, "; "))
 	}
-	return printed(err)
+	return failure.OfOutput(err)
 }
 
 // findAndExchange is exchangeLogLevel at the address of --http-addr that belongs to the member, if that flag is set.
-func findAndExchange(ctx context.Context, nodes *clientFlags, m node.Member, level string) (current string, err error) {
-	if len(nodes.httpAddrs) == 0 {
+func findAndExchange(ctx context.Context, nodes *remote.Flags, m node.Member, level string) (current string, err error) {
+	if len(nodes.HTTPAddrs) == 0 {
 		return exchangeLogLevel(ctx, nodes, m, level)
 	}
-	for _, m.HTTP = range nodes.httpAddrs {
+	for _, m.HTTP = range nodes.HTTPAddrs {
 		current, err = exchangeLogLevel(ctx, nodes, m, level)
-		if _, unsent := errors.AsType[unsentError](err); !unsent {
+		if _, unsent := errors.AsType[remote.UnsentError](err); !unsent {
 			break
 		}
 	}
 	return current, err
 }
 
-func exchangeLogLevel(ctx context.Context, nodes *clientFlags, m node.Member, level string) (string, error) {
+func exchangeLogLevel(ctx context.Context, nodes *remote.Flags, m node.Member, level string) (string, error) {
 	if m.HTTP == "" {
 		return "", errors.New("its HTTP address is unknown")
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodes.timeout)
+	ctx, cancel := context.WithTimeout(ctx, nodes.Timeout)
 	defer cancel()
 	method, body := http.MethodGet, ""
 	if level != "" {
 		method, body = http.MethodPost, fmt.Sprintf(`{"level":%q}`, level)
 	}
-	code, answer, err := nodes.askMember(ctx, m, method, "/v1/log/level", body)
+	code, answer, err := nodes.AskMember(ctx, m, method, "/v1/log/level", body)
 	switch {
 	case err != nil:
 		return "", err

@@ -8,19 +8,22 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 func (p *program) manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "man",
 		Short:   "Print the help of all commands as a man page",
-		Example: "  " + p.name + " man | man -l -",
-		Args:    noWords,
+		Example: "  " + p.Name + " man | man -l -",
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			page := manPage{flags: make(map[string]bool)}
-			page.program(cmd.Root(), p.version())
-			_, err := io.WriteString(p.out, page.String())
-			return printed(err)
+			page.program(cmd.Root(), p.Version())
+			_, err := io.WriteString(p.Out, page.String())
+			return failure.OfOutput(err)
 		},
 	}
 }
@@ -67,7 +70,7 @@ func (m *manPage) command(cmd *cobra.Command) {
 		key := f.Name + " " + f.Usage + f.DefValue
 		switch {
 		case f.Hidden || f.Name == "help":
-		case m.flags[key] && !isArgument(f):
+		case m.flags[key] && !settings.IsArgument(f):
 			shared = append(shared, "--"+f.Name)
 		default:
 			m.flags[key] = true
@@ -85,7 +88,7 @@ func (m *manPage) command(cmd *cobra.Command) {
 // flag adds a flag as the help has it, where two spaces or more divide its name from the rest.
 func (m *manPage) flag(f *pflag.Flag) {
 	var alone pflag.FlagSet
-	alone.AddFlag(forHelp(f))
+	alone.AddFlag(settings.ForHelp(f))
 	name, help, _ := strings.Cut(strings.TrimSpace(alone.FlagUsages()), "  ")
 	fmt.Fprintf(m, ".TP\n\\fB%s\\fR\n%s\n", roff(name), roff(strings.TrimSpace(help)))
 }

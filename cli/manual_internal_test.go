@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/respapi"
@@ -109,7 +110,7 @@ func TestManual_Errors(t *testing.T) {
 		if code == quorate.CodeNotFound {
 			prefix = "a nil reply"
 		}
-		want := []string{strconv.Itoa(httpapi.StatusOf(err)), strconv.Itoa(exitOf(problem{Code: code})), prefix}
+		want := []string{strconv.Itoa(httpapi.StatusOf(err)), strconv.Itoa(failure.ExitOf(failure.Problem{Code: code})), prefix}
 		if !slices.Equal(row[1:], want) {
 			t.Errorf("%s: docs/reference/errors.md says %q, want %q", code, row[1:], want)
 		}

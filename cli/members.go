@@ -15,12 +15,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 
 func (p *program) membersCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	var conditions []string
 	cmd := &cobra.Command{
 		Use:   "members",
@@ -40,11 +45,11 @@ With --wait, the command waits for these conditions until the timeout:
             up and can serve, apart from observers and stopped standbys
   n4=voter  the member n4 answers, has caught up and is a voter or the leader; also
             =leader, =standby, =learner and =observer`,
-		Example: "  " + p.name + " members --wait healthy --timeout 30s",
-		GroupID: groupClient,
-		Args:    noWords,
+		Example: "  " + p.Name + " members --wait healthy --timeout 30s",
+		GroupID: process.GroupClient,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := nodes.check(); err != nil {
+			if err := nodes.Check(); err != nil {
 				return err
 			}
 			if err := checkConditions(conditions); err != nil {
@@ -54,13 +59,13 @@ With --wait, the command waits for these conditions until the timeout:
 			if err != nil {
 				return err
 			}
-			if nodes.output.value != outputTable {
-				return printed(json.NewEncoder(p.out).Encode(memberList{status.Members, status.Voters}))
+			if nodes.Output.Value != screen.Table {
+				return failure.OfOutput(json.NewEncoder(p.Out).Encode(memberList{status.Members, status.Voters}))
 			}
-			return printed(p.printMembers(p.out, status, p.typedAccess(nodes, cmd.Flags())))
+			return failure.OfOutput(p.printMembers(p.Out, status, p.typedAccess(nodes, cmd.Flags())))
 		},
 	}
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	cmd.Flags().StringSliceVar(&conditions, "wait", nil, "wait for a condition: healthy or NAME=voter")
 	cmd.AddCommand(
 		p.memberCommand("remove", "REMOVE-MEMBER", "%s was removed", "Remove a member from its cluster", `Remove a member from its cluster. The removed node exits with code 9.
@@ -86,7 +91,7 @@ type memberList struct {
 // memberCommand returns the command for a change of one member. word is that of the Redis protocol,
 // and done what to print about the member in the end.
 func (p *program) memberCommand(name, word, done, short, long string) *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:   name + " MEMBER",
 		Short: short,
@@ -94,44 +99,44 @@ func (p *program) memberCommand(name, word, done, short, long string) *cobra.Com
 		Args: func(cmd *cobra.Command, words []string) error {
 			switch len(words) {
 			case 0:
-				return missing(cmd, "MEMBER")
+				return settings.Missing(cmd, "MEMBER")
 			case 1:
 				return nil
 			}
-			return unexpected(cmd, words[1])
+			return settings.Unexpected(cmd, words[1])
 		},
 		RunE: func(cmd *cobra.Command, words []string) error {
-			if err := nodes.check(); err != nil {
+			if err := nodes.Check(); err != nil {
 				return err
 			}
 			name, err := changeMember(cmd.Context(), nodes, word, words[0])
 			if err != nil {
 				return err
 			}
-			if nodes.output.value == outputTable {
-				_, err = fmt.Fprintf(p.out, done+"\n", escape(name))
+			if nodes.Output.Value == screen.Table {
+				_, err = fmt.Fprintf(p.Out, done+"\n", screen.Escape(name))
 			}
-			return printed(err)
+			return failure.OfOutput(err)
 		},
 	}
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	return cmd
 }
 
 // changeMember asks for a change until it is made, is refused, or the time is over. It returns the
 // name of the member.
-func changeMember(ctx context.Context, nodes *clientFlags, word, member string) (name string, err error) {
-	end := time.Now().Add(nodes.timeout)
+func changeMember(ctx context.Context, nodes *remote.Flags, word, member string) (name string, err error) {
+	end := time.Now().Add(nodes.Timeout)
 	m, err := awaitMember(ctx, nodes, end, member)
 	if err != nil {
 		return "", err
 	}
-	refused, f := nodes.change(ctx, end, word, m.ID)
+	refused, f := nodes.Change(ctx, end, word, m.ID)
 	if f == nil {
 		// The node that the next command asks may learn of it a moment later.
 		for known := time.Now().Add(min(time.Until(end), time.Second)); ; {
-			_, current, err := nodes.readStatus(ctx, pollTimeout)
-			if err != nil || changed(current, word, m.ID) || !pause(ctx, known) {
+			_, current, err := nodes.ReadStatus(ctx, remote.PollTimeout)
+			if err != nil || changed(current, word, m.ID) || !remote.Pause(ctx, known) {
 				return m.Name, nil
 			}
 		}
@@ -139,24 +144,24 @@ func changeMember(ctx context.Context, nodes *clientFlags, word, member string) 
 	// A status alone proves no removal, because it also shows one that is not committed. A node refuses the id only
 	// once the removal is committed.
 	if refused || word == "MAKE-LEADER" {
-		if _, current, err := nodes.readStatus(ctx, pollTimeout); err == nil && changed(current, word, m.ID) {
+		if _, current, err := nodes.ReadStatus(ctx, remote.PollTimeout); err == nil && changed(current, word, m.ID) {
 			return m.Name, nil // by an attempt whose answer was lost
 		}
 	}
-	if f.mayHaveBeenApplied() {
-		f.hint = "The change may still take effect. It is safe to repeat the command."
+	if f.MayHaveBeenApplied() {
+		f.Hint = "The change may still take effect. It is safe to repeat the command."
 	}
 	return "", f
 }
 
 // awaitMember returns the member with a name, id or peer address. It waits while the status may be incomplete.
-func awaitMember(ctx context.Context, nodes *clientFlags, end time.Time, member string) (node.Member, error) {
+func awaitMember(ctx context.Context, nodes *remote.Flags, end time.Time, member string) (node.Member, error) {
 	for {
-		_, status, err := nodes.readStatus(ctx, time.Until(end))
+		_, status, err := nodes.ReadStatus(ctx, time.Until(end))
 		if err != nil {
 			return node.Member{}, err
 		}
-		if f := unfounded(status); f != nil {
+		if f := remote.Unfounded(status); f != nil {
 			return node.Member{}, f
 		}
 		m, err := findMember(status, member)
@@ -167,9 +172,9 @@ func awaitMember(ctx context.Context, nodes *clientFlags, end time.Time, member 
 		nameless := slices.ContainsFunc(status.Members, func(m node.Member) bool { return !m.Reached && m.Name == m.Peer })
 		undecided := status.Leader == "" && status.CommitIndex < status.LastIndex
 		if undecided {
-			err = unavailable(true, "%v; there is no leader, so an earlier removal may not be committed", err)
+			err = failure.Unavailable(true, "%v; there is no leader, so an earlier removal may not be committed", err)
 		}
-		if !nameless && !undecided || !pause(ctx, end) {
+		if !nameless && !undecided || !remote.Pause(ctx, end) {
 			return m, err
 		}
 	}
@@ -184,7 +189,7 @@ func checkUnique(status node.Status, text string) error {
 		}
 	}
 	if len(ids) > 1 {
-		return failed("%.100q matches several members: use one of the ids %s", text, strings.Join(ids, ", "))
+		return failure.New("%.100q matches several members: use one of the ids %s", text, strings.Join(ids, ", "))
 	}
 	return nil
 }
@@ -211,8 +216,8 @@ func findMember(status node.Status, text string) (node.Member, error) {
 		}
 		names = append(names, m.Name)
 	}
-	f := failed("there is no member %.100q, only %s", text, strings.Join(names, ", "))
-	f.Code, f.exit = quorate.CodeNotFound, exitNotFound
+	f := failure.New("there is no member %.100q, only %s", text, strings.Join(names, ", "))
+	f.Code, f.Exit = quorate.CodeNotFound, failure.ExitNotFound
 	return node.Member{}, f
 }
 
@@ -233,29 +238,29 @@ func checkConditions(conditions []string) error {
 	for _, condition := range conditions {
 		_, role, _ := strings.Cut(condition, "=")
 		if condition != healthy && !slices.Contains([]string{roleLeader, roleVoter, roleStandby, roleLearner, roleObserver}, role) {
-			return usage("--wait is %.100q: must be healthy, or the name of a member and its role, such as n4=voter", condition)
+			return failure.Usage("--wait is %.100q: must be healthy, or the name of a member and its role, such as n4=voter", condition)
 		}
 	}
 	return nil
 }
 
 // awaitConditions returns the status once it meets all conditions.
-func awaitConditions(ctx context.Context, nodes *clientFlags, conditions []string) (node.Status, error) {
-	end := time.Now().Add(nodes.timeout)
+func awaitConditions(ctx context.Context, nodes *remote.Flags, conditions []string) (node.Status, error) {
+	end := time.Now().Add(nodes.Timeout)
 	for {
-		timeout := nodes.timeout
+		timeout := nodes.Timeout
 		if len(conditions) > 0 {
-			timeout = min(time.Until(end), pollTimeout)
+			timeout = min(time.Until(end), remote.PollTimeout)
 		}
-		_, status, err := nodes.readStatus(ctx, timeout)
+		_, status, err := nodes.ReadStatus(ctx, timeout)
 		if err == nil {
 			lacking := unmet(status, conditions)
 			if lacking == "" {
 				return status, nil
 			}
-			err = unavailable(false, "%s", lacking)
+			err = failure.Unavailable(false, "%s", lacking)
 		}
-		if len(conditions) == 0 || !pause(ctx, end) {
+		if len(conditions) == 0 || !remote.Pause(ctx, end) {
 			return status, err
 		}
 	}
@@ -349,11 +354,11 @@ func memberCells(status node.Status, m node.Member) string {
 	if !m.Reached {
 		lag, contact = "-", lastContact(m)
 	}
-	return strings.Join([]string{escape(m.Name), m.ID, m.Peer, monitor.RoleOf(status, m), lag, contact}, "\t")
+	return strings.Join([]string{screen.Escape(m.Name), m.ID, m.Peer, monitor.RoleOf(status, m), lag, contact}, "\t")
 }
 
 func (p *program) printMembers(w io.Writer, status node.Status, access string) error {
-	fmt.Fprintf(w, "%s\n\n", escape(monitor.Describe(status)))
+	fmt.Fprintf(w, "%s\n\n", screen.Escape(monitor.Describe(status)))
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprint(table, memberHeader+"\tVERSION")
 	if status.Backups != nil {
@@ -377,13 +382,13 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 		}
 		for _, m := range status.Members {
 			if m.WasRemoved {
-				fmt.Fprintf(w, "%s was removed before, so it votes only while no other member can\n", escape(m.Name))
+				fmt.Fprintf(w, "%s was removed before, so it votes only while no other member can\n", screen.Escape(m.Name))
 			}
 		}
-		fmt.Fprintln(w, escape(p.withOwnNames(status.Upgrade().Summary)))
+		fmt.Fprintln(w, screen.Escape(p.withOwnNames(status.Upgrade().Summary)))
 	}
 	if status.Backups != nil {
-		fmt.Fprintf(w, "\nbackups  %s\n", escape(monitor.DescribeBackups(status.Backups)))
+		fmt.Fprintf(w, "\nbackups  %s\n", screen.Escape(monitor.DescribeBackups(status.Backups)))
 	}
 	return p.printAttention(w, status, access)
 }

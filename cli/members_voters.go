@@ -10,6 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/node"
@@ -19,7 +23,7 @@ import (
 const setVotersTimeout = 30 * time.Second
 
 func (p *program) setVotersCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:   "set-voters NUMBER",
 		Short: "Set the number of voters; further members are standbys",
@@ -32,51 +36,51 @@ last in that list. The command waits until the votes have moved, and names the v
 To scale down, run it first, and then stop the other members.
 
 It needs cluster level 5, and is safe to repeat.`,
-		Example: "  " + p.name + " members set-voters 5",
+		Example: "  " + p.Name + " members set-voters 5",
 		Args: func(cmd *cobra.Command, words []string) error {
 			switch len(words) {
 			case 0:
-				return missing(cmd, "NUMBER")
+				return settings.Missing(cmd, "NUMBER")
 			case 1:
 				return nil
 			}
-			return unexpected(cmd, words[1])
+			return settings.Unexpected(cmd, words[1])
 		},
 		RunE: func(cmd *cobra.Command, words []string) error {
 			count, err := strconv.Atoi(words[0])
 			if err != nil {
-				return usage("NUMBER is %.40q: must be a number of voters, such as 3 or 5", words[0])
+				return failure.Usage("NUMBER is %.40q: must be a number of voters, such as 3 or 5", words[0])
 			}
 			if err := membership.CheckVoters(count); err != nil {
-				return usage("%v", err)
+				return failure.Usage("%v", err)
 			}
-			if err := nodes.check(); err != nil {
+			if err := nodes.Check(); err != nil {
 				return err
 			}
-			end := time.Now().Add(nodes.timeout)
-			if _, f := nodes.change(cmd.Context(), end, "SET-VOTERS", strconv.Itoa(count)); f != nil {
-				if f.mayHaveBeenApplied() {
-					f.hint = "The change may still take effect. Repeat the command before you stop any member."
+			end := time.Now().Add(nodes.Timeout)
+			if _, f := nodes.Change(cmd.Context(), end, "SET-VOTERS", strconv.Itoa(count)); f != nil {
+				if f.MayHaveBeenApplied() {
+					f.Hint = "The change may still take effect. Repeat the command before you stop any member."
 				}
 				return f
 			}
 			// The node that answers may learn of the last change a moment later.
 			var status node.Status
 			for known := time.Now().Add(time.Second); ; {
-				_, status, err = nodes.readStatus(cmd.Context(), pollTimeout)
-				if err != nil || hasSettled(status, count) || !pause(cmd.Context(), known) {
+				_, status, err = nodes.ReadStatus(cmd.Context(), remote.PollTimeout)
+				if err != nil || hasSettled(status, count) || !remote.Pause(cmd.Context(), known) {
 					break // no error: it would say that nothing has happened
 				}
 			}
-			if nodes.output.value != outputTable {
-				return printed(json.NewEncoder(p.out).Encode(memberList{status.Members, count}))
+			if nodes.Output.Value != screen.Table {
+				return failure.OfOutput(json.NewEncoder(p.Out).Encode(memberList{status.Members, count}))
 			}
-			_, err = fmt.Fprintln(p.out, describeVoters(count, voterNames(status)))
-			return printed(err)
+			_, err = fmt.Fprintln(p.Out, describeVoters(count, voterNames(status)))
+			return failure.OfOutput(err)
 		},
 	}
-	nodes.addTo(cmd)
-	nodes.defaultTimeout(cmd, setVotersTimeout)
+	nodes.AddTo(cmd)
+	nodes.DefaultTimeout(cmd, setVotersTimeout)
 	return cmd
 }
 
@@ -90,7 +94,7 @@ func hasSettled(status node.Status, count int) bool {
 func voterNames(status node.Status) (names []string) {
 	for _, m := range slices.SortedFunc(slices.Values(status.Members), monitor.CompareMembers) {
 		if m.Voter {
-			names = append(names, escape(m.Name))
+			names = append(names, screen.Escape(m.Name))
 		}
 	}
 	return names

@@ -6,6 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/migrate"
 )
 
@@ -27,33 +31,33 @@ fails or is interrupted, run it again.
 
 The command replays the end of the old log, so the service's operations must still behave
 as they did. Change them only after the migration.`,
-		Example: "  " + p.name + " migrate --data-dir /var/lib/" + p.dirName(),
-		GroupID: groupServer,
-		Args:    noWords,
+		Example: "  " + p.Name + " migrate --data-dir /var/lib/" + p.dirName(),
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if config.Dir, err = p.dataDirOfServe(config.Dir, file); err != nil {
 				return err
 			}
-			meter := p.showProgress(cmd)
+			meter := p.ShowProgress(cmd)
 			config.Progress, config.Log = meter.Set, slog.New(slog.DiscardHandler)
-			result, err := migrate.Directory(cmd.Context(), p.service, config)
+			result, err := migrate.Directory(cmd.Context(), p.Service, config)
 			meter.Stop()
 			if err != nil {
-				return failed("%v", err)
+				return failure.New("%v", err)
 			}
-			text := absolute(config.Dir) + " needs no migration\n"
+			text := screen.Absolute(config.Dir) + " needs no migration\n"
 			if result.Converted {
-				text = "migrated " + absolute(config.Dir) + ": migrate the other nodes of the cluster, if there are any, and start all as before\n"
+				text = "migrated " + screen.Absolute(config.Dir) + ": migrate the other nodes of the cluster, if there are any, and start all as before\n"
 			}
 			if result.OldData != "" {
-				text += "the old data is in " + absolute(result.OldData) + ", and can be deleted once the cluster runs\n"
+				text += "the old data is in " + screen.Absolute(result.OldData) + ", and can be deleted once the cluster runs\n"
 			}
-			_, err = fmt.Fprint(p.out, text)
-			return printed(err)
+			_, err = fmt.Fprint(p.Out, text)
+			return failure.OfOutput(err)
 		},
 	}
-	pathVar(cmd.Flags(), &config.Dir, "data-dir", "data directory of a stopped node")
-	pathVar(cmd.Flags(), &file, configFlag, "serve configuration file from which to read data-dir")
+	settings.PathVar(cmd.Flags(), &config.Dir, "data-dir", "data directory of a stopped node")
+	settings.PathVar(cmd.Flags(), &file, settings.ConfigFlag, "serve configuration file from which to read data-dir")
 	cmd.Flags().StringToStringVar(&config.RenameCounters, "rename-counters", nil, "OLD=NEW: rename counters that share a name with a table")
 	return cmd
 }
@@ -62,17 +66,17 @@ as they did. Change them only after the migration.`,
 func (p *program) dataDirOfServe(dir, file string) (string, error) {
 	if dir == "" {
 		flags := p.serveCommand().Flags()
-		useNotation(flags)
-		if err := flags.Set(configFlag, file); err != nil {
-			return "", usage("--%s: %v", configFlag, err)
+		settings.UseNotation(flags)
+		if err := flags.Set(settings.ConfigFlag, file); err != nil {
+			return "", failure.Usage("--%s: %v", settings.ConfigFlag, err)
 		}
-		if err := fromConfigFile(flags); err != nil {
+		if err := settings.FromConfigFile(flags); err != nil {
 			return "", err
 		}
 		dir = flags.Lookup("data-dir").Value.String()
 	}
 	if dir == "" {
-		return "", usage("--data-dir is missing; it can also be set with %s", p.variable("data-dir"))
+		return "", failure.Usage("--data-dir is missing; it can also be set with %s", p.Variable("data-dir"))
 	}
 	return dir, nil
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/sys/crosssite"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
@@ -35,8 +38,8 @@ type serverFlags struct {
 	listeners []server.Listener
 	security  securityFlags
 	backups   backupFlags
-	logs      logFlags
-	// misspelledVariables is logged at the start.
+	logs      settings.LogFlags
+	// MisspelledVariables is logged at the start.
 	misspelledVariables []string
 	// endsWithTerminal leaves SIGHUP its default meaning, so that closing the window ends the node.
 	endsWithTerminal bool
@@ -45,13 +48,13 @@ type serverFlags struct {
 	listening func(addrs map[string]string)
 }
 
-// addTo adds the flags for the addresses and the data directory. A flag without a default is
+// AddTo adds the flags for the addresses and the data directory. A flag without a default is
 // required, except for resp.
 func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp string) {
-	cmd.Annotations = map[string]string{nodeMark: ""}
+	cmd.Annotations = map[string]string{settings.NodeMark: ""}
 	flags := cmd.Flags()
 	s.config.Dir = defaults.Dir
-	pathVar(flags, &s.config.Dir, "data-dir", "data directory of this node")
+	settings.PathVar(flags, &s.config.Dir, "data-dir", "data directory of this node")
 	flags.StringVar(&s.http, "http", http, "address of the HTTP API")
 	flags.StringVar(&s.config.Peer, "peer", defaults.Peer, "address for the other nodes; without a host, all interfaces")
 	flags.StringVar(&s.config.Advertise, "advertise", "", "address at which the other nodes reach this one (default: --peer)")
@@ -77,46 +80,46 @@ func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp
 func (s *serverFlags) check() (err error) {
 	for _, flag := range []struct{ name, value string }{{"data-dir", s.config.Dir}, {"http", s.http}, {"peer", s.config.Peer}} {
 		if flag.value == "" {
-			return usage("--%s is missing; it can also be set with %s", flag.name, s.program.variable(flag.name))
+			return failure.Usage("--%s is missing; it can also be set with %s", flag.name, s.program.Variable(flag.name))
 		}
 	}
-	if err := checkAddress(s.http, defaultHTTP); err != nil {
-		return usage("--http: %v", err)
+	if err := settings.CheckAddress(s.http, settings.DefaultHTTP); err != nil {
+		return failure.Usage("--http: %v", err)
 	}
 	if err := s.resp.check(); err != nil {
 		return err
 	}
 	for _, l := range s.listeners {
-		if err := checkAddress(l.Addr, "127.0.0.1:7310"); l.Addr != "" && err != nil {
-			return usage("--%s: %v", l.Name, err)
+		if err := settings.CheckAddress(l.Addr, "127.0.0.1:7310"); l.Addr != "" && err != nil {
+			return failure.Usage("--%s: %v", l.Name, err)
 		}
 	}
-	if err := checkListen(s.config.Peer); err != nil {
-		return usage("--peer: %v", err)
+	if err := settings.CheckListen(s.config.Peer); err != nil {
+		return failure.Usage("--peer: %v", err)
 	}
 	if s.config.Advertise != "" {
-		if err := checkPeer(s.config.Advertise); err != nil {
-			return usage("--advertise: %v", err)
+		if err := settings.CheckPeer(s.config.Advertise); err != nil {
+			return failure.Usage("--advertise: %v", err)
 		}
 	}
 	for _, addr := range s.config.Join {
-		if err := checkPeer(addr); err != nil {
-			return usage("--join: %v", err)
+		if err := settings.CheckPeer(addr); err != nil {
+			return failure.Usage("--join: %v", err)
 		}
 	}
 	s.httpHosts = slices.DeleteFunc(s.httpHosts, func(text string) bool { return text == "" })
 	for i, text := range s.httpHosts {
-		if s.httpHosts[i], err = hostName(text); err != nil {
-			return usage("--http-host: %v", err)
+		if s.httpHosts[i], err = settings.HostName(text); err != nil {
+			return failure.Usage("--http-host: %v", err)
 		}
 	}
 	s.origins = slices.DeleteFunc(s.origins, func(text string) bool { return text == "" })
 	for i, text := range s.origins {
 		if s.origins[i], err = crosssite.ParseOrigin(text); err != nil {
-			return usage("--trusted-origin: %v", err)
+			return failure.Usage("--trusted-origin: %v", err)
 		}
 	}
-	return checkPorts(s.ports())
+	return settings.CheckPorts(s.ports())
 }
 
 // ports returns the addresses at which the node listens, by the names of their flags.
@@ -142,11 +145,11 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 		RESP: s.resp.addr, Redis: p.table, RESPMaxClients: int(s.resp.maxClients),
 		Tasks: p.tasks, Listeners: s.listeners, Wrap: p.wrap,
 		CommandLine: func(resp string) *web.CommandLine {
-			return p.commandLine(p.typedAddrs(resp) + s.security.typed())
+			return p.commandLine(p.TypedAddrs(resp) + s.security.typed())
 		},
 	}
 	// Without a Redis port, only a stopped node can be recovered.
-	config.Node.RecoverCommand = p.typed() + " recover" + typedFlag("data-dir", absolute(s.config.Dir))
+	config.Node.RecoverCommand = p.Typed() + " recover" + screen.TypedFlag("data-dir", screen.Absolute(s.config.Dir))
 	config.Node.InitCommand = s.initAtPeerPort()
 	if config.Backups, err = s.backups.schedule(s.config.Log); err != nil {
 		return config, err
@@ -155,7 +158,7 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 		return config, err
 	}
 	if s.debug != "" && !config.Insecure && ports.LeavesMachine(s.debug) {
-		return config, usage("--debug-addr %s is not on loopback, and has no login: use 127.0.0.1, or add --insecure if a firewall protects the port", s.debug)
+		return config, failure.Usage("--debug-addr %s is not on loopback, and has no login: use 127.0.0.1, or add --insecure if a firewall protects the port", s.debug)
 	}
 	return config, nil
 }
@@ -168,16 +171,16 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 	if !s.endsWithTerminal {
 		signal.Notify(hangup, syscall.SIGHUP) // never stopped: it would kill a process that is about to exit
 	}
-	log, err := s.logs.open(s.program.log)
+	log, err := s.logs.Open(s.program.Log)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		log.last = s.lastLine(err)
-		log.close()
+		log.Last = s.lastLine(err)
+		log.Close()
 	}()
-	if s.program.ownsSignals { // under Run, the default logger belongs to the calling program too
-		defer log.makeDefault()()
+	if s.program.OwnsSignals { // under Run, the default logger belongs to the calling program too
+		defer log.MakeDefault()()
 	}
 	s.config.Log = log.Logger
 	for _, variable := range s.misspelledVariables {
@@ -187,7 +190,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	config.LogLevel = &log.level
+	config.LogLevel = &log.Level
 	var background sync.WaitGroup
 	defer background.Wait()
 	config.OnStart = func(n *node.Node, addrs map[string]string) {
@@ -195,7 +198,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 		background.Go(func() { notifySystemd(ctx, n, log.Logger) })
 	}
 	config.OnRestart = notifyRestart
-	srv, err := server.New(s.program.service, config)
+	srv, err := server.New(s.program.Service, config)
 	if err != nil {
 		return s.failure(err)
 	}
@@ -210,7 +213,7 @@ func (s *serverFlags) run(ctx context.Context) (err error) {
 	for {
 		select {
 		case <-hangup:
-			log.rotate()
+			log.Rotate()
 			s.security.reloadPassword(srv, log.Logger)
 		case err := <-ended:
 			if err != nil {
@@ -226,41 +229,41 @@ func (s *serverFlags) lastLine(err error) func(*slog.Logger) {
 	if err == nil {
 		return func(log *slog.Logger) { log.Info("stopped", "reason", "the process was asked to stop") }
 	}
-	if f, ok := errors.AsType[*failure](err); s.logs.file == "" && (!ok || !f.logged) {
+	if f, ok := errors.AsType[*failure.Error](err); s.logs.File == "" && (!ok || !f.Logged) {
 		return nil
 	}
 	return func(log *slog.Logger) { log.Error("stopped", "error", err) }
 }
 
 // failure returns the failure for an error of package server.
-func (s *serverFlags) failure(err error) *failure {
+func (s *serverFlags) failure(err error) *failure.Error {
 	if f := s.portFailure(err); f != nil {
 		return f
 	}
-	f := failed("%v", err)
-	f.exit = exitOfNode(err)
-	f.logged = errors.Is(err, server.ErrStopped) && s.logs.file == ""
+	f := failure.New("%v", err)
+	f.Exit = exitOfNode(err)
+	f.Logged = errors.Is(err, server.ErrStopped) && s.logs.File == ""
 	return f
 }
 
 // exitOfNode returns the exit code for the error of a node.
 func exitOfNode(err error) int {
 	if errors.Is(err, node.ErrPermanent) {
-		return exitPermanent
+		return failure.ExitPermanent
 	}
-	return exitFailure
+	return failure.ExitFailure
 }
 
 // portFailure returns the failure for an error about a port, which names its flag; nil for other errors.
-func (s *serverFlags) portFailure(err error) *failure {
+func (s *serverFlags) portFailure(err error) *failure.Error {
 	if e, ok := errors.AsType[*ports.ExposedError](err); ok {
 		if e.Own {
-			return usage("--%s %s is not on loopback, and that port has no login, even with a secret or a password: "+
+			return failure.Usage("--%s %s is not on loopback, and that port has no login, even with a secret or a password: "+
 				"use 127.0.0.1, or add --insecure if a firewall protects the port", e.Name, e.Addr)
 		}
-		return usage("--%s %s is not on loopback, and other machines could read and destroy all data without a login: "+
+		return failure.Usage("--%s %s is not on loopback, and other machines could read and destroy all data without a login: "+
 			"run `%s secret > cluster.secret`, and start each node with `--secret-file cluster.secret`; or add --insecure if a firewall protects the ports",
-			e.Name, e.Addr, s.program.name)
+			e.Name, e.Addr, s.program.Name)
 	}
-	return listenFailure(err, "--http, --resp, --peer and --data-dir")
+	return settings.ListenFailure(err, "--http, --resp, --peer and --data-dir")
 }

@@ -11,6 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/callreply"
@@ -34,7 +38,7 @@ func (p *program) operationCommands(others []*cobra.Command) (commands []*cobra.
 	}
 	p.commandOf = make(map[string]string)
 	p.calls = nil
-	operations := p.service.Operations()
+	operations := p.Service.Operations()
 	for i := range operations {
 		name := commandName(operations[i].Name())
 		for taken[name] || name[0] == '-' {
@@ -52,10 +56,10 @@ func commandName(operation string) string {
 }
 
 func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:     name,
-		GroupID: groupOperations,
+		GroupID: process.GroupOperations,
 		Short:   firstSentence(op.Doc()),
 		Long:    op.Doc(),
 	}
@@ -63,18 +67,18 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		cmd.Aliases = []string{asTyped}
 	}
 	cmd.Flags().SortFlags = false // the arguments first, in their order
-	given := newArgumentFlags(cmd, op, p.in)
+	given := newArgumentFlags(cmd, op, p.In)
 	p.calls = append(p.calls, given)
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	if op.Writes() {
-		nodes.idFlag(cmd)
+		nodes.IDFlag(cmd)
 	} else {
-		nodes.staleFlag(cmd)
+		nodes.StaleFlag(cmd)
 	}
-	nodes.waitFlag(cmd)
-	nodes.databaseFlag(cmd, "database of the keys, from 0 to 15")
+	nodes.WaitFlag(cmd)
+	nodes.DatabaseFlag(cmd, "database of the keys, from 0 to 15")
 	given.reserveClientFlags()
-	nodes.idName = given.clientName("id")
+	nodes.IDName = given.clientName("id")
 	p.acceptKVForms(given)
 	given.placeWords()
 	cmd.Use += given.usage()
@@ -82,7 +86,7 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 		cmd.Long = "Call " + op.Name() + given.usage()
 		cmd.Short = cmd.Long
 	}
-	cmd.Example = p.example(op, given, p.name+" "+name)
+	cmd.Example = p.example(op, given, p.Name+" "+name)
 	cmd.RunE = func(cmd *cobra.Command, words []string) error { return p.printCall(cmd, nodes, given, words) }
 	p.acceptSeveralKeys(given, nodes)
 	if isBuiltIn(op, "DELETE_PREFIX") {
@@ -95,24 +99,24 @@ func (p *program) operationCommand(op *quorate.Operation, name string) *cobra.Co
 }
 
 // printCall calls an operation and prints its result.
-func (p *program) printCall(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, words []string) error {
+func (p *program) printCall(cmd *cobra.Command, nodes *remote.Flags, given *argumentFlags, words []string) error {
 	if err := given.setWords(words); err != nil {
 		return err
 	}
 	return callPages(cmd, nodes, given, func(reply quorate.Reply) error {
-		return printed(printReply(p.out, nodes.output.value, reply, nodes.stale > 0))
+		return failure.OfOutput(screen.PrintReply(p.Out, nodes.Output.Value, reply, nodes.Stale > 0))
 	})
 }
 
 // callPages calls an operation and delivers its result. If that is a page, it continues until the last one. If the
 // user gave an id, which belongs to one call, it fails instead.
-func callPages(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, deliver func(quorate.Reply) error) error {
+func callPages(cmd *cobra.Command, nodes *remote.Flags, given *argumentFlags, deliver func(quorate.Reply) error) error {
 	op := given.op
-	s, err := nodes.open(cmd.Context())
+	s, err := nodes.Open(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer s.close()
+	defer s.Close()
 	for {
 		var reply quorate.Reply
 		args, err := given.args()
@@ -130,36 +134,36 @@ func callPages(cmd *cobra.Command, nodes *clientFlags, given *argumentFlags, del
 		if !given.nextPage(reply.Value) {
 			return nil
 		}
-		if nodes.id != "" {
-			return failed("more batches remain, because --%s covers one batch: repeat the command without it", nodes.idName)
+		if nodes.ID != "" {
+			return failure.New("more batches remain, because --%s covers one batch: repeat the command without it", nodes.IDName)
 		}
 	}
 }
 
 // callOperation calls an operation. Invalid arguments need no node to be refused, unless the user gave an id: the call may
 // be a retry.
-func callOperation(s *session, op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
+func callOperation(s *remote.Session, op *quorate.Operation, args [][]byte) (quorate.Reply, error) {
 	call := bridge.Wire{Name: op.Name(), Args: args}.Call()
-	if _, err := bridge.Check(s.flags.service, call); bridge.Service(s.flags.service).LeaveSizeToNode(bridge.Call(&call), err) != nil {
+	if _, err := bridge.Check(s.Flags.Service, call); bridge.Service(s.Flags.Service).LeaveSizeToNode(bridge.Call(&call), err) != nil {
 		e, ok := errors.AsType[*quorate.Error](err)
 		if !ok {
-			return quorate.Reply{}, usage("%v", err)
+			return quorate.Reply{}, failure.Usage("%v", err)
 		}
-		if s.flags.id == "" {
-			return quorate.Reply{}, callFailure(e, op.Writes())
+		if s.Flags.ID == "" {
+			return quorate.Reply{}, failure.OfCall(e, op.Writes())
 		}
 		bridge.Raw(&call).Refusal = e
 	}
-	reply, err := s.run(call, op.Writes())
-	if f, ok := errors.AsType[*failure](err); ok && f.Code == quorate.CodeConflict && callreply.ConflictHasValue(op) {
+	reply, err := s.Run(call, op.Writes())
+	if f, ok := errors.AsType[*failure.Error](err); ok && f.Code == quorate.CodeConflict && callreply.ConflictHasValue(op) {
 		addCurrentValue(f, op)
 	}
 	return reply, err
 }
 
 // recall returns the cached reply of a call whose arguments this release cannot read, or else that error.
-func recall(s *session, given *argumentFlags, unreadable error) (quorate.Reply, error) {
-	if s.flags.id == "" {
+func recall(s *remote.Session, given *argumentFlags, unreadable error) (quorate.Reply, error) {
+	if s.Flags.ID == "" {
 		return quorate.Reply{}, unreadable
 	}
 	var guess [][]byte // strings and integers are the same as text and as arguments
@@ -170,7 +174,7 @@ func recall(s *session, given *argumentFlags, unreadable error) (quorate.Reply, 
 	}
 	call := quorate.Call{Name: given.op.Name()}
 	callargs.RefuseGuessed(&call, guess, quorate.Errorf(quorate.CodeInvalid, "%v", unreadable))
-	reply, err := s.run(call, true)
+	reply, err := s.Run(call, true)
 	if retry.NeverApplied(reply) {
 		return reply, unreadable
 	}
@@ -183,18 +187,18 @@ func recall(s *session, given *argumentFlags, unreadable error) (quorate.Reply, 
 func (g *argumentFlags) nextPage(page quorate.Value) bool {
 	after, limit := g.flag("after"), g.flag("limit")
 	next := page.Field("next")
-	if after == nil || !page.Field("more").Bool() || slices.Equal(after.texts, []string{content(next)}) {
+	if after == nil || !page.Field("more").Bool() || slices.Equal(after.texts, []string{screen.Content(next)}) {
 		return false
 	}
 	if limit != nil && len(limit.texts) > 0 {
 		left, err := strconv.Atoi(limit.texts[0])
-		table, ok := rows(page)
+		table, ok := screen.Rows(page)
 		if left -= len(table); err != nil || !ok || left <= 0 {
 			return false
 		}
 		limit.texts = []string{strconv.Itoa(left)}
 	}
-	after.texts = []string{content(next)}
+	after.texts = []string{screen.Content(next)}
 	return true
 }
 
@@ -227,13 +231,13 @@ func nameOf(field string) string {
 }
 
 // addCurrentValue completes the conflict of an operation for which callreply.ConflictHasValue is true.
-func addCurrentValue(f *failure, op *quorate.Operation) {
+func addCurrentValue(f *failure.Error, op *quorate.Operation) {
 	if f.Value != nil {
-		f.current = fmt.Sprintf(": it is %.80s", f.Value)
+		f.Current = fmt.Sprintf(": it is %.80s", f.Value)
 		return
 	}
 	f.Value = json.RawMessage("null")
 	if op.Name() == "CAS" { // the other messages say that the key does not exist
-		f.current = ": there is nothing"
+		f.Current = ": there is nothing"
 	}
 }

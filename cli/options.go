@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/server"
 )
@@ -70,7 +72,7 @@ func Flags(flags *flag.FlagSet) Option {
 var ownName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9]*([-_.][a-zA-Z0-9]+)*$`)
 
 // checkOwnNames returns a failure for a listener or a flag of the program that cannot have a flag and a variable of its name.
-func (p *program) checkOwnNames() *failure {
+func (p *program) checkOwnNames() *failure.Error {
 	type use struct{ option, name string }
 	var uses []use
 	for _, l := range p.listeners {
@@ -88,25 +90,25 @@ func (p *program) checkOwnNames() *failure {
 	serve := plain.serveCommand()
 	serve.InitDefaultHelpFlag()
 	// Names that differ only in case or punctuation have the same variable, so owners has the variables.
-	owners := map[string]string{p.variable("lock-token"): "lock already sets the variable " + p.variable("lock-token")}
-	for _, name := range sharedVariables {
-		owners[p.variable(name)] = "clients already have a flag for the variable " + p.variable(name)
+	owners := map[string]string{p.Variable("lock-token"): "lock already sets the variable " + p.Variable("lock-token")}
+	for _, name := range settings.SharedVariables {
+		owners[p.Variable(name)] = "clients already have a flag for the variable " + p.Variable(name)
 	}
-	serve.Flags().VisitAll(func(f *pflag.Flag) { owners[p.variable(f.Name)] = "serve already has the flag --" + f.Name })
+	serve.Flags().VisitAll(func(f *pflag.Flag) { owners[p.Variable(f.Name)] = "serve already has the flag --" + f.Name })
 	for _, u := range uses {
 		var reason string
-		switch variable := p.variable(u.name); {
+		switch variable := p.Variable(u.name); {
 		case !ownName.MatchString(u.name):
 			reason = "use letters and digits, beginning with a letter, and single dashes between words"
-		case strings.HasPrefix(u.name, reservedPrefix):
-			reason = "the prefix " + reservedPrefix + " is for built-in flags"
+		case strings.HasPrefix(u.name, settings.ReservedPrefix):
+			reason = "the prefix " + settings.ReservedPrefix + " is for built-in flags"
 		case owners[variable] != "":
 			reason = owners[variable] + "; choose another name"
 		default:
 			owners[variable] = "another listener or flag has that name"
 			continue
 		}
-		return usage("invalid name %q in %s: %s", u.name, u.option, reason)
+		return failure.Usage("invalid name %q in %s: %s", u.name, u.option, reason)
 	}
 	return nil
 }

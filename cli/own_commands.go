@@ -12,6 +12,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 // Invocation is what the user has given to a command of your own.
@@ -49,13 +53,13 @@ type ownCommand struct {
 }
 
 // addOwnCommands adds the commands of the option Command, and returns the failure for one that cannot be added.
-func (p *program) addOwnCommands(root *cobra.Command) *failure {
+func (p *program) addOwnCommands(root *cobra.Command) *failure.Error {
 	for _, own := range p.ownCommands {
 		name, _, _ := strings.Cut(own.usage, " ")
 		var reason string
 		switch {
-		case !ownName.MatchString(name) || strings.HasPrefix(name, reservedPrefix):
-			reason = "begin with a name of letters, digits and dashes, as in \"load FILE\", and without the prefix " + reservedPrefix
+		case !ownName.MatchString(name) || strings.HasPrefix(name, settings.ReservedPrefix):
+			reason = "begin with a name of letters, digits and dashes, as in \"load FILE\", and without the prefix " + settings.ReservedPrefix
 		case name == "help" || name == "completion" || hasCommand(root, name):
 			reason = "an operation or another command has that name; choose another name"
 		case own.run == nil:
@@ -66,23 +70,23 @@ func (p *program) addOwnCommands(root *cobra.Command) *failure {
 			root.AddCommand(p.ownCommand(own))
 			continue
 		}
-		return usage("invalid command %q in cli.Command: %s", own.usage, reason)
+		return failure.Usage("invalid command %q in cli.Command: %s", own.usage, reason)
 	}
 	return nil
 }
 
 func (p *program) ownCommand(own ownCommand) *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
-		Use: own.usage, GroupID: groupOwn, Short: firstSentence(own.doc), Long: own.doc,
+		Use: own.usage, GroupID: process.GroupOwn, Short: firstSentence(own.doc), Long: own.doc,
 		Args: wordsOfUsage,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			s, err := nodes.open(cmd.Context())
+			s, err := nodes.Open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer s.close()
-			if err := own.run(s.ctx, s.client, Invocation{Args: words, In: p.in, Out: p.out, Log: p.log}); err != nil {
+			defer s.Close()
+			if err := own.run(s.Context, s.Client, Invocation{Args: words, In: p.In, Out: p.Out, Log: p.Log}); err != nil {
 				return ownFailure(s, err)
 			}
 			return nil
@@ -93,7 +97,7 @@ func (p *program) ownCommand(own ownCommand) *cobra.Command {
 	if own.flags != nil {
 		own.flags.VisitAll(func(declared *flag.Flag) {
 			f := pflag.PFlagFromGoFlag(declared)
-			f.Annotations = map[string][]string{argumentMark: nil}
+			f.Annotations = map[string][]string{settings.ArgumentMark: nil}
 			if f.Shorthand == "h" { // it asks for help
 				f.Shorthand = ""
 			}
@@ -101,7 +105,7 @@ func (p *program) ownCommand(own ownCommand) *cobra.Command {
 		})
 	}
 	var client cobra.Command
-	nodes.addTo(&client)
+	nodes.AddTo(&client)
 	client.Flags().Lookup("timeout").Usage = "time limit of each call"
 	client.Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Name == "output" { // the command prints what it likes
@@ -121,28 +125,28 @@ func wordsOfUsage(cmd *cobra.Command, words []string) error {
 	required := slices.DeleteFunc(slices.Clone(declared), func(word string) bool { return strings.HasPrefix(word, "[") })
 	switch {
 	case len(words) < len(required):
-		return missing(cmd, strings.TrimSuffix(required[len(words)], "..."))
+		return settings.Missing(cmd, strings.TrimSuffix(required[len(words)], "..."))
 	case len(words) > len(declared) && !strings.Contains(cmd.Use, "..."):
-		return unexpected(cmd, words[len(declared)])
+		return settings.Unexpected(cmd, words[len(declared)])
 	}
 	return nil
 }
 
 // ownFailure returns the failure for the error of a command of the program.
-func ownFailure(s *session, err error) *failure {
+func ownFailure(s *remote.Session, err error) *failure.Error {
 	e, isOfCall := errors.AsType[*quorate.Error](err)
-	hasNoNode := s.ctx.Err() != nil && s.interrupt.Err() == nil
-	if hasNoNode || isOfCall && isTemporary(e.Code) && !e.OutcomeUnknown && s.interrupt.Err() == nil {
-		if f := s.unserved(); f != nil {
+	hasNoNode := s.Context.Err() != nil && s.Interrupt.Err() == nil
+	if hasNoNode || isOfCall && failure.IsTemporary(e.Code) && !e.OutcomeUnknown && s.Interrupt.Err() == nil {
+		if f := s.Unserved(); f != nil {
 			return f
 		}
 	}
 	if !isOfCall {
-		return failed("%v", err)
+		return failure.New("%v", err)
 	}
-	f := callFailure(e, true)
+	f := failure.OfCall(e, true)
 	f.Message = err.Error()
-	if !f.mayHaveBeenApplied() {
+	if !f.MayHaveBeenApplied() {
 		f.Outcome = "" // earlier calls of the command may have been applied
 	}
 	return f

@@ -12,6 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/ops/monitor"
@@ -38,7 +43,7 @@ type nodeGoneError struct{ error }
 func (e nodeGoneError) Unwrap() error { return e.error }
 
 func (p *program) prestopCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:   "prestop",
 		Short: "Wait until a node can stop safely, as a Kubernetes preStop hook",
@@ -57,44 +62,44 @@ Kubernetes stops a pod even if its hook fails, so no error ends the wait. After 
 the command exits with code 4, or with the code of the last error.
 
 On the node's own machine, --secret-file is sufficient whatever certificate the node has.`,
-		Example:     "  " + p.name + " prestop --timeout 1h",
-		GroupID:     groupClient,
-		Args:        noWords,
-		Annotations: map[string]string{hookMark: ""},
+		Example:     "  " + p.Name + " prestop --timeout 1h",
+		GroupID:     process.GroupClient,
+		Args:        settings.NoWords,
+		Annotations: map[string]string{settings.HookMark: ""},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			reason, err := awaitSpare(cmd.Context(), nodes.timeout, newOwnNode(nodes))
-			if err == nil && nodes.output.value == outputTable {
-				_, err = fmt.Fprintln(p.out, "the node may stop:", reason)
-				return printed(err)
+			reason, err := awaitSpare(cmd.Context(), nodes.Timeout, newOwnNode(nodes))
+			if err == nil && nodes.Output.Value == screen.Table {
+				_, err = fmt.Fprintln(p.Out, "the node may stop:", reason)
+				return failure.OfOutput(err)
 			}
 			return err
 		},
 	}
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	return cmd
 }
 
 // stoppingNode is the node that will stop.
 type stoppingNode interface {
 	readStatus(ctx context.Context) (node.Status, error)
-	// markStopping sets Member.Stopping of the node. It is called only after readStatus has succeeded.
+	// markStopping sets Member.Stopping of the node. It is called only after ReadStatus has succeeded.
 	markStopping(ctx context.Context, awaited []string) error
 }
 
 // ownNode is the stoppingNode at --addr.
 type ownNode struct {
-	nodes *clientFlags
+	nodes *remote.Flags
 	// checked is true once the flags are valid and their files were read. A pipe can be read only once.
 	checked bool
 	// accepted has the credentials with which the status was last read.
-	accepted *clientFlags
+	accepted *remote.Flags
 	// gone is whether the last dial has shown that no process listens at the address.
 	gone atomic.Bool
 }
 
-func newOwnNode(nodes *clientFlags) *ownNode {
-	o, connect := &ownNode{nodes: nodes}, nodes.connect
-	nodes.connect = func(ctx context.Context, addr string) (net.Conn, error) {
+func newOwnNode(nodes *remote.Flags) *ownNode {
+	o, connect := &ownNode{nodes: nodes}, nodes.Connect
+	nodes.Connect = func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := connect(ctx, addr)
 		o.gone.Store(dial.IsRefused(err) || dial.IsNotFound(err))
 		return conn, err
@@ -102,31 +107,31 @@ func newOwnNode(nodes *clientFlags) *ownNode {
 	return o
 }
 
-// readStatus first tries the secret alone, since the environment of a pod may have a CA or a login that is meant for
+// ReadStatus first tries the secret alone, since the environment of a pod may have a CA or a login that is meant for
 // other commands.
 func (o *ownNode) readStatus(ctx context.Context) (node.Status, error) {
-	if count := len(o.nodes.addrs); count > 1 {
-		return node.Status{}, usage("--addr has %d addresses: give only the address of the node that will stop", count)
+	if count := len(o.nodes.Addrs); count > 1 {
+		return node.Status{}, failure.Usage("--addr has %d addresses: give only the address of the node that will stop", count)
 	}
 	if !o.checked {
-		if err := o.nodes.check(); err != nil {
+		if err := o.nodes.Check(); err != nil {
 			return node.Status{}, err
 		}
 		o.checked = true
 	}
-	if secret := o.nodes.secret; secret != nil {
+	if secret := o.nodes.Secret; secret != nil {
 		local := *o.nodes
-		local.credentials = credentials{secret: secret, tls: secret.ClientTLS(), redisTLS: inner.Of(secret).LocalClientTLS()}
+		local.Credentials = remote.Credentials{Secret: secret, TLS: secret.ClientTLS(), RedisTLS: inner.Of(secret).LocalClientTLS()}
 		status, err := o.ask(ctx, &local)
-		if err == nil || o.nodes.ca == "" && o.nodes.password == nil {
+		if err == nil || o.nodes.CA == "" && o.nodes.Password == nil {
 			return status, err
 		}
 	}
 	return o.ask(ctx, o.nodes)
 }
 
-func (o *ownNode) ask(ctx context.Context, nodes *clientFlags) (node.Status, error) {
-	_, status, err := nodes.readStatus(ctx, pollTimeout)
+func (o *ownNode) ask(ctx context.Context, nodes *remote.Flags) (node.Status, error) {
+	_, status, err := nodes.ReadStatus(ctx, remote.PollTimeout)
 	if err == nil {
 		o.accepted = nodes
 	} else if o.gone.Load() {
@@ -140,7 +145,7 @@ func (o *ownNode) markStopping(ctx context.Context, awaited []string) error {
 	for _, name := range awaited {
 		words = append(words, []byte(name))
 	}
-	_, err := o.accepted.ask(ctx, pollTimeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
+	_, err := o.accepted.Ask(ctx, remote.PollTimeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
 	return err
 }
 
@@ -172,7 +177,7 @@ func awaitSpare(ctx context.Context, timeout time.Duration, own stoppingNode) (r
 			return "", err
 		}
 		if !backoff.Sleep(ctx, min(prestopInterval, time.Until(end))) {
-			return "", failed("interrupted")
+			return "", failure.New("interrupted")
 		}
 	}
 }
@@ -209,15 +214,15 @@ func announceWait(ctx context.Context, own stoppingNode, awaited []node.Member) 
 		if m.Reached {
 			reasons = append(reasons, cannotServe(m))
 		} else {
-			reasons = append(reasons, escape(m.Name)+" does not answer")
+			reasons = append(reasons, screen.Escape(m.Name)+" does not answer")
 		}
 	}
 	needed := "the cluster still needs this node, because " + strings.Join(reasons, " and ")
 	// A node without the mark only makes the hooks wait longer, so the wait continues.
 	if err := own.markStopping(ctx, names); err != nil {
-		return unavailable(false, "%s; the node could not be marked as stopping: %v", needed, err)
+		return failure.Unavailable(false, "%s; the node could not be marked as stopping: %v", needed, err)
 	}
-	return unavailable(false, "%s", needed)
+	return failure.Unavailable(false, "%s", needed)
 }
 
 // teardownWatch finds out whether all pods were deleted. The awaited voters will then not return.

@@ -13,6 +13,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/text/shellword"
@@ -20,7 +25,7 @@ import (
 )
 
 func (p *program) recoverCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	var lost []string
 	var dir string
 	var yes bool
@@ -40,54 +45,54 @@ writes that it acknowledged in the meantime are lost.
 With --data-dir, the command prepares a stopped node. When restarted, that node
 continues from its own log, unless it reaches a leader, or a member with a newer log.
 Never rehearse on a copy of a directory: its recovery stops the original cluster.`,
-		Example: "  " + p.name + " recover --lost n2 --lost n3 --yes",
-		GroupID: groupServer,
-		Args:    noWords,
+		Example: "  " + p.Name + " recover --lost n2 --lost n3 --yes",
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := nodes.check(); err != nil {
+			if err := nodes.Check(); err != nil {
 				return err
 			}
 			if dir != "" && (len(lost) > 0 || isOnCommandLine(cmd.Flags(), "addr")) {
 				// The directory may come from its variable, and would turn a recovery of the running nodes into one of this node.
-				return usage("--addr and --lost are for running nodes, and --data-dir or %s names a stopped one: leave one of them out", p.variable("data-dir"))
+				return failure.Usage("--addr and --lost are for running nodes, and --data-dir or %s names a stopped one: leave one of them out", p.Variable("data-dir"))
 			}
 			again := ""
 			var found node.Recovery
 			var err error
 			if dir != "" {
-				again = typedFlag("data-dir", dir)
-				if found, err = node.RecoverDirectory(p.service, dir, yes); err != nil {
-					err = failed("%v", err)
+				again = screen.TypedFlag("data-dir", dir)
+				if found, err = node.RecoverDirectory(p.Service, dir, yes); err != nil {
+					err = failure.New("%v", err)
 				}
 			} else {
 				found, err = askRecovery(cmd.Context(), nodes, yes, lost)
-				again = p.typedAddrs(nodes.addrs...) + p.typedLogin(cmd.Flags()) + typedFlag("lost", lostList(found)...)
+				again = p.TypedAddrs(nodes.Addrs...) + p.typedLogin(cmd.Flags()) + screen.TypedFlag("lost", lostList(found)...)
 			}
 			if err != nil {
 				return err
 			}
-			if nodes.output.value != outputTable {
-				return printed(json.NewEncoder(p.out).Encode(found))
+			if nodes.Output.Value != screen.Table {
+				return failure.OfOutput(json.NewEncoder(p.Out).Encode(found))
 			}
-			if err := printRecovery(p.out, found, dir != ""); err != nil {
-				return printed(err)
+			if err := printRecovery(p.Out, found, dir != ""); err != nil {
+				return failure.OfOutput(err)
 			}
 			switch {
 			case !yes && dir != "" && (len(found.Members) == 1 || damageOf(found) != ""):
-				_, err = fmt.Fprintf(p.out, "\nNothing was changed. To continue from there:\n\n  %s recover%s --yes\n", p.typed(), again)
+				_, err = fmt.Fprintf(p.Out, "\nNothing was changed. To continue from there:\n\n  %s recover%s --yes\n", p.Typed(), again)
 			case !yes:
-				_, err = fmt.Fprintf(p.out, "\nNothing was changed. If the lost members cannot come back:\n\n  %s recover%s --yes\n", p.typed(), again)
+				_, err = fmt.Fprintf(p.Out, "\nNothing was changed. If the lost members cannot come back:\n\n  %s recover%s --yes\n", p.Typed(), again)
 			case dir != "":
-				_, err = fmt.Fprintln(p.out, "\nStart the node now: it continues as a new cluster, unless it reaches a leader of the old one.")
+				_, err = fmt.Fprintln(p.Out, "\nStart the node now: it continues as a new cluster, unless it reaches a leader of the old one.")
 			default:
-				_, err = fmt.Fprintf(p.out, "\nThe cluster is recovered, and %s leads.\n", escape(found.Newest))
+				_, err = fmt.Fprintf(p.Out, "\nThe cluster is recovered, and %s leads.\n", screen.Escape(found.Newest))
 			}
-			return printed(err)
+			return failure.OfOutput(err)
 		},
 	}
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	cmd.Flags().StringSliceVar(&lost, "lost", nil, "names, ids or peer addresses of the lost members (default: all unreachable members)")
-	pathVar(cmd.Flags(), &dir, "data-dir", "data directory of a stopped node, instead of --addr")
+	settings.PathVar(cmd.Flags(), &dir, "data-dir", "data directory of a stopped node, instead of --addr")
 	cmd.Flags().BoolVar(&yes, "yes", false, "perform the recovery (default: dry run)")
 	return cmd
 }
@@ -102,7 +107,7 @@ func isOnCommandLine(flags *pflag.FlagSet, name string) (typed bool) {
 func (p *program) typedLogin(flags *pflag.FlagSet) (typed string) {
 	flags.Visit(func(f *pflag.Flag) {
 		if !slices.Contains([]string{"addr", "lost", "data-dir", "yes", "output"}, f.Name) {
-			typed += typedFlag(f.Name, f.Value.String())
+			typed += screen.TypedFlag(f.Name, f.Value.String())
 		}
 	})
 	return typed
@@ -123,8 +128,8 @@ func lostList(found node.Recovery) (members []string) {
 }
 
 // askRecovery asks a node for a recovery. If it is confirmed, it waits until the new cluster has a leader.
-func askRecovery(ctx context.Context, nodes *clientFlags, confirmed bool, lost []string) (found node.Recovery, err error) {
-	end, what := time.Now().Add(nodes.timeout), "PLAN"
+func askRecovery(ctx context.Context, nodes *remote.Flags, confirmed bool, lost []string) (found node.Recovery, err error) {
+	end, what := time.Now().Add(nodes.Timeout), "PLAN"
 	if confirmed {
 		what = "YES"
 	}
@@ -132,24 +137,24 @@ func askRecovery(ctx context.Context, nodes *clientFlags, confirmed bool, lost [
 	for _, member := range lost {
 		words = append(words, []byte(member))
 	}
-	answer, unknown, err := nodes.askEach(ctx, nodes.timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
+	answer, unknown, err := nodes.AskEach(ctx, nodes.Timeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", words...) })
 	if err != nil {
-		f := changeFailure(attemptError(err, unknown && confirmed))
-		if f.mayHaveBeenApplied() {
+		f := remote.ChangeFailure(remote.AttemptError(err, unknown && confirmed))
+		if f.MayHaveBeenApplied() {
 			f.Message += "; the recovery may have begun: run the command again"
 		}
 		return found, f
 	}
 	if err := json.Unmarshal([]byte(answer.Text()), &found); err != nil {
-		return found, failed("the answer is not valid: %v", err)
+		return found, failure.New("the answer is not valid: %v", err)
 	}
 	for confirmed {
-		_, status, err := nodes.readStatus(ctx, max(time.Until(end), pollInterval))
+		_, status, err := nodes.ReadStatus(ctx, max(time.Until(end), remote.PollInterval))
 		if err == nil && status.Leader != "" && status.Cluster != found.Cluster {
 			return found, nil
 		}
-		if !pause(ctx, end) {
-			return found, unavailable(true, "the recovery has begun and continues automatically, but there is no leader yet: see the logs of the surviving nodes")
+		if !remote.Pause(ctx, end) {
+			return found, failure.Unavailable(true, "the recovery has begun and continues automatically, but there is no leader yet: see the logs of the surviving nodes")
 		}
 	}
 	return found, nil
@@ -198,13 +203,13 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 		end := fmt.Sprintf("entry %d of term %d", m.Index, m.Term)
 		switch {
 		case m.Failure == node.FailureUnresolved:
-			end, caveat = "unknown: "+escape(m.Error), unresolvedCaveat
+			end, caveat = "unknown: "+screen.Escape(m.Error), unresolvedCaveat
 		case m.Lost:
-			end = "lost: " + escape(m.Error)
+			end = "lost: " + screen.Escape(m.Error)
 		case m.Failure != "":
 			end = "unknown: it runs, but does not answer this command"
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", escape(m.Name), m.Peer, end)
+		fmt.Fprintf(table, "%s\t%s\t%s\n", screen.Escape(m.Name), m.Peer, end)
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -214,7 +219,7 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 		if len(found.Members) > 1 {
 			loss += observerMayHaveMore
 		}
-		loss = fmt.Sprintf(loss, escape(damage), escape(found.Newest), notation.FormatTime(found.Complete.Truncate(time.Millisecond)))
+		loss = fmt.Sprintf(loss, screen.Escape(damage), screen.Escape(found.Newest), notation.FormatTime(found.Complete.Truncate(time.Millisecond)))
 		_, err := fmt.Fprint(w, loss, describeStops(found))
 		return err
 	}
@@ -222,7 +227,7 @@ func printRecovery(w io.Writer, found node.Recovery, offline bool) error {
 	if offline {
 		why = "continues from its own log, unless it reaches a leader, or a member with a newer log."
 	}
-	_, err := fmt.Fprintf(w, "%s\n%s %s\n%s\n%s%s", caveat, escape(found.Newest), why, describeLoss(found), describeStops(found), describeJoining(found, offline))
+	_, err := fmt.Fprintf(w, "%s\n%s %s\n%s\n%s%s", caveat, screen.Escape(found.Newest), why, describeLoss(found), describeStops(found), describeJoining(found, offline))
 	return err
 }
 
@@ -232,12 +237,12 @@ func describeStops(found node.Recovery) (text string) {
 		text = "\nThe recovery stops these running nodes, which set their data aside and join anew:\n"
 	}
 	for _, name := range found.Stops {
-		text += "  " + escape(name) + "\n"
+		text += "  " + screen.Escape(name) + "\n"
 	}
 	var lost []string
 	for _, m := range found.Members {
 		if m.Lost {
-			lost = append(lost, escape(m.Name))
+			lost = append(lost, screen.Escape(m.Name))
 		}
 	}
 	if lost != nil {
@@ -255,13 +260,13 @@ func describeJoining(found node.Recovery, offline bool) string {
 	newest, role := found.Members[at], ""
 	switch {
 	case newest.Observer:
-		role = fmt.Sprintf(observerContinues, escape(newest.Name))
+		role = fmt.Sprintf(observerContinues, screen.Escape(newest.Name))
 	case len(found.Members) == 1:
 		return ""
 	case offline:
-		role = fmt.Sprintf(mayBeObserver, escape(newest.Name))
+		role = fmt.Sprintf(mayBeObserver, screen.Escape(newest.Name))
 	}
-	return "\n" + role + fmt.Sprintf(joinThere, escape(newest.Peer))
+	return "\n" + role + fmt.Sprintf(joinThere, screen.Escape(newest.Peer))
 }
 
 // describeLoss says which acknowledged writes are lost, as far as the members that are left can know. They

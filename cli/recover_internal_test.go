@@ -51,7 +51,7 @@ func TestTypedLogin_RepeatsTheFlags(t *testing.T) {
 	if err := flags.Parse([]string{"--secret-file", "my secret", "--lost=a", "--timeout=1m", "--addr=[::1]:1"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := p.typedAddrs("[::1]:1") + p.typedLogin(flags); got != ` --addr "[::1]:1" --secret-file "my secret" --timeout 1m0s` {
+	if got := p.TypedAddrs("[::1]:1") + p.typedLogin(flags); got != ` --addr "[::1]:1" --secret-file "my secret" --timeout 1m0s` {
 		t.Errorf("the flags are %q", got)
 	}
 }

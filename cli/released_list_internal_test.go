@@ -22,6 +22,11 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/kvcommands"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/ops/loadgen"
@@ -55,8 +60,8 @@ func TestReleased_List(t *testing.T) {
 	// These types have fields that the answers of a healthy node leave out.
 	for name, v := range map[string]any{
 		"status": node.Status{}, "backup": node.BackupInfo{}, "recover": node.Recovery{}, "members": memberList{},
-		"bench": loadgen.Report{}, "top": monitor.View{}, "verify": node.Verification{}, "error": problem{},
-		"upgrade": node.Upgrade{}, "backup list": backup.History{}, "import left_out": omission{}, "lineage": node.Ancestor{},
+		"bench": loadgen.Report{}, "top": monitor.View{}, "verify": node.Verification{}, "error": failure.Problem{},
+		"upgrade": node.Upgrade{}, "backup list": backup.History{}, "import left_out": kvcommands.Omission{}, "lineage": node.Ancestor{},
 	} {
 		l.typeFields("json "+name+" ", reflect.TypeOf(v))
 	}
@@ -89,12 +94,12 @@ func TestReleased_NewClientFlagsHaveTheReservedPrefix(t *testing.T) {
 		t.Errorf("the flags that keep their names are %q, want %q", clientFlagNames, released)
 	}
 	for _, cmd := range newProgram(programService, "quorate", nil, nil, nil).rootCommand().Commands() {
-		if cmd.GroupID != groupOperations {
+		if cmd.GroupID != process.GroupOperations {
 			continue
 		}
 		for _, flags := range []*pflag.FlagSet{cmd.LocalFlags(), cmd.InheritedFlags()} {
 			flags.VisitAll(func(f *pflag.Flag) {
-				if !isArgument(f) && !slices.Contains(released, f.Name) && !strings.HasPrefix(f.Name, "quorate-") {
+				if !settings.IsArgument(f) && !slices.Contains(released, f.Name) && !strings.HasPrefix(f.Name, "quorate-") {
 					t.Errorf("--%s of %s would take its name from a field of a user's operation: call it --quorate-%[1]s", f.Name, cmd.Name())
 				}
 			})
@@ -143,9 +148,9 @@ func (l *surface) command(cmd *cobra.Command) {
 	}
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		flag, kind := fmt.Sprintf("flag %s --%s:", path, f.Name), f.Value.Type()
-		if c, ok := f.Value.(*choice); ok {
+		if c, ok := f.Value.(*settings.Choice); ok {
 			kind = "choice"
-			for _, word := range c.words {
+			for _, word := range c.Words {
 				l.add("%s choice %s", flag, word)
 			}
 		}
@@ -169,7 +174,7 @@ func (l *surface) configKeys(root *cobra.Command) {
 		l.t.Fatal(err)
 	}
 	serve.Flags().VisitAll(func(key *pflag.Flag) {
-		if f, err := flagOfKey(serve.Flags(), key.Name); err == nil {
+		if f, err := settings.FlagOfKey(serve.Flags(), key.Name); err == nil {
 			l.add("config key %s: %s", key.Name, f.Name)
 		}
 	})
@@ -178,13 +183,13 @@ func (l *surface) configKeys(root *cobra.Command) {
 // codes adds the exit codes, and what each API makes of each error code.
 func (l *surface) codes() {
 	for meaning, code := range map[string]int{
-		"ok": exitOK, "failure": exitFailure, "usage": exitUsage, "not found": exitNotFound, "unavailable": exitUnavailable,
-		"conflict": exitConflict, "objective missed": exitSLOMissed, "permanent": exitPermanent, "interrupted": exitInterrupted,
+		"ok": failure.ExitOK, "failure": failure.ExitFailure, "usage": failure.ExitUsage, "not found": failure.ExitNotFound, "unavailable": failure.ExitUnavailable,
+		"conflict": failure.ExitConflict, "objective missed": failure.ExitSLOMissed, "permanent": failure.ExitPermanent, "interrupted": failure.ExitInterrupted,
 		"lock cannot run its command": exitCannotRun, "lock finds no command": exitNoCommand,
 	} {
 		l.add("exit %d: %s", code, meaning)
 	}
-	l.add("error %s: exit %d", usage("").Code, usage("").exit)
+	l.add("error %s: exit %d", failure.Usage("").Code, failure.Usage("").Exit)
 	for _, code := range []quorate.Code{
 		quorate.CodeInvalid, quorate.CodeTooLarge, quorate.CodeUnknownOperation, quorate.CodeUnauthenticated, quorate.CodeForbidden,
 		quorate.CodeNotFound, quorate.CodeConflict, quorate.CodeWrongType, quorate.CodeOverflow, quorate.CodeIDReused,
@@ -193,8 +198,8 @@ func (l *surface) codes() {
 	} {
 		for _, unknown := range []bool{false, true} {
 			err := &quorate.Error{Code: code, OutcomeUnknown: unknown}
-			f := callFailure(err, true)
-			l.add("error %s %s: exit %d, HTTP %d, Redis %s", code, f.Outcome, f.exit, statusWithID(err), respapi.ErrorReply(err).Prefix())
+			f := failure.OfCall(err, true)
+			l.add("error %s %s: exit %d, HTTP %d, Redis %s", code, f.Outcome, f.Exit, statusWithID(err), respapi.ErrorReply(err).Prefix())
 		}
 	}
 }
@@ -217,7 +222,7 @@ func (l *surface) operations() {
 	for _, op := range programService.Operations() {
 		name, required := "operation "+op.Name()+": ", 0
 		for i, a := range bridge.Operation(&op).Signature().Arguments() {
-			l.add("%sargument %d %s %s list=%t optional=%t default=%q unit=%q", name, i+1, a.Name, typeWord(a.Type), a.List, a.Optional, content(a.Default), a.Unit)
+			l.add("%sargument %d %s %s list=%t optional=%t default=%q unit=%q", name, i+1, a.Name, typeWord(a.Type), a.List, a.Optional, screen.Content(a.Default), a.Unit)
 			if !a.Optional {
 				required++
 			}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 // addYielding adds the built-in commands that yield to an operation of the same name, so these are added last. A new
@@ -42,11 +44,11 @@ func hasCommand(root *cobra.Command, name string) bool {
 	return slices.ContainsFunc(root.Commands(), func(cmd *cobra.Command) bool { return cmd.Name() == name || cmd.HasAlias(name) })
 }
 
-// reservedName returns the name of a built-in command or flag with reservedPrefix, as often as it takes to find a free name.
+// reservedName returns the name of a built-in command or flag with ReservedPrefix, as often as it takes to find a free name.
 func reservedName(name string, taken func(string) bool) string {
-	name = reservedPrefix + name
+	name = settings.ReservedPrefix + name
 	for taken(name) {
-		name = reservedPrefix + name
+		name = settings.ReservedPrefix + name
 	}
 	return name
 }

@@ -2,6 +2,9 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 // respFlags is the flags of the Redis protocol.
@@ -21,11 +24,11 @@ func (r *respFlags) check() error {
 	if r.addr == "" {
 		return nil
 	}
-	if err := checkAddress(r.addr, defaultRESP); err != nil {
-		return usage("--resp: %v", err)
+	if err := settings.CheckAddress(r.addr, settings.DefaultRESP); err != nil {
+		return failure.Usage("--resp: %v", err)
 	}
 	if r.maxClients == 0 || r.maxClients > 1<<20 {
-		return usage("--resp-max-clients is %d: must be from 1 to %d", r.maxClients, 1<<20)
+		return failure.Usage("--resp-max-clients is %d: must be from 1 to %d", r.maxClients, 1<<20)
 	}
 	return nil
 }

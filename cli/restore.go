@@ -13,6 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/backup"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/node"
 )
 
@@ -35,40 +39,40 @@ restored, and backup log LOCATION lists the entries.
 
 The original cluster is not affected, and its nodes cannot join the new cluster with
 their existing data. serve --restore performs the same restore for init.`,
-		Example: "  " + p.name + " restore state.qbk --data-dir /var/lib/" + p.dirName() + "\n" +
-			"  " + p.name + " restore s3://backups/" + p.dirName() + " --until 2026-12-21T14:03:52Z --data-dir /var/lib/" + p.dirName(),
-		GroupID: groupServer,
-		Args:    oneFile,
+		Example: "  " + p.Name + " restore state.qbk --data-dir /var/lib/" + p.dirName() + "\n" +
+			"  " + p.Name + " restore s3://backups/" + p.dirName() + " --until 2026-12-21T14:03:52Z --data-dir /var/lib/" + p.dirName(),
+		GroupID: process.GroupServer,
+		Args:    settings.OneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if dir == "" {
-				return usage("--data-dir is missing; it can also be set with %s", p.variable("data-dir"))
+				return failure.Usage("--data-dir is missing; it can also be set with %s", p.Variable("data-dir"))
 			}
 			if err := p.refuseMomentVariables(until, ""); err != nil {
 				return err
 			}
 			file, err := p.openRestore(cmd.Context(), words[0], until)
 			if err != nil {
-				return failed("%v", err)
+				return failure.New("%v", err)
 			}
 			defer file.Close()
 			file = p.printWarning(file)
 			p.shareWithService(dir)
-			meter := p.showProgress(cmd)
-			info, err := node.Restore(p.service, node.Config{Dir: dir, ArgsBytesMax: limit, Log: p.warningLog(meter)}, meter.Reader("restoring", file))
+			meter := p.ShowProgress(cmd)
+			info, err := node.Restore(p.Service, node.Config{Dir: dir, ArgsBytesMax: limit, Log: p.warningLog(meter)}, meter.Reader("restoring", file))
 			meter.Stop()
 			if err != nil {
-				return failed("%v", err)
+				return failure.New("%v", err)
 			}
 			if info.Cluster == "" { // there was no backup
 				return p.printRestoredRows(info, dir)
 			}
-			_, err = fmt.Fprintf(p.out, "restored revision %d to %s: start this node with serve, and the others with --join\nthe last write is log entry %d of %s\n",
-				info.Revision, absolute(dir), info.Index, info.LastWrite.Format(entryTime))
-			return printed(err)
+			_, err = fmt.Fprintf(p.Out, "restored revision %d to %s: start this node with serve, and the others with --join\nthe last write is log entry %d of %s\n",
+				info.Revision, screen.Absolute(dir), info.Index, info.LastWrite.Format(entryTime))
+			return failure.OfOutput(err)
 		},
 	}
 	sizeLimitVar(cmd.Flags(), &limit)
-	pathVar(cmd.Flags(), &dir, "data-dir", "data directory of the first node")
+	settings.PathVar(cmd.Flags(), &dir, "data-dir", "data directory of the first node")
 	cmd.Flags().Var(&until, "until", untilHelp)
 	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)
 	return cmd
@@ -101,8 +105,8 @@ func (p *program) restoreFrom(ctx context.Context, from string, until moment) (o
 // new cluster would begin with the very damage that the restore is meant to undo. prefix begins the flags of the command.
 func (p *program) refuseMomentVariables(until moment, prefix string) error {
 	for name, isGiven := range map[string]bool{"until": until.String() != "", "history": until.History != ""} {
-		if variable := p.variable("restore-" + name); !isGiven && os.Getenv(variable) != "" {
-			return usage("%s does not choose the moment of a restore: unset it, and use --%s%s instead", variable, prefix, name)
+		if variable := p.Variable("restore-" + name); !isGiven && os.Getenv(variable) != "" {
+			return failure.Usage("%s does not choose the moment of a restore: unset it, and use --%s%s instead", variable, prefix, name)
 		}
 	}
 	return nil
@@ -113,17 +117,17 @@ func (p *program) refuseMomentVariables(until moment, prefix string) error {
 func (p *program) openRestore(ctx context.Context, from string, until moment) (io.ReadCloser, error) {
 	if !holdsBackups(from) {
 		if until != (moment{}) {
-			return nil, cmp.Or(checkScheme(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a point-in-time restore needs", from))
+			return nil, cmp.Or(process.CheckScheme(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a point-in-time restore needs", from))
 		}
-		return p.openFile(ctx, from)
+		return p.OpenFile(ctx, from)
 	}
 	state, err := p.openPoint(ctx, from, until)
 	// A key that may only read one object cannot list.
 	noPrefix := errors.Is(err, backup.ErrNoBackups) || errors.Is(err, fs.ErrPermission)
-	if !noPrefix || until != (moment{}) || !namesObject(from) {
+	if !noPrefix || until != (moment{}) || !process.NamesObject(from) {
 		return state, err
 	}
-	object, objectErr := openObject(ctx, from)
+	object, objectErr := process.OpenObject(ctx, from)
 	switch {
 	case errors.Is(objectErr, fs.ErrNotExist):
 		return nil, err
@@ -137,11 +141,11 @@ func (p *program) openRestore(ctx context.Context, from string, until moment) (i
 
 // openPoint opens the state before a moment in a location with regular backups.
 func (p *program) openPoint(ctx context.Context, location string, until moment) (io.ReadCloser, error) {
-	store, err := openStore(location)
+	store, err := process.OpenStore(location)
 	if err != nil {
 		return nil, err
 	}
-	state, err := backup.OpenAt(ctx, store, p.service.Name(), backup.Point(until))
+	state, err := backup.OpenAt(ctx, store, p.Service.Name(), backup.Point(until))
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +155,7 @@ func (p *program) openPoint(ctx context.Context, location string, until moment) 
 // holdsBackups reports whether a location is one with regular backups, and not a backup. In S3, it may turn out to be
 // a backup all the same.
 func holdsBackups(location string) bool {
-	if strings.HasPrefix(location, s3Scheme) {
+	if strings.HasPrefix(location, process.S3Scheme) {
 		return !strings.HasSuffix(location, ".qbk")
 	}
 	info, err := os.Stat(location)

@@ -13,6 +13,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/text/textfile"
 	repair "github.com/quorate/quorate/rows"
 	"github.com/quorate/quorate/values"
@@ -28,14 +32,14 @@ is added to the audit trail.
 
 KEY and ROW are JSON, as status and backup rows print them. A KEY that is not JSON is
 taken as a string.`,
-		GroupID: groupClient,
-		Args:    noWords,
+		GroupID: process.GroupClient,
+		Args:    settings.NoWords,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	get := p.rowCommand(nil, &cobra.Command{
 		Use:     "get TABLE KEY",
 		Short:   "Print a row as a line of JSON",
-		Example: "  " + p.name + " rows get accounts ann",
+		Example: "  " + p.Name + " rows get accounts ann",
 	})
 	cmd.AddCommand(p.listRowsCommand(), get, p.patchRowCommand(), p.putRowCommand(), p.deleteRowCommand(), p.restoreRowsCommand())
 	return cmd
@@ -48,7 +52,7 @@ func (p *program) putRowCommand() *cobra.Command {
 		Long: `Create or replace a row, and print the previous row. ROW is the field "row" of
 rows get; use - for standard input. A ROW that omits a field is refused: rows patch
 changes some fields, and keeps what others write meanwhile.`,
-		Example: "  " + typedExample(p.name+" rows put", "accounts", "ann", `{"owner":"Ann","balance":300}`),
+		Example: "  " + screen.TypedExample(p.Name+" rows put", "accounts", "ann", `{"owner":"Ann","balance":300}`),
 	}
 	change, flags := new(repair.Change), cmd.Flags()
 	flags.IntVar(&change.Version, "version", 0, "version of the table whose type ROW has (default: as rows get shows it, or else the newest)")
@@ -71,43 +75,43 @@ func expiresFlag(flags *pflag.FlagSet, change *repair.Change) {
 
 // rowCommand completes a command on one row. change is nil if the command only reads.
 func (p *program) rowCommand(change *repair.Change, cmd *cobra.Command) *cobra.Command {
-	nodes, names := p.newClientFlags(), strings.Fields(cmd.Use)[1:]
-	nodes.addTo(cmd)
-	nodes.httpFlag(cmd)
+	nodes, names := p.NewClientFlags(), strings.Fields(cmd.Use)[1:]
+	nodes.AddTo(cmd)
+	nodes.HTTPFlag(cmd)
 	if cmd.Name() != "get" {
-		nodes.idFlag(cmd)
+		nodes.IDFlag(cmd)
 	}
 	cmd.RunE = func(cmd *cobra.Command, words []string) error {
 		if len(words) < len(names) {
-			return missing(cmd, names[len(words)])
+			return settings.Missing(cmd, names[len(words)])
 		}
 		if len(words) > len(names) {
-			return unexpected(cmd, words[len(names)])
+			return settings.Unexpected(cmd, words[len(names)])
 		}
 		body, err := p.rowRequest(words, names, change)
 		if err != nil {
 			return err
 		}
-		answer, err := nodes.postRows(cmd.Context(), cmd.Name(), func() (io.Reader, int64) { return bytes.NewReader(body), int64(len(body)) })
+		answer, err := nodes.PostRows(cmd.Context(), cmd.Name(), func() (io.Reader, int64) { return bytes.NewReader(body), int64(len(body)) })
 		if err != nil {
 			return err
 		}
 		var changed repair.Patched // put and delete have only its field Previous
-		if nodes.output.value != outputJSON && json.Unmarshal(answer, &changed) == nil && changed.Previous != nil {
+		if nodes.Output.Value != screen.JSON && json.Unmarshal(answer, &changed) == nil && changed.Previous != nil {
 			answer = changed.Previous
 		}
 		if string(answer) == "null" {
 			return nil
 		}
-		if changed.Previous != nil && nodes.output.value == outputTable {
-			fmt.Fprintln(p.log, "done; the previous row was:")
+		if changed.Previous != nil && nodes.Output.Value == screen.Table {
+			fmt.Fprintln(p.Log, "done; the previous row was:")
 		}
-		keepPrivateIfNew(p.out)
-		if err := printJSON(p.out, answer); err != nil {
-			return printed(err)
+		screen.KeepPrivateIfNew(p.Out)
+		if err := printJSON(p.Out, answer); err != nil {
+			return failure.OfOutput(err)
 		}
-		if changed.Current != nil && nodes.output.value == outputTable {
-			fmt.Fprintln(p.log, p.undoAdvice(cmd, nodes, changed))
+		if changed.Current != nil && nodes.Output.Value == screen.Table {
+			fmt.Fprintln(p.Log, p.undoAdvice(cmd, nodes, changed))
 		}
 		return nil
 	}
@@ -128,12 +132,12 @@ func (p *program) rowRequest(words, names []string, change *repair.Change) ([]by
 		return head, err
 	}
 	row := []byte(words[2])
-	if words[2] == stdio {
-		if row, err = readLimited(p.in, "standard input", jsonInputBytesMax); err != nil {
+	if words[2] == settings.Stdio {
+		if row, err = readLimited(p.In, "standard input", jsonInputBytesMax); err != nil {
 			return nil, err
 		}
 		if row, err = textfile.Decode(row); err != nil {
-			return nil, usage("%v", err)
+			return nil, failure.Usage("%v", err)
 		}
 	}
 	// The row may be large, so it is copied only once.
@@ -141,7 +145,7 @@ func (p *program) rowRequest(words, names []string, change *repair.Change) ([]by
 	body.Write(head[:len(head)-1])
 	body.WriteString(`,"row":`)
 	if err := json.Compact(body, row); err != nil {
-		return nil, usage("%s is not JSON: %v", names[2], err)
+		return nil, failure.Usage("%s is not JSON: %v", names[2], err)
 	}
 	return append(body.Bytes(), '}'), nil
 }
@@ -150,15 +154,15 @@ func (p *program) rowRequest(words, names []string, change *repair.Change) ([]by
 func keyJSON(word string) (json.RawMessage, error) {
 	switch {
 	case word == "":
-		return nil, usage(`the key is empty; the empty string is "" in JSON`)
+		return nil, failure.Usage(`the key is empty; the empty string is "" in JSON`)
 	case json.Valid([]byte(word)) && word == strings.TrimSpace(word):
 		return json.RawMessage(word), nil
 	}
-	return jsonOf(values.Bytes(word)), nil
+	return screen.JSONOf(values.Bytes(word)), nil
 }
 
 func (p *program) restoreRowsCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:   "restore [FILE]",
 		Short: "Put lines of backup rows back into the running cluster",
@@ -169,19 +173,19 @@ the elements of a large collection.
 A row that exists with other content is kept, and the exit code is 6, unless you pass
 --overwrite. Expired rows, users, locks and sessions are not restored. Once a member
 has begun, --timeout does not end the command.`,
-		Example: "  " + p.name + " backup rows monday.qbk | " + p.name + " rows restore --table kv --key user:7",
+		Example: "  " + p.Name + " backup rows monday.qbk | " + p.Name + " rows restore --table kv --key user:7",
 	}
 	cmd.Flags().String("table", "", "only rows of this table; the keys of database 0 are in kv, and of database 3 in kv.3")
 	cmd.Flags().String("key", "", "only the row with this key in --table")
 	overwrite := cmd.Flags().Bool("overwrite", false, "replace rows that exist, although they may be newer")
-	nodes.addTo(cmd)
-	nodes.httpFlag(cmd)
-	nodes.idFlag(cmd)
+	nodes.AddTo(cmd)
+	nodes.HTTPFlag(cmd)
+	nodes.IDFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, words []string) error {
 		if len(words) == 0 {
-			words = []string{stdio}
+			words = []string{settings.Stdio}
 		}
-		if err := oneFile(cmd, words); err != nil {
+		if err := settings.OneFile(cmd, words); err != nil {
 			return err
 		}
 		lines, err := newSpool()
@@ -191,16 +195,16 @@ has begun, --timeout does not end the command.`,
 		defer lines.close()
 		err = p.selectLines(cmd.Context(), lines, words[0], cmd.Flag("table"), cmd.Flag("key"))
 		if e, ok := errors.AsType[*quorate.Error](err); ok {
-			return callFailure(e, true)
+			return failure.OfCall(e, true)
 		}
 		if err != nil {
-			return asFailure(err)
+			return failure.From(err)
 		}
-		answer, err := nodes.postRows(cmd.Context(), fmt.Sprint("restore?overwrite=", *overwrite), lines.open)
+		answer, err := nodes.PostRows(cmd.Context(), fmt.Sprint("restore?overwrite=", *overwrite), lines.open)
 		if err != nil {
 			return err
 		}
-		return p.reportRestoredRows(nodes.output.value, answer)
+		return p.reportRestoredRows(nodes.Output.Value, answer)
 	}
 	return cmd
 }
@@ -209,20 +213,20 @@ has begun, --timeout does not end the command.`,
 func (p *program) selectLines(ctx context.Context, to io.Writer, name string, table, key *pflag.Flag) (err error) {
 	only := repair.Key{Table: table.Value.String()}
 	if only.Table == "" && (table.Changed || key.Changed) {
-		return usage("--table is empty or missing")
+		return failure.Usage("--table is empty or missing")
 	}
 	if key.Changed {
 		if only.Key, err = keyJSON(key.Value.String()); err != nil {
 			return err
 		}
 	}
-	file, err := p.openFile(ctx, name)
+	file, err := p.OpenFile(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	if table.Changed {
-		return repair.Select(p.service, only, file, to)
+		return repair.Select(p.Service, only, file, to)
 	}
 	_, err = io.Copy(to, file)
 	return err
@@ -232,25 +236,25 @@ func (p *program) selectLines(ctx context.Context, to io.Writer, name string, ta
 func (p *program) reportRestoredRows(output string, answer []byte) error {
 	var r repair.Report
 	err := json.Unmarshal(answer, &r)
-	if err != nil || output == outputJSON {
-		err = printJSON(p.out, answer)
+	if err != nil || output == screen.JSON {
+		err = printJSON(p.Out, answer)
 	} else {
-		_, err = fmt.Fprintf(p.out, "%d restored, %d unchanged, %d in conflict, %d expired, %d skipped\n", r.Restored, r.Unchanged, r.Conflicts, r.Expired, r.Skipped)
+		_, err = fmt.Fprintf(p.Out, "%d restored, %d unchanged, %d in conflict, %d expired, %d skipped\n", r.Restored, r.Unchanged, r.Conflicts, r.Expired, r.Skipped)
 		if r.Invalid > 0 {
-			fmt.Fprintf(p.log, "warning: restored rows that a write would refuse: %d, such as %s\n", r.Invalid, escape(strings.Join(r.Warnings, "; ")))
+			fmt.Fprintf(p.Log, "warning: restored rows that a write would refuse: %d, such as %s\n", r.Invalid, screen.Escape(strings.Join(r.Warnings, "; ")))
 		}
 	}
 	switch {
 	case err != nil:
-		return printed(err)
+		return failure.OfOutput(err)
 	case r.Conflicts > 0:
-		f := failed("rows that exist with other content were kept, such as %s: compare with rows get, and replace them with --overwrite", strings.Join(r.Conflicting, ", "))
-		f.Code, f.exit = quorate.CodeConflict, exitConflict
+		f := failure.New("rows that exist with other content were kept, such as %s: compare with rows get, and replace them with --overwrite", strings.Join(r.Conflicting, ", "))
+		f.Code, f.Exit = quorate.CodeConflict, failure.ExitConflict
 		return f
 	case r.Restored+r.Unchanged > 0:
 		return nil
 	case r.Expired > 0:
-		return failed(`nothing was restored: to restore an expired row, change or remove "expires" in its line`)
+		return failure.New(`nothing was restored: to restore an expired row, change or remove "expires" in its line`)
 	}
-	return failed("nothing was restored: the input has no rows, or only rows of internal or dropped tables")
+	return failure.New("nothing was restored: the input has no rows, or only rows of internal or dropped tables")
 }

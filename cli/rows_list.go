@@ -14,6 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	repair "github.com/quorate/quorate/rows"
@@ -32,7 +36,7 @@ struct, give the leading fields: as a JSON object, or with one flag for each fie
 
 If the list breaks off, the command fails, and its last line is not JSON. Once the list
 has begun, --timeout does not end it.`,
-		Example: "  " + p.name + " rows list accounts\n  " + p.name + " rows list jobs --index by-state --key acme --key failed --backward --limit 10",
+		Example: "  " + p.Name + " rows list accounts\n  " + p.Name + " rows list jobs --index by-state --key acme --key failed --backward --limit 10",
 	}
 	var query repair.Query
 	var key, from, to []string
@@ -44,22 +48,22 @@ has begun, --timeout does not end it.`,
 	flags.StringArrayVar(&to, "to", nil, "highest key, given like --key")
 	flags.BoolVar(&query.Backward, "backward", false, "begin with the highest key")
 	flags.IntVar(&query.Limit, "limit", 0, "print at most this many lines (default: all)")
-	nodes := p.newClientFlags()
-	nodes.addTo(cmd)
-	nodes.httpFlag(cmd)
+	nodes := p.NewClientFlags()
+	nodes.AddTo(cmd)
+	nodes.HTTPFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, words []string) error {
 		// An empty flag, as from an unset variable, never selects everything.
 		switch {
 		case len(words) == 0:
-			f := missing(cmd, "TABLE")
-			f.hint = "The tables are: " + strings.Join(core.RowTables(bridge.Service(p.service)), ", ")
+			f := settings.Missing(cmd, "TABLE")
+			f.Hint = "The tables are: " + strings.Join(core.RowTables(bridge.Service(p.Service)), ", ")
 			return f
 		case len(words) > 1:
-			return unexpected(cmd, words[1])
+			return settings.Unexpected(cmd, words[1])
 		case flags.Changed("index") && query.Index == "", flags.Changed("totals") && query.Totals == "":
-			return usage("--index or --totals is empty")
+			return failure.Usage("--index or --totals is empty")
 		case flags.Changed("limit") && query.Limit < 1:
-			return usage("--limit must be at least 1")
+			return failure.Usage("--limit must be at least 1")
 		}
 		query.Table = words[0]
 		var errs [3]error
@@ -93,14 +97,14 @@ func leadingJSON(words []string) (_ json.RawMessage, err error) {
 }
 
 // listRows prints the answer to a query. It tries other members only until one begins to answer: they would list another state.
-func (p *program) listRows(ctx context.Context, nodes *clientFlags, query []byte) error {
+func (p *program) listRows(ctx context.Context, nodes *remote.Flags, query []byte) error {
 	var broken error
-	post := rowsPost{route: "list", body: func() (io.Reader, int64) { return bytes.NewReader(query), int64(len(query)) }}
-	post.receive = func(response io.ReadCloser) {
-		keepPrivateIfNew(p.out)
-		broken = copyList(&interruptibleWriter{ctx: ctx, to: p.out}, response)
+	post := remote.RowsPost{Route: "list", Body: func() (io.Reader, int64) { return bytes.NewReader(query), int64(len(query)) }}
+	post.Receive = func(response io.ReadCloser) {
+		screen.KeepPrivateIfNew(p.Out)
+		broken = copyList(&screen.InterruptibleWriter{Context: ctx, To: p.Out}, response)
 	}
-	if _, err := nodes.sendRows(ctx, post); err != nil {
+	if _, err := nodes.SendRows(ctx, post); err != nil {
 		return err
 	}
 	return broken
@@ -118,10 +122,10 @@ const (
 func copyList(to io.Writer, response io.ReadCloser) error {
 	out := bufio.NewWriterSize(to, listBufferBytes)
 	lines := bufio.NewScanner(impatientReader{response})
-	lines.Buffer(make([]byte, listBufferBytes), rowAnswerBytesMax)
+	lines.Buffer(make([]byte, listBufferBytes), remote.RowAnswerBytesMax)
 	lines.Split(scanWholeLines)
 	count, complete := int64(0), false
-	cause := problem{Code: quorate.CodeUnavailable, Message: "the response has ended early"}
+	cause := failure.Problem{Code: quorate.CodeUnavailable, Message: "the response has ended early"}
 	for lines.Scan() {
 		line := lines.Bytes()
 		if !bytes.HasPrefix(line, []byte(`{"table":`)) {
@@ -132,19 +136,19 @@ func copyList(to io.Writer, response io.ReadCloser) error {
 			break
 		}
 		if _, err := out.Write(line); err != nil {
-			return printed(err)
+			return failure.OfOutput(err)
 		}
 		count++
 	}
 	if complete {
-		return printed(out.Flush())
+		return failure.OfOutput(out.Flush())
 	}
 	if err := lines.Err(); err != nil {
 		cause.Message = err.Error()
 	}
 	fmt.Fprintln(out, "error: this list is incomplete")
 	_ = out.Flush() // the cause says more
-	return callFailure(quorate.Errorf(cause.Code, "the list is incomplete, and has broken off after %d lines: %s", count, cause.Message), false)
+	return failure.OfCall(quorate.Errorf(cause.Code, "the list is incomplete, and has broken off after %d lines: %s", count, cause.Message), false)
 }
 
 // scanWholeLines is a bufio.SplitFunc for lines with their line feed. It drops a last line without one.

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/text/shellword"
 	repair "github.com/quorate/quorate/rows"
 )
@@ -25,7 +27,7 @@ whole. Use - for standard input.
 
 The command prints the previous row, and the command that undoes the change. If a
 condition does not hold, nothing changes, and the exit code is 6.`,
-		Example: "  " + typedExample(p.name+" rows patch", "accounts", "ann", `{"balance":350}`, "--if", `{"balance":300}`),
+		Example: "  " + screen.TypedExample(p.Name+" rows patch", "accounts", "ann", `{"balance":350}`, "--if", `{"balance":300}`),
 	}
 	change, flags := new(repair.Change), cmd.Flags()
 	flags.IntVar(&change.Version, "version", 0, "only if rows get shows the row in this version of the table")
@@ -64,7 +66,7 @@ func (*conditionFlag) Type() string { return "json" }
 const undoBytesMax = 8000
 
 // undoAdvice says how to undo a patch that a command has made.
-func (p *program) undoAdvice(cmd *cobra.Command, nodes *clientFlags, patched repair.Patched) string {
+func (p *program) undoAdvice(cmd *cobra.Command, nodes *remote.Flags, patched repair.Patched) string {
 	const byRestore = "rows restore --overwrite brings the previous row back, but also undoes any later change"
 	if patched.Unchanged {
 		return "nothing has changed: the row had these values already"
@@ -73,10 +75,10 @@ func (p *program) undoAdvice(cmd *cobra.Command, nodes *clientFlags, patched rep
 		return "no patch can undo this; " + byRestore
 	}
 	_, subcommand, _ := strings.Cut(cmd.CommandPath(), " ")
-	command := p.typed() + " " + subcommand + p.typedAddrs(nodes.addrs...) + typedFlag("http-addr", nodes.httpAddrs...)
+	command := p.Typed() + " " + subcommand + p.TypedAddrs(nodes.Addrs...) + screen.TypedFlag("http-addr", nodes.HTTPAddrs...)
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if slices.Contains([]string{"secret-file", "tls-ca", "username", "password-file"}, f.Name) {
-			command += typedFlag(f.Name, f.Value.String())
+			command += screen.TypedFlag(f.Name, f.Value.String())
 		}
 	})
 	if command += typedUndo(patched.Undo); len(command) > undoBytesMax {
@@ -97,7 +99,7 @@ func typedUndo(undo *repair.Undo) (typed string) {
 		typed += fmt.Sprint(" --version ", undo.Version)
 	}
 	if undo.Expires != "" {
-		typed += typedFlag("expires", undo.Expires)
+		typed += screen.TypedFlag("expires", undo.Expires)
 	}
 	patch := undo.Row
 	if patch == nil {
@@ -114,5 +116,5 @@ func typedJSON(raw json.RawMessage) string {
 	if shellword.IsPlain(string(raw)) {
 		return string(raw)
 	}
-	return "'" + escape(shellword.JSON(string(raw))) + "'"
+	return "'" + screen.Escape(shellword.JSON(string(raw))) + "'"
 }

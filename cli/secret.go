@@ -7,6 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/pki"
 )
 
@@ -19,18 +23,18 @@ ports require TLS and a login. The secret grants all rights, so create users for
 
 To rotate a secret without a restart, complete each step on all nodes before the next step:
 add the new line at the end of the file, move it to the top, then delete the old line.`,
-		Example: "  " + p.name + " secret > cluster.secret",
-		GroupID: groupServer,
-		Args:    noWords,
-		RunE:    func(*cobra.Command, []string) error { return printSecret(p.out, pki.NewSecret()) },
+		Example: "  " + p.Name + " secret > cluster.secret",
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
+		RunE:    func(*cobra.Command, []string) error { return printSecret(p.Out, pki.NewSecret()) },
 	}
 }
 
 // printSecret prints a line. If that begins a file, only its owner can read it.
 func printSecret(w io.Writer, line string) error {
-	keepPrivateIfNew(w)
+	screen.KeepPrivateIfNew(w)
 	_, err := fmt.Fprintln(w, line)
-	return printed(err)
+	return failure.OfOutput(err)
 }
 
 func (p *program) caCommand() *cobra.Command {
@@ -39,21 +43,21 @@ func (p *program) caCommand() *cobra.Command {
 		Use:     "ca",
 		Short:   "Print the CA certificate that clients must trust",
 		Long:    "Print the CA certificate that clients must trust, one for each line of the secret.\nThe certificate is public. No running node is needed.",
-		Example: "  " + p.name + " ca --secret-file cluster.secret > ca.crt",
-		GroupID: groupServer,
-		Args:    noWords,
+		Example: "  " + p.Name + " ca --secret-file cluster.secret > ca.crt",
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
 		RunE: func(*cobra.Command, []string) error {
 			if file == "" {
-				return usage("--secret-file is missing")
+				return failure.Usage("--secret-file is missing")
 			}
 			secret, err := pki.OpenSecret(file, slog.New(slog.DiscardHandler))
 			if err != nil {
-				return failed("--secret-file: %v", err)
+				return failure.New("--secret-file: %v", err)
 			}
-			_, err = p.out.Write(secret.CA())
-			return printed(err)
+			_, err = p.Out.Write(secret.CA())
+			return failure.OfOutput(err)
 		},
 	}
-	pathVar(cmd.Flags(), &file, "secret-file", "file containing the cluster secret")
+	settings.PathVar(cmd.Flags(), &file, "secret-file", "file containing the cluster secret")
 	return cmd
 }

@@ -5,6 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/text/textfile"
 	"github.com/quorate/quorate/pki"
 	"github.com/quorate/quorate/server"
@@ -20,13 +23,13 @@ type securityFlags struct {
 
 func (f *securityFlags) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	pathVar(flags, &f.secretFile, "secret-file", "file containing the cluster secret; all ports then require TLS and a login")
-	pathVar(flags, &f.passwordFile, "resp-password-file", "file containing a password for the default user; both APIs then require a login")
-	pathVar(flags, &f.cert, "tls-cert", "certificate for both APIs, from your own PKI")
-	pathVar(flags, &f.key, "tls-key", "private key file for --tls-cert")
-	pathVar(flags, &f.peerCert, "peer-cert", "certificate for peer connections, from your own PKI")
-	pathVar(flags, &f.peerKey, "peer-key", "private key file for --peer-cert")
-	pathVar(flags, &f.peerCA, "peer-ca", "CA that signs the certificates of cluster members")
+	settings.PathVar(flags, &f.secretFile, "secret-file", "file containing the cluster secret; all ports then require TLS and a login")
+	settings.PathVar(flags, &f.passwordFile, "resp-password-file", "file containing a password for the default user; both APIs then require a login")
+	settings.PathVar(flags, &f.cert, "tls-cert", "certificate for both APIs, from your own PKI")
+	settings.PathVar(flags, &f.key, "tls-key", "private key file for --tls-cert")
+	settings.PathVar(flags, &f.peerCert, "peer-cert", "certificate for peer connections, from your own PKI")
+	settings.PathVar(flags, &f.peerKey, "peer-key", "private key file for --peer-cert")
+	settings.PathVar(flags, &f.peerCA, "peer-ca", "CA that signs the certificates of cluster members")
 	flags.BoolVar(&f.alsoPlain, "tls-also-plain", false, "also accept plaintext connections from nodes and clients, while migrating to TLS")
 	flags.BoolVar(&f.anonymous, "allow-anonymous", false, "with a secret, treat clients that do not log in as the default user")
 	flags.BoolVar(&f.insecure, "insecure", false, "allow unauthenticated ports to be reachable from other machines")
@@ -37,31 +40,31 @@ func (f *securityFlags) apply(config *server.Config) (err error) {
 	log := config.Node.Log
 	switch {
 	case (f.cert == "") != (f.key == ""):
-		return usage("--tls-cert and --tls-key must be set together")
+		return failure.Usage("--tls-cert and --tls-key must be set together")
 	case (f.peerCert == "") != (f.peerKey == "") || (f.peerCert == "") != (f.peerCA == ""):
-		return usage("--peer-cert, --peer-key and --peer-ca must be set together")
+		return failure.Usage("--peer-cert, --peer-key and --peer-ca must be set together")
 	case f.alsoPlain && f.secretFile+f.cert+f.peerCert == "":
-		return usage("--tls-also-plain needs --secret-file or certificates")
+		return failure.Usage("--tls-also-plain needs --secret-file or certificates")
 	}
 	config.Anonymous = f.anonymous
 	config.Insecure = f.insecure
 	config.Node.AlsoPlain = f.alsoPlain
-	if config.Password, err = readPassword("resp-password-file", f.passwordFile); err != nil {
+	if config.Password, err = settings.ReadPassword("resp-password-file", f.passwordFile); err != nil {
 		return err
 	}
 	if f.secretFile != "" {
 		if config.Secret, err = pki.OpenSecret(f.secretFile, log); err != nil {
-			return failed("--secret-file: %v", err)
+			return failure.New("--secret-file: %v", err)
 		}
 	}
 	if f.cert != "" {
 		if config.Certificate, err = pki.OpenFiles(f.cert, f.key, "", log); err != nil {
-			return failed("--tls-cert: %v", err)
+			return failure.New("--tls-cert: %v", err)
 		}
 	}
 	if f.peerCert != "" {
 		if config.Node.PeerTLS, err = pki.OpenFiles(f.peerCert, f.peerKey, f.peerCA, log); err != nil {
-			return failed("--peer-cert: %v", err)
+			return failure.New("--peer-cert: %v", err)
 		}
 	}
 	return nil
@@ -76,7 +79,7 @@ func (f *securityFlags) reloadPassword(srv *server.Server, log *slog.Logger) {
 	if f.passwordFile == "" || textfile.IsSpecial(f.passwordFile) {
 		return
 	}
-	password, err := readPassword("resp-password-file", f.passwordFile)
+	password, err := settings.ReadPassword("resp-password-file", f.passwordFile)
 	if err != nil {
 		log.Error("cannot reload the changed file; its old contents stay in use", "file", f.passwordFile, "error", err)
 		return
@@ -89,12 +92,12 @@ func (f *securityFlags) reloadPassword(srv *server.Server, log *slog.Logger) {
 func (f *securityFlags) typed() (flags string) {
 	switch {
 	case f.secretFile != "":
-		flags = typedFlag("secret-file", f.secretFile)
+		flags = screen.TypedFlag("secret-file", f.secretFile)
 	case f.passwordFile != "":
-		flags = typedFlag("password-file", f.passwordFile)
+		flags = screen.TypedFlag("password-file", f.passwordFile)
 	}
 	if f.cert != "" {
-		flags += typedFlag("tls-ca", f.cert) // the node does not know its CA, and the certificate itself will do
+		flags += screen.TypedFlag("tls-ca", f.cert) // the node does not know its CA, and the certificate itself will do
 	}
 	return flags
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/sys/ports"
 	"github.com/quorate/quorate/node"
 )
@@ -23,7 +27,7 @@ func claimWait(election time.Duration) time.Duration { return 2*election + claim
 
 func (p *program) serveCommand() (cmd *cobra.Command) {
 	return p.serveWith(func(s *serverFlags, ctx context.Context) error {
-		s.misspelledVariables = p.misspelledVariables()
+		s.misspelledVariables = p.MisspelledVariables()
 		cmd.Root().ResetCommands() // the other commands would take a tenth of an idle node's heap
 		p.shareWithService(s.config.Dir)
 		return s.run(ctx)
@@ -34,7 +38,7 @@ func (p *program) serveCommand() (cmd *cobra.Command) {
 func (p *program) serveWith(run func(*serverFlags, context.Context) error) *cobra.Command {
 	s := serverFlags{program: p}
 	var until moment
-	verifyRate := byteSize(2 << 20)
+	verifyRate := settings.ByteSize(2 << 20)
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node of a cluster",
@@ -69,11 +73,11 @@ reloads --resp-password-file. Exit code 9 means that a restart will not help: th
 node was removed from its cluster; its data directory is outdated, a copy, damaged
 and not repaired, or belongs to another service or cluster; it has --alone and other members;
 or a member runs a release before v0.7.0. The last line of the log says what to do.`,
-		Example: "  " + p.name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301 \\\n" +
+		Example: "  " + p.Name + " serve --data-dir /var/lib/" + p.dirName() + " --http 10.0.0.1:7300 --resp 10.0.0.1:7301 \\\n" +
 			`      --peer 10.0.0.1:7302 --join "10.0.0.1:7302,10.0.0.2:7302,10.0.0.3:7302" \` + "\n" +
 			"      --secret-file cluster.secret",
-		GroupID: groupServer,
-		Args:    noWords,
+		GroupID: process.GroupServer,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.config.Alone {
 				s.useDevAddresses(cmd.Flags())
@@ -82,26 +86,26 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 				s.config.ReplaceAfter = -1
 			}
 			if s.config.VerifyInterval < 0 {
-				return usage("--verify-interval is %v: must not be negative", s.config.VerifyInterval)
+				return failure.Usage("--verify-interval is %v: must not be negative", s.config.VerifyInterval)
 			}
 			if s.config.VerifyInterval == 0 {
 				s.config.VerifyInterval = -1
 			}
 			if verifyRate == 0 {
-				return usage("--verify-rate is 0: must be positive; --verify-interval 0 switches verification off")
+				return failure.Usage("--verify-rate is 0: must be positive; --verify-interval 0 switches verification off")
 			}
 			s.config.VerifyBytesPerSecond = int64(min(verifyRate, math.MaxInt64))
 			if s.restore == "" && until.History != "" {
-				return usage("--restore-history needs --restore")
+				return failure.Usage("--restore-history needs --restore")
 			}
 			if s.restore == "" && until != (moment{}) {
-				return usage("--restore-until needs --restore")
+				return failure.Usage("--restore-until needs --restore")
 			}
 			if err := p.refuseMomentVariables(until, "restore-"); err != nil && s.restore != "" {
 				return err
 			}
-			if err := checkScheme(s.restore); err != nil && !strings.HasPrefix(s.restore, s3Scheme) {
-				return usage("--restore: %v", err)
+			if err := process.CheckScheme(s.restore); err != nil && !strings.HasPrefix(s.restore, process.S3Scheme) {
+				return failure.Usage("--restore: %v", err)
 			}
 			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {
 				s.config.LogRetention = -1
@@ -111,7 +115,7 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
 			}
 			s.listening = func(addrs map[string]string) {
-				s.config.Log.Info("listening", "http", addrs[ports.HTTP], "resp", addrs[ports.RESP], "peer", s.config.Peer, "data", absolute(s.config.Dir))
+				s.config.Log.Info("listening", "http", addrs[ports.HTTP], "resp", addrs[ports.RESP], "peer", s.config.Peer, "data", screen.Absolute(s.config.Dir))
 				for _, l := range s.listeners {
 					if addr := addrs[l.Name]; addr != "" {
 						s.config.Log.Info("listening for a protocol of the program", "listener", l.Name, "address", addr)
@@ -126,7 +130,7 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 	flags.StringSliceVar(&s.config.Join, "join", nil, "peer addresses of members; may include this node")
 	flags.BoolVar(&s.config.Alone, "alone", false, "be a single-node cluster that admits no other member")
 	flags.BoolVar(&s.config.NeverVote, "never-vote", false, "be an observer: have all data and serve, but never vote or lead")
-	pathVar(flags, &s.restore, "restore", "backup file or location with which a new cluster begins")
+	settings.PathVar(flags, &s.restore, "restore", "backup file or location with which a new cluster begins")
 	flags.Var(&until, "restore-until", untilHelp)
 	flags.StringVar(&until.History, "restore-history", "", historyHelp)
 	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "how long a voter may be down before a standby replaces it, or a standby or an observer before it is forgotten; 0 for never")
@@ -139,9 +143,9 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 	flags.DurationVar(&s.config.VerifyInterval, "verify-interval", 2*time.Minute, "pause between background verifications of the data; 0 for none")
 	flags.Var(&verifyRate, "verify-rate", "bytes per second that background verification may read, such as 2MiB")
 	flags.BoolVar(&s.config.NoRepair, "no-repair", false, "do not replace damaged data with a copy from the other members")
-	addConfigFlag(flags)
+	settings.AddConfigFlag(flags)
 	s.backups.addTo(cmd)
-	s.logs.addTo(cmd, "info")
+	s.logs.AddTo(cmd, "info")
 	return cmd
 }
 
@@ -149,13 +153,13 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 // no port for clients at all.
 func (s *serverFlags) useDevAddresses(flags *pflag.FlagSet) {
 	if !flags.Changed("peer") {
-		s.config.Peer = defaultPeer
+		s.config.Peer = settings.DefaultPeer
 	}
 	if flags.Changed("http") {
 		return
 	}
-	s.http = defaultHTTP
+	s.http = settings.DefaultHTTP
 	if !flags.Changed("resp") {
-		s.resp.addr = defaultRESP
+		s.resp.addr = settings.DefaultRESP
 	}
 }

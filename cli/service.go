@@ -7,6 +7,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 // windowsService is a node that the service manager of Windows runs.
@@ -37,7 +41,7 @@ single node, run serve --alone once in a terminal, then install the command with
 
 Windows restarts a node that fails, unless its exit code is 2 or 9. The node logs to
 the Application log in Event Viewer, or to --log-file.`,
-		Example: "  " + p.name + ` service install serve --data-dir C:\ProgramData\` + p.dirName() + " --http :7300 --peer :7302" +
+		Example: "  " + p.Name + ` service install serve --data-dir C:\ProgramData\` + p.dirName() + " --http :7300 --peer :7302" +
 			` --join "a:7302,b:7302,c:7302" --secret-file cluster.secret`,
 		Args: func(_ *cobra.Command, words []string) error { return p.checkServe(words) },
 		RunE: func(_ *cobra.Command, words []string) error { return s.install(p, words) },
@@ -46,7 +50,7 @@ the Application log in Event Viewer, or to --log-file.`,
 	uninstall := &cobra.Command{
 		Use:   "uninstall",
 		Short: "Stop the node and remove its service, keeping its data",
-		Args:  noWords,
+		Args:  settings.NoWords,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return s.uninstall(cmd.Context(), p) },
 	}
 	run := &cobra.Command{
@@ -55,16 +59,16 @@ the Application log in Event Viewer, or to --log-file.`,
 		Hidden: true,
 		RunE:   func(_ *cobra.Command, words []string) error { return s.run(p, words) },
 	}
-	pathVar(run.Flags(), &s.dir, "working-dir", "base directory for relative paths")
+	settings.PathVar(run.Flags(), &s.dir, "working-dir", "base directory for relative paths")
 
 	cmd := &cobra.Command{
 		Use:     "service",
 		Short:   "Install or remove a node as a Windows service",
-		GroupID: groupServer,
+		GroupID: process.GroupServer,
 		Hidden:  runtime.GOOS != "windows",
 		PersistentPreRunE: func(*cobra.Command, []string) error {
 			if !regexp.MustCompile(serviceName).MatchString(s.name) || utf8.RuneCountInString(s.name) > 80 {
-				return usage("--service-name is %q: it can have up to 80 letters, digits and the characters . - _", s.name)
+				return failure.Usage("--service-name is %q: it can have up to 80 letters, digits and the characters . - _", s.name)
 			}
 			return nil
 		},
@@ -80,14 +84,14 @@ the Application log in Event Viewer, or to --log-file.`,
 // checkServe returns an error unless the words are a serve command with valid flags.
 func (p *program) checkServe(words []string) error {
 	if len(words) == 0 || words[0] != "serve" {
-		return usage("put the node's command after install, as in: %s service install serve --data-dir DIR ...", p.name)
+		return failure.Usage("put the node's command after install, as in: %s service install serve --data-dir DIR ...", p.Name)
 	}
 	serve := p.serveCommand()
-	useNotation(serve.Flags())
+	settings.UseNotation(serve.Flags())
 	if err := serve.ParseFlags(words[1:]); err != nil {
-		return badFlag(serve, err)
+		return settings.BadFlag(serve, err)
 	}
-	return noWords(serve, serve.Flags().Args())
+	return settings.NoWords(serve, serve.Flags().Args())
 }
 
 // events is the event log of Windows.

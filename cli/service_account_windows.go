@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sys/windows/registry"
 	"golang.org/x/sys/windows/svc"
 
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/sys/platform"
 )
 
@@ -24,8 +26,8 @@ const (
 // that directory for shareWithService.
 func (s windowsService) adoptDataDir(p *program, serve []string) error {
 	flags := p.serveCommand().Flags()
-	useNotation(flags)
-	if err := errors.Join(flags.Parse(serve[1:]), fromConfigFile(flags)); err != nil {
+	settings.UseNotation(flags)
+	if err := errors.Join(flags.Parse(serve[1:]), settings.FromConfigFile(flags)); err != nil {
 		return err
 	}
 	dir := flags.Lookup("data-dir").Value.String()
@@ -37,7 +39,7 @@ func (s windowsService) adoptDataDir(p *program, serve []string) error {
 		return err
 	}
 	defer key.Close()
-	return errors.Join(key.SetStringValue(dataDirValue, absolute(dir)), grantTo(s.account, dir, platform.GrantAll))
+	return errors.Join(key.SetStringValue(dataDirValue, screen.Absolute(dir)), grantTo(s.account, dir, platform.GrantAll))
 }
 
 // shareWithService gives the installed service of a data directory access to what this process creates there. The directory
@@ -52,7 +54,7 @@ func (p *program) shareWithService(dir string) {
 	}
 	defer services.Close()
 	names, _ := services.ReadSubKeyNames(0)
-	dir = absolute(dir)
+	dir = screen.Absolute(dir)
 	for _, name := range names {
 		if strings.EqualFold(serviceValue(name, dataDirValue), dir) {
 			account := serviceValue(name, accountValue)
@@ -103,6 +105,6 @@ func accountID(account string) (*windows.SID, error) {
 // warnOfAccess reports a failed grant. The command continues, since the account may have the rights already.
 func (p *program) warnOfAccess(account string, err error) {
 	if err != nil && !isLocalSystem(account) {
-		fmt.Fprintf(p.log, "warning: the service account %s was not given access to the data directory: %v; grant it with icacls\n", account, err)
+		fmt.Fprintf(p.Log, "warning: the service account %s was not given access to the data directory: %v; grant it with icacls\n", account, err)
 	}
 }

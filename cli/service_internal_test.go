@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -41,7 +42,7 @@ func TestService_RefusesWhatCannotRun(t *testing.T) {
 	} {
 		var log strings.Builder
 		exit := Run(t.Context(), kv.Service, strings.Fields("service "+line), nil, &log, &log)
-		if exit != exitUsage || !strings.Contains(log.String(), want) {
+		if exit != failure.ExitUsage || !strings.Contains(log.String(), want) {
 			t.Errorf("service %s: exit code %d: %s", line, exit, &log)
 		}
 	}

@@ -2,10 +2,14 @@
 
 package cli
 
-import "context"
+import (
+	"context"
+
+	"github.com/quorate/quorate/cli/internal/failure"
+)
 
 func onlyOnWindows() error {
-	return usage("this command is for the service manager of Windows; here, let systemd or launchd run serve")
+	return failure.Usage("this command is for the service manager of Windows; here, let systemd or launchd run serve")
 }
 
 func (windowsService) install(*program, []string) error          { return onlyOnWindows() }

@@ -17,6 +17,8 @@ import (
 	"golang.org/x/sys/windows/svc/eventlog"
 	"golang.org/x/sys/windows/svc/mgr"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/logqueue"
 )
@@ -39,7 +41,7 @@ func (s windowsService) install(p *program, serve []string) error {
 	}
 	path, err := os.Executable()
 	if err != nil {
-		return failed("%v", err)
+		return failure.New("%v", err)
 	}
 	manager, err := mgr.Connect()
 	if err != nil {
@@ -47,10 +49,10 @@ func (s windowsService) install(p *program, serve []string) error {
 	}
 	defer manager.Disconnect()
 	config := mgr.Config{
-		DisplayName: s.name, Description: "A node of the replicated " + p.service.Name() + " service.",
+		DisplayName: s.name, Description: "A node of the replicated " + p.Service.Name() + " service.",
 		StartType: mgr.StartAutomatic, ErrorControl: mgr.ErrorNormal, ServiceStartName: s.account,
 	}
-	args := append([]string{"service", "run", "--service-name", s.name, "--working-dir", absolute(".")}, serve...)
+	args := append([]string{"service", "run", "--service-name", s.name, "--working-dir", screen.Absolute(".")}, serve...)
 	service, err := manager.CreateService(s.name, path, config, args...)
 	if err != nil {
 		return s.failure(err)
@@ -67,8 +69,8 @@ func (s windowsService) install(p *program, serve []string) error {
 		return s.failure(errors.Join(err, service.Delete()))
 	}
 	p.warnOfAccess(s.account, s.adoptDataDir(p, serve))
-	_, err = fmt.Fprintf(p.out, "The service %s starts at each boot. To start it now: net start %[1]s\n", s.name)
-	return printed(err)
+	_, err = fmt.Fprintf(p.Out, "The service %s starts at each boot. To start it now: net start %[1]s\n", s.name)
+	return failure.OfOutput(err)
 }
 
 // isSystemVariable reports whether an environment variable is set for the whole machine, so that services get it.
@@ -107,8 +109,8 @@ func (s windowsService) uninstall(ctx context.Context, p *program) error {
 		return s.failure(err)
 	}
 	_ = eventlog.Remove(s.name) // there is none if sc create has made the service
-	_, err = fmt.Fprintf(p.out, "The service %s is removed. Its data directory stays, and its node is still a member of its cluster.\n", s.name)
-	return printed(err)
+	_, err = fmt.Fprintf(p.Out, "The service %s is removed. Its data directory stays, and its node is still a member of its cluster.\n", s.name)
+	return failure.OfOutput(err)
 }
 
 // stopService stops a service if it runs, and waits for its end.
@@ -133,15 +135,15 @@ func stopService(ctx context.Context, service *mgr.Service) error {
 func (s windowsService) failure(err error) error {
 	switch {
 	case errors.Is(err, windows.ERROR_ACCESS_DENIED):
-		return failed("only an administrator can change services: use a terminal that was opened with \"Run as administrator\"")
+		return failure.New("only an administrator can change services: use a terminal that was opened with \"Run as administrator\"")
 	case errors.Is(err, windows.ERROR_SERVICE_EXISTS):
-		return failed("the service %s already exists: uninstall it, or choose another --service-name", s.name)
+		return failure.New("the service %s already exists: uninstall it, or choose another --service-name", s.name)
 	case errors.Is(err, windows.ERROR_SERVICE_DOES_NOT_EXIST):
-		return failed("there is no service %s: name another with --service-name", s.name)
+		return failure.New("there is no service %s: name another with --service-name", s.name)
 	case errors.Is(err, windows.ERROR_FAILED_SERVICE_CONTROLLER_CONNECT):
-		return usage("only the service manager can run this command: use net start %s", s.name)
+		return failure.Usage("only the service manager can run this command: use net start %s", s.name)
 	}
-	return failed("service %s: %v", s.name, err)
+	return failure.New("service %s: %v", s.name, err)
 }
 
 // run runs the command line serve under the service manager.
@@ -154,11 +156,11 @@ func (s windowsService) run(p *program, serve []string) error {
 	}
 	defer log.Close()
 	node := *p
-	node.out, node.log = io.Discard, eventWriter{log}
+	node.Out, node.Log = io.Discard, eventWriter{log}
 	err = svc.Run(s.name, serviceHandler{hangup: node.hangup, serve: func(ctx context.Context) int {
 		if err := os.Chdir(s.dir); s.dir != "" && err != nil {
-			fmt.Fprintf(node.log, "the directory in which the service was installed is missing: %v\n", err)
-			return exitFailure // its disk may come later
+			fmt.Fprintf(node.Log, "the directory in which the service was installed is missing: %v\n", err)
+			return failure.ExitFailure // its disk may come later
 		}
 		return node.run(ctx, serve)
 	}})
@@ -207,4 +209,6 @@ func (h serviceHandler) Execute(_ []string, requests <-chan svc.ChangeRequest, s
 }
 
 // restartHelps reports whether a node that has ended with an exit code should be started again.
-func restartHelps(exit int) bool { return exit != exitOK && exit != exitUsage && exit != exitPermanent }
+func restartHelps(exit int) bool {
+	return exit != failure.ExitOK && exit != failure.ExitUsage && exit != failure.ExitPermanent
+}

@@ -8,13 +8,17 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 // Some built-in flags and commands keep their names, so an argument or an operation of the same name gets a prefix, and the
-// built-in one gets a second name with reservedPrefix. A command line in which the plain name could mean either one is refused.
+// built-in one gets a second name with ReservedPrefix. A command line in which the plain name could mean either one is refused.
 
 // clientFlagNames has the flags of the client that keep their names beside an argument. A new flag yields instead: see
-// addYieldingFlag.
+// AddYieldingFlag.
 var clientFlagNames = []string{"addr", "timeout", "output", "secret-file", "tls-ca", "username", "password-file", "id", "stale"}
 
 // unusedClientFlag returns the name in clientFlagNames that the client does not use for the operation.
@@ -37,7 +41,7 @@ func (g *argumentFlags) reserveClientFlags() {
 		if f := g.named(name); f != nil {
 			return pflag.NormalizedName(f.name)
 		}
-		if strings.HasPrefix(name, reservedPrefix) {
+		if strings.HasPrefix(name, settings.ReservedPrefix) {
 			isReserved := func(plain string) bool { return g.isClientFlag(plain) && g.reservedFlag(plain) == name }
 			if i := slices.IndexFunc(clientFlagNames, isReserved); i >= 0 {
 				name = clientFlagNames[i]
@@ -48,9 +52,9 @@ func (g *argumentFlags) reserveClientFlags() {
 	// A value that is meant for the argument often does not even parse as the client's flag.
 	g.cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && g.shadowedBy(bad.GetFlag().Name) != nil {
-			return usage("%v; %s", badFlag(cmd, err), g.spellings(bad.GetFlag().Name))
+			return failure.Usage("%v; %s", settings.BadFlag(cmd, err), g.spellings(bad.GetFlag().Name))
 		}
-		return badFlag(cmd, err)
+		return settings.BadFlag(cmd, err)
 	})
 }
 
@@ -103,7 +107,7 @@ func (g *argumentFlags) refuseShadowedFlags(args, words []string) error {
 // resolveShadowed decides a command line that begins with a built-in command which has the name of an operation. It returns the
 // line for the operation's command if only that command accepts it, and a failure if both may. Otherwise the line is for the
 // built-in command, and spellings names the unambiguous commands. The operation's command cannot be run afterwards.
-func (p *program) resolveShadowed(root *cobra.Command, args []string) (call []string, spellings string, _ *failure) {
+func (p *program) resolveShadowed(root *cobra.Command, args []string) (call []string, spellings string, _ *failure.Error) {
 	_, words, _ := splitArgs(root, args)
 	if len(words) == 0 || p.callOf(words[0]) != nil {
 		return nil, "", nil
@@ -126,7 +130,7 @@ func (p *program) resolveShadowed(root *cobra.Command, args []string) (call []st
 	case !given.op.Writes() && len(builtIn) == 1 && given.isForeignTo(builtIn[0]):
 		return call, "", nil
 	}
-	return nil, "", usage("%s", spellings)
+	return nil, "", failure.Usage("%s", spellings)
 }
 
 // isForeignTo reports whether the line that the operation has accepted has an argument that a built-in command cannot take.
@@ -184,7 +188,7 @@ func (p *program) reserveShadowing(root *cobra.Command) {
 		root.InitDefaultCompletionCmd()
 	}
 	for _, cmd := range root.Commands() {
-		if cmd.GroupID != groupOperations && p.operationNamed(cmd.Name()) != nil {
+		if cmd.GroupID != process.GroupOperations && p.operationNamed(cmd.Name()) != nil {
 			cmd.Aliases = append(cmd.Aliases, reservedName(cmd.Name(), func(name string) bool { return p.callOf(name) != nil }))
 		}
 	}

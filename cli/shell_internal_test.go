@@ -9,12 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/internal/text/shellword"
 )
 
 func TestTypedFlag_LeavesOutWhatAShellCouldRun(t *testing.T) {
-	got := typedFlag("tls-ca", "ca.pem", `C:\my data\ca.pem`, `\'; touch ran; #`, "$(touch ran)", `a\`)
+	got := screen.TypedFlag("tls-ca", "ca.pem", `C:\my data\ca.pem`, `\'; touch ran; #`, "$(touch ran)", `a\`)
 	if want := ` --tls-ca ca.pem --tls-ca "C:\my data\ca.pem" --tls-ca TLS-CA --tls-ca TLS-CA --tls-ca TLS-CA`; got != want {
 		t.Errorf("the flags are %s", got)
 	}

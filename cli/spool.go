@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 
+	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/internal/sys/platform"
 	repair "github.com/quorate/quorate/rows"
 )
@@ -37,13 +38,13 @@ func newSpool() (*spool, error) {
 }
 
 func spoolFailure(err error) error {
-	return failed("keep the input in a temporary file: %v; name a writable directory with TMPDIR (TMP on Windows)", err)
+	return failure.New("keep the input in a temporary file: %v; name a writable directory with TMPDIR (TMP on Windows)", err)
 }
 
 // Write implements io.Writer.
 func (s *spool) Write(p []byte) (int, error) {
 	if s.size+int64(len(p)) > repair.RestoreBytesMax {
-		return 0, usage("the input is over the limit of %d bytes: select fewer rows", repair.RestoreBytesMax)
+		return 0, failure.Usage("the input is over the limit of %d bytes: select fewer rows", repair.RestoreBytesMax)
 	}
 	n, err := s.file.Write(p)
 	s.size += int64(n)

@@ -13,12 +13,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
 
 func (p *program) statusCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the status of a node and its cluster",
@@ -26,39 +30,39 @@ func (p *program) statusCommand() *cobra.Command {
 
 Exit code 4 means that no node responds, or that no majority of the voters does.
 A leader election alone does not cause it.`,
-		GroupID: groupClient,
-		Args:    noWords,
+		GroupID: process.GroupClient,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := nodes.check(); err != nil {
+			if err := nodes.Check(); err != nil {
 				return err
 			}
-			answer, status, err := nodes.readStatus(cmd.Context(), nodes.timeout)
+			answer, status, err := nodes.ReadStatus(cmd.Context(), nodes.Timeout)
 			if err != nil {
 				return err
 			}
 			if status.Tolerance() < 0 { // perhaps members are busy, or restart
-				time.Sleep(min(majorityPause, nodes.timeout))
-				if again, later, err := nodes.readStatus(cmd.Context(), nodes.timeout); err == nil {
+				time.Sleep(min(majorityPause, nodes.Timeout))
+				if again, later, err := nodes.ReadStatus(cmd.Context(), nodes.Timeout); err == nil {
 					answer, status = again, later
 				}
 			}
-			switch nodes.output.value {
-			case outputJSON:
-				err = printJSON(p.out, answer)
-			case outputRaw:
-				_, err = unescaped(p.out).Write(answer)
+			switch nodes.Output.Value {
+			case screen.JSON:
+				err = printJSON(p.Out, answer)
+			case screen.Raw:
+				_, err = screen.Unescaped(p.Out).Write(answer)
 			default:
-				err = p.printStatus(p.out, status, p.typedAccess(nodes, cmd.Flags()))
+				err = p.printStatus(p.Out, status, p.typedAccess(nodes, cmd.Flags()))
 			}
 			if err == nil && status.Tolerance() < 0 {
-				f := unavailable(false, "%s", monitor.Describe(status))
-				f.logged = nodes.output.value == outputTable // it is the first line
+				f := failure.Unavailable(false, "%s", monitor.Describe(status))
+				f.Logged = nodes.Output.Value == screen.Table // it is the first line
 				return f
 			}
-			return printed(err)
+			return failure.OfOutput(err)
 		},
 	}
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	return cmd
 }
 
@@ -72,14 +76,14 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	leader := "none"
 	if s.Leader != "" {
-		leader = escape(cmp.Or(memberWithID(s, s.Leader).Name, s.Leader)) + " at " + s.LeaderPeer
+		leader = screen.Escape(cmp.Or(memberWithID(s, s.Leader).Name, s.Leader)) + " at " + s.LeaderPeer
 	}
 	cluster := "none yet"
 	if s.Cluster != "" {
 		cluster = s.Cluster
 	}
-	fmt.Fprintf(w, "%s\n\n", escape(monitor.Describe(s)))
-	fmt.Fprintf(w, "node     %s (%s) at %s, %s in term %d\n", escape(cmp.Or(s.Name, s.Peer)), s.ID, s.Peer, ownRole(s), s.Term)
+	fmt.Fprintf(w, "%s\n\n", screen.Escape(monitor.Describe(s)))
+	fmt.Fprintf(w, "node     %s (%s) at %s, %s in term %d\n", screen.Escape(cmp.Or(s.Name, s.Peer)), s.ID, s.Peer, ownRole(s), s.Term)
 	fmt.Fprintf(w, "cluster  %s, service %s, leader %s\n", cluster, s.Service, leader)
 	entries := fmt.Sprintf("entries %d to %d", s.FirstIndex, s.LastIndex)
 	if s.FirstIndex > s.LastIndex {
@@ -87,19 +91,19 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	}
 	fmt.Fprintf(w, "log      %s, committed %d, applied %d, snapshot at %d\n", entries, s.CommitIndex, s.AppliedIndex, s.SnapshotIndex)
 	if s.Cluster != "" {
-		fmt.Fprintf(w, "upgrade  %s\n", escape(p.withOwnNames(s.Upgrade().Summary)))
+		fmt.Fprintf(w, "upgrade  %s\n", screen.Escape(p.withOwnNames(s.Upgrade().Summary)))
 	}
 	if priorities := leaderPriorities(s); priorities != "" {
 		fmt.Fprintf(w, "priority %s\n", priorities)
 	}
 	if s.LeaderReason != "" {
-		fmt.Fprintf(w, "election %s\n", escape(s.LeaderReason))
+		fmt.Fprintf(w, "election %s\n", screen.Escape(s.LeaderReason))
 	}
 	if s.Handovers > 0 {
 		fmt.Fprintf(w, "handovers of leadership by this node: %d\n", s.Handovers)
 	}
 	if s.Backups != nil {
-		fmt.Fprintf(w, "backups  %s\n", escape(monitor.DescribeBackups(s.Backups)))
+		fmt.Fprintf(w, "backups  %s\n", screen.Escape(monitor.DescribeBackups(s.Backups)))
 	}
 	if checks := monitor.DescribeChecks(s); checks != "" {
 		fmt.Fprintf(w, "data     %s\n", checks)
@@ -156,7 +160,7 @@ func ownRole(s node.Status) string {
 // printLabeled prints each line after a label.
 func printLabeled(w io.Writer, label string, lines []string) {
 	for _, line := range lines {
-		fmt.Fprintf(w, "%-8s %s\n", label, escape(line))
+		fmt.Fprintf(w, "%-8s %s\n", label, screen.Escape(line))
 	}
 }
 
@@ -165,14 +169,14 @@ func leaderPriorities(s node.Status) string {
 	var list []string
 	for _, m := range s.Members {
 		if m.LeaderPriority != 0 {
-			list = append(list, fmt.Sprintf("%s has %d", escape(m.Name), m.LeaderPriority))
+			list = append(list, fmt.Sprintf("%s has %d", screen.Escape(m.Name), m.LeaderPriority))
 		}
 	}
 	return strings.Join(list, ", ")
 }
 
 // cannotServe says why a member with NotReady cannot serve.
-func cannotServe(m node.Member) string { return escape(m.Name + " cannot serve: " + m.NotReady) }
+func cannotServe(m node.Member) string { return screen.Escape(m.Name + " cannot serve: " + m.NotReady) }
 
 func yes(b bool) string {
 	if b {
@@ -185,7 +189,7 @@ func yes(b bool) string {
 func printJSON(w io.Writer, object []byte) error {
 	var line bytes.Buffer
 	if err := json.Compact(&line, object); err != nil {
-		return failed("the reply is not valid JSON: %v", err)
+		return failure.New("the reply is not valid JSON: %v", err)
 	}
 	line.WriteByte('\n')
 	_, err := line.WriteTo(w)

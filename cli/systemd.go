@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
@@ -52,7 +53,7 @@ func notifySystemd(process context.Context, n *node.Node, log *slog.Logger) {
 // members that are started only after this one.
 func notifyRestart(cause error) {
 	if socket := os.Getenv("NOTIFY_SOCKET"); socket != "" {
-		_ = notify(socket, "READY=1\nSTATUS=not ready: "+escape(cause.Error())) // the log has the cause too
+		_ = notify(socket, "READY=1\nSTATUS=not ready: "+screen.Escape(cause.Error())) // the log has the cause too
 	}
 }
 

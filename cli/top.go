@@ -9,11 +9,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/ops/monitor"
 )
 
 func (p *program) topCommand() *cobra.Command {
-	nodes := p.newClientFlags()
+	nodes := p.NewClientFlags()
 	var count uint64
 	cmd := &cobra.Command{
 		Use:   "top",
@@ -23,28 +28,28 @@ all reachable members. Charts and events cover the time since the command starte
 A small terminal shows the most urgent lines; a pipe gets all lines.
 
 Pass several addresses to --addr so that the command keeps running if a node fails.`,
-		GroupID: groupClient,
-		Args:    noWords,
+		GroupID: process.GroupClient,
+		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := nodes.check(); err != nil {
+			if err := nodes.Check(); err != nil {
 				return err
 			}
 			screen := topScreen{program: p, flags: p.typedAccess(nodes, cmd.Flags())}
 			return screen.run(cmd.Context(), nodes, count)
 		},
 	}
-	nodes.addTo(cmd)
+	nodes.AddTo(cmd)
 	cmd.Flags().Uint64VarP(&count, "count", "n", 0, "exit after this many refreshes; 0 for no limit")
 	return cmd
 }
 
 // run prints one screen a second. Only the first must be answered.
-func (t *topScreen) run(ctx context.Context, nodes *clientFlags, count uint64) error {
-	_, status, err := nodes.readStatus(ctx, nodes.timeout)
+func (t *topScreen) run(ctx context.Context, nodes *remote.Flags, count uint64) error {
+	_, status, err := nodes.ReadStatus(ctx, nodes.Timeout)
 	if err != nil {
 		return err
 	}
-	restore, clears := enableEscapes(t.program.out)
+	restore, clears := screen.EnableEscapes(t.program.Out)
 	defer restore()
 	var m monitor.Monitor
 	t.view = m.Observe(time.Now(), status)
@@ -55,7 +60,7 @@ func (t *topScreen) run(ctx context.Context, nodes *clientFlags, count uint64) e
 		case <-ticker.C:
 		case <-ctx.Done():
 		}
-		_, status, err := nodes.readStatus(ctx, min(nodes.timeout, pollTimeout))
+		_, status, err := nodes.ReadStatus(ctx, min(nodes.Timeout, remote.PollTimeout))
 		if err == nil {
 			t.view = m.Observe(time.Now(), status)
 		} else {
@@ -67,18 +72,18 @@ func (t *topScreen) run(ctx context.Context, nodes *clientFlags, count uint64) e
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err := t.print(t.program.out, nodes.output.value, clears); err != nil {
-			return printed(err)
+		if err := t.print(t.program.Out, nodes.Output.Value, clears); err != nil {
+			return failure.OfOutput(err)
 		}
 	}
 	return nil
 }
 
 // updateLocks asks for the locks, unless the query is certain to fail: it would count as a failed call.
-func (t *topScreen) updateLocks(ctx context.Context, nodes *clientFlags) {
+func (t *topScreen) updateLocks(ctx context.Context, nodes *remote.Flags) {
 	p := t.program
 	switch {
-	case !p.hasBuiltIn("LEASE.OVERVIEW") || t.view.Status.Service != p.service.Name():
+	case !p.hasBuiltIn("LEASE.OVERVIEW") || t.view.Status.Service != p.Service.Name():
 	case quorate.CodeOf(t.locks.err) == quorate.CodeForbidden:
 	case t.view.Health == monitor.Down:
 		t.locks = lockPanel{err: errors.New("the cluster cannot serve")}
@@ -88,11 +93,11 @@ func (t *topScreen) updateLocks(ctx context.Context, nodes *clientFlags) {
 }
 
 // typedAccess returns the flags of top that another command needs to reach the same cluster.
-func (p *program) typedAccess(nodes *clientFlags, flags *pflag.FlagSet) string {
-	typed := p.typedAddrs(nodes.addrs...)
+func (p *program) typedAccess(nodes *remote.Flags, flags *pflag.FlagSet) string {
+	typed := p.TypedAddrs(nodes.Addrs...)
 	for _, name := range []string{"secret-file", "tls-ca", "username", "password-file"} {
 		if f := flags.Lookup(name); f.Changed {
-			typed += typedFlag(name, f.Value.String())
+			typed += screen.TypedFlag(name, f.Value.String())
 		}
 	}
 	return typed

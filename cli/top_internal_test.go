@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
@@ -35,7 +36,7 @@ func TestTopScreen_NoAnswer_HasNoOldFigures(t *testing.T) {
 	top := troubledScreen("x")
 	top.view.Samples = []monitor.Sample{{Writes: 299}}
 	top.view = top.view.Unanswered(errors.New("nothing answers"))
-	if text := top.text(screenSize{}); strings.Contains(text, "299") || strings.Contains(text, "held") || strings.Contains(text, "warning") || !strings.Contains(text, "n1 leads") {
+	if text := top.text(screen.Size{}); strings.Contains(text, "299") || strings.Contains(text, "held") || strings.Contains(text, "warning") || !strings.Contains(text, "n1 leads") {
 		t.Errorf("the screen is\n%s", text)
 	}
 }
@@ -47,14 +48,14 @@ func TestStatusAndTop_ListJobs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"job      index city (filling, 7 done)\n", "job trigger reaper has been failing since 1970-01-01T00:01:00Z\n  error  cannot reap\n"} {
-		if both := status.String() + top.text(screenSize{}); strings.Count(both, want) != 2 {
+		if both := status.String() + top.text(screen.Size{}); strings.Count(both, want) != 2 {
 			t.Errorf("not both have %q:\n%s", want, both)
 		}
 	}
 }
 
 func TestTopScreen_KeepsTheUrgentLines(t *testing.T) {
-	for size, wanted := range map[screenSize][]string{
+	for size, wanted := range map[screen.Size][]string{
 		{}:       {"upgrade finish --addr a:1`", "level    1", "election my job"},
 		{80, 24}: {"upgrade is unfinished", "5.0 MB", "7.0 GB", "2 blocked calls", " lease.break --name my+20job --escaped --token 42 --addr a:1\n"},
 		{40, 99}: {"job trigger reaper has been failing since 1970-01-01T00:01:00Z\n"},
@@ -76,7 +77,7 @@ func TestTopScreen_ManyObservers_HideNothingElse(t *testing.T) {
 	}
 	top := troubledScreen("x")
 	top.view = new(monitor.Monitor).Observe(time.Now(), status)
-	text := top.text(screenSize{80, 24})
+	text := top.text(screen.Size{80, 24})
 	for _, want := range []string{"n1     leader", "app0   observer", "backups", "p99"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the screen lacks %q:\n%s", want, text)
@@ -99,20 +100,20 @@ func TestTopScreen_FitsAnyTerminal(t *testing.T) {
 	for range 10 {
 		top := troubledScreen(awkwardText(random) + "\nFAKE")
 		for range 30 {
-			size := screenSize{2 + random.IntN(120), 1 + random.IntN(50)}
+			size := screen.Size{2 + random.IntN(120), 1 + random.IntN(50)}
 			text, row, column := top.text(size), 1, 0
 			for _, char := range text {
 				width := 1 + strings.Count(string(char), "界")
 				switch {
 				case char == '\n':
 					row, column = row+1, 0
-				case column+width > size.columns:
+				case column+width > size.Columns:
 					row, column = row+1, width
 				default:
 					column += width
 				}
 			}
-			if row > size.rows || strings.ContainsAny(text, hiddenChars) || strings.Contains(text, "\nFAKE") {
+			if row > size.Rows || strings.ContainsAny(text, hiddenChars) || strings.Contains(text, "\nFAKE") {
 				t.Fatalf("%v: the cursor is in row %d after %q", size, row, text)
 			}
 		}

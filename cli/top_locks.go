@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/lease"
 )
@@ -25,15 +27,15 @@ type lockPanel struct {
 }
 
 // readLocks asks for the locks that the user may see.
-func readLocks(ctx context.Context, nodes *clientFlags) lockPanel {
-	ctx, cancel := context.WithTimeout(ctx, min(nodes.timeout, pollTimeout))
+func readLocks(ctx context.Context, nodes *remote.Flags) lockPanel {
+	ctx, cancel := context.WithTimeout(ctx, min(nodes.Timeout, remote.PollTimeout))
 	defer cancel()
-	s, err := nodes.open(ctx)
+	s, err := nodes.Open(ctx)
 	if err != nil {
 		return lockPanel{err: err}
 	}
-	defer s.close()
-	summary, err := quorate.Ask(s.ctx, s.client, lease.Overview{})
+	defer s.Close()
+	summary, err := quorate.Ask(s.Context, s.Client, lease.Overview{})
 	switch {
 	case err == nil:
 		return lockPanel{summary: &summary}
@@ -45,9 +47,9 @@ func readLocks(ctx context.Context, nodes *clientFlags) lockPanel {
 }
 
 // lockLines returns the totals, the locks with the longest waits, and the command that frees the first lock.
-func (t *topScreen) lockLines() []screenLine {
+func (t *topScreen) lockLines() []screen.Line {
 	if t.locks.err != nil {
-		return []screenLine{labeled(rankFact, "locks", "cannot be listed: "+t.locks.err.Error())}
+		return []screen.Line{labeled(rankFact, "locks", "cannot be listed: "+t.locks.err.Error())}
 	}
 	s := t.locks.summary
 	if s == nil {
@@ -57,16 +59,16 @@ func (t *topScreen) lockLines() []screenLine {
 	if s.Partial {
 		totals += " among the first names; there are more"
 	}
-	lines := []screenLine{labeled(rankFact, "locks", totals)}
+	lines := []screen.Line{labeled(rankFact, "locks", totals)}
 	for i, l := range s.Locks[:min(len(s.Locks), topLocks)] {
 		line := labeled(rankLaterLock, "", describeLock(l))
 		if l.Queued == 0 {
-			line.rank, line.optional = rankEvent+i, true
+			line.Rank, line.Optional = rankEvent+i, true
 		}
 		lines = append(lines, line)
 		if i == 0 && l.Queued > 0 && len(l.Holders) > 0 {
-			lines[0].rank = rankHeadline
-			lines[1].rank = rankFirstLock
+			lines[0].Rank = rankHeadline
+			lines[1].Rank = rankFirstLock
 			lines = append(lines, wrapped(rankFirstStep, "", "if it is stuck: "+t.breakCommand(l.Holders[0])))
 		}
 	}
@@ -74,7 +76,7 @@ func (t *topScreen) lockLines() []screenLine {
 }
 
 func describeLock(l lease.LockSummary) string {
-	text := screenSize{columns: lockColumns}.clip(escape(l.Name)) + ":"
+	text := screen.Size{Columns: lockColumns}.Clip(screen.Escape(l.Name)) + ":"
 	if len(l.Holders) > 0 {
 		text += fmt.Sprintf(" %s by %s", l.Holders[0].State, describeClaim(l.Holders[0]))
 	}
@@ -102,5 +104,5 @@ func (t *topScreen) breakCommand(holder lease.Claim) string {
 	if !shellword.IsPlain(name) {
 		name = shellword.Escape(name) + " --escaped"
 	}
-	return fmt.Sprintf("%s %s --name %s --token %d%s", p.typed(), p.commandOf["LEASE.BREAK"], name, holder.Token, t.flags)
+	return fmt.Sprintf("%s %s --name %s --token %d%s", p.Typed(), p.commandOf["LEASE.BREAK"], name, holder.Token, t.flags)
 }

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/node"
@@ -54,14 +55,14 @@ type topScreen struct {
 
 // print prints the screen, in place of the previous screen if clears is set.
 func (t *topScreen) print(out io.Writer, format string, clears bool) error {
-	if format != outputTable {
+	if format != screen.Table {
 		return t.printJSON(out)
 	}
-	text := t.text(screenSize{}) + "\n"
+	text := t.text(screen.Size{}) + "\n"
 	if clears {
-		text = clearScreen + t.text(terminalSize(out))
+		text = clearScreen + t.text(screen.SizeOf(out))
 	}
-	_, err := io.WriteString(unescaped(out), text)
+	_, err := io.WriteString(screen.Unescaped(out), text)
 	return err
 }
 
@@ -76,39 +77,39 @@ func (t *topScreen) printJSON(out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		shown.Locks = jsonOf(locks)
+		shown.Locks = screen.JSONOf(locks)
 	}
 	return json.NewEncoder(out).Encode(shown)
 }
 
-func (t *topScreen) text(size screenSize) string {
-	sections := [][]screenLine{t.attentionLines()}
+func (t *topScreen) text(size screen.Size) string {
+	sections := [][]screen.Line{t.attentionLines()}
 	answers := len(t.view.Members) > 0
 	if answers { // otherwise the last figures would pass for current ones
 		sections = append(sections, memberLines(t.view.Members), slices.Concat(t.lockLines(), factLines(t.view.Facts)), chartLines(t.view.Samples, size))
 	}
-	lines := []screenLine{{text: escape(t.view.Summary), rank: rankHeadline, wraps: !answers}}
+	lines := []screen.Line{{Text: screen.Escape(t.view.Summary), Rank: rankHeadline, Wraps: !answers}}
 	for _, section := range append(sections, eventLines(t.view.Events)) {
 		if len(section) > 0 {
-			lines = append(lines, screenLine{rank: rankSpace, optional: true})
+			lines = append(lines, screen.Line{Rank: rankSpace, Optional: true})
 			lines = append(lines, section...)
 		}
 	}
-	return size.fit(lines)
+	return size.Fit(lines)
 }
 
 // labeled returns a line that may be clipped, and wrapped a line that may not.
-func labeled(rank int, label, text string) screenLine {
-	return screenLine{text: escape(fmt.Sprintf("%-8s %s", label, text)), rank: rank}
+func labeled(rank int, label, text string) screen.Line {
+	return screen.Line{Text: screen.Escape(fmt.Sprintf("%-8s %s", label, text)), Rank: rank}
 }
 
-func wrapped(rank int, label, text string) screenLine {
+func wrapped(rank int, label, text string) screen.Line {
 	line := labeled(rank, label, text)
-	line.wraps = true
+	line.Wraps = true
 	return line
 }
 
-func (t *topScreen) attentionLines() (lines []screenLine) {
+func (t *topScreen) attentionLines() (lines []screen.Line) {
 	for i, c := range t.view.Status.Attention {
 		cause, step := rankCause, rankStep
 		if i == 0 {
@@ -125,7 +126,7 @@ func (t *topScreen) attentionLines() (lines []screenLine) {
 	return lines
 }
 
-func memberLines(members []monitor.Member) (lines []screenLine) {
+func memberLines(members []monitor.Member) (lines []screen.Line) {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tROLE\tLAG\tCONTACT\tCALLS/S\tDATA\tLOG\tFREE\tADDRESS")
@@ -137,15 +138,15 @@ func memberLines(members []monitor.Member) (lines []screenLine) {
 		if u := m.Usage; u != (node.Usage{}) {
 			sizes = sizeIfKnown(u.StateBytes) + "\t" + sizeIfKnown(u.LogBytes) + "\t" + sizeIfKnown(u.FreeBytes)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", escape(m.Name), escape(m.Duty), figures, sizes, escape(m.Peer))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", screen.Escape(m.Name), screen.Escape(m.Duty), figures, sizes, screen.Escape(m.Peer))
 	}
 	_ = table.Flush() // a builder takes everything
 	for line := range strings.Lines(text.String()) {
-		lines = append(lines, screenLine{text: strings.TrimSuffix(line, "\n"), rank: rankMember})
+		lines = append(lines, screen.Line{Text: strings.TrimSuffix(line, "\n"), Rank: rankMember})
 	}
 	for i, m := range members {
 		if monitor.IsObserver(m.Member) {
-			lines[1+i].rank = rankObserver // after the header
+			lines[1+i].Rank = rankObserver // after the header
 		}
 	}
 	return lines
@@ -158,26 +159,26 @@ func sizeIfKnown(bytes int64) string {
 	return notation.FormatBytes(bytes)
 }
 
-func factLines(facts []monitor.Fact) (lines []screenLine) {
+func factLines(facts []monitor.Fact) (lines []screen.Line) {
 	for _, fact := range facts {
 		lines = append(lines, labeled(rankFact, fact.Label, fact.Text))
 	}
 	return lines
 }
 
-func eventLines(events []monitor.Event) (lines []screenLine) {
+func eventLines(events []monitor.Event) (lines []screen.Line) {
 	events = events[max(0, len(events)-topEvents):]
 	for i, e := range events {
-		text := notation.FormatTime(time.UnixMilli(e.Time).Truncate(time.Second)) + "  " + escape(e.Text)
-		lines = append(lines, screenLine{text: text, rank: rankEvent + len(events) - 1 - i, optional: true})
+		text := notation.FormatTime(time.UnixMilli(e.Time).Truncate(time.Second)) + "  " + screen.Escape(e.Text)
+		lines = append(lines, screen.Line{Text: text, Rank: rankEvent + len(events) - 1 - i, Optional: true})
 	}
 	return lines
 }
 
-func chartLines(samples []monitor.Sample, size screenSize) (lines []screenLine) {
+func chartLines(samples []monitor.Sample, size screen.Size) (lines []screen.Line) {
 	count := topSamples
-	if size.columns > 0 {
-		count = min(count, max(size.columns-figureColumns, 1))
+	if size.Columns > 0 {
+		count = min(count, max(size.Columns-figureColumns, 1))
 	}
 	samples = samples[max(0, len(samples)-count):]
 	for _, row := range []struct {
@@ -191,7 +192,7 @@ func chartLines(samples []monitor.Sample, size screenSize) (lines []screenLine) 
 		{"p99    %9.2f ms", func(s monitor.Sample) float32 { return s.P99 }},
 	} {
 		chart, last := sparkline(samples, row.of)
-		lines = append(lines, screenLine{text: strings.TrimRight(fmt.Sprintf(row.format, last)+"  "+chart, " "), rank: rankChart})
+		lines = append(lines, screen.Line{Text: strings.TrimRight(fmt.Sprintf(row.format, last)+"  "+chart, " "), Rank: rankChart})
 	}
 	return lines
 }

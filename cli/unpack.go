@@ -11,6 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/text/progress"
 	"github.com/quorate/quorate/node"
 )
@@ -22,18 +25,18 @@ type unpackFlags struct {
 	sizeLimit int
 }
 
-// addTo adds the flags to a command. The verb says what the command does with the state.
+// AddTo adds the flags to a command. The verb says what the command does with the state.
 func (f *unpackFlags) addTo(cmd *cobra.Command, verb string) {
 	cmd.Flags().Var(&f.until, "until", verb+" the state before this log entry or time")
 	cmd.Flags().StringVar(&f.until.History, "history", "", historyHelp)
 	sizeLimitVar(cmd.Flags(), &f.sizeLimit)
-	pathVar(cmd.Flags(), &f.tempDir, "temp-dir", "directory with enough space for the unpacked state (default: the system's temporary directory)")
+	settings.PathVar(cmd.Flags(), &f.tempDir, "temp-dir", "directory with enough space for the unpacked state (default: the system's temporary directory)")
 }
 
 // withBackup opens a backup, and calls use with it and a temporary data directory. The directory holds all data, so it is
 // removed also after a signal, and after the reader of the output has ended, as head does.
 func (p *program) withBackup(cmd *cobra.Command, source string, flags unpackFlags, use func(context.Context, node.Config, io.Reader, *progress.Meter) error) error {
-	ctx, stop := p.untilHangup(cmd.Context())
+	ctx, stop := p.UntilHangup(cmd.Context())
 	defer stop()
 	// While this signal is caught, a write to a closed pipe fails instead of ending the process.
 	closedPipe := make(chan os.Signal, 1)
@@ -44,11 +47,11 @@ func (p *program) withBackup(cmd *cobra.Command, source string, flags unpackFlag
 	case err == nil:
 		return nil
 	case errors.Is(err, syscall.EPIPE):
-		_, _ = fmt.Fprintln(p.out) // if that is standard output, the process now ends quietly, as other commands do
+		_, _ = fmt.Fprintln(p.Out) // if that is standard output, the process now ends quietly, as other commands do
 	case ctx.Err() != nil:
-		return failed("interrupted")
+		return failure.New("interrupted")
 	}
-	return asFailure(err)
+	return failure.From(err)
 }
 
 func (p *program) unpack(ctx context.Context, cmd *cobra.Command, source string, flags unpackFlags, use func(context.Context, node.Config, io.Reader, *progress.Meter) error) error {
@@ -63,11 +66,11 @@ func (p *program) unpack(ctx context.Context, cmd *cobra.Command, source string,
 		return fmt.Errorf("create a directory for the unpacked state: %w; name a writable one with --temp-dir", err)
 	}
 	defer remove()
-	meter := p.showProgress(cmd)
+	meter := p.ShowProgress(cmd)
 	defer meter.Stop()
 	backup := meter.Reader("unpacking", file)
-	if source == stdio || isFile(file) { // a location has the context, but a pipe may never deliver
-		backup = &interruptibleReader{ctx: ctx, from: backup}
+	if source == settings.Stdio || isFile(file) { // a location has the context, but a pipe may never deliver
+		backup = &screen.InterruptibleReader{Context: ctx, From: backup}
 	}
 	return use(ctx, node.Config{Dir: dir, ArgsBytesMax: flags.sizeLimit, Log: p.warningLog(meter)}, backup, meter)
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/text/progress"
 	"github.com/quorate/quorate/node"
 )
@@ -25,17 +27,17 @@ A table with rows that this release omits is only reported, since its rows are k
 
 FILE and LOCATION have the same meaning as for restore. The state is unpacked into
 --temp-dir or TMPDIR.`,
-		Example: "  " + p.name + " backup - | " + p.name + " upgrade check -",
-		Args:    oneFile,
+		Example: "  " + p.Name + " backup - | " + p.Name + " upgrade check -",
+		Args:    settings.OneFile,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			return p.withBackup(cmd, words[0], flags, func(ctx context.Context, config node.Config, file io.Reader, meter *progress.Meter) error {
-				rows, err := node.CheckBackup(ctx, p.service, config, file)
+				rows, err := node.CheckBackup(ctx, p.Service, config, file)
 				meter.Stop()
 				if err != nil {
-					return failed("%v", err)
+					return failure.New("%v", err)
 				}
-				_, err = fmt.Fprintf(p.out, "this release can run on the data; rows tried: %d\n", rows)
-				return printed(err)
+				_, err = fmt.Fprintf(p.Out, "this release can run on the data; rows tried: %d\n", rows)
+				return failure.OfOutput(err)
 			})
 		},
 	}

@@ -6,10 +6,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/settings"
 )
 
 // cobraFailure returns the failure for an error of cobra.
-func (p *program) cobraFailure(cmd *cobra.Command, err error) *failure {
+func (p *program) cobraFailure(cmd *cobra.Command, err error) *failure.Error {
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	if rest, ok := strings.CutPrefix(text, "unknown command "); ok {
 		if quoted, err := strconv.QuotedPrefix(rest); err == nil {
@@ -19,12 +22,12 @@ func (p *program) cobraFailure(cmd *cobra.Command, err error) *failure {
 	}
 	// cobra reads the flags before it finds that a word is no subcommand, and the flag is then the wrong thing to blame.
 	if words := cmd.Flags().Args(); len(words) > 0 && cmd.HasSubCommands() && cmd.Use == cmd.Name() && cmd.HasParent() {
-		return unexpected(cmd, words[0])
+		return settings.Unexpected(cmd, words[0])
 	}
 	if !cmd.Runnable() {
-		return usage("%s; see: %s --help", text, cmd.CommandPath())
+		return failure.Usage("%s; see: %s --help", text, cmd.CommandPath())
 	}
-	return usage("%s; usage: %s", text, cmd.UseLine())
+	return failure.Usage("%s; usage: %s", text, cmd.UseLine())
 }
 
 // foreignNames has the names that Redis and etcdctl use for our operations, in capitals, and for our commands.
@@ -52,19 +55,19 @@ func (p *program) equivalentOf(name string) string {
 }
 
 // unknownCommand returns the failure of a command that does not exist, with its equivalent or the most similar commands.
-func (p *program) unknownCommand(root *cobra.Command, name string) *failure {
-	f := usage("there is no command %.40q", name)
+func (p *program) unknownCommand(root *cobra.Command, name string) *failure.Error {
+	f := failure.Usage("there is no command %.40q", name)
 	if equivalent := p.equivalentOf(name); equivalent != "" {
-		f.hint = "Did you mean " + equivalent + "?"
+		f.Hint = "Did you mean " + equivalent + "?"
 	}
-	for distance := 1; distance <= 2 && f.hint == ""; distance++ {
+	for distance := 1; distance <= 2 && f.Hint == ""; distance++ {
 		root.SuggestionsMinimumDistance = distance
 		if similar := root.SuggestionsFor(name); len(similar) > 0 {
-			f.hint = "Did you mean " + strings.Join(similar[:min(len(similar), 3)], " or ") + "?"
+			f.Hint = "Did you mean " + strings.Join(similar[:min(len(similar), 3)], " or ") + "?"
 		}
 	}
-	if f.hint == "" {
-		f.hint = "For all commands: " + root.CommandPath() + " --help"
+	if f.Hint == "" {
+		f.Hint = "For all commands: " + root.CommandPath() + " --help"
 	}
 	return f
 }

@@ -6,6 +6,9 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
@@ -22,7 +25,7 @@ func (g *argumentFlags) addTypeFlags() {
 func (g *argumentFlags) addSwitch(on *bool, name, usage string) {
 	if flags := g.cmd.Flags(); flags.Lookup(name) == nil {
 		flags.BoolVar(on, name, false, usage)
-		flags.Lookup(name).Annotations = map[string][]string{argumentMark: nil}
+		flags.Lookup(name).Annotations = map[string][]string{settings.ArgumentMark: nil}
 	}
 }
 
@@ -36,7 +39,7 @@ func (g *argumentFlags) typedArgs() (_ [][]byte, err error) {
 		if len(f.texts) == 0 {
 			continue
 		}
-		body = append(append(body, jsonOf(values.Bytes(f.argument.Name))...), ':')
+		body = append(append(body, screen.JSONOf(values.Bytes(f.argument.Name))...), ':')
 		if f.argument.List {
 			body = append(body, '[')
 		}
@@ -66,7 +69,7 @@ func appendTyped(dst []byte, f *argumentFlag, text string, asString bool) (_ []b
 			return nil, fmt.Errorf("with --json, %s must be an integer, a string in double quotes, or the output of get -o json, but is %.40q", f.argument.Name, text)
 		}
 	}
-	if err := checkValueSize(content(value)); err != nil {
+	if err := checkValueSize(screen.Content(value)); err != nil {
 		return nil, err
 	}
 	return value.AppendJSON(dst)
@@ -75,7 +78,7 @@ func appendTyped(dst []byte, f *argumentFlag, text string, asString bool) (_ []b
 // checkValueSize refuses a value that no node accepts, before its JSON takes up to six times as much memory.
 func checkValueSize(value string) error {
 	if len(value) > quorate.SizeLimitMax {
-		return usage("a value of %d bytes is over the limit of %d: store it in chunks", len(value), quorate.SizeLimitMax)
+		return failure.Usage("a value of %d bytes is over the limit of %d: store it in chunks", len(value), quorate.SizeLimitMax)
 	}
 	return nil
 }

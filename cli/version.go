@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/node"
 )
 
@@ -19,17 +21,17 @@ func (p *program) versionCommand() *cobra.Command {
 		Use:   "version",
 		Short: "Print the version of this program",
 		Long:  "Print the version of this program, its commit, and the versions of the formats that it stores and sends.",
-		Args:  noWords,
+		Args:  settings.NoWords,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintf(p.out, "%s %s\ncommit   %s\nformats  %s\n", filepath.Base(p.name), p.build(), commit(), formats())
-			return printed(err)
+			_, err := fmt.Fprintf(p.Out, "%s %s\ncommit   %s\nformats  %s\n", filepath.Base(p.Name), p.build(), commit(), formats())
+			return failure.OfOutput(err)
 		},
 	}
 }
 
 // build returns the program's version and platform.
 func (p *program) build() string {
-	return fmt.Sprintf("%s %s %s/%s", p.version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("%s %s %s/%s", p.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // commit returns the commit of the program, or unknown.

@@ -12,6 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/failure"
+	"github.com/quorate/quorate/cli/internal/process"
+	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
@@ -21,8 +26,8 @@ import (
 
 // watchCommand returns the command for the tables that the service publishes, of which there is at least one.
 func (p *program) watchCommand() *cobra.Command {
-	nodes := p.newClientFlags()
-	watches := bridge.Watches(p.service)
+	nodes := p.NewClientFlags()
+	watches := bridge.Watches(p.Service)
 	var tables []string
 	for i := range watches {
 		tables = append(tables, bridge.Operation(&watches[i]).Info().WatchedTable)
@@ -30,7 +35,7 @@ func (p *program) watchCommand() *cobra.Command {
 	var watch watchstep.JSONWatch
 	cmd := &cobra.Command{
 		Use:     "watch [TABLE]",
-		GroupID: groupClient,
+		GroupID: process.GroupClient,
 		Short:   "Print the rows of a table, then their changes",
 		Long: `Print a consistent snapshot of the rows, then each change, until interrupted.
 
@@ -42,7 +47,7 @@ the log, so all rows follow. With -o json, lines have the same format as over HT
 The watch resumes on another node if its node fails or cannot serve.
 
 Tables: ` + strings.Join(tables, ", "),
-		Example:   "  " + p.name + " watch --prefix config:\n  " + p.name + " watch --follow=false -o json",
+		Example:   "  " + p.Name + " watch --prefix config:\n  " + p.Name + " watch --follow=false -o json",
 		Args:      cobra.MaximumNArgs(1),
 		ValidArgs: tables,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,11 +59,11 @@ Tables: ` + strings.Join(tables, ", "),
 				args = []string{acl.KeyTable}
 			}
 			if len(args) == 0 || !slices.Contains(tables, args[0]) {
-				return usage("name one of the tables that can be watched: %s", strings.Join(tables, ", "))
+				return failure.Usage("name one of the tables that can be watched: %s", strings.Join(tables, ", "))
 			}
-			op, ok := bridge.OperationIn(p.service, watches[slices.Index(tables, args[0])].Name(), nodes.database)
+			op, ok := bridge.OperationIn(p.Service, watches[slices.Index(tables, args[0])].Name(), nodes.Database)
 			if !ok {
-				return usage("--db is only for the table %s", acl.KeyTable)
+				return failure.Usage("--db is only for the table %s", acl.KeyTable)
 			}
 			return p.printWatch(cmd, nodes, bridge.Operation(op).Watched(), watch)
 		},
@@ -67,9 +72,9 @@ Tables: ` + strings.Join(tables, ", "),
 	flags.Var((*afterValue)(&watch.After), "after", "print the changes after this `revision`, or after now (default: print all rows first)")
 	flags.StringVar(&watch.Prefix, "prefix", "", "watch only keys with this prefix")
 	flags.BoolVar(&watch.Follow, "follow", true, "wait for changes; if false, exit once caught up")
-	nodes.addTo(cmd)
-	nodes.databaseFlag(cmd, "database of the keys, from 0 to 15")
-	nodes.output = oneOf(outputTable, outputTable, outputJSON)
+	nodes.AddTo(cmd)
+	nodes.DatabaseFlag(cmd, "database of the keys, from 0 to 15")
+	nodes.Output = settings.OneOf(screen.Table, screen.Table, screen.JSON)
 	flags.Lookup("output").Usage = "output format"
 	flags.Lookup("timeout").Usage = "time limit for the initial connection to the cluster"
 	return cmd
@@ -102,37 +107,37 @@ func (*afterValue) ParsesItself() {}
 
 // printWatch prints changes until the user interrupts it. It tries for the whole timeout to begin, and from then
 // on outlasts any outage.
-func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table *core.Table, watch watchstep.JSONWatch) error {
-	s, err := nodes.open(cmd.Context())
+func (p *program) printWatch(cmd *cobra.Command, nodes *remote.Flags, table *core.Table, watch watchstep.JSONWatch) error {
+	s, err := nodes.Open(cmd.Context())
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	late := time.AfterFunc(nodes.timeout, s.cancel)
+	defer s.Close()
+	late := time.AfterFunc(nodes.Timeout, s.Cancel)
 	defer late.Stop()
-	keepPrivateIfNew(p.out)
-	out := bufio.NewWriter(p.out)
+	screen.KeepPrivateIfNew(p.Out)
+	out := bufio.NewWriter(p.Out)
 	lastErr := error(quorate.Errorf(quorate.CodeUnavailable, "timed out waiting for a node to serve the watch"))
 	for begun := false; ; {
 		var written error
-		err := table.WatchJSON(s.ctx, bridge.Executor(s.client), watch, func(changes watchstep.JSONChanges) bool {
+		err := table.WatchJSON(s.Context, bridge.Executor(s.Client), watch, func(changes watchstep.JSONChanges) bool {
 			late.Stop()
-			printChanges(out, nodes.output.value, &changes, begun || watch.After > 0)
+			printChanges(out, nodes.Output.Value, &changes, begun || watch.After > 0)
 			begun, watch.After, written = true, changes.Revision, out.Flush()
 			return written == nil
 		})
 		_, failedStep := errors.AsType[*quorate.Error](err)
 		switch {
 		case written != nil:
-			return printed(written)
-		case err == nil, watch.Follow && s.interrupt.Err() != nil:
+			return failure.OfOutput(written)
+		case err == nil, watch.Follow && s.Interrupt.Err() != nil:
 			return nil
 		case !failedStep:
-			return s.outcome(false, lastErr)
-		case !isTemporary(quorate.CodeOf(err)), begun && !watch.Follow:
-			return s.outcome(false, err)
+			return s.Outcome(false, lastErr)
+		case !failure.IsTemporary(quorate.CodeOf(err)), begun && !watch.Follow:
+			return s.Outcome(false, err)
 		case begun:
-			fmt.Fprintf(p.log, "%s; trying again\n", escape(err.Error()))
+			fmt.Fprintf(p.Log, "%s; trying again\n", screen.Escape(err.Error()))
 		default:
 			lastErr = err
 		}
@@ -141,7 +146,7 @@ func (p *program) printWatch(cmd *cobra.Command, nodes *clientFlags, table *core
 
 // printChanges prints one line of JSON, or one for each row. Its errors are those of the next Flush.
 func printChanges(out *bufio.Writer, output string, changes *watchstep.JSONChanges, resumed bool) {
-	if output == outputJSON {
+	if output == screen.JSON {
 		_, _ = out.Write(append(changes.AppendJSON(nil), '\n'))
 		return
 	}
