@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate/backup"
-	"github.com/quorate/quorate/backup/s3"
 	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/cli/internal/settings"
@@ -21,11 +20,11 @@ import (
 
 // backupFlags is the flags of a node for scheduled backups.
 type backupFlags struct {
-	to       string
-	every    time.Duration
-	keep     lifetime
-	replaces []string
-	bucket   s3.Config
+	to         string
+	every      time.Duration
+	keep       lifetime
+	replaces   []string
+	encryption process.Encryption
 }
 
 func (f *backupFlags) addTo(cmd *cobra.Command) {
@@ -35,13 +34,13 @@ func (f *backupFlags) addTo(cmd *cobra.Command) {
 	flags.DurationVar(&f.every, "backup-every", time.Hour, "interval between regular backups")
 	flags.Var(&f.keep, "backup-keep", "retention period for point-in-time restore")
 	flags.StringSliceVar(&f.replaces, "backup-replaces", nil, "ids of stopped clusters from which this cluster takes over --backup-to")
-	flags.StringVar(&f.bucket.Encryption, "backup-sse", "", "server-side encryption to request from S3: AES256, aws:kms or aws:kms:dsse")
-	flags.StringVar(&f.bucket.KMSKeyID, "backup-sse-kms-key-id", "", "id, alias or ARN of the KMS key for --backup-sse, which then defaults to aws:kms")
+	flags.StringVar(&f.encryption.Method, "backup-sse", "", "server-side encryption to request from S3: AES256, aws:kms or aws:kms:dsse")
+	flags.StringVar(&f.encryption.KMSKeyID, "backup-sse-kms-key-id", "", "id, alias or ARN of the KMS key for --backup-sse, which then defaults to aws:kms")
 }
 
 // schedule returns the schedule that the flags describe. Without --backup-to, it has no Store.
-func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
-	if f.bucket != (s3.Config{}) && !strings.HasPrefix(f.to, process.S3Scheme) {
+func (f *backupFlags) schedule(p *program, log *slog.Logger) (backup.Schedule, error) {
+	if f.encryption != (process.Encryption{}) && !strings.HasPrefix(f.to, process.S3Scheme) {
 		return backup.Schedule{}, failure.Usage("--backup-sse and --backup-sse-kms-key-id need --backup-to s3://BUCKET/PREFIX: only S3 encrypts backups")
 	}
 	if f.to == "" {
@@ -50,7 +49,7 @@ func (f *backupFlags) schedule(log *slog.Logger) (backup.Schedule, error) {
 	if f.every < time.Second {
 		return backup.Schedule{}, failure.Usage("--backup-every is %v: must be at least 1s", f.every)
 	}
-	store, err := process.OpenStoreWith(f.to, f.bucket)
+	store, err := p.OpenStore(f.to, f.encryption)
 	if err != nil {
 		return backup.Schedule{}, failure.Usage("--backup-to: %v", err)
 	}

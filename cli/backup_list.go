@@ -31,7 +31,7 @@ cannot be read.`,
 		Example: "  " + p.Name + " backup list s3://backups/" + p.dirName(),
 		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			store, err := process.OpenStore(words[0])
+			store, err := p.OpenStore(words[0], process.Encryption{})
 			if err != nil {
 				return failure.New("%v", err)
 			}

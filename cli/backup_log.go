@@ -41,7 +41,7 @@ TTL, as by the command expire. A row whose TTL has ended is listed under "delete
 		Example: "  " + p.Name + " backup log s3://backups/" + p.dirName() + " --since 2026-12-21T14:00:00Z | grep delete",
 		Args:    oneLocation,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			store, err := process.OpenStore(words[0])
+			store, err := p.OpenStore(words[0], process.Encryption{})
 			if err != nil {
 				return failure.New("%v", err)
 			}

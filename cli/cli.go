@@ -20,7 +20,8 @@
 //
 // The flag --stdin reads an argument from standard input. The value of a flag is always itself.
 //
-// The option [Command] adds a command of your own.
+// The option [Command] adds a command of your own. A program links only what it uses, so locations in S3 need the option of
+// package s3cli, and the commands export, import and demo that of package kvcli.
 //
 // Standard output carries only data. Errors and logs go to standard error; with -o json, errors are
 // JSON.
@@ -102,6 +103,9 @@ func (p *program) run(ctx context.Context, args []string) int {
 func (p *program) execute(ctx context.Context, args []string) *failure.Error {
 	if f := p.checkOwnNames(); f != nil {
 		return f
+	}
+	if p.KVCommands != nil && !p.hasKV {
+		return failure.Usage("kvcli.Option needs a service that includes kv.Service: add that to its Define, or remove the option")
 	}
 	root := p.rootCommand()
 	if p.invalid != nil {

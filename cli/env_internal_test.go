@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/quorate/quorate/cli/internal/kvcommands"
 	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -66,6 +67,7 @@ func parse(t *testing.T, command, flag string, args ...string) (string, error) {
 	// As many words as the command takes; what they are does not matter here.
 	for words := range 4 {
 		p := newProgram(kv.Service, "quorate", strings.NewReader(""), new(bytes.Buffer), new(bytes.Buffer))
+		p.KVCommands = kvcommands.All
 		root := p.rootCommand()
 		cmd, _, err := root.Find([]string{command})
 		if err != nil {
@@ -84,7 +86,7 @@ func parse(t *testing.T, command, flag string, args ...string) (string, error) {
 
 func TestEnvironment_EveryFlag(t *testing.T) {
 	testkit.Long(t)
-	p := newProgram(kv.Service, "quorate", nil, nil, nil)
+	p := wholeProgram(kv.Service)
 	tested := 0
 	for _, cmd := range p.rootCommand().Commands() {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -148,7 +150,7 @@ func TestEnvironment_InvalidValue(t *testing.T) {
 		{"serve", "snapshot-entries", "many", `environment variable QUORATE_SNAPSHOT_ENTRIES is "many": must be a non-negative integer`},
 	} {
 		t.Run(c.flag, func(t *testing.T) {
-			t.Setenv(newProgram(kv.Service, "quorate", nil, nil, nil).Variable(c.flag), c.value)
+			t.Setenv(wholeProgram(kv.Service).Variable(c.flag), c.value)
 			if _, err := parse(t, c.command, c.flag); err == nil || err.Error() != c.want {
 				t.Errorf("%v, want %s", err, c.want)
 			}

@@ -113,7 +113,7 @@ func effectOf(t *testing.T, cmd *cobra.Command, f *pflag.Flag, variable string) 
 func TestVariables_OnlyTheListedKindsHaveAnEffect(t *testing.T) {
 	t.Setenv("QUORATE_TIMEOUT", "") // TestMain sets it
 	counts := make(map[string]int)
-	for commands := []*cobra.Command{newProgram(programService, "quorate", nil, nil, nil).rootCommand()}; len(commands) > 0; commands = commands[1:] {
+	for commands := []*cobra.Command{wholeProgram(programService).rootCommand()}; len(commands) > 0; commands = commands[1:] {
 		cmd := commands[0]
 		commands = append(commands, cmd.Commands()...)
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -175,7 +175,7 @@ func TestMisspelledVariables(t *testing.T) {
 				}
 			}
 			t.Setenv(name, value)
-			p := newProgram(programService, "quorate", nil, nil, nil)
+			p := wholeProgram(programService)
 			p.rootCommand()
 			if got := strings.Join(p.MisspelledVariables(), ", "); !strings.HasPrefix(got, want) || want == "" && got != "" {
 				t.Errorf("%q, want %q", got, want)

@@ -16,7 +16,7 @@ import (
 
 func TestOutput_NamesOfNodes(t *testing.T) {
 	const name = "a\nFAKE\x1b[2J\x9b"
-	p := newProgram(kv.Service, "quorate", nil, nil, nil)
+	p := wholeProgram(kv.Service)
 	status := node.Status{Cluster: "c", ID: "1", Leader: "1", Level: 1, Members: []node.Member{
 		{ID: "1", Name: name, Voter: true, Reached: true, Role: node.Leader, NotReady: name, LeaderPriority: 1, LevelMax: 2},
 		{ID: "2", Name: name, Voter: true, Error: name},

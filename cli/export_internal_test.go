@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/cli/internal/kvcommands"
 	"github.com/quorate/quorate/cli/internal/remote"
 )
 
@@ -19,4 +21,11 @@ func OnVirtualTime(connect remote.ConnectFunc) Option {
 // WithLookup gives the network of OnVirtualTime a name server.
 func WithLookup(lookup func(ctx context.Context, host string) ([]string, error)) Option {
 	return newOption(func(p *program) { p.Network.Network.Lookup = lookup })
+}
+
+// wholeProgram returns a program with the commands of package kvcli, whose service includes kv.Service.
+func wholeProgram(service *quorate.Service) *program {
+	p := newProgram(service, "quorate", nil, nil, nil)
+	p.KVCommands = kvcommands.All
+	return p
 }

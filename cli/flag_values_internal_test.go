@@ -27,7 +27,7 @@ func TestFlags_AllUseNotation(t *testing.T) {
 		"size": {"1.5 MiB", "1572864"}, "path": {"~/a", filepath.Join(home, "a")},
 	}
 	unused := maps.Clone(spellings)
-	for commands := []*cobra.Command{newProgram(kv.Service, "quorate", nil, nil, nil).rootCommand()}; len(commands) > 0; commands = commands[1:] {
+	for commands := []*cobra.Command{wholeProgram(kv.Service).rootCommand()}; len(commands) > 0; commands = commands[1:] {
 		cmd := commands[0]
 		commands = append(commands, cmd.Commands()...)
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -54,7 +54,7 @@ func TestFlags_AllUseNotation(t *testing.T) {
 }
 
 func TestProtectNegatives(t *testing.T) {
-	root := newProgram(kv.Service, "quorate", nil, nil, nil).rootCommand()
+	root := wholeProgram(kv.Service).rootCommand()
 	for typed, want := range map[string]string{
 		"incfloat f -0.5 --id x": "incfloat --id x -- f -0.5", "incfloat f -.5e3": "incfloat -- f -.5e3", "put k -inf": "put -- k -inf",
 		"expire k -1s": "expire -- k -1s", "put k -99999999999999999999": "put -- k -99999999999999999999",

@@ -16,6 +16,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/cli/kvcli"
+	"github.com/quorate/quorate/cli/s3cli"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/calls/entry"
@@ -43,8 +45,16 @@ func runUntil(ctx context.Context, t *testing.T, in string, args ...string) resu
 
 func runService(ctx context.Context, t *testing.T, service *quorate.Service, in string, args ...string) result {
 	var out, log bytes.Buffer
-	exit := cli.Run(ctx, service, args, strings.NewReader(in), &out, &log, networkOptions(t)...)
+	exit := cli.Run(ctx, service, args, strings.NewReader(in), &out, &log, append(networkOptions(t), optionsOf(service)...)...)
 	return result{exit, out.String(), log.String()}
+}
+
+// optionsOf returns the options with which a program has all commands and locations that its service can have.
+func optionsOf(service *quorate.Service) []cli.Option {
+	if _, err := service.Call(kv.Get{Key: "k"}); err != nil {
+		return []cli.Option{s3cli.Option()}
+	}
+	return []cli.Option{s3cli.Option(), kvcli.Option()}
 }
 
 // runWithoutRetries runs a command that must fail before its timeout. One that retries is

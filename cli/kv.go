@@ -3,12 +3,13 @@ package cli
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/cli/internal/kvcommands"
 	"github.com/quorate/quorate/cli/internal/remote"
+	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/text/notation"
 )
@@ -44,12 +45,20 @@ func isBuiltIn(op *quorate.Operation, name string) bool {
 // namedKV reports whether the service has the name of the built-in one.
 func (p *program) namedKV() bool { return p.Service.Name() == kvName }
 
-// kvCommands returns the commands that only the key-value service has.
+// kvCommands returns the commands of package kvcli, if the program has that option.
 func (p *program) kvCommands() []*cobra.Command {
-	if !p.hasKV {
+	if p.KVCommands == nil || !p.hasKV {
 		return nil
 	}
-	return kvcommands.All(p.Process, p.table, p.commandLine)
+	return p.KVCommands(p.Process, p.table, p.commandLine)
+}
+
+// kvAdvice returns how the program gets a command that it lacks, if that is one of package kvcli; otherwise "".
+func (p *program) kvAdvice(name string) string {
+	if !p.hasKV || !slices.Contains([]string{"export", "import", "demo"}, strings.TrimPrefix(name, settings.ReservedPrefix)) {
+		return ""
+	}
+	return `this program is built without it: import "github.com/quorate/quorate/cli/kvcli", and add the option as in cli.Main(service, kvcli.Option())`
 }
 
 // acceptKVForms adds the spellings that only operations of the key-value service have.

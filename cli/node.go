@@ -151,7 +151,7 @@ func (s *serverFlags) serverConfig() (config server.Config, err error) {
 	// Without a Redis port, only a stopped node can be recovered.
 	config.Node.RecoverCommand = p.Typed() + " recover" + screen.TypedFlag("data-dir", screen.Absolute(s.config.Dir))
 	config.Node.InitCommand = s.initAtPeerPort()
-	if config.Backups, err = s.backups.schedule(s.config.Log); err != nil {
+	if config.Backups, err = s.backups.schedule(p, s.config.Log); err != nil {
 		return config, err
 	}
 	if err := s.security.apply(&config); err != nil {

@@ -21,6 +21,9 @@ type Option func(*optionTarget)
 // compile their generic code again in a user's package main, for a second after each edit.
 type optionTarget struct{ program any }
 
+// Process returns the *process.Process of the program, for the options in other packages.
+func (t *optionTarget) Process() any { return t.program.(*program).Process }
+
 func newOption(configure func(*program)) Option {
 	return func(target *optionTarget) { configure(target.program.(*program)) }
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
+	"github.com/quorate/quorate/cli/kvcli"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/server"
@@ -143,5 +144,26 @@ func TestWrap_FirstOptionIsOutermost(t *testing.T) {
 	got := runWith(t, []cli.Option{wrap("outer"), wrap("inner"), call}, "dev", "--data-dir", t.TempDir(), "--http=127.0.0.1:0", "--resp=127.0.0.1:0", "--peer", nobody(t))
 	if !strings.Contains(got.log, "outer(inner(") {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestMissingOption_IsNamed(t *testing.T) {
+	node := "--data-dir " + t.TempDir() + " --http 127.0.0.1:1 --peer 127.0.0.1:2 --alone "
+	const forS3, forKV = "cli.Main(service, s3cli.Option())", "cli.Main(service, kvcli.Option())"
+	for line, want := range map[string]string{
+		"serve " + node + "--backup-to s3://b/p": forS3, "serve " + node + "--restore s3://b/p": forS3,
+		"config check " + node + "--backup-to s3://b/p": forS3, "config check " + node + "--restore s3://b/p/a.qbk": forS3,
+		"restore s3://b/p --data-dir d": forS3, "restore s3://b/a.qbk --until 5 --data-dir d": forS3, "backup verify s3://b": forS3,
+		"backup list s3://b": forS3, "backup log s3://b": forS3, "backup rows s3://b/p": forS3, "upgrade check s3://b/p": forS3, "rows restore s3://b/a": forS3,
+		"export -": forKV, "import - --addr a:1": forKV, "quorate-demo": forKV,
+	} {
+		var log strings.Builder
+		exit := cli.Run(testkit.Context(t), orders, strings.Fields(line), nil, &log, &log)
+		if startsNode := strings.Contains(line, node); exit == 0 || startsNode && exit != 2 || !strings.Contains(log.String(), want) {
+			t.Errorf("%s: exit %d: %s", line, exit, &log)
+		}
+	}
+	if got := runWith(t, []cli.Option{kvcli.Option()}, "version"); got.exit != 2 || !strings.Contains(got.log, "includes kv.Service") {
+		t.Errorf("the option without the service: %+v", got)
 	}
 }

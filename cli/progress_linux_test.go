@@ -57,7 +57,7 @@ func serviceOnTerminal(t *testing.T, service *quorate.Service, input string, arg
 	defer in.Close()
 	go func() {
 		defer terminal.Close()
-		cli.Run(t.Context(), service, args, in, terminal, terminal)
+		cli.Run(t.Context(), service, args, in, terminal, terminal, optionsOf(service)...)
 	}()
 	shown, _ := io.ReadAll(master) // it ends with an error when the terminal is closed
 	return string(shown)

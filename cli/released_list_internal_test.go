@@ -49,7 +49,7 @@ var programService = quorate.Define(redis.Service.Name(), redis.Service, lease.S
 // Add a request for each new route to routeRequests, so that the list of the next release has it.
 func TestReleased_List(t *testing.T) {
 	l := &surface{t: t}
-	root := newProgram(programService, "quorate", nil, nil, nil).rootCommand()
+	root := wholeProgram(programService).rootCommand()
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
 	root.InitDefaultVersionFlag()
@@ -93,7 +93,7 @@ func TestReleased_NewClientFlagsHaveTheReservedPrefix(t *testing.T) {
 	if !slices.Equal(clientFlagNames, released) {
 		t.Errorf("the flags that keep their names are %q, want %q", clientFlagNames, released)
 	}
-	for _, cmd := range newProgram(programService, "quorate", nil, nil, nil).rootCommand().Commands() {
+	for _, cmd := range wholeProgram(programService).rootCommand().Commands() {
 		if cmd.GroupID != process.GroupOperations {
 			continue
 		}
@@ -110,7 +110,7 @@ func TestReleased_NewClientFlagsHaveTheReservedPrefix(t *testing.T) {
 // A flag of serve or dev without a dash would take its name from a listener of a user's program.
 func TestReleased_NewServerFlagsHaveADash(t *testing.T) {
 	released := []string{"http", "resp", "peer", "advertise", "name", "insecure", "join", "alone", "restore", "config"}
-	p := newProgram(programService, "quorate", nil, nil, nil)
+	p := wholeProgram(programService)
 	for _, cmd := range []*cobra.Command{p.serveCommand(), p.devCommand()} {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			if !strings.Contains(f.Name, "-") && !slices.Contains(released, f.Name) {

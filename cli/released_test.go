@@ -173,7 +173,7 @@ func openStored(t *testing.T, dir string, clusterLevel int, at time.Time) (*node
 func mustRunStored(t *testing.T, args ...string) {
 	t.Helper()
 	var log bytes.Buffer
-	if exit := cli.Run(t.Context(), storedService, args, nil, io.Discard, &log); exit != 0 {
+	if exit := cli.Run(t.Context(), storedService, args, nil, io.Discard, &log, optionsOf(storedService)...); exit != 0 {
 		t.Fatalf("%s: exit code %d: %s", args, exit, &log)
 	}
 }

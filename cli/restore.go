@@ -117,7 +117,7 @@ func (p *program) refuseMomentVariables(until moment, prefix string) error {
 func (p *program) openRestore(ctx context.Context, from string, until moment) (io.ReadCloser, error) {
 	if !holdsBackups(from) {
 		if until != (moment{}) {
-			return nil, cmp.Or(process.CheckScheme(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a point-in-time restore needs", from))
+			return nil, cmp.Or(p.CheckLocation(from), fmt.Errorf("%s is not a directory or s3://BUCKET/PREFIX with regular backups, which a point-in-time restore needs", from))
 		}
 		return p.OpenFile(ctx, from)
 	}
@@ -127,7 +127,7 @@ func (p *program) openRestore(ctx context.Context, from string, until moment) (i
 	if !noPrefix || until != (moment{}) || !process.NamesObject(from) {
 		return state, err
 	}
-	object, objectErr := process.OpenObject(ctx, from)
+	object, objectErr := p.OpenObject(ctx, from)
 	switch {
 	case errors.Is(objectErr, fs.ErrNotExist):
 		return nil, err
@@ -141,7 +141,7 @@ func (p *program) openRestore(ctx context.Context, from string, until moment) (i
 
 // openPoint opens the state before a moment in a location with regular backups.
 func (p *program) openPoint(ctx context.Context, location string, until moment) (io.ReadCloser, error) {
-	store, err := process.OpenStore(location)
+	store, err := p.OpenStore(location, process.Encryption{})
 	if err != nil {
 		return nil, err
 	}

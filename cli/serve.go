@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -104,7 +103,7 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 			if err := p.refuseMomentVariables(until, "restore-"); err != nil && s.restore != "" {
 				return err
 			}
-			if err := process.CheckScheme(s.restore); err != nil && !strings.HasPrefix(s.restore, process.S3Scheme) {
+			if err := p.CheckLocation(s.restore); err != nil {
 				return failure.Usage("--restore: %v", err)
 			}
 			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {

@@ -60,7 +60,7 @@ func TestServiceInstall_RefusesSettingsOfTheShell(t *testing.T) {
 		{serve: "serve --data-dir d", systemWide: true},
 		{serve: "serve --backup-to other"},
 	} {
-		err := newProgram(kv.Service, "quorate", nil, nil, nil).refuseShellVariables(strings.Fields(c.serve), func(string) bool { return c.systemWide })
+		err := wholeProgram(kv.Service).refuseShellVariables(strings.Fields(c.serve), func(string) bool { return c.systemWide })
 		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "QUORATE_BACKUP_TO") {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -25,7 +25,7 @@ func troubledScreen(text string) *topScreen {
 		{Kind: "trigger", Name: "reaper", Error: text, FailingSince: time.Unix(60, 0)},
 	}}
 	status.Attention = status.Concerns()
-	p := newProgram(programService, "quorate", nil, nil, nil)
+	p := wholeProgram(programService)
 	p.rootCommand()
 	claims := []lease.Claim{{Name: text, State: lease.StateHeld, Host: text, Token: 42}}
 	locks := lease.Summary{Held: 10_000, Contended: 1, Queued: 2, Locks: []lease.LockSummary{{Name: text, Held: 1, Queued: 2, Holders: claims, Queue: claims}}}

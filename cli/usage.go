@@ -57,6 +57,9 @@ func (p *program) equivalentOf(name string) string {
 // unknownCommand returns the failure of a command that does not exist, with its equivalent or the most similar commands.
 func (p *program) unknownCommand(root *cobra.Command, name string) *failure.Error {
 	f := failure.Usage("there is no command %.40q", name)
+	if advice := p.kvAdvice(name); advice != "" {
+		f.Message += ": " + advice
+	}
 	if equivalent := p.equivalentOf(name); equivalent != "" {
 		f.Hint = "Did you mean " + equivalent + "?"
 	}

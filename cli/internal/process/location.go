@@ -12,21 +12,35 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/backup"
-	"github.com/quorate/quorate/backup/s3"
 	"github.com/quorate/quorate/cli/internal/settings"
 )
 
+// S3Scheme begins a location in S3.
 const S3Scheme = "s3://"
 
-// OpenStore returns the store at a location, which is s3://bucket/prefix or a directory.
-func OpenStore(location string) (backup.Store, error) { return OpenStoreWith(location, s3.Config{}) }
+// Encryption is the server-side encryption of an S3 store, as in s3.Config. The zero value leaves it to the bucket.
+type Encryption struct{ Method, KMSKeyID string }
 
-func OpenStoreWith(location string, config s3.Config) (backup.Store, error) {
-	if strings.HasPrefix(location, S3Scheme) {
-		return s3.New(location, config)
+var errNoS3 = errors.New(`this program is built without S3: import "github.com/quorate/quorate/cli/s3cli", and add the option as in cli.Main(service, s3cli.Option())`)
+
+// CheckLocation returns an error unless a location is a path, or is in S3 and the program can open such locations.
+func (p *Process) CheckLocation(location string) error {
+	switch {
+	case !strings.HasPrefix(location, S3Scheme):
+		return CheckScheme(location)
+	case p.OpenS3 == nil:
+		return errNoS3
 	}
-	if err := CheckScheme(location); err != nil {
+	return nil
+}
+
+// OpenStore returns the store at a location, which is s3://bucket/prefix or a directory.
+func (p *Process) OpenStore(location string, encryption Encryption) (backup.Store, error) {
+	if err := p.CheckLocation(location); err != nil {
 		return nil, err
+	}
+	if strings.HasPrefix(location, S3Scheme) {
+		return p.OpenS3(location, encryption)
 	}
 	return backup.Dir(location), nil
 }
@@ -46,7 +60,7 @@ func CheckScheme(path string) error {
 // OpenFile opens a backup that the user named, which may be in S3.
 func (p *Process) OpenFile(ctx context.Context, name string) (io.ReadCloser, error) {
 	if name != settings.Stdio {
-		return openBackup(ctx, name)
+		return p.openBackup(ctx, name)
 	}
 	if file, ok := p.In.(fs.File); ok {
 		return borrowedFile{file}, nil
@@ -61,17 +75,17 @@ type borrowedFile struct{ fs.File }
 func (borrowedFile) Close() error { return nil }
 
 // openBackup opens a backup in a file or in S3.
-func openBackup(ctx context.Context, name string) (io.ReadCloser, error) {
+func (p *Process) openBackup(ctx context.Context, name string) (io.ReadCloser, error) {
+	if err := p.CheckLocation(name); err != nil {
+		return nil, err
+	}
 	if !strings.HasPrefix(name, S3Scheme) {
-		if err := CheckScheme(name); err != nil {
-			return nil, err
-		}
 		return os.Open(name)
 	}
 	if !NamesObject(name) {
 		return nil, errors.New("name a single backup, as in s3://BUCKET/PREFIX/NAME")
 	}
-	return OpenObject(ctx, name)
+	return p.OpenObject(ctx, name)
 }
 
 // NamesObject reports whether a location has the form s3://BUCKET/KEY, and does not end with a slash.
@@ -80,9 +94,10 @@ func NamesObject(location string) bool {
 	return ok && strings.Contains(rest, "/") && !strings.HasSuffix(rest, "/")
 }
 
-func OpenObject(ctx context.Context, location string) (S3Object, error) {
+// OpenObject opens a location for which NamesObject is true.
+func (p *Process) OpenObject(ctx context.Context, location string) (S3Object, error) {
 	folder, name := path.Split(location)
-	store, err := s3.Open(folder)
+	store, err := p.OpenStore(folder, Encryption{})
 	if err != nil {
 		return S3Object{}, err
 	}

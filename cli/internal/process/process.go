@@ -11,11 +11,16 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/sys/dial"
+	"github.com/quorate/quorate/respapi"
+	"github.com/quorate/quorate/web"
 )
 
 // Process is what every command needs of one run of the program.
@@ -31,6 +36,15 @@ type Process struct {
 	OwnsSignals bool
 	// Network opens connections to nodes. Tests change it to run commands on virtual time.
 	Network *dial.Dialer
+	// OpenS3 opens a store in S3. It is nil without the option of package s3cli.
+	OpenS3 func(location string, encryption Encryption) (backup.Store, error)
+	// KVCommands is kvcommands.All, or nil without the option of package kvcli.
+	KVCommands func(*Process, respapi.Table, func(flags string) *web.CommandLine) []*cobra.Command
+}
+
+// NewOption returns a cli.Option that configures the process. T is the unexported parameter of such an option.
+func NewOption[Option ~func(T), T interface{ Process() any }](configure func(*Process)) Option {
+	return func(target T) { configure(target.Process().(*Process)) }
 }
 
 // NewClientFlags returns the flags of a command that calls a node.

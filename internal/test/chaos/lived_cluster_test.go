@@ -30,7 +30,11 @@ func buildDepot(t *testing.T, r testkit.Release) string {
 	if _, err := os.Stat(filepath.Join(r.Source(t), "migrate", "v010")); err == nil {
 		raw = "raw.go"
 	}
-	return r.Build(t, filepath.Join(depotSource, "main.go"), filepath.Join(depotSource, raw))
+	options := "options_released.go"
+	if _, err := os.Stat(filepath.Join(r.Source(t), "cli", "kvcli")); err == nil {
+		options = "options.go"
+	}
+	return r.Build(t, filepath.Join(depotSource, "main.go"), filepath.Join(depotSource, raw), filepath.Join(depotSource, options))
 }
 
 // lived is a cluster of the program depot that is set up as the manual advises for production: three named voters

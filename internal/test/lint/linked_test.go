@@ -1,0 +1,44 @@
+package lint_test
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// optional is what only the options of cli.Main, or a service's own imports, may bring into a program.
+var optional = []string{
+	"github.com/aws", "github.com/yuin/gopher-lua",
+	module + "/backup/s3", module + "/internal/ops/dump", module + "/internal/demo", module + "/kv", module + "/internal/redis/collection",
+}
+
+func TestReadmeService_LinksOnlyWhatItUses(t *testing.T) {
+	service, server := dependencies(t, "./examples/tickets"), dependencies(t, "./cmd/quorate")
+	for _, folder := range optional {
+		isWithin := func(dependency string) bool { return within(dependency, folder) }
+		if i := slices.IndexFunc(service, isWithin); i >= 0 {
+			t.Errorf("the README's service links %s: bring it in by an option of cli.Main", service[i])
+		}
+		if !slices.ContainsFunc(server, isWithin) {
+			t.Errorf("the program quorate does not link %s: has the package moved?", folder)
+		}
+	}
+}
+
+// The README and the tutorial build with this tag. Without it, Pebble compiles the C source of zstd, which no node uses.
+func TestReadmeService_WithItsTag_CompilesNoZstdInC(t *testing.T) {
+	const zstd = "github.com/DataDog/zstd"
+	t.Setenv("CGO_ENABLED", "1")
+	if slices.Contains(dependencies(t, "-tags=pebblegozstd", "./examples/tickets"), zstd) {
+		t.Errorf("the tag pebblegozstd does not leave out %s", zstd)
+	}
+}
+
+// dependencies returns the packages that a build compiles.
+func dependencies(t *testing.T, args ...string) []string {
+	t.Helper()
+	list := exec.Command("go", append([]string{"list", "-deps"}, args...)...)
+	list.Dir = root
+	return strings.Fields(outputOf(t, list))
+}
