@@ -46,7 +46,7 @@ func TestLostList_HasIDsForNamesThatCannotBePasted(t *testing.T) {
 }
 
 func TestTypedLogin_RepeatsTheFlags(t *testing.T) {
-	p := new(program)
+	p := newProgram(programService, "quorate", nil, nil, nil)
 	flags := p.recoverCommand().Flags()
 	if err := flags.Parse([]string{"--secret-file", "my secret", "--lost=a", "--timeout=1m", "--addr=[::1]:1"}); err != nil {
 		t.Fatal(err)

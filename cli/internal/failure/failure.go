@@ -107,6 +107,7 @@ func OfCall(e *quorate.Error, writes bool) *Error {
 	return &Error{Problem: p, Exit: ExitOf(p)}
 }
 
+// ExitOf returns the exit code for the code and the outcome of an error.
 func ExitOf(p Problem) int {
 	if p.Outcome == retry.Outcome(true) {
 		return ExitUnavailable

@@ -75,6 +75,7 @@ const (
 // greetingBytesMax bounds how much of the first answer is examined.
 const greetingBytesMax = 512
 
+// NewDialer returns a dialer for checked flags. It calls onNoNode when all addresses have been tried and none is a node.
 func NewDialer(nodes *Flags, onNoNode func()) *Dialer {
 	addrs := slices.Compact(slices.Sorted(slices.Values(nodes.Addrs)))
 	return &Dialer{addrs: addrs, connect: nodes.Connect, network: nodes.network, TLS: nodes.RedisTLS, passwordHint: settings.PasswordHint(nodes.Password.Current()), onNoNode: onNoNode, probes: make(map[string]probe)}

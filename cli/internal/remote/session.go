@@ -51,6 +51,7 @@ func (r *Flags) Open(ctx context.Context) (*Session, error) {
 	return l, nil
 }
 
+// Close ends the calls of the session, and closes its connections.
 func (l *Session) Close() {
 	l.Cancel()
 	_ = l.Client.Close() // always nil

@@ -94,6 +94,7 @@ func replyJSON(reply quorate.Reply, aged bool) []byte {
 // ageUnit is the resolution of the age of an answer.
 const ageUnit = time.Microsecond
 
+// JSONOf returns a value as JSON.
 func JSONOf(v quorate.Value) json.RawMessage {
 	text, err := v.MarshalJSON()
 	invariant.Must(err == nil, "every value has a JSON form")

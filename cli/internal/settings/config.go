@@ -25,6 +25,7 @@ import (
 //	join: [a:7302, b:7302, c:7302]
 
 const (
+	// ConfigFlag is the name of the flag that names the file.
 	ConfigFlag = "config"
 	// configMark is the annotation of the flag that names the file.
 	configMark = "configuration file"
@@ -37,6 +38,7 @@ const (
 	configMistakesMax = 100
 )
 
+// AddConfigFlag adds the flag that names the configuration file.
 func AddConfigFlag(flags *pflag.FlagSet) {
 	PathVar(flags, new(string), ConfigFlag, "YAML file with these flags as keys; flags and environment variables override it")
 	flags.Lookup(ConfigFlag).Annotations = map[string][]string{configMark: nil}

@@ -21,10 +21,12 @@ type LogFlags struct {
 	File   string
 }
 
+// LogLevels returns a flag for the level of a log.
 func LogLevels(initial string) Choice {
 	return OneOf(initial, "debug", "info", "warn", "error")
 }
 
+// AddTo adds the flags, with a default level.
 func (l *LogFlags) AddTo(cmd *cobra.Command, level string) {
 	l.level = LogLevels(level)
 	l.format = OneOf("auto", "auto", "text", "json")

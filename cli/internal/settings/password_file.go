@@ -29,6 +29,7 @@ type PasswordFile struct {
 	unreadableSince time.Time
 }
 
+// OpenPasswordFile reads a password. flag is the name of the flag that names the file, for errors.
 func OpenPasswordFile(flag, name string) (*PasswordFile, error) {
 	password, err := ReadPassword(flag, name)
 	if err != nil {
