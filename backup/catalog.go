@@ -11,6 +11,7 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/cluster/backupfile"
 	"github.com/quorate/quorate/node"
 )
@@ -83,7 +84,7 @@ func (r *catalogReader) read(ctx context.Context, store Store, service string, f
 	for _, h := range c.histories {
 		c.complete(ctx, h)
 	}
-	slices.SortFunc(c.histories, func(a, b *history) int {
+	sorting.Stable(c.histories, func(a, b *history) int {
 		return cmp.Or(a.start().Compare(b.start()), cmp.Compare(a.cluster, b.cluster))
 	})
 	return c, ctx.Err()
@@ -148,7 +149,7 @@ func (h *history) add(s segment, size int64) {
 
 // addBackups reads the headers of backups, and adds each backup to its history.
 func (r *catalogReader) addBackups(ctx context.Context, c *catalog, backups []storedBackup, few int) {
-	slices.SortFunc(backups, func(a, b storedBackup) int {
+	sorting.Stable(backups, func(a, b storedBackup) int {
 		return cmp.Or(a.name.made.Compare(b.name.made), cmp.Compare(a.name.index, b.name.index))
 	})
 	c.partial = len(backups) > few
@@ -195,8 +196,8 @@ func (r *catalogReader) addBackups(ctx context.Context, c *catalog, backups []st
 
 // complete sets the fields of a history that depend on all its files.
 func (c *catalog) complete(ctx context.Context, h *history) {
-	slices.SortStableFunc(h.backups, func(a, b storedBackup) int { return cmp.Compare(a.Index, b.Index) })
-	slices.SortFunc(h.segments, func(a, b segment) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.last, b.last)) })
+	sorting.Stable(h.backups, func(a, b storedBackup) int { return cmp.Compare(a.Index, b.Index) })
+	sorting.Stable(h.segments, func(a, b segment) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.last, b.last)) })
 	hadBackup := len(h.segments) > 0 || h.record != nil && h.record.Verified != ""
 	admitted := h.record == nil || h.record.State == Current
 	h.established = admitted && (len(h.backups) > 0 || hadBackup && (len(c.unreadable) > 0 || c.partial))

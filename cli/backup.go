@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +16,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/sys/atomicfile"
 	"github.com/quorate/quorate/node"
 )
@@ -116,7 +116,7 @@ func fetchBackup(ctx context.Context, nodes *remote.Flags, w io.Writer) (info no
 	if err != nil {
 		return info, err
 	}
-	slices.SortStableFunc(members, func(a, b node.Member) int {
+	sorting.Stable(members, func(a, b node.Member) int {
 		return cmp.Or(cmp.Compare(remote.Rank(a), remote.Rank(b)), cmp.Compare(a.Lag, b.Lag))
 	})
 	for _, m := range members {

@@ -20,6 +20,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
@@ -365,7 +366,7 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 		fmt.Fprint(table, "\tBACKUP SCHEDULE")
 	}
 	fmt.Fprintln(table)
-	for _, m := range slices.SortedFunc(slices.Values(status.Members), monitor.CompareMembers) {
+	for _, m := range sorting.Copy(status.Members, monitor.CompareMembers) {
 		fmt.Fprintf(table, "%s\t%s", memberCells(status, m), cmp.Or(m.Version, "-"))
 		if status.Backups != nil {
 			fmt.Fprint(table, "\t", yes(m.Backups))

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/node"
@@ -92,7 +93,7 @@ func hasSettled(status node.Status, count int) bool {
 }
 
 func voterNames(status node.Status) (names []string) {
-	for _, m := range slices.SortedFunc(slices.Values(status.Members), monitor.CompareMembers) {
+	for _, m := range sorting.Copy(status.Members, monitor.CompareMembers) {
 		if m.Voter {
 			names = append(names, screen.Escape(m.Name))
 		}

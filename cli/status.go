@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/ops/monitor"
 	"github.com/quorate/quorate/node"
 )
@@ -121,7 +122,7 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	printLabeled(w, "job", monitor.DescribeJobs(monitor.OtherJobs(s)))
 	fmt.Fprintln(w)
 	fmt.Fprintln(table, memberHeader+"\tTERM\tAPPLIED\tHASH")
-	for _, m := range slices.SortedFunc(slices.Values(s.Members), monitor.CompareMembers) {
+	for _, m := range sorting.Copy(s.Members, monitor.CompareMembers) {
 		state := "-\t-\t-"
 		if m.Reached {
 			state = fmt.Sprintf("%d\t%d\t%s", m.Term, m.AppliedIndex, m.StateHash)

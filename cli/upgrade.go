@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -18,6 +17,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/node"
 )
 
@@ -112,7 +112,7 @@ func (p *program) printUpgrade(status node.Status, access string) error {
 		}
 		return strconv.Itoa(level)
 	}
-	for _, m := range slices.SortedFunc(slices.Values(status.Members), func(a, b node.Member) int { return strings.Compare(a.Name, b.Name) }) {
+	for _, m := range sorting.Copy(status.Members, func(a, b node.Member) int { return strings.Compare(a.Name, b.Name) }) {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", screen.Escape(m.Name), known(m.Level), known(m.LevelMax), cmp.Or(m.Version, "-"))
 	}
 	if err := table.Flush(); err != nil {

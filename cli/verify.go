@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/node"
 )
 
@@ -143,7 +144,7 @@ func errorText(code int, body []byte) string {
 func printVerification(w io.Writer, v node.Verification) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "NAME\tFILES")
-	for _, m := range slices.SortedFunc(slices.Values(v.Members), func(a, b node.VerifiedMember) int { return strings.Compare(a.Name, b.Name) }) {
+	for _, m := range sorting.Copy(v.Members, func(a, b node.VerifiedMember) int { return strings.Compare(a.Name, b.Name) }) {
 		for _, found := range m.Found {
 			fmt.Fprintf(table, "%s\tdamaged: %s\n", screen.Escape(m.Name), screen.Escape(found))
 		}

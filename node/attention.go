@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
@@ -101,7 +102,7 @@ func (s Status) Concerns() (all []Concern) {
 	if s.ID != "" && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.ID == s.ID }) { // it is joining
 		s.Members = append(s.Members, Member{ID: s.ID, Name: s.Name, NeverVote: s.NeverVote, Reached: true, NotReady: s.NotReady, Integrity: s.Integrity})
 	}
-	slices.SortStableFunc(s.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	sorting.Stable(s.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	for _, rule := range concernRules() {
 		for _, c := range rule.find(&s) {
 			c.Kind, c.Severity = rule.kind, rule.severity

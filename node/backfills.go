@@ -1,9 +1,9 @@
 package node
 
 import (
-	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/replication/replica"
 )
 
@@ -32,6 +32,6 @@ func incompleteBackfills(r *replica.Replica) (all []BackfillStatus) {
 		name, _ := b.Backfill()
 		all = append(all, BackfillStatus{name, b.VisitedTable(), b.PhaseName(), b.Done, totalOf(b.Done, b.Total), b.Failed, b.Errors})
 	}
-	slices.SortStableFunc(all, func(a, b BackfillStatus) int { return strings.Compare(a.Name, b.Name) })
+	sorting.Stable(all, func(a, b BackfillStatus) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/integrity"
@@ -78,7 +79,7 @@ func (n *Node) copiesOf(ctx context.Context, disputes []integrity.Difference) (a
 				}
 				copies = append(copies, c)
 			}
-			slices.SortFunc(copies, func(a, b RowCopy) int { return strings.Compare(a.Member, b.Member) })
+			sorting.Stable(copies, func(a, b RowCopy) int { return strings.Compare(a.Member, b.Member) })
 			all = append(all, withExcerpts(copies)...)
 		}
 	}

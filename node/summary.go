@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -45,7 +46,7 @@ func (s Status) failing(class Failure) (names []string) {
 // to vote until its own timeout has passed.
 func (s Status) slowestVoter() *Member {
 	voters := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return !m.Voter || m.ElectionTimeoutMS == 0 })
-	slices.SortStableFunc(voters, func(a, b Member) int { return cmp.Compare(b.ElectionTimeoutMS, a.ElectionTimeoutMS) })
+	sorting.Stable(voters, func(a, b Member) int { return cmp.Compare(b.ElectionTimeoutMS, a.ElectionTimeoutMS) })
 	if len(voters) == 0 || voters[0].ElectionTimeoutMS == voters[len(voters)-1].ElectionTimeoutMS {
 		return nil
 	}

@@ -2,13 +2,13 @@ package respapi
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/quorate/quorate/auth"
 	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/resp"
 )
 
@@ -117,7 +117,7 @@ func clientList(c *conn, args [][]byte) {
 // clientsByID returns all clients in the order in which they connected.
 func (s *Server) clientsByID() []*conn {
 	list := s.clients()
-	slices.SortFunc(list, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
+	sorting.Stable(list, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
 	return list
 }
 

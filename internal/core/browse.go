@@ -1,9 +1,9 @@
 package core
 
 import (
-	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/core/rowjson"
 )
 
@@ -57,7 +57,7 @@ func (t *Table) listedIndexes(s *Service) (listed []*Index) {
 			listed = append(listed, x)
 		}
 	}
-	slices.SortFunc(listed, func(a, b *Index) int { return strings.Compare(a.Name, b.Name) })
+	sorting.Stable(listed, func(a, b *Index) int { return strings.Compare(a.Name, b.Name) })
 	return listed
 }
 

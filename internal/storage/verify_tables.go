@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/storage/reread"
 )
 
@@ -80,7 +81,7 @@ func (s *Store) liveTables() ([]tableFile, error) {
 		}
 		tables = append(tables, table)
 	}
-	slices.SortFunc(tables, func(a, b tableFile) int { return cmp.Compare(a.number, b.number) })
+	sorting.Stable(tables, func(a, b tableFile) int { return cmp.Compare(a.number, b.number) })
 	return slices.Compact(tables), nil
 }
 
@@ -153,7 +154,7 @@ func checkBlocks(file *reread.Reader) (err error) {
 	for _, filter := range layout.Filter {
 		blocks = append(blocks, filter.Handle)
 	}
-	slices.SortFunc(blocks, func(a, b block.Handle) int { return cmp.Compare(a.Offset, b.Offset) })
+	sorting.Stable(blocks, func(a, b block.Handle) int { return cmp.Compare(a.Offset, b.Offset) })
 	return checkRawBlocks(file, blocks)
 }
 

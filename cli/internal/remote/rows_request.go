@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/node"
 )
@@ -49,7 +49,7 @@ func (r *Flags) SendRows(ctx context.Context, post RowsPost) (answer []byte, err
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(members, func(a, b node.Member) int { return Rank(b) - Rank(a) }) // the leader first
+	sorting.Stable(members, func(a, b node.Member) int { return Rank(b) - Rank(a) }) // the leader first
 	post.id, post.end = cmp.Or(r.ID, rand.Text()), time.Now().Add(r.Timeout)
 	var last *quorate.Error
 	for unknown := false; len(members) > 0; members = members[1:] {

@@ -3,8 +3,9 @@ package screen
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
+
+	"github.com/quorate/quorate/internal/base/sorting"
 )
 
 // Size is the size of a terminal in cells. The zero value has no limits.
@@ -47,7 +48,7 @@ func (s Size) choose(lines []Line, rows int) (shown []Line, omitted int) {
 	for i := range byRank {
 		byRank[i] = i
 	}
-	slices.SortStableFunc(byRank, func(a, b int) int { return cmp.Compare(lines[a].Rank, lines[b].Rank) })
+	sorting.Stable(byRank, func(a, b int) int { return cmp.Compare(lines[a].Rank, lines[b].Rank) })
 	heights := make([]int, len(lines))
 	grow := func(i, height int) {
 		if more := height - heights[i]; more <= rows {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -248,7 +249,7 @@ func (n *Node) found(voters []peerinfo.Answer, r Request, fresh string) Action {
 	}
 	isOrder := func(id transport.NodeID, a peerinfo.Answer) bool { return id == a.Node }
 	if slices.ContainsFunc(voters, func(a peerinfo.Answer) bool { return !slices.EqualFunc(a.Waiting.Finds, voters, isOrder) }) {
-		slices.SortFunc(voters, func(a, b peerinfo.Answer) int { return cmp.Compare(a.Title(), b.Title()) })
+		sorting.Stable(voters, func(a, b peerinfo.Answer) int { return cmp.Compare(a.Title(), b.Title()) })
 	}
 	if voters[0].Node != n.Node {
 		return Action{Kind: Forward, In: &voters[0].Info}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -46,7 +47,7 @@ type Survivor struct {
 func (s Survivor) is(text string) bool { return text == s.Name || text == s.ID || text == s.Peer }
 
 func (r Report) sort() {
-	slices.SortFunc(r.Members, func(a, b Survivor) int { return cmp.Compare(a.Name, b.Name) })
+	sorting.Stable(r.Members, func(a, b Survivor) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func failed(format string, args ...any) error {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/sys/platform"
@@ -130,7 +131,7 @@ func (o OldData) MakeRoom(bytes int64) bool {
 // trim deletes the oldest folders beyond oldDataMax, but not the newest one.
 func (o OldData) trim(newest string) {
 	folders := slices.DeleteFunc(o.Folders(), func(folder string) bool { return folder == newest })
-	slices.SortStableFunc(folders, func(a, b string) int { return o.removedAt(b).Compare(o.removedAt(a)) })
+	sorting.Stable(folders, func(a, b string) int { return o.removedAt(b).Compare(o.removedAt(a)) })
 	var err error
 	for _, folder := range folders[min(len(folders), oldDataMax-1):] {
 		err = errors.Join(err, o.deleteOld(folder, "a newer copy of old data exists"))

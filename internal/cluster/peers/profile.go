@@ -2,9 +2,9 @@ package peers
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -85,6 +85,6 @@ func (m *memberRecords) profiles() (all []peerinfo.Profile) {
 			all = append(all, a.Profile)
 		}
 	}
-	slices.SortFunc(all, func(a, b peerinfo.Profile) int { return strings.Compare(string(a.Node), string(b.Node)) })
+	sorting.Stable(all, func(a, b peerinfo.Profile) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	return all
 }

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
@@ -358,7 +359,7 @@ func (m *memberRecords) save() error {
 		members = append(members, *a)
 	}
 	m.mu.Unlock()
-	slices.SortFunc(members, func(a, b memberRecord) int { return strings.Compare(string(a.Node), string(b.Node)) })
+	sorting.Stable(members, func(a, b memberRecord) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	data, err := encodeMembers(members)
 	if err != nil {
 		return err

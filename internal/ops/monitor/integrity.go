@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/node"
 )
 
@@ -55,7 +56,7 @@ func byName(s node.Status) []node.Member {
 	if _, isMember := find(s, s.ID); !isMember {
 		members = append(members, node.Member{ID: s.ID, Name: s.Name, Reached: true, Integrity: s.Integrity})
 	}
-	slices.SortStableFunc(members, func(a, b node.Member) int { return cmp.Compare(a.Name, b.Name) })
+	sorting.Stable(members, func(a, b node.Member) int { return cmp.Compare(a.Name, b.Name) })
 	return members
 }
 

@@ -8,10 +8,10 @@ package monitor
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/node"
 )
@@ -99,7 +99,7 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 		shown.Calls = node.Calls{}
 		m.view.Members = append(m.view.Members, shown)
 	}
-	slices.SortFunc(m.view.Members, func(a, b Member) int { return CompareMembers(a.Member, b.Member) })
+	sorting.Stable(m.view.Members, func(a, b Member) int { return CompareMembers(a.Member, b.Member) })
 	m.view.Backups, m.view.Status = DescribeBackups(status.Backups), status
 	m.view.Status.Members = nil
 	m.view.Facts = factsOf(cmp.Or(status.Time, now), status)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -59,7 +60,7 @@ func planSpace(self memberSpace, members []raftgroup.Member, others []memberSpac
 	majority := len(votes)/2 + 1
 	all := append([]memberSpace{self}, others...)
 	voters := slices.DeleteFunc(slices.Clone(all), func(m memberSpace) bool { return m.stalled || !votes[m.ID] && m.ID != self.ID })
-	slices.SortStableFunc(voters, func(a, b memberSpace) int { return cmp.Compare(b.Total, a.Total) })
+	sorting.Stable(voters, func(a, b memberSpace) int { return cmp.Compare(b.Total, a.Total) })
 	common := voters[min(majority, len(voters))-1]
 
 	p := &spacePlan{limit: common, nextCheck: unlimitedSpace, terms: make(map[transport.NodeID]spaceTerms), hasSpace: make(map[transport.NodeID]bool)}

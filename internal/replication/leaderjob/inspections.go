@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
@@ -45,7 +46,7 @@ func (s *Set) Findings() []schema.Finding {
 	s.findings.mu.Lock()
 	defer s.findings.mu.Unlock()
 	all := slices.Concat(slices.Collect(maps.Values(s.findings.byJob))...)
-	slices.SortFunc(all, func(a, b schema.Finding) int {
+	sorting.Stable(all, func(a, b schema.Finding) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Index, b.Index))
 	})
 	return all

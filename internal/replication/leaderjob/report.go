@@ -3,8 +3,9 @@ package leaderjob
 import (
 	"cmp"
 	"log/slog"
-	"slices"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/sorting"
 )
 
 // logInterval is how often the log repeats the progress of a job, or an error that has not changed.
@@ -45,7 +46,7 @@ func (r *Runner) Jobs() (jobs []Status) {
 	for _, c := range r.records {
 		jobs = append(jobs, c.Status)
 	}
-	slices.SortFunc(jobs, func(a, b Status) int {
+	sorting.Stable(jobs, func(a, b Status) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Scope, b.Scope))
 	})
 	return jobs

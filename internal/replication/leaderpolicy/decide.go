@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -87,7 +88,7 @@ type Situation struct {
 // Decide returns the claim of the highest rank that is due, with its candidates in the order of preference.
 func Decide(s Situation) (decided Claim, due bool) {
 	claims := append(slices.Clone(s.Claims), Claim{Reason: ReasonPriority}, Claim{Reason: ReasonDamaged})
-	slices.SortStableFunc(claims, func(a, b Claim) int { return cmp.Compare(b.Reason, a.Reason) })
+	sorting.Stable(claims, func(a, b Claim) int { return cmp.Compare(b.Reason, a.Reason) })
 	for _, c := range claims {
 		if !c.Reason.Requested() && (s.Now.Before(s.Attempts.retryAt[c.Reason]) || s.coolsDown(c.Reason)) {
 			continue
@@ -96,7 +97,7 @@ func Decide(s Situation) (decided Claim, due bool) {
 		if len(candidates) == 0 || !s.isFeasible(c.Reason, candidates) {
 			continue
 		}
-		slices.SortStableFunc(candidates, func(a, b Voter) int { return s.prefer(c.Reason, b, a) })
+		sorting.Stable(candidates, func(a, b Voter) int { return s.prefer(c.Reason, b, a) })
 		decided.Reason = c.Reason
 		for _, v := range candidates {
 			decided.To = append(decided.To, v.ID)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -271,7 +272,7 @@ func (m *Manager) nextDemotion(states []memberState, excess int) change {
 // leader does not demote itself: see tryRemove.
 func (m *Manager) nextHandover(states []memberState) change {
 	others := slices.DeleteFunc(slices.Clone(states), func(s memberState) bool { return !s.voter || s.neverVotes || s.id == m.config.Self })
-	slices.SortFunc(others, func(a, b memberState) int { return cmp.Compare(a.rank, b.rank) })
+	sorting.Stable(others, func(a, b memberState) int { return cmp.Compare(a.rank, b.rank) })
 	if at := slices.IndexFunc(others, func(s memberState) bool { return !s.positionUnknown }); at >= 0 {
 		return change{handOver: others[at].id}
 	}
@@ -292,7 +293,7 @@ func (m *Manager) isUnreachable(s memberState) bool {
 // the highest ranks. blocker is a remaining voter that is not sound, or the zero value.
 func (m *Manager) chooseSurplus(states []memberState, excess int) (surplus []memberState, blocker memberState) {
 	voters := slices.DeleteFunc(slices.Clone(states), func(s memberState) bool { return !s.voter || s.neverVotes })
-	slices.SortStableFunc(voters, func(a, b memberState) int {
+	sorting.Stable(voters, func(a, b memberState) int {
 		switch {
 		case m.isUnreachable(a) == m.isUnreachable(b):
 			return cmp.Compare(b.rank, a.rank)

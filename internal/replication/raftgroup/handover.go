@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -241,7 +242,7 @@ func (h *handover) drain(ctx context.Context) bool {
 func (h *handover) drainUrgently(ctx context.Context) bool {
 	waited := backoff.Sleep(ctx, 2*h.group.config.slowThreshold())
 	stored := func(id transport.NodeID) uint64 { return h.instance.transport.followers.get(id).stored }
-	slices.SortStableFunc(h.To, func(a, b transport.NodeID) int { return cmp.Compare(stored(b), stored(a)) })
+	sorting.Stable(h.To, func(a, b transport.NodeID) int { return cmp.Compare(stored(b), stored(a)) })
 	return waited && h.timings[h.To[0]] <= h.probeLimit()
 }
 
