@@ -68,6 +68,7 @@ import (
 	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/logqueue"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/calls/admin"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/calls/usercode"
@@ -222,7 +223,7 @@ func newServer(config Config) *Server {
 		buffers:      sync.Pool{New: func() any { return new(bytes.Buffer) }},
 		memory:       share.NewPool(member.Memory.Calls()),
 		feeds:        nodeinfo.FindFeeds(config.Executor),
-		wrappers:     wrapperLog{config.Log, new(sync.Map)},
+		wrappers:     wrapperLog{config.Log, new(syncmap.Map)},
 		upkeepMemory: share.NewPool(member.Memory.Upkeep()),
 	}
 }

@@ -5,8 +5,9 @@ import (
 	"log/slog"
 	"net/http"
 	"reflect"
-	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/syncmap"
 )
 
 // This file has what a route does behind a middleware whose ResponseWriter has no method Unwrap. Such a wrapper hides the
@@ -16,7 +17,7 @@ import (
 type wrapperLog struct {
 	log *slog.Logger
 	// named is the set of the wrapperFault that log has.
-	named *sync.Map
+	named *syncmap.Map
 }
 
 type wrapperFault struct {
@@ -25,7 +26,7 @@ type wrapperFault struct {
 }
 
 // namedInDefaultLog is wrapperLog.named for ServeWatch.
-var namedInDefaultLog sync.Map
+var namedInDefaultLog syncmap.Map
 
 func (l wrapperLog) blame(r *http.Request, wrapper http.ResponseWriter, level slog.Level, fault string) {
 	kind := reflect.TypeOf(wrapper)

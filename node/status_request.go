@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
 
@@ -16,9 +17,9 @@ const statusTimeout = 300 * time.Millisecond
 // roundTrips has the time that the last answered request for a status took, so that a distant member counts as reached.
 type roundTrips struct {
 	// last has a time.Duration for each transport.NodeID of a member that has answered.
-	last sync.Map
+	last syncmap.Map
 	// probing has the members to which a request without a deadline is under way.
-	probing sync.Map
+	probing syncmap.Map
 }
 
 // keepOnly forgets the round trips of former members.

@@ -12,8 +12,9 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"math/big"
-	"sync"
 	"time"
+
+	"github.com/quorate/quorate/internal/base/syncmap"
 )
 
 // Derived certificates are valid at any time, so that a wrong clock stops neither nodes nor clients. An
@@ -37,7 +38,7 @@ type authority struct {
 	key  crypto.Signer
 	cert *x509.Certificate
 	// issued holds a *tls.Certificate for each node and server of this process.
-	issued sync.Map
+	issued syncmap.Map
 }
 
 // newAuthority derives a CA. Its key is on P-256, because browsers do not accept Ed25519.

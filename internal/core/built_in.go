@@ -3,7 +3,8 @@ package core
 import (
 	"reflect"
 	"slices"
-	"sync"
+
+	"github.com/quorate/quorate/internal/base/syncmap"
 )
 
 // The packages kv, kv/redis and lease mark their operations and tables as built in. A built-in operation runs no user code, so
@@ -12,7 +13,7 @@ import (
 // builtInTypes is a set of the reflect.Types of commands and queries. The mark is on the type and not on one Operation,
 // because a user may declare a built-in type again, under any name, and its Apply is still the library's code. A marker
 // method would not do: a user's type that embeds a built-in type would inherit the method, although it has its own Apply.
-var builtInTypes sync.Map
+var builtInTypes syncmap.Map
 
 // MarkBuiltIn marks the struct type of a command or query as built in. It must be called before NewOperation gets the type.
 // The methods of the type must not block or end the process, and must not pass their handle to user code.

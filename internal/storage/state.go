@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/storage/memtable"
 )
 
@@ -123,7 +124,7 @@ type pebbleSnapshot struct {
 	refs      atomic.Int64
 	closeOnce sync.Once
 	// iters is the set of *viewIter and *seeker that have an open iterator.
-	iters sync.Map
+	iters syncmap.Map
 	cache rowCache
 	marks readyMarks
 }

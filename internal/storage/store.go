@@ -41,6 +41,7 @@ import (
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage/memtable"
 )
@@ -238,7 +239,7 @@ type Store struct {
 	spareWriteSet atomic.Pointer[writeSet]
 
 	// snapshots is the set of *pebbleSnapshot that are not closed.
-	snapshots sync.Map
+	snapshots syncmap.Map
 	// users counts the goroutines that use db. Close waits for them, because Pebble panics when it
 	// is used after Close.
 	users sync.WaitGroup

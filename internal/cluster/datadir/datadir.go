@@ -15,7 +15,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/level"
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/localdata"
@@ -74,7 +74,7 @@ type Dir struct {
 	// updating is held while Update writes.
 	updating chanmutex.Mutex
 	// known has a *knownFile for each name.
-	known   sync.Map
+	known   syncmap.Map
 	Journal *integrity.Journal
 }
 

@@ -2,9 +2,9 @@ package peers
 
 import (
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/cluster/clusterpolicy"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
@@ -39,7 +39,7 @@ type Roster struct {
 	// namesakeLogged is true once this node has logged that another member has its name.
 	namesakeLogged atomic.Bool
 	// unstartable maps the transport.NodeID of a member to the time.Time at which it last said that it cannot start.
-	unstartable sync.Map
+	unstartable syncmap.Map
 }
 
 // newRoster reads members.json. A node that finds the plan of a recovery in node.json starts frozen.

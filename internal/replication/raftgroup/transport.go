@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/replication/raftgroup/loghold"
 	"github.com/quorate/quorate/internal/replication/raftgroup/termlimit"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
@@ -55,7 +56,7 @@ type raftTransport struct {
 	// consumer passes RPCs to raft's main goroutine. It has no buffer, so raft handles the RPCs of one sender in order.
 	consumer chan raft.RPC
 	// pipelines is the set of *pipeline that are not closed. A leader has one for each follower that keeps up.
-	pipelines sync.Map
+	pipelines syncmap.Map
 
 	// heartbeatHandler handles a heartbeat concurrently with raft's main goroutine. raft.NewRaft sets it before the field
 	// raft is set, so a goroutine that has loaded that field may use the handler.

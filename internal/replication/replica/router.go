@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/core"
@@ -65,7 +65,7 @@ type router struct {
 	// starts at a random value, so that other nodes use other tags.
 	tags atomic.Uint64
 	// askedVoters has each question that suggestSuccessor is asking, or has asked within askAgainAfter.
-	askedVoters sync.Map
+	askedVoters syncmap.Map
 }
 
 // route makes one attempt at calls of this node. It may answer only the first calls. changed is closed when there may

@@ -2,10 +2,10 @@ package replica
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -30,7 +30,7 @@ type server struct {
 	withCachedReplies func(context.Context, []quorate.Call, []quorate.Reply) []quorate.Reply
 
 	// forwardedWaits has a context.CancelFunc for each forwardedWait on this node.
-	forwardedWaits sync.Map
+	forwardedWaits syncmap.Map
 	// transactionBytes is the size of the transactions of other nodes that wait here.
 	transactionBytes atomic.Int64
 }

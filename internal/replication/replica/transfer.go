@@ -1,10 +1,10 @@
 package replica
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/leaderpolicy"
@@ -45,7 +45,7 @@ type transferReasons struct {
 
 	// newerOperations is the set of the names of this release's operations that some leader did not know. It only
 	// grows. anyNewer is true once the set is not empty, and until then saves a lookup for each call.
-	newerOperations sync.Map
+	newerOperations syncmap.Map
 	anyNewer        atomic.Bool
 }
 

@@ -13,10 +13,10 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
@@ -43,7 +43,7 @@ type Guard struct {
 	calls   *inflight.Calls
 	log     *slog.Logger
 	// warnings has the texts that ReportShapes has logged.
-	warnings sync.Map
+	warnings syncmap.Map
 	// served is set once the node has been ready.
 	served atomic.Bool
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/share"
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/sys/clientport"
 	"github.com/quorate/quorate/internal/sys/stopsignal"
 )
@@ -58,7 +59,7 @@ type Server struct {
 	signal, cancel context.CancelFunc
 	// open is the set of the *connection that are open, or still have a handler. byOuter finds them by the net.Conn that net/http
 	// knows, until they are hijacked.
-	open, byOuter sync.Map
+	open, byOuter syncmap.Map
 
 	// mu guards the fields below.
 	mu sync.Mutex

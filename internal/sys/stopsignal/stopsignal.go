@@ -10,8 +10,9 @@ import (
 	"context"
 	"net/http"
 	"runtime"
-	"sync"
 	"weak"
+
+	"github.com/quorate/quorate/internal/base/syncmap"
 )
 
 // signal is one signal of a context, and the list of the others.
@@ -76,7 +77,7 @@ func Until(ctx context.Context) (_ context.Context, cancel func()) {
 
 // shutdowns caches the result of shutdownOf by weak.Pointer[http.Server]. A server cannot forget a function of
 // RegisterOnShutdown, so it must get only one.
-var shutdowns sync.Map
+var shutdowns syncmap.Map
 
 // shutdownOf returns a context that ends when Shutdown is called on a server. A server does not tell whether that has
 // happened already, so a Shutdown that overtakes the server's very first wait is missed.

@@ -51,6 +51,7 @@ func TestEntryPoints_LeadToFewGenerics(t *testing.T) {
 		{pkg: "cli", use: "func Main() { cli.Main(nil) }", absent: machinery},
 		{pkg: "quoratetest", use: "var Local = quoratetest.NewLocal(nil, nil)", present: machinery, absent: compression},
 		{pkg: "node", use: "var Node *node.Node", present: machinery, absent: compression},
+		{pkg: "node", use: "var Node *node.Node", present: machinery, absent: "internal/sync.(*HashTrieMap"}, // see package syncmap
 	} {
 		object, _ := compileSource(t, fmt.Sprintf("package user\nimport %q\n%s\n", module+"/"+c.pkg, c.use))
 		functions := compiledFunctions(t, object)
