@@ -358,9 +358,6 @@ func (f *argumentFlag) usualForm(text string) (_ string, err error) {
 	if f.unit() != 0 {
 		return f.inUnits(text)
 	}
-	if on, err := notation.Bool(text); err == nil && f.Type() == "bool" {
-		return strconv.FormatBool(on), nil
-	}
 	return text, nil
 }
 

@@ -27,6 +27,11 @@ func Unfounded(status node.Status) *failure.Error {
 
 // AskUnfounded is unfounded for the status of the first node that answers.
 func (r *Flags) AskUnfounded(ctx context.Context) *failure.Error {
+	// A node in a cluster answers this question at once, whereas its status may wait for silent members.
+	_, err := r.AskValue(ctx, unfoundedTimeout, func(time.Duration) []byte { return resp.AppendCall(nil, "QUORATE", []byte("CLUSTER")) })
+	if _, isRefusal := errors.AsType[*Refusal](err); !isRefusal {
+		return nil
+	}
 	_, status, err := r.ReadStatus(ctx, unfoundedTimeout)
 	if err != nil {
 		return nil // the command's own failure stands
