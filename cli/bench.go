@@ -175,17 +175,19 @@ func (p *program) bench(ctx context.Context, nodes *remote.Flags, config *loadge
 		return failure.Usage("%v", err)
 	}
 	report, err := load.Run(ctx)
+	if ctx.Err() == nil && (err != nil || report.Answered == 0) && dialer.WasDeferred() {
+		if f := nodes.AskUnfounded(ctx); f != nil {
+			return f
+		}
+	}
 	switch {
 	case ctx.Err() != nil && (err != nil || report.Elapsed == 0):
 		return interrupted("interrupted before anything was measured")
 	case err != nil:
-		if f := nodes.AskUnfounded(ctx); f != nil {
-			return f
-		}
 		if e, ok := errors.AsType[*quorate.Error](err); ok {
 			return failure.OfCall(e, false)
 		}
-		if f := dialer.Error(p.Name); f != nil {
+		if f := dialer.Failure(p.Name); f != nil {
 			return f
 		}
 		return failure.Unavailable(false, "%v", err)

@@ -236,7 +236,7 @@ func TestWrite_RefusedAfterUnknownOutcome(t *testing.T) {
 			exit  int
 			log   string
 		}{
-			{conflict(values.Int(7)), 6, "not as expected: it is 7\n"},
+			{conflict(values.Int(7)), 6, "not as expected\n"},
 			{reused, 1, "other content\n"},
 			{refusing(quorate.CodeInvalid, false, "too new"), 4, "too new; it may have been applied: "},
 			{refusing(quorate.CodeUnknownOperation, false, "too new"), 4, "too new; it may have been applied: "},

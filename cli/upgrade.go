@@ -40,7 +40,11 @@ levels, so you can roll back to it even after finish.`,
 	cmd.AddCommand(
 		p.upgradeSubcommand("status", "Show the level of the cluster, and the level that each member supports", "",
 			func(ctx context.Context, nodes *remote.Flags) (node.Status, error) {
-				return awaitConditions(ctx, nodes, nil)
+				status, err := awaitConditions(ctx, nodes, nil)
+				if f := remote.Unfounded(status); err == nil && f != nil {
+					return status, f
+				}
+				return status, err
 			}),
 		p.upgradeSubcommand("finish", "Raise the cluster to the highest level that its members support", `
 

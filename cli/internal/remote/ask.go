@@ -84,7 +84,7 @@ func (r *Flags) AskEach(ctx context.Context, timeout time.Duration, command ques
 	if ctx.Err() != nil {
 		return resp.Value{}, unknown, failure.New("interrupted")
 	}
-	if f := d.Error(r.program); f != nil && (!refused || f.Exit != failure.ExitUnavailable) {
+	if f := d.Failure(r.program); f != nil && (!refused || f.Exit != failure.ExitUnavailable) {
 		return resp.Value{}, unknown, f
 	}
 	return resp.Value{}, unknown, last

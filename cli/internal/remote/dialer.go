@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/cli/internal/failure"
@@ -43,6 +44,9 @@ type Dialer struct {
 	passwordHint string
 	// onNoNode is called when all addresses have been tried and none is a node.
 	onNoNode func()
+
+	// wasDeferred is whether a node has answered the first command after the login with TRYAGAIN, as it does without a cluster.
+	wasDeferred atomic.Bool
 
 	// mu guards probes.
 	mu     sync.Mutex
@@ -177,15 +181,11 @@ func (d *Dialer) record(addr string, f probe) {
 	d.onNoNode()
 }
 
-// hasAnswer reports whether a node has answered at any address, if only with a temporary refusal.
-func (d *Dialer) hasAnswer() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.ContainsFunc(d.addrs, func(addr string) bool { return d.probes[addr].kind == isNode || d.probes[addr].kind == refusesNow })
-}
+// WasDeferred reports whether a node has refused the beginning of a connection for now. It may have no cluster: see AskUnfounded.
+func (d *Dialer) WasDeferred() bool { return d.wasDeferred.Load() }
 
-// Error returns the failure of a call if no address is a node, otherwise nil.
-func (d *Dialer) Error(program string) *failure.Error {
+// Failure returns the failure of a call if no address is a node, otherwise nil.
+func (d *Dialer) Failure(program string) *failure.Error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var most probe
@@ -232,11 +232,19 @@ type greetingConn struct {
 	addr   string
 	// greeted is true after the first Read.
 	greeted bool
+	// isPastLogin is true once a reply other than the OK of a login has begun.
+	isPastLogin bool
 }
 
 // Read implements net.Conn.
 func (l *greetingConn) Read(b []byte) (int, error) {
 	n, err := l.Conn.Read(b)
+	if reply := bytes.TrimPrefix(b[:n], []byte("+OK\r\n")); !l.isPastLogin && len(reply) > 0 {
+		l.isPastLogin = true
+		if bytes.HasPrefix(reply, []byte("-TRYAGAIN")) {
+			l.dialer.wasDeferred.Store(true)
+		}
+	}
 	if l.greeted || n == 0 && err == nil {
 		return n, err
 	}

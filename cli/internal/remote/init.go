@@ -170,7 +170,7 @@ func (in *Init) askRedisPort(ctx context.Context, addr string, timeout time.Dura
 	if kind == closedPort {
 		return result, false, quorate.Errorf(quorate.CodeUnavailable, "nothing answers at %s: start the nodes with serve --join, and check --addr", addr)
 	}
-	if f := d.Error(in.program); f != nil && (!isRefusal || f.Exit != failure.ExitUnavailable) {
+	if f := d.Failure(in.program); f != nil && (!isRefusal || f.Exit != failure.ExitUnavailable) {
 		err = f
 	}
 	return result, !isRefusal && (kind == hungUp || kind == notANode), AttemptError(err, unknown)

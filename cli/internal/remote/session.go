@@ -122,10 +122,10 @@ func (l *Session) Outcome(writes bool, err error) *failure.Error {
 
 // Unserved returns why no node has served a call, if the cause is the addresses or a missing cluster.
 func (l *Session) Unserved() *failure.Error {
-	if l.dialer.hasAnswer() {
+	if l.dialer.WasDeferred() {
 		if f := l.Flags.AskUnfounded(l.Interrupt); f != nil {
 			return f
 		}
 	}
-	return l.dialer.Error(l.Flags.program)
+	return l.dialer.Failure(l.Flags.program)
 }
