@@ -75,30 +75,34 @@ func TestAlone_AtTheAddressOfAMember_ServesNothing(t *testing.T) {
 			defer c.close()
 			c.inc(0, "hits")
 			backup := c.mustBackup(0)
+			c.inc(0, "hits")
+			var restore func() (io.ReadCloser, error)
+			if restores {
+				restore = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(backup)), nil }
+			}
 			loseDisk(c, 0)
 			time.Sleep(time.Minute)
 			c.change = func(_ int, config *node.Config) {
-				config.Join, config.Alone, config.AloneAfter = nil, true, 0
-				if restores {
-					config.Restore = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(backup)), nil }
-				}
+				config.Join, config.Alone, config.AloneAfter, config.Restore = nil, true, 0, restore
 			}
 			c.start(0)
 			time.Sleep(10 * time.Second)
 			if c.nodes[0].Cluster() != "" {
 				t.Error("the node has begun a cluster")
 			}
-			if restores {
-				wantErrorWith(t, "Health", c.nodes[0].Health(), "start it with --join")
-				c.stop(1)
-				c.stop(2)
-				c.ready()
-			} else {
-				stopped(t, c.nodes[0], "start it with --join")
-				c.change = nil
-				c.openAnew(0)
+			stopped(t, c.nodes[0], "start it with --join")
+
+			// A supervisor starts it again while the others are down.
+			c.stop(1)
+			c.stop(2)
+			refused(t, c, kv.Service, c.config(0), "so it cannot run alone")
+			c.nodes[0] = nil
+			c.change = func(_ int, config *node.Config) { config.Restore = restore }
+			for i := range c.nodes {
+				c.start(i)
 			}
-			if hits := c.inc(0, "hits"); hits != 2 {
+			c.ready()
+			if hits := c.inc(0, "hits"); hits != 3 {
 				t.Errorf("hits is %d", hits)
 			}
 		})

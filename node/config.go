@@ -81,7 +81,7 @@ type Config struct {
 	// with ErrPermanent. To grow the cluster, restart the node with Join instead. A new node needs either Join or Alone.
 	//
 	// Unless Peer is on loopback, a new node first listens for three election timeouts, and at most 3 s. If a member of a cluster
-	// dials its address in that time, the node stops with ErrPermanent, or waits if it has Restore.
+	// dials its address in that time, the node stops with ErrPermanent, and never runs alone on that data directory.
 	Alone bool
 	// Restore opens the backup with which a new cluster begins. With Join, the first node of that list calls it for Node.Init,
 	// and all first nodes need it. With Alone, it is called when the node starts with an empty data directory. If it fails, no

@@ -90,7 +90,7 @@ const (
 	Adopt                      // enter the cluster that another node has founded with Profiles: Save
 	Join                       // ask the leader of In for admission
 	Forward                    // pass the attempt of init on to In
-	Stop                       // stop with Err
+	Stop                       // Save if it is set, and stop with Err
 	Leave                      // Save, and stop with Err; the next start sets the data aside
 	Refuse                     // refuse calls with Err
 	AdviseRecovery             // show the command that recovers the cluster

@@ -38,7 +38,7 @@ func CheckStart(id datadir.Identity, s Settings) error {
 	case id.Removed:
 		return fmt.Errorf("%w: start it with --join, and without --alone, to let it join as a new member", fatal.ErrRemoved)
 	case id.Seeks != "" && s.Alone:
-		return fmt.Errorf("the node belongs to cluster %s, so it cannot run alone: start it with --join instead of --alone", id.Seeks)
+		return fmt.Errorf("the node belongs to cluster %s, so it cannot run alone: start it with --join instead of --alone; to begin a new cluster, move its data directory away, and keep it", id.Seeks)
 	case id.Cluster == "" && !s.Alone && s.AloneAfter == 0:
 		return errors.New("the node belongs to no cluster yet: name the peer addresses of the members with --join (Config.Join), " +
 			"or start a cluster of this node alone with --alone (Config.Alone)")
@@ -145,20 +145,13 @@ func (n *Node) Seek(answers []peerinfo.Answer, fresh string) Action {
 
 // beginAlone decides for a new node that has no address to ask.
 func (n *Node) beginAlone(fresh string) Action {
-	listens, dialers := n.AloneAfter > 0, n.Waiting.Dialers
-	restores := n.Alone && n.Waiting.Restore != ""
-	if restores { // as for init, observers with old data do not hold a restore back
+	dialers := n.Waiting.Dialers
+	if n.Alone && n.Waiting.Restore != "" { // as for init, observers with old data do not hold a restore back
 		dialers = slices.DeleteFunc(slices.Clone(dialers), func(d peerinfo.Dialer) bool { return d.Observer })
 	}
 	switch {
-	case listens && len(dialers) > 0 && restores:
-		// The operator may not have stopped all old nodes yet.
-		return wait(fmt.Sprintf("the node at %s has data of cluster %s and dials %s, so this node does not restore its backup yet: "+
-			"to join that cluster, start it with --join and without --alone; stop the nodes of that cluster only if their data is not wanted",
-			dialers[0].Peer, cmp.Or(dialers[0].Cluster, "(unknown)"), n.Peer))
-	case listens && len(dialers) > 0:
-		return stop(fmt.Errorf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
-			"start it with --join and the peer addresses of all members, and without --alone, or give it another address", n.Peer, dialers[0].Cluster, dialers[0].Peer))
+	case n.AloneAfter > 0 && len(dialers) > 0:
+		return n.stopClaimed(dialers[0])
 	case n.Waiting.Listened < n.AloneAfter && n.Alone:
 		return wait("the data directory is empty, so this node first listens for a cluster that dials its address")
 	case n.Waiting.Listened < n.AloneAfter:
@@ -167,6 +160,19 @@ func (n *Node) beginAlone(fresh string) Action {
 		return Action{Kind: Restore}
 	}
 	return Action{Kind: Found, Save: enterFirst(Enter(fresh, 1, n.LevelMax, nil), []peerinfo.Profile{n.Profile}, 0)}
+}
+
+// stopClaimed stops a new node that was about to run alone, because a cluster has dialed its address.
+func (n *Node) stopClaimed(d peerinfo.Dialer) Action {
+	text := fmt.Sprintf("the address %s belongs to a member of the cluster %s (reported by the node at %s), so this node does not start a cluster of its own: "+
+		"start it with --join and the peer addresses of all members", n.Peer, d.Cluster, d.Peer)
+	if !n.Alone {
+		return stop(errors.New(text + ", or give it another address"))
+	}
+	action := stop(errors.New(text + ", and without --alone; to run it alone, give it another address and an empty data directory"))
+	// A supervisor may start the node again while that cluster is down, or has been recovered and dials it no more.
+	action.Save = func(id *datadir.Identity) { id.Seeks = d.Cluster }
+	return action
 }
 
 // adviseInit says when to run init, or which dialer rules it out. A voter comes first, since it may have more than an observer.

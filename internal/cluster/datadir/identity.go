@@ -42,7 +42,8 @@ type Identity struct {
 	Removed bool   `json:"removed,omitempty"`
 	// Seeks is the cluster that a removed node looks for, and JoinAt the address of a node in which that cluster continues:
 	// the addresses in node.Config.Join may all be lost or replaced. Both pass to the next identity in the directory, until
-	// that is in a cluster. Stored(v0.5.0): that release saved only JoinAt, and only for an observer.
+	// that is in a cluster. A new node that cannot run alone, because a cluster has dialed it, has only Seeks.
+	// Stored(v0.5.0): that release saved only JoinAt, and only for an observer.
 	Seeks  string `json:"seeks,omitempty"`
 	JoinAt string `json:"join_at,omitempty"`
 	// LeftWith is a digest of the other addresses in node.Config.Join at the time of the removal. It passes to the next identity

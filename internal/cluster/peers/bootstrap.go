@@ -115,7 +115,7 @@ func (b *bootstrap) carryOut(ctx context.Context, action clusterpolicy.Action) (
 	case clusterpolicy.Found, clusterpolicy.Adopt:
 		return "", b.enter(action.Profiles, action.Save)
 	}
-	return action.Text, action.Err
+	return action.Text, errors.Join(action.Err, b.save(action))
 }
 
 // askToJoin asks the leader of another node's cluster to add this node. in is the answer of that other node. The checks

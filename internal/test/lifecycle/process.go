@@ -245,6 +245,9 @@ func (l *life) carryOut(m int, action clusterpolicy.Action) bool {
 	case clusterpolicy.Stop:
 		l.note(m, "stops: %v", action.Err)
 		l.checkStop(m, action.Err)
+		if action.Save != nil {
+			l.save(m, action)
+		}
 		n.process = process{phase: stopped, exit: read(action.Err.Error())}
 	case clusterpolicy.Leave:
 		l.note(m, "leaves: %v", action.Err)

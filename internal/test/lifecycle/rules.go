@@ -33,7 +33,7 @@ func (l Limit) String() string {
 		LoneDiskLost:       "A lone node loses its disk, or a member without its disk is started as a lone node",
 		InitAfterData:      "An operator runs `init` while all nodes in `--join` have empty disks, and no member with the data runs and reaches them",
 		LiveMembersGivenUp: "An operator recovers or restores while other members are out of reach",
-		OldDisksAgree:      "A majority returns with older copies of its disks",
+		OldDisksAgree:      "Voters return with older copies of their disks, even a single voter",
 		AllDataLost:        "Every disk with the data is lost",
 	}[l]
 }
