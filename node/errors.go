@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/cluster/fatal"
 	"github.com/quorate/quorate/internal/replication/integrity"
+	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/storage/wal"
 	"github.com/quorate/quorate/internal/text/notation"
@@ -31,6 +32,8 @@ func (c Config) explain(err error) error {
 	case vfs.IsNoSpaceError(err), errors.Is(err, syscall.EDQUOT):
 		return c.explainFullDisk(err)
 	case errors.Is(err, level.ErrNewer), errors.Is(err, ErrShape):
+		return fatal.Permanent(err)
+	case errors.Is(err, raftgroup.ErrLostWrites): // after a restart, a snapshot could replace the only copy of those writes
 		return fatal.Permanent(err)
 	case errors.Is(err, ErrOutdated):
 		return fatal.Permanent(fmt.Errorf("%w; if the other members have a leader, move %s away and start the node again with --join, and it gets the data from them; "+

@@ -253,6 +253,9 @@ func readAheadOfTheLeader(t *testing.T) (checked bool) {
 		return false
 	}
 	stopped(t, c.nodes[has], "the leader does not have entry")
+	if err := c.nodes[has].Err(); !errors.Is(err, node.ErrPermanent) {
+		t.Errorf("a supervisor would restart the node after: %v", err)
+	}
 	c.nodes[has] = nil
 	return true
 }

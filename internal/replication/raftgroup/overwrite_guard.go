@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -44,8 +45,14 @@ type overwriteGuard struct {
 	asking atomic.Bool
 }
 
+// ErrLostWrites matches the error of a node that has committed writes which its leader lacks.
+var ErrLostWrites = errors.New("the leader has lost committed writes")
+
 // errOverwritten stops a node whose state reflects an entry that the leader does not have.
 type errOverwritten struct{ index uint64 }
+
+// Is reports whether target is ErrLostWrites.
+func (errOverwritten) Is(target error) bool { return target == ErrLostWrites }
 
 // Error says what to do.
 func (e errOverwritten) Error() string {
