@@ -320,7 +320,7 @@ func withArticle(role string) string {
 func unhealthy(status node.Status) string {
 	voters := 0
 	for _, m := range status.Members {
-		if m.Voter && !m.NeverVote {
+		if m.Voter {
 			voters++
 		}
 		switch {

@@ -160,6 +160,24 @@ func TestVoters_RemovedPredecessor_DoesNotCountAgainstItsSuccessor(t *testing.T)
 	})
 }
 
+// As after a recovery from the observer of a single voter.
+func TestVoters_SetVoters_WaitsForAnObserverThatStillVotes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		neverVotes := false
+		c := startScaled(t, 2, 2, node.InitOptions{}, func(config *node.Config) { config.NeverVote = neverVotes && config.Name == host(1) })
+		defer c.close()
+		neverVotes = true
+		c.stop(0)
+		c.stop(1)
+		c.start(1)
+		c.start(0)
+		c.ready()
+		c.setVoters(0, 1)
+		c.stop(1)
+		c.inc(0, "hits")
+	})
+}
+
 func TestVoters_DisksAreReplacedAsSoonAsEachNodeIsReady(t *testing.T) {
 	for _, voters := range []int{3, 4} {
 		inBubble(t, func(t *testing.T) {

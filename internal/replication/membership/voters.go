@@ -97,6 +97,10 @@ func (m *Manager) awaitedByVoters(ctx context.Context, count int) (wait string, 
 		}
 		return fmt.Sprintf("%d members still vote", voters), nil
 	}
+	if countVoters(states) > count {
+		// The operator may stop that member next. A leader first hands over, which takes ten election timeouts.
+		return "a member with --never-vote still votes, until all other voters can serve", nil
+	}
 	// Members that are missing, silent or unable to serve are promoted later, and nobody should wait for that.
 	isDue := func(s memberState) bool {
 		return s.isCandidate() && s.notReady == "" && (voters < count || !s.damaged && isOwedVote(s, states, count))
