@@ -156,6 +156,7 @@ func (w *World) Config(p *Machine, d *disk.Disk, h *memnet.Host) node.Config {
 		ElectionTimeout: w.Plan.ElectionTimeout, ReplaceAfter: w.Plan.ReplaceAfter,
 		SnapshotEntries: w.Plan.SnapshotEntries, TrailingEntries: max(1, w.Plan.TrailingEntries), CallTimeout: w.Plan.CallTimeout,
 		VerifyInterval: w.Plan.Verification.Interval, VerifyBytesPerSecond: w.Plan.Verification.BytesPerSecond,
+		AloneAfter: -1, // the plans expect a lone node to have its cluster at once
 	}
 	if w.Plan.SnapshotEntries == 0 {
 		config.TrailingEntries = 0 // both have their defaults
