@@ -73,7 +73,7 @@ func TestBackup_BeginsWithTheFirstWrite(t *testing.T) {
 	})
 }
 
-// The command line sends the header Quorate-Level-Max, which has no effect.
+// The command line of v0.7.0 sends the header Quorate-Level-Max, which has no effect.
 func TestBackup_IgnoresLevelOfTheCaller(t *testing.T) {
 	for _, value := range []string{"", "1", "7", "0", "two"} {
 		synctest.Test(t, func(t *testing.T) {

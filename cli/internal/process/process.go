@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/sys/dial"
+	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/web"
 )
@@ -64,9 +65,19 @@ func (p *Process) UntilHangup(ctx context.Context) (context.Context, context.Can
 func (p *Process) Typed() string {
 	build, ok := debug.ReadBuildInfo()
 	if ok && strings.Contains(os.Args[0], "go-build") {
-		return "go run " + build.Path
+		return goRun(build)
 	}
 	return screen.TypedProgram(screen.ProgramPath())
+}
+
+// goRun returns the command that runs a build again. With other tags, Go would compile much of it anew.
+func goRun(build *debug.BuildInfo) string {
+	for _, setting := range build.Settings {
+		if setting.Key == "-tags" {
+			return "go run -tags " + shellword.Or(setting.Value, "TAGS") + " " + build.Path
+		}
+	}
+	return "go run " + build.Path
 }
 
 // TypedAddrs returns --addr as it has to be typed again, with a space before it.
