@@ -14,7 +14,8 @@ import (
 
 func init() {
 	gotype.Hooks.Value = reflect.TypeFor[Value]()
-	gotype.Hooks.AppendExported, gotype.Hooks.AppendLossless = appendExported, appendLossless
+	gotype.Hooks.AppendExported = appendExported
+	gotype.Hooks.AppendLossless = appendLossless
 	layout.Hooks = layout.Funcs[Value]{
 		Of: pack, FromWire: fromWire, ContentOf: Value.content, Unpack: Value.unpacked, Walk: Value.walk, HasNames: Value.hasNames,
 		WithoutHidden: Value.withoutHidden, IntoKnown: Value.intoKnown, Sizer: func(t reflect.Type) func(reflect.Value) int { return planOf(t, false).size },
