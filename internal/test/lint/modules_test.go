@@ -16,6 +16,7 @@ var requirement = regexp.MustCompile(`(?m)^(?:\t|require )(\S+) (v\S+)`)
 // ownVersions is the dependencies of which a module needs another version than the root, because another dependency requires it.
 var ownVersions = map[string]string{
 	"examples/etcd/check": "github.com/prometheus/common", // for Kubernetes
+	"examples/routers":    "github.com/mattn/go-isatty",   // for the gzip of gin
 	"tools":               "go.yaml.in/yaml/v4",           // for actionlint; the module compiles nothing of Quorate
 }
 
