@@ -131,7 +131,7 @@ func jsonValues(text string) (all []any) {
 
 // transientFields appear or not, depending on timing. The list of package cli keeps them.
 var transientFields = []string{
-	"handovers", "leader_reason", "not_ready", "silent", "events", "complete", "contact", "at_risk", "attention", "jobs", "integrity",
+	"handovers", "leader_reason", "not_ready", "silent", "events", "complete", "contact", "at_risk", "attention", "jobs", "integrity", "stops",
 }
 
 // varyingFields have values that differ between two runs: positions in the log, and readings of the clock.
