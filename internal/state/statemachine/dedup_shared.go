@@ -69,8 +69,9 @@ func (r *runner) ownsShared(call *quorate.Call, record []byte, fp fingerprint) b
 	return !namesCaller && slices.Equal(r.users.Names(), []string{acl.Default})
 }
 
-// mayBeEncodedAnew reports whether the same request may have had other arguments on v0.6.0, which did not call every unmarshaler,
-// and had defaults without pointers.
+// mayBeEncodedAnew reports whether the same request may have had other arguments when its reply was cached.
+//
+// Stored(v0.6.0): that release did not call every unmarshaler.
 func (r *runner) mayBeEncodedAnew(call *quorate.Call) bool {
 	op, ok := bridge.Lookup(r.machine.service, call)
 	if !ok {
@@ -81,7 +82,9 @@ func (r *runner) mayBeEncodedAnew(call *quorate.Call) bool {
 }
 
 // mayContainCaller reports whether an id has the form of httpapi.CallID, a hash that covers its caller. The reply under such an
-// id belongs to no other user. Its fingerprint still differs if a declared route has replaced a handler of v0.6.0.
+// id belongs to no other user.
+//
+// Stored(v0.6.0): its fingerprint still differs if a declared route has replaced a handler of that release.
 func mayContainCaller(id quorate.CallID) bool {
 	return len(id) == 2*sha256.Size && strings.Trim(string(id), "0123456789abcdef") == ""
 }
