@@ -56,10 +56,10 @@ func TestStatusAndTop_ListJobs(t *testing.T) {
 
 func TestTopScreen_KeepsTheUrgentLines(t *testing.T) {
 	for size, wanted := range map[screen.Size][]string{
-		{}:       {"upgrade finish --addr a:1`", "level    1", "election my job"},
-		{80, 24}: {"upgrade is unfinished", "5.0 MB", "7.0 GB", "2 blocked calls", " lease.break --name my+20job --escaped --token 42 --addr a:1\n"},
-		{40, 99}: {"job trigger reaper has been failing since 1970-01-01T00:01:00Z\n"},
-		{40, 6}:  {"2 of 3 voters", "n3 does not answer", "1 contended", "more lines"},
+		{}:                      {"upgrade finish --addr a:1`", "level    1", "election my job"},
+		{Columns: 80, Rows: 24}: {"upgrade is unfinished", "5.0 MB", "7.0 GB", "2 blocked calls", " lease.break --name my+20job --escaped --token 42 --addr a:1\n"},
+		{Columns: 40, Rows: 99}: {"job trigger reaper has been failing since 1970-01-01T00:01:00Z\n"},
+		{Columns: 40, Rows: 6}:  {"2 of 3 voters", "n3 does not answer", "1 contended", "more lines"},
 	} {
 		text := troubledScreen("my job").text(size)
 		for _, want := range wanted {
@@ -77,7 +77,7 @@ func TestTopScreen_ManyObservers_HideNothingElse(t *testing.T) {
 	}
 	top := troubledScreen("x")
 	top.view = new(monitor.Monitor).Observe(time.Now(), status)
-	text := top.text(screen.Size{80, 24})
+	text := top.text(screen.Size{Columns: 80, Rows: 24})
 	for _, want := range []string{"n1     leader", "app0   observer", "backups", "p99"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the screen lacks %q:\n%s", want, text)
@@ -100,7 +100,7 @@ func TestTopScreen_FitsAnyTerminal(t *testing.T) {
 	for range 10 {
 		top := troubledScreen(awkwardText(random) + "\nFAKE")
 		for range 30 {
-			size := screen.Size{2 + random.IntN(120), 1 + random.IntN(50)}
+			size := screen.Size{Columns: 2 + random.IntN(120), Rows: 1 + random.IntN(50)}
 			text, row, column := top.text(size), 1, 0
 			for _, char := range text {
 				width := 1 + strings.Count(string(char), "界")
