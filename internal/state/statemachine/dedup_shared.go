@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // Below level.UserReplies, all users share one space of ids: a reply is in the Replies space under its id alone, and no session
@@ -71,14 +72,14 @@ func (r *runner) ownsShared(call *quorate.Call, record []byte, fp fingerprint) b
 
 // mayBeEncodedAnew reports whether the same request may have had other arguments when its reply was cached.
 //
-// Stored(v0.6.0): that release did not call every unmarshaler.
+// Stored(v0.6.0): that release did not call every unmarshaler, and had defaults without pointers.
 func (r *runner) mayBeEncodedAnew(call *quorate.Call) bool {
 	op, ok := bridge.Lookup(r.machine.service, call)
 	if !ok {
 		return false // the call cannot run
 	}
 	info := bridge.Operation(op).Info()
-	return info.UserCode&core.InArguments != 0
+	return info.UserCode&core.InArguments != 0 || args.MayDifferInV060(info.Signature.Codec, bridge.Raw(call).Args)
 }
 
 // mayContainCaller reports whether an id has the form of httpapi.CallID, a hash that covers its caller. The reply under such an
