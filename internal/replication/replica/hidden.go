@@ -6,6 +6,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/packed"
 )
 
@@ -32,11 +33,15 @@ func markWhole(service *quorate.Service, calls []quorate.Call) []quorate.Call {
 }
 
 // dropUnneededHidden removes the hidden fields from the results of forwarded calls whose clients do not need them. A follower of
-// v0.7.0 would pass them to its client if its release of the service does not know them. It does remove them from errors.
+// v0.7.0 would pass them to its client if its release of the service does not know them. It does remove them from errors, but not from
+// the errors inside the result of a transaction, of which no type tells.
 func dropUnneededHidden(service *quorate.Service, calls []quorate.Call, replies []quorate.Reply) []quorate.Reply {
 	for i := range replies {
 		raw := bridge.Raw(&calls[i])
-		if !raw.Whole && raw.Address != "" && bridge.Service(service).Hides(core.ReturnsHidden, calls[i].Name, bridge.Call(&calls[i])) {
+		if raw.Whole || raw.Address == "" {
+			continue
+		}
+		if calls[i].Name == args.TxnName || bridge.Service(service).Hides(core.ReturnsHidden, calls[i].Name, bridge.Call(&calls[i])) {
 			replies[i].Value, _ = packed.WithoutHidden(replies[i].Value)
 		}
 	}
