@@ -23,9 +23,9 @@ var (
 
 const noMemory = "per-client memory limit exceeded: read pending replies, or request less at a time"
 
-// deliveredBytesMax is the size up to which a reply fits an idle node with any memory budget. No larger result passes through
+// DeliveredBytesMax is the size up to which a reply fits an idle node with any memory budget. No larger result passes through
 // a follower.
-const deliveredBytesMax = 24 << 20
+const DeliveredBytesMax = 24 << 20
 
 // Hold takes the memory of a reply from that of its call. It returns false if there is too
 // little.
@@ -36,7 +36,7 @@ func Hold(call *quorate.Call, reply *quorate.Reply) bool {
 	}
 	unpack(call, reply) // the tree is what this caller will hold
 	f := footprintOf(reply)
-	if total := f.total(); total <= deliveredBytesMax && !memory.CouldHold(int64(total)) {
+	if total := f.total(); total <= DeliveredBytesMax && !memory.CouldHold(int64(total)) {
 		return memory.Grow(Charge(memory, total, 1)) // its texts alone may be more than a caller can ever hold
 	}
 	for _, text := range f.texts {
@@ -50,10 +50,10 @@ func Hold(call *quorate.Call, reply *quorate.Reply) bool {
 // Charge returns how much of its caller's memory a reply takes, of which the node keeps some copies.
 //
 // Even one row may need more than a small node has for a caller, and no page could ever get past that row. So a reply of up to
-// deliveredBytesMax takes at most half of the pool. A caller gets three quarters of what is free, so the pool admits one
+// DeliveredBytesMax takes at most half of the pool. A caller gets three quarters of what is free, so the pool admits one
 // such reply at a time.
 func Charge(memory *share.Account, size, copies int) int {
-	if memory == nil || size > deliveredBytesMax {
+	if memory == nil || size > DeliveredBytesMax {
 		return copies * size
 	}
 	return min(copies*size, memory.HalfPool())
@@ -61,7 +61,7 @@ func Charge(memory *share.Account, size, copies int) int {
 
 // Refusal returns the error of a query whose reply Hold has refused. It invites a retry only if the reply could ever fit.
 func Refusal(call *quorate.Call, reply *quorate.Reply) error {
-	if size := footprintOf(reply).total(); size > deliveredBytesMax && !bridge.Raw(call).Memory.CouldHold(int64(size)) {
+	if size := footprintOf(reply).total(); size > DeliveredBytesMax && !bridge.Raw(call).Memory.CouldHold(int64(size)) {
 		return overMemory(strconv.Itoa(size))
 	}
 	return ErrNoMemory
@@ -83,7 +83,7 @@ func ResultMax(call *quorate.Call, writes bool) (bytesMax int) {
 // memoryMax returns the largest result that the memory of a call could hold, or 0 if it has no limit.
 func memoryMax(call *quorate.Call) int {
 	if memory := bridge.Raw(call).Memory; memory != nil {
-		return max(deliveredBytesMax, memory.BytesMax())
+		return max(DeliveredBytesMax, memory.BytesMax())
 	}
 	return 0
 }

@@ -20,7 +20,9 @@ type reservation struct {
 
 // cover reserves the memory for a page of a size, and reports whether the caller has it.
 func (r *reservation) cover(size int) bool {
-	size = min(size, resolvedBytesMax) // a larger page is never built, and must not look like a lack of memory
+	// Up to that size, a page fits an idle node. A larger one is charged when it is complete, or gives way to a listing. It must not
+	// look like a lack of memory before that, or each retry would fail in the same way.
+	size = min(size, callreply.DeliveredBytesMax-reservationStep)
 	if r.account == nil || size <= r.covered {
 		return true
 	}
