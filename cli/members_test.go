@@ -44,7 +44,7 @@ n3    3   10.0.0.3:7302  voter    -    1m30s ago  -
 n4    4   10.0.0.4:7302  standby  0    now        -
 
 warning  connection refused
-  next   Start it, or check the network. The standby n4 replaces it after --replace-after. If it is permanently lost, you need not wait: run COMMAND.
+  next   Start it, or check the network. The standby n4 replaces it after --replace-after. If it is permanently lost, and no new node gets its name, you need not wait: run COMMAND.
   see    docs/operate/troubleshooting.md#a-missing-member
 `
 	node := mustServe(t, &fake{reply: done}, withStatus(members(leader, voter, lost, standby)))

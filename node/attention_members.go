@@ -133,7 +133,7 @@ func (s *Status) adviseReplacement(lost *Member) string {
 			standbys = append(standbys, m.Name)
 		}
 	}
-	const orNow = " replaces it after --replace-after. If it is permanently lost, you need not wait: "
+	const orNow = " replaces it after --replace-after. If it is permanently lost, and no new node gets its name, you need not wait: "
 	switch len(standbys) {
 	case 0:
 		return "If it is permanently lost, add a new node and " + remove
