@@ -144,8 +144,9 @@ func (s *Status) adviseReplacement(lost *Member) string {
 }
 
 func notReady(s *Status, m *Member) []Concern {
-	// A node without a cluster does not return by itself. The summary has its reason, and noMajority the next step.
-	if voters, _ := s.countVoters(); m.NotReady == "" || voters == 0 {
+	// A node without a cluster does not return by itself. The summary has its reason, and noMajority the next step, unless the node
+	// is an observer.
+	if voters, _ := s.countVoters(); m.NotReady == "" || voters == 0 && !s.NeverVote {
 		return nil
 	}
 	return []Concern{{Cause: m.Name + " cannot serve: " + m.NotReady, Next: "It returns by itself when the cause ends. If the cause lasts, read its log."}}
