@@ -162,12 +162,14 @@ func TestCI_Test_RunsEachTestOnce(t *testing.T) {
 	const small = "=== RUN   TestWhole\n    a_test.go:1: a line of its log\n--- PASS: TestWhole (0s)\n--- SKIP: TestSkipped (0s)\n" +
 		"--- PASS: TestPartly (0s)\n    --- SKIP: TestPartly/nginx (0s)\nPASS\nok  \t" + module + "/node\t1s\n" +
 		"--- PASS: TestSkipped (0s)\nPASS\nok  \t" + module + "/kv\t1s\n"
+	const failing = "=== RUN   TestSound\n    b_test.go:1: a line of its log\n--- PASS: TestSound (0s)\n" +
+		"=== RUN   TestOther/part\n    b_test.go:2: the cause\n--- FAIL: TestOther (0s)\nFAIL\t" + module + "/cli\t1s\n"
 	for _, c := range []struct {
 		name, output, want string
 		exit               int
 	}{
 		{"the tests pass", small, "ok  \t" + module + "/kv\t1s\ntested -tags=long " + module + "/node -run ^(TestSkipped|TestPartly|TestTagged)$\n   ", 0},
-		{"a test fails", small + "    b_test.go:1: the cause\n--- FAIL: TestOther (0s)\nFAIL\t" + module + "/cli\t1s\n", "the cause\n--- FAIL: TestOther", 1},
+		{"a test fails", small + failing, "the cause\n--- FAIL: TestOther", 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMachine(t)
@@ -187,7 +189,7 @@ func TestCI_Test_RunsEachTestOnce(t *testing.T) {
 			lines, passed := m.run(t, "true", "test")
 			out := strings.Join(lines, "\n")
 			if passed != (c.exit == 0) || !strings.Contains(out, c.want) || strings.Contains(out, "a line of its log") {
-				t.Errorf("passed: %t; want %q, and no log of a package that has passed:\n%s", passed, c.want, out)
+				t.Errorf("passed: %t; want %q, and no log of a test that has passed:\n%s", passed, c.want, out)
 			}
 		})
 	}
