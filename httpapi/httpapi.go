@@ -140,6 +140,7 @@ type Config struct {
 	// Log receives internal errors. Default: slog.Default().
 	Log *slog.Logger
 
+	//lint:ignore U1000 package server reaches it through inner.Of
 	verbsPart
 }
 

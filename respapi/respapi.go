@@ -118,6 +118,7 @@ type Config struct {
 	// Log receives internal errors, and reports of misbehaving clients at debug level. Default: slog.Default().
 	Log *slog.Logger
 
+	//lint:ignore U1000 package server reaches it through inner.Of
 	verbsPart
 }
 

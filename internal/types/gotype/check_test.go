@@ -104,6 +104,7 @@ func TestJSON_NewerMethods_AreCalledAsByEncodingJSON(t *testing.T) {
 		}
 	}
 	for how, read := range readers {
+		//lint:ignore SA1026 encoding/json accepts a key with AppendText
 		if got, err := read(reflect.TypeFor[body](), must(json.Marshal(want))); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("as %s: got %+v (%v)", how, got, err)
 		}
