@@ -58,6 +58,7 @@ func startAlone(t *testing.T) (r *Replica, stop func()) {
 		Missing: func() string { return "" }, Name: func(id transport.NodeID) string { return string(id) }, Successors: func(transport.NodeID) []transport.NodeID { return nil },
 		Unheard: func() string { return "" }, NotReady: func(context.Context) map[transport.NodeID]string { return nil },
 		NeverVotes: func(transport.NodeID) bool { return false }, HasProfile: func(transport.NodeID) bool { return true },
+		Position: func(transport.NodeID) (int, bool) { return 1, true }, IsRecoveryOf: func(string) bool { return false },
 	})
 	if err != nil {
 		t.Fatal(err)
