@@ -18,7 +18,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/lease"
 )
 
@@ -96,7 +96,7 @@ func describeEntry(service *quorate.Service, e backup.Entry) string {
 			action = change.Action
 			fmt.Fprintf(&text, "  %s", action)
 		}
-		key := core.KeyText(bridge.Service(service), change.Table, change.Key)
+		key := rowtool.KeyText(bridge.Service(service), change.Table, change.Key)
 		fmt.Fprintf(&text, " %s %s", printableJSON(change.Table), printableJSON(key))
 	}
 	return text.String()

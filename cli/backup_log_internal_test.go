@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/lease"
@@ -22,7 +23,7 @@ func TestDescribeEntry_KeysAsRowsTakesThem(t *testing.T) {
 	service := quorate.Define("shop", kv.Service, quorate.NewTable[int64, string]("orders"))
 	for _, c := range [][2]string{{"orders", "-42"}, {"kv", `"a b"`}, {"kv.3", `"\u202e\u009b"`}, {"kv", `"12"`}} {
 		table, key := c[0], c[1]
-		row, err := core.DecodeLine(bridge.Service(service), []byte(`{"table":"`+table+`","key":`+key+`}`), 0)
+		row, err := rowtool.DecodeLine(bridge.Service(service), []byte(`{"table":"`+table+`","key":`+key+`}`), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,8 +59,8 @@ func TestDescribeEntry_AnyKey(t *testing.T) {
 		s := bridge.Service(service)
 		for _, stateKey := range [][]byte{append([]byte(table+"\x00"), key...), key} {
 			for _, text := range []string{
-				core.NameRow(s, core.Row{Table: table, Key: stateKey}), core.DescribeKey(s, stateKey),
-				core.ShowKey(s, table, stateKey), core.ShowStored(s, table, stateKey, key),
+				rowtool.NameRow(s, core.Row{Table: table, Key: stateKey}), core.DescribeKey(s, stateKey),
+				rowtool.ShowKey(s, table, stateKey), rowtool.ShowStored(s, table, stateKey, key),
 			} {
 				if text == "" {
 					t.Errorf("the key %q has no text", stateKey)

@@ -26,6 +26,7 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/memnet"
@@ -182,7 +183,7 @@ func TestOwnTypes_ExportAndImport(t *testing.T) {
 		state := inmem.New(leaseService).Data
 		tx := bridge.NewTx(leaseService, state, core.ApplyContext{})
 		var got string
-		err := errors.Join(core.ImportRow(bridge.Handle(&tx.View), []byte(line)), core.ExportRows(bridge.Handle(&tx.View), func(line []byte) error {
+		err := errors.Join(rowtool.ImportRow(bridge.Handle(&tx.View), []byte(line)), rowtool.ExportRows(bridge.Handle(&tx.View), func(line []byte) error {
 			got += string(line)
 			return nil
 		}))

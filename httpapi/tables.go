@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/stats"
 )
 
@@ -40,16 +41,16 @@ type rowPage struct {
 // tables serves GET /v1/tables.
 func (s *Server) tables(w http.ResponseWriter, r *http.Request) {
 	service := bridge.Service(s.config.Service)
-	details := core.DescribeTables(service)
+	details := rowtool.DescribeTables(service)
 	if s.users.CheckAdmin(r.Context()) != nil { // like the rows, their fields may be more than the service shows its callers
 		for name := range details {
-			details[name] = core.TableDetails{}
+			details[name] = rowtool.TableDetails{}
 		}
 	}
 	sendJSON(w, struct {
-		Tables  []string                     `json:"tables"`
-		BuiltIn []string                     `json:"built_in,omitempty"`
-		Details map[string]core.TableDetails `json:"details"`
+		Tables  []string                        `json:"tables"`
+		BuiltIn []string                        `json:"built_in,omitempty"`
+		Details map[string]rowtool.TableDetails `json:"details"`
 	}{core.RowTables(service), core.BuiltInTables(service), details})
 }
 
@@ -66,12 +67,12 @@ func (s *Server) rows(w http.ResponseWriter, r *http.Request) {
 }
 
 // pageQuery returns the rows that the parameters of a page select, and how many of them it may have.
-func pageQuery(r *http.Request) (listing core.Listing, limit int, err error) {
+func pageQuery(r *http.Request) (listing rowtool.Listing, limit int, err error) {
 	given, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return listing, 0, quorate.Errorf(quorate.CodeInvalid, "the query parameters are malformed")
 	}
-	listing, limit = core.Listing{Table: r.PathValue("name")}, pageRowsMax
+	listing, limit = rowtool.Listing{Table: r.PathValue("name")}, pageRowsMax
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		texts, valid := given[name], len(given[name]) == 1
 		switch name {
@@ -122,7 +123,7 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 			return err
 		}
 		size, fits := 0, true
-		err := core.ListRows(bridge.Handle(view), listing, func(position, line []byte) bool {
+		err := rowtool.ListRows(bridge.Handle(view), listing, func(position, line []byte) bool {
 			if len(page.Rows) == limit || size > pageBytesMax {
 				page.Next = base64.RawURLEncoding.EncodeToString(listing.CursorAt(position))
 				return false

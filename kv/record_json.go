@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/core/rowjson"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/redis/collection"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
@@ -27,13 +27,13 @@ import (
 //
 // A large collection has no such form: its record refers to the rows of another table.
 
-var _ rowjson.TextRow = (*record)(nil)
+var _ core.TextRow = (*record)(nil)
 
 // valueField is the field of a string or an integer. Those of collections are their types.
 const valueField = "value"
 
-// FormatRow implements rowjson.TextRow.
-func (r *record) FormatRow() rowjson.RowText {
+// FormatRow implements core.TextRow.
+func (r *record) FormatRow() core.RowText {
 	if r.value().Kind() == values.KindNone || collection.TypeOf(r.value()) != "" {
 		return nil
 	}
@@ -55,8 +55,8 @@ func (r *record) FormatRow() rowjson.RowText {
 	return append(text, '}')
 }
 
-// ParseRow implements rowjson.TextRow.
-func (r *record) ParseRow(text rowjson.RowText) error {
+// ParseRow implements core.TextRow.
+func (r *record) ParseRow(text core.RowText) error {
 	fields, err := jsonwire.Object(text)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (r *record) ParseRow(text rowjson.RowText) error {
 	return nil
 }
 
-// CheckRow implements rowjson.TextRow.
+// CheckRow implements core.TextRow.
 func (r *record) CheckRow(key []byte, sizeLimit int) error {
 	switch {
 	case r[0].Kind() == values.KindNone && r.value().Kind() == values.KindNone:

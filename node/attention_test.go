@@ -22,8 +22,8 @@ import (
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/ops/monitor"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/test/memdisk"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -351,7 +351,7 @@ var conditions = map[string]func(*watched){
 	"invalid_rows": func(w *watched) {
 		w.startWith(nil)
 		w.update(func(tx *quorate.Tx) {
-			_ = core.ImportRow(bridge.Handle(&tx.View), []byte(`{"table":"kv.3","key":"","row":{"value":1}}`)) // or it is not shown
+			_ = rowtool.ImportRow(bridge.Handle(&tx.View), []byte(`{"table":"kv.3","key":"","row":{"value":1}}`)) // or it is not shown
 		})
 		w.makeLeader(2)
 		w.shows("", "table kv.3")

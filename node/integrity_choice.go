@@ -10,9 +10,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/integrity"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/storage"
 )
 
@@ -75,7 +75,7 @@ func (n *Node) copiesOf(ctx context.Context, disputes []integrity.Difference) (a
 			for id, value := range stored {
 				c := RowCopy{Table: d.Table, Key: shown[0], Member: n.peers.Profile(id).Title()}
 				if value != nil {
-					c.Line = core.ShowStored(bridge.Service(n.Service()), d.Table, key[1:], value)
+					c.Line = rowtool.ShowStored(bridge.Service(n.Service()), d.Table, key[1:], value)
 				}
 				copies = append(copies, c)
 			}
@@ -126,7 +126,7 @@ func (n *Node) showKeys(table string, keys [][]byte) (shown []string) {
 		if len(key) == 0 || strings.HasPrefix(table, "(") || storage.TableName(key) != table {
 			continue
 		}
-		shown = append(shown, excerpt(core.ShowKey(bridge.Service(n.Service()), table, key[1:]), 0, shownKeyBytesMax))
+		shown = append(shown, excerpt(rowtool.ShowKey(bridge.Service(n.Service()), table, key[1:]), 0, shownKeyBytesMax))
 	}
 	return shown
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/inmem"
 )
 
@@ -206,7 +207,7 @@ func TestCheckSchema_KeepsTheJSONOfCallers(t *testing.T) {
 func TestRenamedField_ExportedRows_AdviceWorks(t *testing.T) {
 	restore := func(service *quorate.Service, member string) error {
 		line := fmt.Appendf(nil, `{"table":"a","key":"k","row":{"v":[{%q:"visa"}]}}`, member)
-		return core.ImportRow(bridge.Handle(&bridge.NewTx(service, inmem.New(service).Data, core.ApplyContext{}).View), line)
+		return rowtool.ImportRow(bridge.Handle(&bridge.NewTx(service, inmem.New(service).Data, core.ApplyContext{}).View), line)
 	}
 	err := restore(asRow[box[[]after]](), "queue")
 	for _, want := range []string{`"row.v[0].queue"`, "tag it `json:\"queue\"`, or rename it in the file"} {

@@ -8,8 +8,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
+	"github.com/quorate/quorate/internal/rowtool/patch"
 	"github.com/quorate/quorate/internal/text/shellword"
-	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
@@ -49,7 +50,7 @@ func (c Condition) validate(mayBeAbsent bool) error {
 func trimmed(raw json.RawMessage) json.RawMessage { return bytes.Trim(raw, jsonwire.Space) }
 
 func namesNothing(raw json.RawMessage) bool {
-	return len(trimmed(raw)) == 0 || json.Valid(raw) && args.EqualJSON(raw, []byte("{}"))
+	return len(trimmed(raw)) == 0 || json.Valid(raw) && patch.EqualJSON(raw, []byte("{}"))
 }
 
 // check returns an error unless a condition holds for the row that was found at a key.
@@ -70,7 +71,7 @@ func (e *Editor) check(c Condition, at, found core.Row) error {
 	if c.If == nil {
 		return nil
 	}
-	other, err := core.CompareRow(bridge.Service(e.db.Service()), found, trimmed(c.If))
+	other, err := rowtool.CompareRow(bridge.Service(e.db.Service()), found, trimmed(c.If))
 	if err != nil {
 		return invalid(e.name(at), err)
 	}
@@ -82,13 +83,13 @@ func (e *Editor) check(c Condition, at, found core.Row) error {
 
 func (e *Editor) checkLine(line json.RawMessage, at, found core.Row) error {
 	service := bridge.Service(e.db.Service())
-	seen, err := core.DecodeShown(service, line)
+	seen, err := rowtool.DecodeShown(service, line)
 	switch {
 	case err != nil:
 		return invalid("the condition is not a line of rows get", err)
 	case seen.Stored == nil, !bytes.Equal(seen.Key, at.Key) && !bytes.Equal(seen.Key, found.Key):
 		return quorate.Errorf(quorate.CodeInvalid, "the condition is not a line of %s", e.name(at))
-	case seen.Table != found.Table, !core.SameContent(service, seen, found):
+	case seen.Table != found.Table, !rowtool.SameContent(service, seen, found):
 		return quorate.Errorf(quorate.CodeConflict, "%s has changed since that line was read", e.name(at))
 	case seen.Expiry.Sub(found.Expiry).Abs() > expiryTolerance:
 		return quorate.Errorf(quorate.CodeConflict, "the expiry of %s has changed since that line was read", e.name(at))

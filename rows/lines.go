@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
@@ -50,7 +51,7 @@ func eachLine(from io.Reader, visit func(table string, line []byte) error) error
 
 // decodeLine decodes an exported line, in which no version means the first.
 func decodeLine(service *quorate.Service, line []byte) (core.Row, error) {
-	row, err := core.DecodeLine(bridge.Service(service), line, 1)
+	row, err := rowtool.DecodeLine(bridge.Service(service), line, 1)
 	if err == nil && row.Stored == nil {
 		err = errors.New("the row is missing")
 	}
@@ -113,7 +114,7 @@ func openRecord(service *quorate.Service, row core.Row, parts map[string][]byte)
 	}
 	record, err := restorers[0].Open(row, parts)
 	if err != nil {
-		return nil, invalid(core.NameRow(bridge.Service(service), row), err)
+		return nil, invalid(rowtool.NameRow(bridge.Service(service), row), err)
 	}
 	return record, nil
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/core/rowjson"
+	"github.com/quorate/quorate/internal/rowtool"
+	"github.com/quorate/quorate/internal/rowtool/rowjson"
 )
 
 // Query selects the lines of List.
@@ -125,16 +126,16 @@ func (l *list) readView(view *quorate.View) error {
 		return err
 	}
 	inner.Of(e.users).LogAction(l.ctx, fmt.Sprintf("list table %.64q", query.Table))
-	listing := core.Listing{
+	listing := rowtool.Listing{
 		Table: query.Table, Index: query.Index, Totals: query.Totals, Backward: query.Backward,
 		Equal: rowjson.Leading{JSON: query.Key}, From: rowjson.Leading{JSON: query.From}, To: rowjson.Leading{JSON: query.To},
-		Show: func(row core.Row) (line []byte, err error) {
-			line, _, err = e.show(view, row)
-			return line, err
+		Show: func(row core.Row) []byte {
+			line, _ := e.show(row)
+			return line
 		},
 	}
 	var unsent error
-	err := core.ListRows(bridge.Handle(view), listing, func(_, line []byte) bool {
+	err := rowtool.ListRows(bridge.Handle(view), listing, func(_, line []byte) bool {
 		l.piece = append(append(l.piece, line...), '\n')
 		if l.lines++; l.lines == int64(query.Limit) {
 			return false

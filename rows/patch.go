@@ -10,8 +10,9 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/core/rowjson"
-	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/rowtool"
+	"github.com/quorate/quorate/internal/rowtool/patch"
+	"github.com/quorate/quorate/internal/rowtool/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -73,9 +74,7 @@ func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (res
 	if found.Stored == nil {
 		return result, e.notFound(at)
 	}
-	if result.Previous, _, err = e.show(&tx.View, found); err != nil {
-		return result, err
-	}
+	result.Previous, _ = e.show(found)
 	patched, difference, err := e.applyPatch(found, change)
 	if err != nil {
 		return result, invalid(e.name(at), err)
@@ -87,10 +86,8 @@ func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (res
 	if err := e.store(tx, row); err != nil {
 		return result, err
 	}
-	if result.Current, _, err = e.show(&tx.View, core.FindRow(view, row)); err != nil {
-		return result, err
-	}
-	sameContent := core.SameContent(bridge.Service(e.db.Service()), found, patched)
+	result.Current, _ = e.show(core.FindRow(view, row))
+	sameContent := rowtool.SameContent(bridge.Service(e.db.Service()), found, patched)
 	result.Unchanged = sameContent && found.Expiry.Equal(patched.Expiry)
 	// After a conversion the row has another type, in which the previous values mean nothing.
 	converted := !bytes.Equal(row.Key, patched.Key) || !bytes.Equal(row.Stored, patched.Stored)
@@ -101,15 +98,15 @@ func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (res
 }
 
 // applyPatch returns a row with its changed content and expiry, in the version in which it was found.
-func (e *Editor) applyPatch(row core.Row, change Change) (_ core.Row, difference args.Difference, err error) {
+func (e *Editor) applyPatch(row core.Row, change Change) (_ core.Row, difference patch.Difference, err error) {
 	if version, _ := codec.SplitVersion(row.Stored); change.Version != 0 && change.Version != version {
 		return row, difference, fmt.Errorf("the row has version %d, not %d", version, change.Version)
 	}
-	var patch json.RawMessage
+	var changes json.RawMessage
 	if !namesNothing(change.Row) {
-		patch = trimmed(change.Row)
+		changes = trimmed(change.Row)
 	}
-	if row, difference, err = core.PatchRow(bridge.Service(e.db.Service()), row, patch); err != nil {
+	if row, difference, err = rowtool.PatchRow(bridge.Service(e.db.Service()), row, changes); err != nil {
 		return row, difference, err
 	}
 	switch change.Expires {
@@ -126,7 +123,7 @@ func (e *Editor) applyPatch(row core.Row, change Change) (_ core.Row, difference
 }
 
 // undoOf returns the Undo from patched to found. current is the line of the patched row.
-func undoOf(key Key, found, patched core.Row, difference args.Difference, current json.RawMessage) *Undo {
+func undoOf(key Key, found, patched core.Row, difference patch.Difference, current json.RawMessage) *Undo {
 	sameExpiry := found.Expiry.Equal(patched.Expiry)
 	undo := &Undo{key, Change{Row: difference.Before, Condition: Condition{If: difference.After}}}
 	if version, _ := codec.SplitVersion(found.Stored); version > 1 {

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 )
 
 // RestoreBytesMax bounds the lines of one Restore, which holds their rows in memory.
@@ -121,7 +122,7 @@ func readItems(service *quorate.Service, lines io.Reader) (items []item, skipped
 		}
 		switch group, _ := partOf(service, row); {
 		case seen[string(row.Key)]:
-			return fmt.Errorf("%s is given twice", core.NameRow(bridge.Service(service), row))
+			return fmt.Errorf("%s is given twice", rowtool.NameRow(bridge.Service(service), row))
 		case group != 0:
 			parts[string(row.Key)] = row.Stored
 		case isManaged(service, row):

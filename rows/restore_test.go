@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
@@ -27,7 +27,7 @@ func (f fixture) restore(lines string, overwrite bool) string {
 func (f fixture) export() string {
 	var lines strings.Builder
 	f.must(f.cluster.View(f.Context(), func(view *quorate.View) error {
-		return core.ExportRows(bridge.Handle(view), func(line []byte) error { return errorOf(lines.Write(line)) })
+		return rowtool.ExportRows(bridge.Handle(view), func(line []byte) error { return errorOf(lines.Write(line)) })
 	}))
 	return lines.String()
 }

@@ -12,7 +12,6 @@
 package rows
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -28,6 +27,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
@@ -85,13 +85,13 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 	if err != nil {
 		return nil, err
 	}
-	err = e.db.View(ctx, func(view *quorate.View) (err error) {
+	err = e.db.View(ctx, func(view *quorate.View) error {
 		found := core.FindRow(bridge.Handle(view), at)
 		if found.Stored == nil {
 			return e.notFound(at)
 		}
-		line, _, err = e.show(view, found)
-		return err
+		line, _ = e.show(found)
+		return nil
 	})
 	if err == nil {
 		inner.Of(e.users).LogAction(ctx, "get "+e.name(at))
@@ -99,13 +99,13 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 	return line, err
 }
 
-// show is core.ShowRow, and also counts a collection whose elements are in other rows as partial.
-func (e *Editor) show(view *quorate.View, found core.Row) (line []byte, partial bool, err error) {
-	line, partial, err = core.ShowRow(bridge.Handle(view), found)
-	if _, parts := openRecord(e.db.Service(), found, nil); err == nil && errors.Is(parts, extension.ErrNoParts) {
-		return append(line[:len(line)-1], `,"note":"this line lacks the elements of the collection, so it cannot be restored"}`...), true, nil
+// show is rowtool.ShowRow, and also counts a collection whose elements are in other rows as partial.
+func (e *Editor) show(found core.Row) (line []byte, partial bool) {
+	line, partial = rowtool.ShowRow(bridge.Service(e.db.Service()), found)
+	if _, parts := openRecord(e.db.Service(), found, nil); errors.Is(parts, extension.ErrNoParts) {
+		return append(line[:len(line)-1], `,"note":"this line lacks the elements of the collection, so it cannot be restored"}`...), true
 	}
-	return line, partial, err
+	return line, partial
 }
 
 // Put creates or replaces a row, and refuses one that omits a field: Patch changes a part of a row. It returns what Get
@@ -132,9 +132,7 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 				return nil, e.check(change.Condition, at, found)
 			}
 			var partial bool
-			if line, partial, err = e.show(&tx.View, found); err != nil {
-				return nil, err
-			}
+			line, partial = e.show(found)
 			if partial && !change.Overwrite {
 				return nil, quorate.Errorf(quorate.CodeInvalid, "%s has content that JSON does not show: keep it with rows patch, or use the option overwrite to discard it", e.name(at))
 			}
@@ -180,7 +178,7 @@ func (e *Editor) decodeChange(view *quorate.View, at core.Row, key Key, change C
 	}
 	// An omitted field is no reason to try the newest version. It may be optional there, and its value would be lost.
 	if !change.Overwrite {
-		if err := core.CheckComplete(bridge.Service(e.db.Service()), row, trimmed(change.Row), found); err != nil {
+		if err := rowtool.CheckComplete(bridge.Service(e.db.Service()), row, trimmed(change.Row), found); err != nil {
 			return row, quorate.Errorf(quorate.CodeInvalid, "%s: %w: give all fields, change some with rows patch, or use the option overwrite", e.name(at), err)
 		}
 	}
@@ -221,8 +219,8 @@ func (e *Editor) DeleteIf(ctx context.Context, id quorate.CallID, key Key, condi
 		if found.Stored == nil {
 			return nil, e.notFound(at)
 		}
-		line, _, err := e.show(&tx.View, found)
-		return line, cmp.Or(err, core.StoreRow(bridge.Handle(&tx.View), at))
+		line, _ := e.show(found)
+		return line, core.StoreRow(bridge.Handle(&tx.View), at)
 	})
 }
 
@@ -284,7 +282,7 @@ func (e *Editor) locate(ctx context.Context, key Key) (core.Row, error) {
 	return decode(e.db.Service(), key, Change{}, 0)
 }
 
-// decode is core.DecodeTyped for a key and a change, which may be zero.
+// decode is rowtool.DecodeTyped for a key and a change, which may be zero.
 func decode(service *quorate.Service, key Key, change Change, version int) (core.Row, error) {
 	change.Overwrite, change.Condition = false, Condition{} // the other fields are the same in a line
 	if change.Expires == never {
@@ -298,7 +296,7 @@ func decode(service *quorate.Service, key Key, change Change, version int) (core
 	if err != nil {
 		return core.Row{}, invalid("the key or row is not JSON", errors.Unwrap(err))
 	}
-	row, err := core.DecodeTyped(bridge.Service(service), line, version)
+	row, err := rowtool.DecodeTyped(bridge.Service(service), line, version)
 	if _, coded := err.(*quorate.Error); err != nil && !coded {
 		return row, invalid(fmt.Sprintf("table %.64q", key.Table), err)
 	}
@@ -311,7 +309,7 @@ func invalid(where string, err error) error {
 
 // name names a row in an error or in the audit trail.
 func (e *Editor) name(row core.Row) string {
-	name := core.NameRow(bridge.Service(e.db.Service()), row)
+	name := rowtool.NameRow(bridge.Service(e.db.Service()), row)
 	if short := fmt.Sprintf("%.256s", name); short != name {
 		return fmt.Sprintf("%s… of table %q", short, row.Table)
 	}

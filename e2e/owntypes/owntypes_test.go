@@ -24,8 +24,11 @@ import (
 	"github.com/quorate/quorate/httpapi"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/inmem"
+	"github.com/quorate/quorate/internal/test/sim/service"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
 )
@@ -139,12 +142,12 @@ func TestLibraryTypes_ReadAndSentBack_AreUnchanged(t *testing.T) {
 	unchanged("the Redis protocol")
 
 	var lines [][]byte
-	must(0, core.ExportRows(bridge.Handle(bridge.NewView(service, db.Data, core.ApplyContext{})), func(line []byte) error {
+	must(0, rowtool.ExportRows(bridge.Handle(bridge.NewView(service, db.Data, core.ApplyContext{})), func(line []byte) error {
 		lines = append(lines, slices.Clone(line))
 		return nil
 	}))
 	db.Data = inmem.New(service).Data
-	must(0, core.ImportRow(bridge.Handle(&bridge.NewTx(service, db.Data, core.ApplyContext{}).View), lines[0]))
+	must(0, rowtool.ImportRow(bridge.Handle(&bridge.NewTx(service, db.Data, core.ApplyContext{}).View), lines[0]))
 	unchanged("export and import")
 	if strings.Contains(string(lines[0]), "stored_") {
 		t.Errorf("the export is not readable: %s", lines[0])

@@ -118,3 +118,14 @@ func (s *Service) storedTable(name string) (*Table, *route) {
 
 // ListedTable returns the table with a name that the service lists, or nil.
 func (s *Service) ListedTable(name string) *Table { return s.tables[name] }
+
+// RowTables returns the names of the tables that have rows of their own: see SetIndirect.
+func RowTables(s *Service) []string {
+	names := []string{}
+	for _, name := range s.tableNames() {
+		if s.table(name).indirect == nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}

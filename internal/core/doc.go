@@ -1,5 +1,5 @@
-// Package core is the machinery of package quorate: handles, tables, indexes, migrations, rights, TXN, and the export and
-// repair of rows. It has no type parameters, so it is compiled once, and not again in each user's package. Keys and rows
+// Package core is the machinery of package quorate: handles, tables, indexes, migrations, rights and TXN.
+// It has no type parameters, so it is compiled once, and not again in each user's package. Keys and rows
 // reach it in a Slot.
 //
 // Package quorate defines View, Service and Operation by Handle, Service and Operation, so converting between them costs
@@ -22,7 +22,7 @@
 //   - All that a migration does to rows: migration_*.go. Package schema has the records of its progress, and the leader
 //     decides when it advances.
 //   - Watches: watch.go, watcher.go, watch_restarts.go.
-//   - Rows for an operator: export.go, browse.go, repair.go, repair_duplicates.go.
+//   - Stored rows, for the tools in package rowtool: stored_tables.go, stored_rows.go, stored_scan.go, text_row.go.
 //   - The types of package quorate: hooks.go. Raw keys and the replay of logs of v0.1.0: stored_v010.go.
 //
 // # Tests

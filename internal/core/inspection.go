@@ -129,7 +129,7 @@ func (n *Inspection) add(name func() string) {
 	}
 }
 
-// restrictedRow is a rowjson.TextRow of which a release may have stored more than the operations of its table accept.
+// restrictedRow is a TextRow of which a release may have stored more than the operations of its table accept.
 type restrictedRow interface {
 	// CheckWrite returns why those operations would not write the row under a stored key, or nil.
 	CheckWrite(key []byte) error

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/core/rowjson"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/values"
 )
@@ -40,7 +39,7 @@ func CountedKeyBytes(key []byte) int {
 }
 
 // rawTable holds the raw keys. Its name begins with a zero byte, which no table of a user does.
-var rawTable = &Table{name: RawPrefix[:len(RawPrefix)-1], prefix: RawPrefix, json: rowjson.Untyped{}}
+var rawTable = &Table{name: RawPrefix[:len(RawPrefix)-1], prefix: RawPrefix}
 
 // coversRaw reports whether rights are for all keys, and so for the raw ones. No pattern but *
 // covers this key: it is shorter than each row.

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/internal/acl"
-	"github.com/quorate/quorate/internal/core/rowjson"
+	"github.com/quorate/quorate/internal/core/keyjson"
 	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -20,8 +20,8 @@ import (
 // Table is a quorate.Table without type parameters. Its keys and rows come and go in a slot.
 type Table struct {
 	name   string
-	prefix string // of all its keys in the state
-	json   rowjson.Codec
+	prefix string        // of all its keys in the state
+	json   keyjson.Codec // of its keys
 	// keyType and rowType are nil if only the name of the table is known.
 	keyType, rowType reflect.Type
 	key              codec.Key
@@ -74,7 +74,7 @@ func checkName(name string) error {
 
 // untypedTable returns a table whose rows keep their stored bytes. It does not check the name.
 func untypedTable(name string) *Table {
-	return &Table{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1, json: rowjson.Untyped{}}
+	return &Table{name: name, prefix: name + "\x00", recordKey: schema.TableKey(name), version: 1}
 }
 
 // NewTable returns a table, with the plans by which its types are encoded. It panics if a type is not supported.
@@ -94,7 +94,7 @@ func NewTable(name string, keyType, rowType reflect.Type) *Table {
 
 	t := untypedTable(name)
 	t.keyType, t.rowType, t.key, t.row = keyType, rowType, key, row
-	t.json = rowjson.Typed(keyType, rowType, key, row)
+	t.json = keyjson.New(keyType, key)
 	t.slots = newSlotPool(keyType, rowType)
 	t.hasDates = gotype.HasDates(keyType) || gotype.HasDates(rowType)
 	addToCatalog(t)
@@ -129,19 +129,19 @@ func (t *Table) rowName(rowKey []byte) string {
 // keyTextBytesMax is the size above which the JSON of a key is replaced by its base64, which is then shorter.
 const keyTextBytesMax = KeyBytesMax * 3 / 2
 
-// keyText returns the key of a row as JSON, from which parseKey returns exactly that key. People paste it into a shell.
+// keyText returns the key of a row as JSON, from which package rows reads exactly that key. People paste it into a shell.
 // A key of the state that is no row, such as a user's record, is returned as a quoted Go string.
 func (t *Table) keyText(rowKey []byte) string {
 	key, isRow := bytes.CutPrefix(rowKey, []byte(t.prefix))
 	if !isRow || t.name == "" {
 		return strconv.Quote(string(key))
 	}
-	if text, exact := bytes.CutPrefix(t.json.AppendKey(nil, key, rowjson.ForInput), []byte(`,"key":`)); exact {
+	if text, exact := bytes.CutPrefix(t.json.AppendKey(nil, key, keyjson.ForInput), []byte(`,"key":`)); exact {
 		if inert := shellword.JSON(string(text)); len(inert) <= keyTextBytesMax {
 			return inert
 		}
 	}
-	return "{" + string(rowjson.Untyped{}.AppendKey(nil, key, rowjson.ForExport)[1:]) + "}"
+	return "{" + string(keyjson.Codec{}.AppendKey(nil, key, keyjson.ForExport)[1:]) + "}"
 }
 
 // Name returns the name of the table.

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
@@ -22,7 +23,7 @@ import (
 
 func rowsOf(t *testing.T, state inmem.State) (rows string) {
 	t.Helper()
-	err := core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, state, core.ApplyContext{})), func(line []byte) error {
+	err := rowtool.ExportRows(bridge.Handle(bridge.NewView(redis.Service, state, core.ApplyContext{})), func(line []byte) error {
 		rows += string(line)
 		return nil
 	})
@@ -35,7 +36,7 @@ func rowsOf(t *testing.T, state inmem.State) (rows string) {
 func stateOfRows(rows string) (inmem.State, error) {
 	state := make(inmem.State)
 	for line := range strings.Lines(rows) {
-		if err := core.ImportRow(bridge.Handle(&bridge.NewTx(redis.Service, state, core.ApplyContext{}).View), []byte(line)); err != nil {
+		if err := rowtool.ImportRow(bridge.Handle(&bridge.NewTx(redis.Service, state, core.ApplyContext{}).View), []byte(line)); err != nil {
 			return nil, err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/membership"
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/text/textfile"
@@ -43,7 +44,7 @@ func ExportRows(h datadir.History, backup io.Reader, w io.Writer) error {
 		if err := header.Encode(rowsHeader{headerRevision(info.Revision), lineage, headerVoters(voters), usersOf(view)}); err != nil {
 			return err
 		}
-		return core.ExportRows(bridge.Handle(view), lineWriter(out))
+		return rowtool.ExportRows(bridge.Handle(view), lineWriter(out))
 	})
 	return errors.Join(err, out.Flush())
 }
@@ -55,7 +56,7 @@ func ExportTables(h datadir.History, backup io.Reader, w io.Writer, tables []str
 	}
 	out := bufio.NewWriter(w)
 	err := h.Data.ReadRestored(func(view *quorate.View) error {
-		return core.ExportTables(bridge.Handle(view), tables, lineWriter(out))
+		return rowtool.ExportTables(bridge.Handle(view), tables, lineWriter(out))
 	})
 	return errors.Join(err, out.Flush())
 }
@@ -219,7 +220,7 @@ func (h rowsHeader) store(tx *quorate.Tx) error {
 // store stores and counts some rows.
 func (l *loadedRows) store(tx *quorate.Tx, batch []rowObject) error {
 	for _, row := range batch {
-		switch err := core.ImportRow(bridge.Handle(&tx.View), row.text); {
+		switch err := rowtool.ImportRow(bridge.Handle(&tx.View), row.text); {
 		case err == nil:
 			l.count++
 		case errors.Is(err, core.ErrExpired):

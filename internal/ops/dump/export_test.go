@@ -11,6 +11,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv"
@@ -228,7 +229,7 @@ func TestExport_KeysThatPutRefuses(t *testing.T) {
 		if !strings.HasPrefix(line, `{"table":"kv"`) {
 			continue
 		}
-		if err := core.ImportRow(bridge.Handle(&bridge.NewTx(from.Service(), from.Data, core.ApplyContext{}).View), []byte(line)); err != nil {
+		if err := rowtool.ImportRow(bridge.Handle(&bridge.NewTx(from.Service(), from.Data, core.ApplyContext{}).View), []byte(line)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -19,7 +19,7 @@ var layers = [][]string{
 	{"internal/types"},
 	{"internal/core"},
 	{"."},
-	{"internal/bridge", "internal/sys", "pki"},
+	{"internal/bridge", "internal/rowtool", "internal/sys", "pki"},
 	{"internal/calls"},
 	{"internal/redis"},
 	{"internal/storage"},

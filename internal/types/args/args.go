@@ -262,7 +262,7 @@ func fieldOf(from jsonwire.Field) (field, error) {
 	if from.Type.Kind() == reflect.Pointer {
 		f.pointer, f.optional, f.typ = true, true, from.Type.Elem()
 	}
-	f.optional = f.optional || f.hidden || isEmptyStruct(from.Type)
+	f.optional = f.optional || f.hidden || IsEmptyStruct(from.Type)
 	if class := gotype.StructureOf(from.Type); class == gotype.Map || class == gotype.Slice {
 		f.collection, f.optional = gotype.Of(from.Type).Adapter == nil, true
 	}
@@ -425,7 +425,7 @@ func (f *field) listFromText(element *typeCodec, text [][]byte) ([]byte, error) 
 	list := reflect.MakeSlice(f.typ, len(text), len(text))
 	for i := range text {
 		if err := element.setFromText(list.Index(i), text[i]); err != nil {
-			return nil, atPath(fmt.Sprintf("[%d]", i), err)
+			return nil, AtPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}
 	return f.codec.tryFormat(list)

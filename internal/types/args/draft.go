@@ -46,7 +46,7 @@ func (p *Partial) Read(operation string, body []byte) (Draft, error) {
 	}
 	for i := range p.fields {
 		if err := d.keep(i, members[i].Raw != nil); err != nil {
-			return Draft{}, fieldError(atPath(p.fields[i].name, err))
+			return Draft{}, FieldError(AtPath(p.fields[i].name, err))
 		}
 	}
 	return d, nil

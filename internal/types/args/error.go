@@ -40,38 +40,38 @@ func JoinPath(outer, inner string) string {
 	return outer + "." + inner
 }
 
-// pathError is an error in a part of an argument, such as [2].queue. Its message continues the name
+// PathError is an error in a part of an argument, such as [2].queue. Its message continues the name
 // of that part: "is 7, not a bool".
-type pathError struct {
+type PathError struct {
 	path string
 	err  error
 }
 
-func (e *pathError) Error() string { return e.err.Error() }
+func (e *PathError) Error() string { return e.err.Error() }
 
-func (e *pathError) Unwrap() error { return e.err }
+func (e *PathError) Unwrap() error { return e.err }
 
-// atPath prepends a step to the path of an error.
-func atPath(step string, err error) *pathError {
-	inner, ok := errors.AsType[*pathError](err)
+// AtPath prepends a step to the path of an error.
+func AtPath(step string, err error) *PathError {
+	inner, ok := errors.AsType[*PathError](err)
 	if !ok {
-		return &pathError{step, err}
+		return &PathError{step, err}
 	}
 	if !strings.HasPrefix(inner.path, "[") {
 		step += "." // also if the name is empty
 	}
-	return &pathError{step + inner.path, inner.err}
+	return &PathError{step + inner.path, inner.err}
 }
 
-// fieldError returns the error of a field in JSON, or of a part of it.
-func fieldError(err *pathError) error {
+// FieldError returns the error of a field in JSON, or of a part of it.
+func FieldError(err *PathError) error {
 	return errorf(err.path, "field %.256q %v", err.path, err.err).withPanic(err.err)
 }
 
 // bodyError returns the error of a body in JSON, or of a field in it; nil for nil.
 func bodyError(err error) error {
-	if inner, ok := errors.AsType[*pathError](err); ok {
-		return fieldError(inner)
+	if inner, ok := errors.AsType[*PathError](err); ok {
+		return FieldError(inner)
 	}
 	if err != nil {
 		return errorf("", "the body %v", err).withPanic(err)
@@ -81,7 +81,7 @@ func bodyError(err error) error {
 
 // argumentError returns the error of an argument that has no name in its text.
 func argumentError(name string, err error) error {
-	inner := atPath(name, err)
+	inner := AtPath(name, err)
 	return errorf(inner.path, "argument %.256s %v", inner.path, inner.err).withPanic(inner.err)
 }
 

@@ -38,6 +38,9 @@ func (c *StructCodec) findGroups(t reflect.Type) {
 	}
 }
 
+// EmbedsUnmarshaler reports whether a struct embeds another whose unmarshaler reads some of its fields.
+func EmbedsUnmarshaler(t reflect.Type) bool { return len(embeddedGroups(t)) > 0 }
+
 func embeddedGroups(t reflect.Type) (groups []group) {
 	for i, f := range jsonwire.StoredFields(t) {
 		switch path := gotype.ReadingPath(t, f); {
@@ -88,15 +91,15 @@ func (c *StructCodec) readGroups(in reflect.Value, given map[string]json.RawMess
 		switch {
 		case inputs[i] != nil:
 			if err := unmarshal(v, inputs[i]); err != nil {
-				return atPath(g.name, err)
+				return AtPath(g.name, err)
 			}
 		case g.isMember() && !inRow:
-			return atPath(g.name, errors.New("is missing"))
+			return AtPath(g.name, errors.New("is missing"))
 		case !g.isMember():
 			if g.name == "" {
 				rest = bytes.Trim(body, jsonwire.Space)
 			} else if rest == nil {
-				rest = objectOf(given)
+				rest = ObjectOf(given)
 			}
 			if err := unmarshal(v, rest); err != nil {
 				return err
@@ -116,7 +119,7 @@ func (c *StructCodec) formatGroup(args [][]byte, g *group, v reflect.Value) (err
 	for i := g.first; i < g.end; i++ {
 		f := &c.fields[i]
 		if args[i], err = f.format(g.fieldIn(v, f)); err != nil {
-			return atPath(f.name, err)
+			return AtPath(f.name, err)
 		}
 	}
 	return nil
@@ -155,7 +158,7 @@ func (c *StructCodec) groupsFromText(operation string, args, text [][]byte) erro
 		if err == nil {
 			err = c.formatGroup(args, g, v)
 		}
-		if inner, ok := errors.AsType[*pathError](err); ok {
+		if inner, ok := errors.AsType[*PathError](err); ok {
 			return argumentError(inner.path, inner.err)
 		}
 		if err != nil {
@@ -174,8 +177,8 @@ func (c *StructCodec) readAsObject(g *group, v reflect.Value, members map[*field
 			named[f.name], standard[f.standardName] = members[f], f.standardJSON(members[f])
 		}
 	}
-	err := unmarshal(v, objectOf(named))
-	if err != nil && unmarshal(v, objectOf(standard)) == nil {
+	err := unmarshal(v, ObjectOf(named))
+	if err != nil && unmarshal(v, ObjectOf(standard)) == nil {
 		return nil
 	}
 	return err
@@ -206,7 +209,7 @@ func (c *StructCodec) readThroughMarshaler(g *group, v reflect.Value, members ma
 			err = new(jsonDecoder).decode(g.fieldIn(v, f), value)
 		}
 		if err != nil {
-			return atPath(f.name, err)
+			return AtPath(f.name, err)
 		}
 	}
 	text, err := m.JSON(v)

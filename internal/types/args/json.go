@@ -30,7 +30,7 @@ func (c *StructCodec) fromObject(operation string, object jsonwire.Value) ([][]b
 	for i := range c.fields {
 		f := &c.fields[i]
 		if args[i], err = f.formatRead(v.FieldByIndex(f.index), given[i].Raw != nil); err != nil {
-			return nil, fieldError(atPath(f.name, err))
+			return nil, FieldError(AtPath(f.name, err))
 		}
 	}
 	return trim(args), nil
@@ -108,6 +108,20 @@ func (c *StructCodec) ReadStored(v reflect.Value, given map[string]json.RawMessa
 		members.add([]byte(name), jsonwire.Value{Raw: raw})
 	}
 	return bodyError(d.decodeFields(&members, v, nil))
+}
+
+// ReadTyped sets v, which is zero, from a part of a row that an operator has typed. Its errors continue the name of v: see AtPath.
+func ReadTyped(v reflect.Value, raw json.RawMessage) error {
+	return (&jsonDecoder{stored: true}).decode(v, jsonwire.Value{Raw: raw})
+}
+
+// Members returns the members of an object, with errors like those of ReadTyped.
+func Members(raw json.RawMessage) (map[string]json.RawMessage, error) {
+	given, err := jsonwire.Object(raw)
+	if err != nil {
+		return nil, nestedObjectError(jsonwire.Value{Raw: raw}, err)
+	}
+	return given, nil
 }
 
 // objectError returns the error of a body that is no valid object; nil for nil.

@@ -124,7 +124,7 @@ func (d *jsonDecoder) decodePlain(p *jsonPlan, v reflect.Value, value jsonwire.V
 	case gotype.Map:
 		return d.decodeMap(p, v, value)
 	case gotype.Struct:
-		if value.IsNull() && isEmptyStruct(p.typ) {
+		if value.IsNull() && IsEmptyStruct(p.typ) {
 			return nil
 		}
 		return d.decodeStruct(p.fields, v, value)
@@ -137,9 +137,9 @@ func (d *jsonDecoder) decodePlain(p *jsonPlan, v reflect.Value, value jsonwire.V
 	return p.scalar.setJSON(v, value, d.arena)
 }
 
-// isEmptyStruct reports whether a type is a struct without fields. Such a result is null in JSON,
+// IsEmptyStruct reports whether a type is a struct without fields. Such a result is null in JSON,
 // so an argument may be null too.
-func isEmptyStruct(t reflect.Type) bool { return t.Kind() == reflect.Struct && t.NumField() == 0 }
+func IsEmptyStruct(t reflect.Type) bool { return t.Kind() == reflect.Struct && t.NumField() == 0 }
 
 // nestedObjectError returns the error of a value whose members cannot be read.
 func nestedObjectError(value jsonwire.Value, err error) error {
@@ -147,7 +147,7 @@ func nestedObjectError(value jsonwire.Value, err error) error {
 		return fmt.Errorf("is %s, not an object", jsonwire.Describe(value.Raw))
 	}
 	if duplicate, ok := errors.AsType[*jsonwire.DuplicateFieldError](err); ok {
-		return atPath(duplicate.Name, errDuplicate)
+		return AtPath(duplicate.Name, ErrDuplicate)
 	}
 	if errors.Is(err, jsonwire.ErrCount) {
 		return err
@@ -155,7 +155,8 @@ func nestedObjectError(value jsonwire.Value, err error) error {
 	return fmt.Errorf("is not understood: %w", err)
 }
 
-var errDuplicate = errors.New("is given twice")
+// ErrDuplicate continues the name of a member that an object has twice.
+var ErrDuplicate = errors.New("is given twice")
 
 // count refuses more elements than an argument may have.
 func (d *jsonDecoder) count(more int) error {
@@ -191,7 +192,7 @@ func (d *jsonDecoder) decodeList(p *jsonPlan, v reflect.Value, value jsonwire.Va
 	}
 	for i := range elements.Len {
 		if err := d.decodeAs(p.inner, v.Index(i), elements.Next()); err != nil {
-			return atPath(fmt.Sprintf("[%d]", i), err)
+			return AtPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}
 	return nil
@@ -216,14 +217,14 @@ func (d *jsonDecoder) decodeMap(p *jsonPlan, v reflect.Value, value jsonwire.Val
 		}
 		if namesKeys {
 			if err := d.checkDates(key); err != nil {
-				return atPath(name, err)
+				return AtPath(name, err)
 			}
 		}
 		if v.MapIndex(key).IsValid() { // such as 1 and 01
-			return atPath(name, errDuplicate)
+			return AtPath(name, ErrDuplicate)
 		}
 		if err := d.decodeAs(p.inner, element, given[name]); err != nil {
-			return atPath(name, err)
+			return AtPath(name, err)
 		}
 		v.SetMapIndex(key, element)
 	}
@@ -262,9 +263,9 @@ func (d *jsonDecoder) decodeFields(given *members, v reflect.Value, body []byte)
 			d.elements = 0 // each argument has its own limit
 		}
 		if err := d.decodeField(f, v.FieldByIndex(f.index), &given.fields[i]); err == errMissing {
-			return atPath(f.name, fmt.Errorf("is missing: %s", given.usage()))
+			return AtPath(f.name, fmt.Errorf("is missing: %s", given.usage()))
 		} else if err != nil {
-			return atPath(f.name, err)
+			return AtPath(f.name, err)
 		}
 	}
 	if given.withGroups {
@@ -277,7 +278,7 @@ func (d *jsonDecoder) decodeFields(given *members, v reflect.Value, body []byte)
 		if d.stored {
 			err = fmt.Errorf("%w; if the field was renamed, tag it `json:%.64q`, or rename it in the file", err, name)
 		}
-		return atPath(name, err)
+		return AtPath(name, err)
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (d referenceDecoder) decode(v reflect.Value, raw json.RawMessage) error {
 			return err
 		}
 		return c.parse(refTo(v), arg, nil)
-	case string(raw) == "null" && (own.Class == gotype.Pointer || isEmptyStruct(t)):
+	case string(raw) == "null" && (own.Class == gotype.Pointer || IsEmptyStruct(t)):
 		return nil
 	case own.Class == gotype.Pointer:
 		v.Set(reflect.New(t.Elem()))
@@ -83,7 +83,7 @@ func (d referenceDecoder) decode(v reflect.Value, raw json.RawMessage) error {
 	given, err := referenceSplit(raw)
 	switch duplicate, isDuplicate := err.(*jsonwire.DuplicateFieldError); {
 	case isDuplicate:
-		return atPath(duplicate.Name, errDuplicate)
+		return AtPath(duplicate.Name, ErrDuplicate)
 	case err != nil:
 		return fmt.Errorf("is not understood: %w", err)
 	case own.Class == gotype.Map:
@@ -104,7 +104,7 @@ func (d referenceDecoder) decodeList(v reflect.Value, raw json.RawMessage) error
 	}
 	for i, element := range list {
 		if err := d.decode(v.Index(i), element); err != nil {
-			return atPath(fmt.Sprintf("[%d]", i), err)
+			return AtPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}
 	return nil
@@ -118,10 +118,10 @@ func (d referenceDecoder) decodeMap(v reflect.Value, given map[string]json.RawMe
 			return fmt.Errorf("has the key %.40q, which is not a valid %s", name, key.Type())
 		}
 		if v.MapIndex(key).IsValid() {
-			return atPath(name, errDuplicate)
+			return AtPath(name, ErrDuplicate)
 		}
 		if err := d.decode(element, given[name]); err != nil {
-			return atPath(name, err)
+			return AtPath(name, err)
 		}
 		v.SetMapIndex(key, element)
 	}
@@ -143,12 +143,12 @@ func (d referenceDecoder) decodeFields(v reflect.Value, given map[string]json.Ra
 			err = fmt.Errorf("is missing: the object takes %s", c.Usage())
 		}
 		if err != nil {
-			return atPath(f.name, err)
+			return AtPath(f.name, err)
 		}
 	}
 	err := c.readGroups(v, given, nil, false)
 	if err == nil && len(given) > 0 {
-		return atPath(slices.Min(slices.Collect(maps.Keys(given))), fmt.Errorf("is not known: the object takes %s", c.Usage()))
+		return AtPath(slices.Min(slices.Collect(maps.Keys(given))), fmt.Errorf("is not known: the object takes %s", c.Usage()))
 	}
 	return err
 }

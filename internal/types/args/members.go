@@ -90,7 +90,7 @@ func (m *members) firstOther() (name string, found bool) {
 // has no such member, and so is the result if the member means the same.
 func (f *field) member(value jsonwire.Value) (jsonwire.Value, error) {
 	if value.Raw != nil && f.quoted && !value.IsNull() {
-		inner, err := unquote(f.typ, value.Raw)
+		inner, err := Unquote(f.typ, value.Raw)
 		if err != nil {
 			return jsonwire.Value{}, err
 		}
@@ -121,8 +121,8 @@ func (f *field) takesNull() (bool, error) {
 	return !v.IsZero() || !f.optional && own.Methods != nil && own.Methods.Nullable(), nil
 }
 
-// unquote returns the JSON in the string that a field with the option string must have. t is its type without the pointer.
-func unquote(t reflect.Type, raw json.RawMessage) (json.RawMessage, error) {
+// Unquote returns the JSON in the string that a field with the option string must have. t is its type without the pointer.
+func Unquote(t reflect.Type, raw json.RawMessage) (json.RawMessage, error) {
 	if raw[0] != '"' {
 		return nil, fmt.Errorf("is %s, not a string: its json tag has the option string", jsonwire.Describe(raw))
 	}

@@ -139,7 +139,7 @@ func (purpose visit) visitor(t reflect.Type) visitor {
 	return func(v reflect.Value) error {
 		for i := range v.Len() {
 			if err := inner(v.Index(i)); err != nil {
-				return atPath(fmt.Sprintf("[%d]", i), err)
+				return AtPath(fmt.Sprintf("[%d]", i), err)
 			}
 		}
 		return nil
@@ -169,7 +169,7 @@ func (purpose visit) structVisitor(t reflect.Type) visitor {
 				err = f.checkKinds(to)
 			}
 			if err != nil {
-				return atPath(f.name, err)
+				return AtPath(f.name, err)
 			}
 		}
 		return nil
@@ -181,7 +181,7 @@ func (purpose visit) mapVisitor(inner visitor) visitor {
 		for _, key := range gotype.SortedKeys(v) {
 			element := gotype.Addressable(v.MapIndex(key))
 			if err := inner(element); err != nil {
-				return atPath(fmt.Sprint(key), err)
+				return AtPath(fmt.Sprint(key), err)
 			}
 			if purpose == applyDefaults {
 				v.SetMapIndex(key, element)

@@ -68,7 +68,7 @@ func (p *Partial) ReadParameters(operation string, parameters map[string][]strin
 			d.given[i], err = f.codec.fromText(words[0])
 		}
 		if err != nil {
-			return Draft{}, fieldError(atPath(f.name, err))
+			return Draft{}, FieldError(AtPath(f.name, err))
 		}
 	}
 	return d, nil
@@ -87,7 +87,7 @@ func (f *field) givenWords(parameters []string) (words [][]byte) {
 		case f.isRequired():
 		case parameter == "" && !takesEmptyWord(t):
 			continue
-		case parameter == "null" && !f.isRepeated() && isNull(jsonOfWord(t, false, word)):
+		case parameter == "null" && !f.isRepeated() && string(jsonOfWord(t, false, word)) == "null":
 			continue
 		}
 		words = append(words, word)
@@ -123,7 +123,7 @@ func (c *StructCodec) JSONOfParameters(parameters map[string][]string) []byte {
 			members[name] = jsonOfWord(c.fields[at].typ, c.fields[at].quoted, words[0])
 		}
 	}
-	return objectOf(members)
+	return ObjectOf(members)
 }
 
 // Parameters returns the OpenAPI parameter of each field. in is "path" or "query".

@@ -358,7 +358,7 @@ func nestedSchema(t reflect.Type) (Schema, error) {
 		if err != nil {
 			return nil, err
 		}
-		if isEmptyStruct(t) {
+		if IsEmptyStruct(t) {
 			return orNull(c.Schema()), nil
 		}
 		return append(c.Schema(), typeName, componentName(t)), nil

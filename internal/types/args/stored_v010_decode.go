@@ -38,7 +38,7 @@ func (c *StructCodec) packRest(list [][]byte) ([][]byte, error) {
 	elements := reflect.MakeSlice(f.typ, len(rest), len(rest))
 	for i, arg := range rest {
 		if err := element.parse(refTo(elements.Index(i)), arg, nil); err != nil {
-			return nil, argumentError(f.name, atPath(fmt.Sprintf("[%d]", i), err))
+			return nil, argumentError(f.name, AtPath(fmt.Sprintf("[%d]", i), err))
 		}
 	}
 	return append(slices.Clone(list[:at]), f.codec.format(elements)), nil

@@ -55,7 +55,7 @@ func (f *field) exportedMember(value jsonwire.Value) (jsonwire.Value, error) {
 	}
 	hasMethods := own.Methods != nil || own.Unmarshaler != nil
 	if f.quoted && len(value.Raw) > 0 && value.Raw[0] == '"' && own.Class != gotype.String && !hasMethods {
-		inner, err := unquote(f.typ, value.Raw)
+		inner, err := Unquote(f.typ, value.Raw)
 		return jsonwire.Value{Raw: inner}, err
 	}
 	return value, nil

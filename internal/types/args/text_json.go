@@ -105,8 +105,8 @@ func listOf(elements []json.RawMessage) json.RawMessage {
 	return append(list, ']')
 }
 
-// objectOf returns the JSON object with the given members.
-func objectOf(members map[string]json.RawMessage) json.RawMessage {
+// ObjectOf returns the JSON object with the given members.
+func ObjectOf(members map[string]json.RawMessage) json.RawMessage {
 	object := []byte{'{'}
 	for i, name := range slices.Sorted(maps.Keys(members)) {
 		if i > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sim/feature"
 	"github.com/quorate/quorate/internal/test/sim/world"
@@ -107,7 +108,7 @@ func (a rowAdmin) exportList(name string, length int) (lines []byte) {
 	source := inmem.New(redis.Service)
 	_, err := quorate.Do(a.Ctx, source, redis.Eval{Script: "redis.call('RPUSH', KEYS[1], unpack(ARGV))", Keys: []string{name}, Args: slices.Repeat([]string{"x"}, length)})
 	if err == nil {
-		err = core.ExportRows(bridge.Handle(bridge.NewView(redis.Service, source.Data, core.ApplyContext{})), func(line []byte) error {
+		err = rowtool.ExportRows(bridge.Handle(bridge.NewView(redis.Service, source.Data, core.ApplyContext{})), func(line []byte) error {
 			lines = append(lines, line...)
 			return nil
 		})

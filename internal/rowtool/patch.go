@@ -1,20 +1,21 @@
-package core
+package rowtool
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
 
-	"github.com/quorate/quorate/internal/core/rowjson"
-	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool/patch"
+	"github.com/quorate/quorate/internal/rowtool/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 
-// Package rows patches and compares the results of FindRow with these functions. Each works in the version that the row has.
+// Package rows patches and compares the results of core.FindRow with these functions. Each works in the version that the row has.
 
 // patcherOf returns the Patcher for a row, and the row without its version.
-func patcherOf(s *Service, row Row) (patcher rowjson.Patcher, version int, content []byte, err error) {
-	t, _ := s.storedTable(row.Table)
+func patcherOf(s *core.Service, row core.Row) (patcher rowjson.Patcher, version int, content []byte, err error) {
+	t := tableOf(s, row.Table)
 	version, content = codec.SplitVersion(row.Stored)
 	if typed := t.atVersion(version); typed != nil {
 		patcher, _ = typed.json.(rowjson.Patcher)
@@ -26,21 +27,21 @@ func patcherOf(s *Service, row Row) (patcher rowjson.Patcher, version int, conte
 }
 
 // PatchRow returns a row with the changes of a patch. The difference is zero if no patch undoes them.
-func PatchRow(s *Service, row Row, patch json.RawMessage) (_ Row, difference args.Difference, err error) {
+func PatchRow(s *core.Service, row core.Row, changes json.RawMessage) (_ core.Row, difference patch.Difference, err error) {
 	patcher, version, content, err := patcherOf(s, row)
 	if err != nil {
 		return row, difference, err
 	}
-	if content, difference, err = patcher.Patch(content, patch); err != nil {
+	if content, difference, err = patcher.Patch(content, changes); err != nil {
 		return row, difference, err
 	}
-	t, _ := s.storedTable(row.Table)
+	t := tableOf(s, row.Table)
 	row.Stored = append(codec.AppendVersion(nil, version), content...)
-	return row, difference, t.atVersion(version).json.Check(row.Key[len(t.prefix):], content, s.SizeLimit())
+	return row, difference, t.atVersion(version).json.Check(row.Key[len(t.Prefix):], content, s.SizeLimit())
 }
 
 // CompareRow returns what a row has in place of the values that a condition expects, or nil if the condition holds.
-func CompareRow(s *Service, row Row, condition json.RawMessage) (found json.RawMessage, err error) {
+func CompareRow(s *core.Service, row core.Row, condition json.RawMessage) (found json.RawMessage, err error) {
 	patcher, _, content, err := patcherOf(s, row)
 	if err != nil {
 		return nil, err
@@ -49,7 +50,7 @@ func CompareRow(s *Service, row Row, condition json.RawMessage) (found json.RawM
 }
 
 // CheckComplete returns an error if the JSON of a decoded row omits a field. replaced may be no row.
-func CheckComplete(s *Service, row Row, raw json.RawMessage, replaced Row) error {
+func CheckComplete(s *core.Service, row core.Row, raw json.RawMessage, replaced core.Row) error {
 	patcher, version, _, err := patcherOf(s, row)
 	if err != nil {
 		return err
@@ -62,7 +63,7 @@ func CheckComplete(s *Service, row Row, raw json.RawMessage, replaced Row) error
 }
 
 // DecodeShown is DecodeLine for a line of ShowRow, which may have bytes that the table cannot decode.
-func DecodeShown(s *Service, line []byte) (Row, error) {
+func DecodeShown(s *core.Service, line []byte) (core.Row, error) {
 	row, err := DecodeLine(s, line, 1)
 	if err == nil || row.Key == nil {
 		return row, err
@@ -77,9 +78,9 @@ func DecodeShown(s *Service, line []byte) (Row, error) {
 }
 
 // SameContent reports whether two rows of a table have the same content, although different releases may have encoded it.
-func SameContent(s *Service, a, b Row) bool {
-	t, _ := s.storedTable(a.Table)
-	if t.rowType != nil {
+func SameContent(s *core.Service, a, b core.Row) bool {
+	t := tableOf(s, a.Table)
+	if t.RowType != nil {
 		_, a.Stored, _ = t.readable(a.Stored)
 		_, b.Stored, _ = t.readable(b.Stored)
 	}

@@ -1,4 +1,4 @@
-package args
+package patch
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
 )
@@ -18,7 +19,7 @@ import (
 // fields one by one would bypass their checks.
 func readsItself(t reflect.Type) bool {
 	own := gotype.Of(t)
-	return own.Unmarshaler != nil || own.Adapter != nil || own.Class == gotype.Struct && len(embeddedGroups(t)) > 0
+	return own.Unmarshaler != nil || own.Adapter != nil || own.Class == gotype.Struct && args.EmbedsUnmarshaler(t)
 }
 
 // sparesEmbedded reports whether only the embedded structs of a type have unmarshalers, and a patch names none of their fields.
@@ -32,13 +33,13 @@ func sparesEmbedded(t reflect.Type, patch json.RawMessage) bool {
 			delete(others, f.JSON)
 		}
 	}
-	return len(embeddedGroups(t)) > 0 && len(others) == 0
+	return args.EmbedsUnmarshaler(t) && len(others) == 0
 }
 
 // mergeThroughMethods merges an object into the JSON of v, and reads the result. That keeps the other members only if the
 // JSON reads back as v. Otherwise the patch must name them all.
 func (p *patcher) mergeThroughMethods(v reflect.Value, raw json.RawMessage) (Difference, error) {
-	if _, err := splitPatch(raw); err != nil {
+	if _, err := args.Members(raw); err != nil {
 		return Difference{}, err
 	}
 	old, exact := inputOf(v)
@@ -56,7 +57,7 @@ func (p *patcher) mergeThroughMethods(v reflect.Value, raw json.RawMessage) (Dif
 		return p.replace(v, raw)
 	}
 	next := reflect.New(v.Type()).Elem()
-	if err := decodeTyped(next, MergeJSON(old, raw)); err != nil {
+	if err := args.ReadTyped(next, MergeJSON(old, raw)); err != nil {
 		return Difference{}, err
 	}
 	now, exact := inputOf(next)
@@ -83,7 +84,7 @@ func checkApplied(patch, old, now json.RawMessage) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		if err := checkApplied(changes[name], before[name], after[name]); err != nil {
-			return atPath(name, err)
+			return args.AtPath(name, err)
 		}
 	}
 	return nil
@@ -159,7 +160,7 @@ func keepHidden(old, next reflect.Value) error {
 		}
 		for _, f := range own.Shown {
 			if err := keepHidden(old.FieldByIndex(f.Index), next.FieldByIndex(f.Index)); err != nil {
-				return atPath(f.JSON, err)
+				return args.AtPath(f.JSON, err)
 			}
 		}
 		return nil

@@ -1,4 +1,4 @@
-package args
+package patch
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
@@ -40,7 +41,7 @@ func MergeJSON(document, patch json.RawMessage) json.RawMessage {
 			members[name] = MergeJSON(members[name], change)
 		}
 	}
-	return objectOf(members)
+	return args.ObjectOf(members)
 }
 
 // DiffJSON returns the smallest patch that turns one document into another, or nil if they are equal. A nil document is null.
@@ -90,7 +91,7 @@ func objectOrNil(members map[string]json.RawMessage) json.RawMessage {
 	if len(members) == 0 {
 		return nil
 	}
-	return objectOf(members)
+	return args.ObjectOf(members)
 }
 
 // EqualJSON reports whether two documents differ only in what Normalize undoes.

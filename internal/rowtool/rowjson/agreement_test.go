@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorate/quorate/internal/core/rowjson"
+	"github.com/quorate/quorate/internal/rowtool/rowjson"
 )
 
 type (

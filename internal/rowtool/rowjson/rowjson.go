@@ -1,4 +1,4 @@
-// Package rowjson is the format of a row as a line of JSON, outside its cluster. Package core finds the rows and converts their versions.
+// Package rowjson is the format of a row as a line of JSON, outside its cluster. Package rowtool finds the rows and converts their versions.
 //
 //	{"table":"accounts","key":"ann","row":{"owner":"Ann","balance":300},"expires":"2026-12-24T18:00:00Z"}
 //
@@ -28,6 +28,8 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/keyjson"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
@@ -36,19 +38,14 @@ import (
 )
 
 // Purpose says what a line is for.
-type Purpose uint8
+type Purpose = keyjson.Purpose
 
 // The purposes of a line.
 const (
-	// ForExport loses nothing.
-	ForExport Purpose = iota
-	// ForDisplay omits what marshalers and tags hide.
-	ForDisplay
-	// ForInput loses nothing, whether the line is restored or its JSON is typed again.
-	ForInput
-	// ForExportOfParts is ForExport for the rows in which the library keeps a part of a key, such as a large collection. They have
-	// no fields that a reader could use, so they get no JSON beside their stored bytes.
-	ForExportOfParts
+	ForExport        = keyjson.ForExport
+	ForDisplay       = keyjson.ForDisplay
+	ForInput         = keyjson.ForInput
+	ForExportOfParts = keyjson.ForExportOfParts
 )
 
 // Fields are the fields of a line that do not depend on the types of the table.
@@ -94,37 +91,27 @@ type Codec interface {
 
 // typed is the Codec of rows whose types are known.
 type typed struct {
+	keyjson.Codec
 	keyType, rowType reflect.Type
 	key              codec.Key
 	row              codec.Row
-	// keyField and rowField are structs with a key or a row as their only field, as package args needs them.
-	keyField, rowField reflect.Type
+	// rowField is a struct with a row as its only field, as package args needs it.
+	rowField reflect.Type
 }
 
 // Typed returns the Codec for the types of a table, which are stored by two plans.
 func Typed(keyType, rowType reflect.Type, key codec.Key, row codec.Row) Codec {
-	keyField := reflect.StructOf([]reflect.StructField{{Name: "Key", Type: keyType}})
 	rowField := reflect.StructOf([]reflect.StructField{{Name: "Row", Type: rowType}})
-	return &typed{keyType, rowType, key, row, keyField, rowField}
-}
-
-// fromJSON returns the only field of a struct from JSON, as for an argument of an operation, but missing fields are zero.
-func fromJSON(arguments reflect.Type, name string, raw json.RawMessage, origin args.Origin) (reflect.Value, error) {
-	c, err := args.CodecOf(arguments)
-	if err != nil {
-		return reflect.Value{}, err
-	}
-	value := reflect.New(arguments).Elem()
-	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{name: raw}, origin)
+	return &typed{keyjson.New(keyType, key), keyType, rowType, key, row, rowField}
 }
 
 func (t *typed) ParseRow(raw json.RawMessage, origin args.Origin) ([]byte, error) {
 	value := reflect.New(t.rowType).Elem()
 	var err error
-	if row, ok := value.Addr().Interface().(TextRow); ok && raw[0] == '{' {
-		err = row.ParseRow(RowText(raw))
+	if row, ok := value.Addr().Interface().(core.TextRow); ok && raw[0] == '{' {
+		err = row.ParseRow(core.RowText(raw))
 	} else {
-		value, err = fromJSON(t.rowField, "row", raw, origin)
+		value, err = keyjson.FromJSON(t.rowField, "row", raw, origin)
 	}
 	if err != nil {
 		return nil, err
@@ -140,28 +127,10 @@ func (t *typed) Check(key, stored []byte, sizeLimit int) error {
 	if err := t.row.Read(new(codec.Reader), stored, v); err != nil {
 		return fmt.Errorf("the row is not a %s: %w", t.rowType, err)
 	}
-	if row, ok := v.Addr().Interface().(TextRow); ok {
+	if row, ok := v.Addr().Interface().(core.TextRow); ok {
 		return row.CheckRow(key, sizeLimit)
 	}
 	return nil
-}
-
-func (t *typed) AppendKey(dst, key []byte, p Purpose) []byte {
-	k := reflect.New(t.keyType).Elem()
-	_, readable := t.key.Read(k, key)
-	mayHide := p == ForDisplay && !gotype.ShownAsStored(t.keyType)
-	var text []byte
-	exact := false
-	if readable {
-		text, exact = chooseForm(k, key, p, t.writtenKey)
-	}
-	switch {
-	case exact, mayHide && text != nil:
-		return append(append(dst, `,"key":`...), text...)
-	case mayHide:
-		return append(dst, `,"key":null`...)
-	}
-	return Untyped{}.AppendKey(dst, key, p)
 }
 
 func (t *typed) AppendLine(dst, key, stored []byte, p Purpose) []byte {
@@ -193,9 +162,9 @@ func (t *typed) rowText(stored []byte, p Purpose) (text []byte, exact bool) {
 	if t.row.Read(new(codec.Reader), stored, v) != nil {
 		return nil, false
 	}
-	var own RowText
+	var own core.RowText
 	isPart := p == ForExportOfParts
-	if row, ok := v.Addr().Interface().(TextRow); ok && p != ForDisplay {
+	if row, ok := v.Addr().Interface().(core.TextRow); ok && p != ForDisplay {
 		own = row.FormatRow()
 		isPart = own == nil && p == ForExport // it only refers to its parts
 	}
@@ -204,50 +173,11 @@ func (t *typed) rowText(stored []byte, p Purpose) (text []byte, exact bool) {
 			return own, true
 		}
 	}
-	text, exact = chooseForm(v, stored, p, t.ParseRow)
+	text, exact = keyjson.ChooseForm(v, stored, p, t.ParseRow)
 	if !exact && (own != nil || isPart) {
 		return own, false
 	}
 	return text, exact
-}
-
-// chooseForm returns the first JSON of a value that parse reads as exactly what is stored. Failing that, it returns the first
-// JSON that the value has, or nil. The display of a type that may hide something is never exact.
-func chooseForm(v reflect.Value, stored []byte, p Purpose, parse func(json.RawMessage, args.Origin) ([]byte, error)) (text []byte, exact bool) {
-	mayHide := p == ForDisplay && !gotype.ShownAsStored(v.Type())
-	readsBack := func(text []byte, origin args.Origin) bool {
-		again, err := parse(text, origin)
-		return err == nil && bytes.Equal(again, stored)
-	}
-	for _, write := range formsFor[p] {
-		form, err := write(nil, v.Interface())
-		if err != nil {
-			continue
-		}
-		if !mayHide && readsBack(form, args.FromExport) && (p != ForInput || readsBack(form, args.FromCaller)) {
-			return form, true
-		}
-		if text == nil {
-			text = form
-		}
-	}
-	return text, false
-}
-
-// formsFor has the forms of JSON that a purpose tries.
-var formsFor = [...][]func(dst []byte, value any) ([]byte, error){
-	ForExport:        {appendExported},
-	ForExportOfParts: {appendExported},
-	ForDisplay:       {appendShown},
-	ForInput:         {appendShown, appendExported},
-}
-
-func appendExported(dst []byte, value any) ([]byte, error) {
-	return gotype.Hooks.AppendExported(dst, value)
-}
-
-func appendShown(dst []byte, value any) ([]byte, error) {
-	return gotype.Hooks.AppendLossless(dst, value)
 }
 
 // Untyped is the Codec of rows whose types are not known.
@@ -256,8 +186,8 @@ type Untyped struct{}
 var errNoTypes = errors.New("this program does not know its types: use stored_key and stored_row")
 
 // AppendKey implements Codec.
-func (Untyped) AppendKey(dst, key []byte, _ Purpose) []byte {
-	return fmt.Appendf(dst, `,"stored_key":%q`, base64.StdEncoding.EncodeToString(key))
+func (Untyped) AppendKey(dst, key []byte, p Purpose) []byte {
+	return keyjson.Codec{}.AppendKey(dst, key, p)
 }
 
 // AppendLine implements Codec.
@@ -290,7 +220,7 @@ func Split(line []byte) (fields Fields, key, row json.RawMessage, err error) {
 	key, row = given["key"], given["row"]
 	delete(given, "key")
 	delete(given, "row")
-	delete(given, "note") // core.ShowRow adds it for the reader
+	delete(given, "note") // rowtool.ShowRow adds it for the reader
 	// Stored(v0.6.0): rows get of that release printed the JSON of a row under this name, beside stored_row.
 	delete(given, "visible")
 	rest, err := json.Marshal(given)
@@ -322,18 +252,4 @@ func ParseExpiry(raw json.RawMessage) (time.Time, error) {
 		return expiry, fmt.Errorf("is %.40q, which looks like seconds since 1970 that were mistaken for milliseconds", text)
 	}
 	return expiry, nil
-}
-
-// RowText is a JSON object.
-type RowText []byte
-
-// TextRow is a pointer to a row of a built-in table whose plain JSON loses something, such as the kind of a Value. It
-// has a form of its own in exported rows. Other packages cannot name RowText, so their rows are never one by accident.
-type TextRow interface {
-	// FormatRow returns the form, or nil if the row has none.
-	FormatRow() RowText
-	// ParseRow sets the row from its form.
-	ParseRow(RowText) error
-	// CheckRow returns an error if no release can have stored the row under a stored key.
-	CheckRow(key []byte, sizeLimit int) error
 }

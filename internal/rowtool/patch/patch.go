@@ -1,4 +1,5 @@
-package args
+// Package patch changes and compares parts of Go values, as the JSON of an operator names them.
+package patch
 
 import (
 	"cmp"
@@ -9,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
@@ -21,7 +23,7 @@ import (
 //	pointer, list, map      null clears it
 //	list, and all others    the value is replaced whole, and must be complete
 //
-// A type that reads its own JSON is patched through that JSON: see patch_methods.go.
+// A type that reads its own JSON is patched through that JSON: see methods.go.
 //
 // A condition has the form of a patch, and holds if that patch would change nothing. So the two cannot disagree about
 // what a name or a value means. The exception is an empty object, which would always hold: it expects a value that is shown so.
@@ -34,8 +36,8 @@ type Difference struct {
 	Loose bool
 }
 
-// Patch changes the parts of v that a patch names. Errors call v by a name, and leave it partly changed.
-func Patch(name string, v reflect.Value, patch json.RawMessage) (Difference, error) {
+// Apply changes the parts of v that a patch names. Errors call v by a name, and leave it partly changed.
+func Apply(name string, v reflect.Value, patch json.RawMessage) (Difference, error) {
 	return new(patcher).run(name, v, patch)
 }
 
@@ -54,23 +56,9 @@ func (p *patcher) run(name string, v reflect.Value, raw json.RawMessage) (_ Diff
 	defer gotype.Recover(&err)
 	difference, err := p.merge(v, raw)
 	if err != nil {
-		return Difference{}, fieldError(atPath(name, err))
+		return Difference{}, args.FieldError(args.AtPath(name, err))
 	}
 	return difference, nil
-}
-
-// decodeTyped sets v, which is zero, from a part of a row that an operator has typed.
-func decodeTyped(v reflect.Value, raw json.RawMessage) error {
-	return (&jsonDecoder{stored: true}).decode(v, jsonwire.Value{Raw: raw})
-}
-
-// splitPatch returns the members of an object.
-func splitPatch(raw json.RawMessage) (map[string]json.RawMessage, error) {
-	given, err := jsonwire.Object(raw)
-	if err != nil {
-		return nil, nestedObjectError(jsonwire.Value{Raw: raw}, err)
-	}
-	return given, nil
 }
 
 func (p *patcher) merge(v reflect.Value, raw json.RawMessage) (Difference, error) {
@@ -121,11 +109,11 @@ func (all *differences) join() Difference {
 }
 
 func (p *patcher) mergeFields(v reflect.Value, raw json.RawMessage) (Difference, error) {
-	c, err := CodecOf(v.Type())
+	c, err := args.CodecOf(v.Type())
 	if err != nil {
 		return Difference{}, err
 	}
-	given, err := splitPatch(raw)
+	given, err := args.Members(raw)
 	if err != nil {
 		return Difference{}, err
 	}
@@ -133,15 +121,16 @@ func (p *patcher) mergeFields(v reflect.Value, raw json.RawMessage) (Difference,
 		return Difference{Before: CompareJSON(shownJSON(v), raw), After: raw}, nil
 	}
 	var all differences
+	shown := gotype.Of(v.Type()).Shown
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		at := slices.IndexFunc(c.shown, func(i int) bool { return c.fields[i].name == name })
+		at := slices.IndexFunc(shown, func(f jsonwire.Field) bool { return f.JSON == name })
 		if at < 0 {
-			return Difference{}, atPath(name, fmt.Errorf("is not known: the object takes %s", c.Usage()))
+			return Difference{}, args.AtPath(name, fmt.Errorf("is not known: the object takes %s", c.Usage()))
 		}
-		f := &c.fields[c.shown[at]]
-		d, err := p.mergeField(f, v.FieldByIndex(f.index), given[name])
+		f := &shown[at]
+		d, err := p.mergeField(f, v.FieldByIndex(f.Index), given[name])
 		if err != nil {
-			return Difference{}, atPath(name, err)
+			return Difference{}, args.AtPath(name, err)
 		}
 		all.add(name, d)
 	}
@@ -149,26 +138,30 @@ func (p *patcher) mergeFields(v reflect.Value, raw json.RawMessage) (Difference,
 }
 
 // mergeField is merge with the option string.
-func (p *patcher) mergeField(f *field, v reflect.Value, raw json.RawMessage) (d Difference, err error) {
-	if !f.quoted {
+func (p *patcher) mergeField(f *jsonwire.Field, v reflect.Value, raw json.RawMessage) (d Difference, err error) {
+	if !f.Quoted {
 		return p.merge(v, raw)
 	}
 	if !isNull(raw) {
-		if raw, err = unquote(f.typ, raw); err != nil {
+		t := f.Type
+		if t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		if raw, err = args.Unquote(t, raw); err != nil {
 			return d, err
 		}
 	}
 	d, err = p.merge(v, raw)
 	for _, text := range []*json.RawMessage{&d.Before, &d.After} {
 		if *text != nil && !isNull(*text) {
-			*text = appendQuoted(nil, string(*text))
+			*text = jsonwire.AppendQuoted(nil, string(*text))
 		}
 	}
 	return d, err
 }
 
 func (p *patcher) mergeMap(v reflect.Value, raw json.RawMessage) (Difference, error) {
-	given, err := splitPatch(raw)
+	given, err := args.Members(raw)
 	if err != nil {
 		return Difference{}, err
 	}
@@ -191,7 +184,7 @@ func (p *patcher) mergeMap(v reflect.Value, raw json.RawMessage) (Difference, er
 		}
 		encoded := encodingOf(key)
 		if named[encoded] { // such as 1 and 01
-			return Difference{}, atPath(name, errDuplicate)
+			return Difference{}, args.AtPath(name, args.ErrDuplicate)
 		}
 		named[encoded] = true
 		if existing, found := keys[encoded]; found {
@@ -199,7 +192,7 @@ func (p *patcher) mergeMap(v reflect.Value, raw json.RawMessage) (Difference, er
 		}
 		d, err := p.mergeEntry(v, key, given[name])
 		if err != nil {
-			return Difference{}, atPath(name, err)
+			return Difference{}, args.AtPath(name, err)
 		}
 		all.add(name, d)
 	}
@@ -209,7 +202,7 @@ func (p *patcher) mergeMap(v reflect.Value, raw json.RawMessage) (Difference, er
 // keyOfName returns the key of a map that the name of a member stands for.
 func keyOfName(t reflect.Type, name string) (reflect.Value, error) {
 	set := reflect.New(reflect.MapOf(t, reflect.TypeFor[struct{}]())).Elem()
-	if err := decodeTyped(set, objectOf(map[string]json.RawMessage{name: null})); err != nil {
+	if err := args.ReadTyped(set, args.ObjectOf(map[string]json.RawMessage{name: null})); err != nil {
 		return reflect.Value{}, err
 	}
 	return set.MapKeys()[0], nil
@@ -271,13 +264,13 @@ func decodeWhole(v reflect.Value, raw json.RawMessage) error {
 	case gotype.Of(v.Type()).Unmarshaler == nil:
 		return nil
 	}
-	return decodeTyped(v, raw)
+	return args.ReadTyped(v, raw)
 }
 
 // isNullable reports whether null is a value of a type. Elsewhere a decoder takes it for a missing field.
 func isNullable(t reflect.Type) bool {
 	own := gotype.Of(t)
-	if own.Methods != nil && own.Methods.Nullable() || isEmptyStruct(t) || t == gotype.RawMessage {
+	if own.Methods != nil && own.Methods.Nullable() || args.IsEmptyStruct(t) || t == gotype.RawMessage {
 		return true
 	}
 	return own.Unmarshaler == nil && slices.Contains([]gotype.Class{gotype.Pointer, gotype.Slice, gotype.Map, gotype.Bytes, gotype.Value}, own.Class)

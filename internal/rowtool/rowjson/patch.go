@@ -7,16 +7,19 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/keyjson"
+	"github.com/quorate/quorate/internal/rowtool/patch"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
 
-// Patcher changes and compares parts of stored rows, which have no version. The result of Typed implements it. Package args has
+// Patcher changes and compares parts of stored rows, which have no version. The result of Typed implements it. Package patch has
 // the rules for patches and conditions, which must be valid JSON without surrounding space.
 type Patcher interface {
 	// Patch returns the row with the changes of a patch. The difference is zero unless its Before restores the row exactly.
-	Patch(stored []byte, patch json.RawMessage) ([]byte, args.Difference, error)
+	Patch(stored []byte, changes json.RawMessage) ([]byte, patch.Difference, error)
 	// Compare returns what the row has in place of the values that a condition expects, or nil if the condition holds.
 	Compare(stored []byte, condition json.RawMessage) (found json.RawMessage, err error)
 	// CheckComplete returns an error if the JSON of a row omits a field. replaced is the row that it replaces, or nil.
@@ -33,7 +36,7 @@ func (t *typed) decode(stored []byte) (v reflect.Value, text json.RawMessage, er
 	if err := t.row.Read(new(codec.Reader), stored, v); err != nil {
 		return v, nil, fmt.Errorf("the row is not a %s, so it can only be replaced or deleted: %w", t.rowType, err)
 	}
-	if row, ok := v.Addr().Interface().(TextRow); ok {
+	if row, ok := v.Addr().Interface().(core.TextRow); ok {
 		if text = json.RawMessage(row.FormatRow()); text == nil {
 			return v, nil, errNoText
 		}
@@ -41,30 +44,30 @@ func (t *typed) decode(stored []byte) (v reflect.Value, text json.RawMessage, er
 	return v, text, nil
 }
 
-func (t *typed) Patch(stored []byte, patch json.RawMessage) ([]byte, args.Difference, error) {
-	patched, difference, err := t.patch(stored, patch)
+func (t *typed) Patch(stored []byte, changes json.RawMessage) ([]byte, patch.Difference, error) {
+	patched, difference, err := t.patch(stored, changes)
 	if err != nil || difference.Before == nil {
-		return patched, args.Difference{}, err
+		return patched, patch.Difference{}, err
 	}
 	// A value that JSON does not show exactly cannot be brought back. Only a trial tells.
 	undone, _, errUndo := t.patch(patched, difference.Before)
 	original, _, _ := t.patch(stored, nil) // as this release encodes it
 	found, errCondition := t.Compare(patched, difference.After)
 	if errUndo != nil || errCondition != nil || found != nil || !bytes.Equal(undone, original) {
-		return patched, args.Difference{}, nil
+		return patched, patch.Difference{}, nil
 	}
 	return patched, difference, nil
 }
 
-// patch is Patch without the trial. A nil patch changes nothing.
-func (t *typed) patch(stored []byte, patch json.RawMessage) (patched []byte, difference args.Difference, err error) {
+// patch is Patch without the trial. Nil changes leave the row as it is.
+func (t *typed) patch(stored []byte, changes json.RawMessage) (patched []byte, difference patch.Difference, err error) {
 	v, text, err := t.decode(stored)
 	switch {
-	case err != nil, patch == nil:
+	case err != nil, changes == nil:
 	case text != nil:
-		difference, err = patchText(v.Addr().Interface().(TextRow), text, patch)
+		difference, err = patchText(v.Addr().Interface().(core.TextRow), text, changes)
 	default:
-		difference, err = args.Patch("row", v, patch)
+		difference, err = patch.Apply("row", v, changes)
 	}
 	var unknown []byte // the fields of a newer release
 	if err == nil && t.row.Grows() {
@@ -77,15 +80,15 @@ func (t *typed) patch(stored []byte, patch json.RawMessage) (patched []byte, dif
 	return patched, difference, err
 }
 
-func patchText(row TextRow, text, patch json.RawMessage) (args.Difference, error) {
-	if _, err := jsonwire.Object(patch); err != nil {
-		return args.Difference{}, fmt.Errorf(`a patch is an object, such as {"value":"green"}: %w`, err)
+func patchText(row core.TextRow, text, changes json.RawMessage) (patch.Difference, error) {
+	if _, err := jsonwire.Object(changes); err != nil {
+		return patch.Difference{}, fmt.Errorf(`a patch is an object, such as {"value":"green"}: %w`, err)
 	}
-	if err := row.ParseRow(RowText(args.MergeJSON(text, patch))); err != nil {
-		return args.Difference{}, err
+	if err := row.ParseRow(core.RowText(patch.MergeJSON(text, changes))); err != nil {
+		return patch.Difference{}, err
 	}
 	now := json.RawMessage(row.FormatRow())
-	return args.Difference{Before: args.DiffJSON(now, text), After: args.DiffJSON(text, now)}, nil
+	return patch.Difference{Before: patch.DiffJSON(now, text), After: patch.DiffJSON(text, now)}, nil
 }
 
 func (t *typed) Compare(stored []byte, condition json.RawMessage) (json.RawMessage, error) {
@@ -94,19 +97,19 @@ func (t *typed) Compare(stored []byte, condition json.RawMessage) (json.RawMessa
 		return nil, err
 	}
 	if text == nil {
-		return args.Compare("if", v, condition)
+		return patch.Compare("if", v, condition)
 	}
 	if _, err := jsonwire.Object(condition); err != nil {
 		return nil, fmt.Errorf(`a condition is an object, such as {"value":"green"}: %w`, err)
 	}
-	return args.CompareJSON(text, condition), nil
+	return patch.CompareJSON(text, condition), nil
 }
 
 func (t *typed) CheckComplete(raw json.RawMessage, replaced []byte) error {
-	if reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[TextRow]()) {
+	if reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[core.TextRow]()) {
 		return nil // its ParseRow refuses what is incomplete
 	}
-	v, err := fromJSON(t.rowField, "row", raw, args.FromCaller)
+	v, err := keyjson.FromJSON(t.rowField, "row", raw, args.FromCaller)
 	if err != nil {
 		return err
 	}
@@ -114,5 +117,5 @@ func (t *typed) CheckComplete(raw json.RawMessage, replaced []byte) error {
 	if err != nil {
 		old = reflect.Value{}
 	}
-	return args.CheckComplete("row", v, old, raw)
+	return patch.CheckComplete("row", v, old, raw)
 }

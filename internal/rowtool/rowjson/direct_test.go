@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorate/quorate/internal/core/rowjson"
+	"github.com/quorate/quorate/internal/rowtool/rowjson"
 	"github.com/quorate/quorate/internal/types/codec"
 )
 

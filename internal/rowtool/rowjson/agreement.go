@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/rowtool/patch"
 )
 
 // A line that has both "row" and stored_row restores its stored bytes, so an edit of "row" would be ignored. The reader must
@@ -26,7 +26,7 @@ func (t *typed) CheckAgreement(raw json.RawMessage, stored []byte, sum string) e
 		return nil
 	}
 	for _, p := range []Purpose{ForExport, ForInput} {
-		if text, _ := t.rowText(stored, p); text != nil && args.EqualJSON(text, raw) {
+		if text, _ := t.rowText(stored, p); text != nil && patch.EqualJSON(text, raw) {
 			return nil
 		}
 	}
@@ -34,5 +34,5 @@ func (t *typed) CheckAgreement(raw json.RawMessage, stored []byte, sum string) e
 }
 
 func rowSum(text, stored []byte) string {
-	return fmt.Sprintf("%08x", crc32.Update(crc32.ChecksumIEEE(args.Normalize(text)), crc32.IEEETable, stored))
+	return fmt.Sprintf("%08x", crc32.Update(crc32.ChecksumIEEE(patch.Normalize(text)), crc32.IEEETable, stored))
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/core/keyjson"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -30,7 +32,7 @@ const directBytesMax = 16 << 10
 // NewDirect returns a Direct, or nil if it could write no row of the table.
 func NewDirect(table Codec, p Purpose) *Direct {
 	t, isTyped := table.(*typed)
-	if !isTyped || reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[TextRow]()) {
+	if !isTyped || reflect.PointerTo(t.rowType).Implements(reflect.TypeFor[core.TextRow]()) {
 		return nil
 	}
 	d := &Direct{table: t, ownJSON: p != ForDisplay && !(gotype.ShownAsStored(t.keyType) && gotype.ShownAsStored(t.rowType))}
@@ -87,7 +89,7 @@ type directPart struct {
 
 // plan prepares the part for a type, and reports whether it could write any value.
 func (d *directPart) plan(t reflect.Type, p Purpose) (ok bool) {
-	d.value, d.write = reflect.New(t).Elem(), formsFor[p][0]
+	d.value, d.write = reflect.New(t).Elem(), p.Append
 	d.isExact, ok = exactnessOf(t, p)
 	return ok
 }
@@ -148,12 +150,12 @@ const constantsMax = 256
 func exactnessOfConstants(t reflect.Type, p Purpose) exactness {
 	holder := reflect.StructOf([]reflect.StructField{{Name: "Row", Type: t}})
 	readsBack := func(v reflect.Value) bool {
-		text, err := formsFor[p][0](nil, v.Interface())
+		text, err := p.Append(nil, v.Interface())
 		if err != nil || string(text) == "null" { // a pointer to the value would be read as nil
 			return false
 		}
 		for _, origin := range []args.Origin{args.FromExport, args.FromCaller} {
-			if again, err := fromJSON(holder, "row", text, origin); err != nil || !again.Equal(v) {
+			if again, err := keyjson.FromJSON(holder, "row", text, origin); err != nil || !again.Equal(v) {
 				return false
 			}
 		}

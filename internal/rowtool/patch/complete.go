@@ -1,4 +1,4 @@
-package args
+package patch
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
@@ -20,7 +21,7 @@ var errOmitted = errors.New("is missing, and would become zero")
 func CheckComplete(name string, v, old reflect.Value, raw json.RawMessage) (err error) {
 	defer gotype.Recover(&err)
 	if err := checkComplete(v, old, raw); err != nil {
-		return fieldError(atPath(name, err))
+		return args.FieldError(args.AtPath(name, err))
 	}
 	return nil
 }
@@ -48,7 +49,7 @@ func checkComplete(v, old reflect.Value, raw json.RawMessage) error {
 				replaced = old.Index(i)
 			}
 			if err := checkComplete(v.Index(i), replaced, element); err != nil {
-				return atPath(fmt.Sprintf("[%d]", i), err)
+				return args.AtPath(fmt.Sprintf("[%d]", i), err)
 			}
 		}
 	}
@@ -68,7 +69,7 @@ func checkFields(v, old reflect.Value, given map[string]json.RawMessage) error {
 			err = errOmitted
 		}
 		if err != nil {
-			return atPath(f.JSON, err)
+			return args.AtPath(f.JSON, err)
 		}
 	}
 	return nil
@@ -91,12 +92,12 @@ func checkEntries(v, old reflect.Value, given map[string]json.RawMessage) error 
 		element := v.MapIndex(key)
 		if !element.IsValid() { // the key has a pointer, so no second copy of it is equal
 			element = reflect.New(v.Type().Elem()).Elem()
-			if err := decodeTyped(element, given[name]); err != nil {
-				return atPath(name, err)
+			if err := args.ReadTyped(element, given[name]); err != nil {
+				return args.AtPath(name, err)
 			}
 		}
 		if err := checkComplete(element, replaced, given[name]); err != nil {
-			return atPath(name, err)
+			return args.AtPath(name, err)
 		}
 	}
 	return nil
@@ -112,7 +113,7 @@ func checkMembers(raw, form json.RawMessage, wasRead bool) error {
 	written, _ := jsonwire.List(form)
 	for i := range min(len(elements), len(written)) {
 		if err := checkMembers(elements[i], written[i], wasRead); err != nil {
-			return atPath(fmt.Sprintf("[%d]", i), err)
+			return args.AtPath(fmt.Sprintf("[%d]", i), err)
 		}
 	}
 	if !isObject(raw) {
@@ -131,10 +132,10 @@ func checkMembers(raw, form json.RawMessage, wasRead bool) error {
 			member = spellings[loosely(name)]
 		}
 		if member == nil {
-			return atPath(name, errOmitted)
+			return args.AtPath(name, errOmitted)
 		}
 		if err := checkMembers(member, members[name], wasRead); err != nil {
-			return atPath(name, err)
+			return args.AtPath(name, err)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/internal/core/keyjson"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -220,9 +221,9 @@ func fromLooseJSON(f jsonwire.Field, raw json.RawMessage) (reflect.Value, error)
 // fieldFromJSON reads a field as an argument. A struct in it needs all of its fields, as in ParseKey.
 func fieldFromJSON(f jsonwire.Field, raw json.RawMessage) (reflect.Value, error) {
 	holder := reflect.StructOf([]reflect.StructField{{Name: "Key", Type: f.Type, Tag: reflect.StructTag(fmt.Sprintf("json:%q", f.JSON+","))}})
-	value, err := fromJSON(holder, f.JSON, raw, args.FromCaller)
+	value, err := keyjson.FromJSON(holder, f.JSON, raw, args.FromCaller)
 	if err == nil && raw[0] == '{' {
-		err = checkComplete(f.JSON, raw, writtenForms(value))
+		err = keyjson.CheckComplete(f.JSON, raw, value)
 	}
 	return value, err
 }
