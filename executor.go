@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/packed"
 )
 
@@ -199,7 +200,8 @@ func (s *Service) watchedCall(guard core.Guard, info core.CallInfo, operation an
 
 // updateOnce is UpdateOnce, and sets what result points to.
 func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *Tx) (Value, error)) error {
-	schema, err := core.ResultSchema(reflect.TypeOf(result).Elem())
+	resultType := reflect.TypeOf(result).Elem()
+	err := core.CheckResult(resultType)
 	if err != nil {
 		return Errorf(CodeInvalid, "the result of the function: %v", err)
 	}
@@ -229,6 +231,6 @@ func updateOnce(ctx context.Context, on DB, id CallID, result any, fn func(tx *T
 	if id == "" {
 		once.Result = once.Produced
 	}
-	value, _ := schema.WithOwnNames(once.Result)
+	value, _ := args.WithOwnNames(resultType, once.Result)
 	return readResult(value, result)
 }

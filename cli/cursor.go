@@ -4,7 +4,7 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 )
 
 // A cursor is never a word, because it would pass for a filter: flush cache: would delete all keys that sort after cache:.
@@ -31,8 +31,8 @@ func (g *argumentFlags) placeWords() {
 // returnsPages reports whether an operation may return a part of a listing: its result has the fields next and more, or it is
 // a query whose result may be a list.
 func returnsPages(op *quorate.Operation) bool {
-	result := bridge.Operation(op).Signature().Result
-	fields, _ := result.Keyword("properties").(args.Schema)
+	result := jsonschema.Result(bridge.Operation(op).Signature())
+	fields, _ := result.Keyword("properties").(jsonschema.Schema)
 	isPage := fields.Keyword("next") != nil && fields.Keyword("more") != nil
 	mayBeList := result.Keyword("items") != nil || len(result) == 0 // a quorate.Value has an empty schema
 	return isPage || mayBeList && !op.Writes()

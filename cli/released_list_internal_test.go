@@ -34,6 +34,7 @@ import (
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/kv/redis"
@@ -228,7 +229,7 @@ func (l *surface) operations() {
 			}
 		}
 		l.add("%swrites=%t, requires %d arguments", name, op.Writes(), required)
-		arguments, result := bridge.Operation(&op).Signature().Schemas()
+		arguments, result := jsonschema.Of(bridge.Operation(&op).Signature())
 		var takes, gives schema
 		if err := json.Unmarshal(arguments, &takes); err != nil {
 			l.t.Fatal(err)

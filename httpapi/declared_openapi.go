@@ -7,7 +7,7 @@ import (
 	"unicode"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 )
 
 // describedRoute is a declared route in the OpenAPI document.
@@ -62,7 +62,7 @@ func parameterNames(wildcards []string) []string {
 	names := slices.Clone(wildcards)
 	for i, name := range names {
 		if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
-			name = args.Identifier(name)
+			name = jsonschema.Identifier(name)
 			for slices.Contains(names, name) {
 				name += "_"
 			}

@@ -14,13 +14,13 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/retry"
-	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 )
 
 const openAPIPath = "/v1/openapi.json"
 
 // object is a JSON object as alternating names and values.
-type object = args.Schema
+type object = jsonschema.Schema
 
 // OpenAPI returns an OpenAPI 3.1 document, in JSON, that describes the operations of a service as a Server serves
 // them. Its version is a hash of the rest of the document, so it changes with the names, types and descriptions.
@@ -55,7 +55,7 @@ func OpenAPI(service *quorate.Service) []byte {
 
 // document is an OpenAPI document that is being written.
 type document struct {
-	schemas  args.Components
+	schemas  jsonschema.Components
 	refusals []clientError
 	// failures has the responses for errors, by name.
 	failures object
@@ -72,9 +72,9 @@ func newDocument() *document {
 
 // newID returns an identifier for a name, which no other route has.
 func (doc *document) newID(name string) string {
-	id := args.Identifier(name)
+	id := jsonschema.Identifier(name)
 	for number := 2; doc.ids[id]; number++ { // A.B and A_B
-		id = args.Identifier(name) + strconv.Itoa(number)
+		id = jsonschema.Identifier(name) + strconv.Itoa(number)
 	}
 	doc.ids[id] = true
 	return id

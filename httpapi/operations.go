@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 )
 
 const operationsPath = "/v1/operations"
@@ -63,7 +64,7 @@ func newCatalog(service *quorate.Service) []byte {
 	for i := range operations {
 		op := &operations[i]
 		d := operationInfo{Name: op.Name(), Doc: op.Doc(), Writes: op.Writes(), Method: http.MethodPost, Path: pathOf(op), BuiltIn: isBuiltIn(op)}
-		d.Arguments, d.Result = bridge.Operation(op).Signature().Schemas()
+		d.Arguments, d.Result = jsonschema.Of(bridge.Operation(op).Signature())
 		list.Operations = append(list.Operations, d)
 	}
 	for _, op := range bridge.Watches(service) {

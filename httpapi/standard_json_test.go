@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 	"github.com/quorate/quorate/kv"
 )
 
@@ -69,7 +70,7 @@ var subscriptions = quorate.Define("subscriptions", quorate.Write[Subscribe]("SU
 func TestJSON_MethodsAndOptions_OverHTTP(t *testing.T) {
 	const id = `"id":"9007199254740993"`
 	handler := httpapi.New(httpapi.Config{Executor: inmem.New(subscriptions)}).Handler()
-	arguments, result := bridge.Operation(sample.MustOperation(t, subscriptions, "SUBSCRIBE")).Signature().Schemas()
+	arguments, result := jsonschema.Of(bridge.Operation(sample.MustOperation(t, subscriptions, "SUBSCRIBE")).Signature())
 	for _, c := range []struct {
 		body, want string
 		fitsSchema bool

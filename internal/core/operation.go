@@ -58,7 +58,7 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 	if kind.Kind() == reflect.Pointer {
 		op.kind = kind.Elem()
 	}
-	schema, err := ResultSchema(result)
+	err := CheckResult(result)
 	if err != nil {
 		op.err = fmt.Errorf("its result: %w", err)
 		return op
@@ -81,7 +81,7 @@ func NewOperation(name, doc string, writes bool, kind, result reflect.Type, run 
 		return op
 	}
 	binder := args.NewBinder(kind, codec)
-	op.info.Signature = args.NewSignature(codec, result, schema)
+	op.info.Signature = args.NewSignature(codec, result)
 	if !isBuiltIn(op.kind) { // the keys and values of package kv are any bytes
 		op.info.Signature.ShowStrings()
 	}
@@ -130,15 +130,12 @@ func (o *Operation) With(decoded *args.Decoded) *Operation {
 	return &own
 }
 
-// ResultSchema returns the schema of a type of results, or why results cannot have it.
-func ResultSchema(t reflect.Type) (args.Schema, error) {
+// CheckResult returns why results cannot have a type, or nil.
+func CheckResult(t reflect.Type) error {
 	if err := values.CheckType(t); err != nil {
-		return nil, err
+		return err
 	}
-	if err := gotype.CheckTags(t); err != nil {
-		return nil, err
-	}
-	return args.ResultSchema(t), nil
+	return gotype.CheckTags(t)
 }
 
 // CommonValue converts the result behind a pointer, if it has one of the common types.

@@ -25,7 +25,7 @@ func txnOperation(s *Service) Operation {
 	}
 	return Operation{
 		name: args.TxnName, writes: true, kind: reflect.TypeFor[args.Txn](), doc: txnDoc,
-		info:   OperationInfo{Container: true, Signature: args.Signature{Codec: codec, Result: args.TxnResultSchema()}},
+		info:   OperationInfo{Container: true, Signature: args.Signature{Codec: codec}},
 		encode: func(txn reflect.Value) ([][]byte, error) { return txn.Interface().(args.Txn).Encode() },
 		check: func(list [][]byte) (*args.Decoded, error) {
 			t, err := args.DecodeTxn(list)

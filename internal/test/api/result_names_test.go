@@ -45,7 +45,7 @@ func TestResult_RenamedFields(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := value.String()
-		renamed, _ := args.ResultSchema(reflect.TypeFor[result]()).WithOwnNames(value)
+		renamed, _ := args.WithOwnNames(reflect.TypeFor[result](), value)
 		var got result
 		if err := renamed.Into(&got); err != nil || !reflect.DeepEqual(got, tt.want) || value.String() != before {
 			text, _ := json.Marshal(got)

@@ -6,7 +6,6 @@
 package args
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -61,8 +60,6 @@ type Codec interface {
 	Newer(args [][]byte) bool
 	// Arguments describes the arguments in order. TXN has none of this form.
 	Arguments() []Argument
-	// Schema returns the JSON Schema of the objects that FromJSON accepts.
-	Schema() Schema
 }
 
 // Argument describes one argument of an operation.
@@ -80,19 +77,18 @@ type Argument struct {
 // Signature is the arguments and the result of an operation.
 type Signature struct {
 	Codec
-	// Result describes the result as nodes send it. Schemas describes it as the APIs show it.
-	Result Schema
+	// Result is the Go type of the result. It is nil for TXN.
+	Result reflect.Type
 	// OwnResult is the Go type of the result if the APIs need it to show the result, and otherwise nil.
 	OwnResult reflect.Type
 
-	resultType reflect.Type
 	// hasStrings is set by ShowStrings.
 	hasStrings bool
 }
 
-// NewSignature returns the signature of an operation whose result has a Go type and the schema of ResultSchema.
-func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
-	s := Signature{Codec: c, Result: schema, resultType: result}
+// NewSignature returns the signature of an operation whose result has a Go type.
+func NewSignature(c Codec, result reflect.Type) Signature {
+	s := Signature{Codec: c, Result: result}
 	if !gotype.ShownAsSent(result) {
 		s.OwnResult = result
 	}
@@ -100,7 +96,7 @@ func NewSignature(c Codec, result reflect.Type, schema Schema) Signature {
 }
 
 // ShowStrings makes JSON write each string of the result as a string, even if it is not UTF-8.
-func (s *Signature) ShowStrings() { s.hasStrings = gotype.HasStrings(s.resultType) }
+func (s *Signature) ShowStrings() { s.hasStrings = gotype.HasStrings(s.Result) }
 
 // NeedsType reports whether Typed may change a result.
 func (s *Signature) NeedsType() bool { return s.OwnResult != nil || s.hasStrings }
@@ -123,33 +119,18 @@ func (s *Signature) Typed(result values.Value) values.Value {
 	case s.OwnResult != nil:
 		return s.WithOwnNames(result).As(s.OwnResult)
 	case s.NeedsTypeFor(result):
-		return result.As(s.resultType)
+		return result.As(s.Result)
 	}
 	return result
 }
 
-// WithOwnNames is Schema.WithOwnNames for a result of the operation. It builds no tree if the names are right already.
+// WithOwnNames is the function of that name for a result of the operation. It builds no tree if the names are right already.
 func (s *Signature) WithOwnNames(result values.Value) values.Value {
-	if s.resultType != nil && packed.HasNames(result, s.resultType) {
+	if s.Result == nil || packed.HasNames(result, s.Result) {
 		return result
 	}
-	result, _ = s.Result.WithOwnNames(result)
+	result, _ = WithOwnNames(s.Result, result)
 	return result
-}
-
-// Schemas returns the JSON Schemas, of the edition 2020-12, of the arguments in JSON and of the
-// result. A type of an argument that has its own UnmarshalJSON describes itself with a method
-// JSONSchema() string.
-func (s *Signature) Schemas() (arguments, result json.RawMessage) {
-	return s.Schema().JSON(), s.shownResult().JSON()
-}
-
-// shownResult returns the schema of the result as the APIs show it.
-func (s *Signature) shownResult() Schema {
-	if s.OwnResult != nil {
-		return resultSchema(s.OwnResult, true)
-	}
-	return s.Result
 }
 
 // StructCodec converts the fields of one struct type to arguments and back.

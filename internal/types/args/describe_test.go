@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callargs"
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/test/sample"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 	"github.com/quorate/quorate/values"
 )
 
@@ -114,7 +115,7 @@ func TestArgs_Default_EachType(t *testing.T) {
 
 // The API tests check that the schemas match the accepted requests. This test pins their text.
 func TestOperation_Schema_FieldOrder(t *testing.T) {
-	arguments, result := bridge.Operation(sample.MustOperation(t, takes, "TAKE")).Signature().Schemas()
+	arguments, result := jsonschema.Of(bridge.Operation(sample.MustOperation(t, takes, "TAKE")).Signature())
 	const (
 		base64 = `{"type":"object","properties":{"base64":{"type":"string","contentEncoding":"base64","pattern":"^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=|[A-Za-z0-9+/][AQgw]==)?$"}},"required":["base64"],"additionalProperties":false}`
 		number = `"minimum":-9223372036854775808,"maximum":9223372036854775807`
@@ -134,7 +135,7 @@ func TestOperation_Schema_FieldOrder(t *testing.T) {
 	}
 	for _, service := range []*quorate.Service{takes, all} {
 		for _, op := range service.Operations() {
-			arguments, result := bridge.Operation(&op).Signature().Schemas()
+			arguments, result := jsonschema.Of(bridge.Operation(&op).Signature())
 			if !json.Valid(arguments) || !json.Valid(result) {
 				t.Errorf("%s: no JSON:\n%s\n%s", op.Name(), arguments, result)
 			}

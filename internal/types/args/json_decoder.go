@@ -23,7 +23,7 @@ type jsonPlan struct {
 	fields *StructCodec
 	// err is the error of the codec of such a type.
 	err error
-	// mustBeList and mayBeList are for a slice of bytes: see isReadAsList and isNamedBytes.
+	// mustBeList and mayBeList are for a slice of bytes: see IsReadAsList and IsNamedBytes.
 	mustBeList, mayBeList bool
 	// declaresHidden is gotype.DeclaresHidden of a type with an adapter.
 	declaresHidden bool
@@ -39,9 +39,9 @@ func jsonPlanOf(t reflect.Type) *jsonPlan {
 	if cached, ok := jsonPlans.Load(t); ok {
 		return cached.(*jsonPlan)
 	}
-	p := &jsonPlan{typ: t, own: gotype.Of(t), mustBeList: isReadAsList(t)}
+	p := &jsonPlan{typ: t, own: gotype.Of(t), mustBeList: IsReadAsList(t)}
 	p.lacksTags = p.own.Adapter == nil && gotype.DeclaresField(t, lacksTag)
-	p.mayBeList = p.mustBeList || isNamedBytes(t)
+	p.mayBeList = p.mustBeList || IsNamedBytes(t)
 	switch class := p.own.Class; {
 	case class == gotype.Adapted:
 		p.inner, p.declaresHidden = jsonPlanOf(p.own.Adapter.Stored), gotype.DeclaresHidden(t)

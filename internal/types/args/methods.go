@@ -17,12 +17,12 @@ import (
 // withMethods returns the codec of a type from the one that it has without methods.
 func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 	own, c := gotype.Of(t), plain
-	if own.Methods == nil && own.Unmarshaler == nil && !isNamedBytes(t) && !isReadAsList(t) {
+	if own.Methods == nil && own.Unmarshaler == nil && !IsNamedBytes(t) && !IsReadAsList(t) {
 		return c
 	}
 	switch {
 	case own.Unmarshaler != nil:
-		c.unmarshals, c.schema, c.word = true, unmarshalerSchema(t), t.String()
+		c.unmarshals, c.word = true, t.String()
 		c.fromText = func(text []byte) ([]byte, error) {
 			v := reflect.New(t).Elem()
 			if err := unmarshalText(v, text); err != nil {
@@ -30,14 +30,12 @@ func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 			}
 			return plain.tryFormat(v)
 		}
-	case isNamedBytes(t) || isReadAsList(t):
-		element, _ := typeCodecOf(t.Elem()) // a byte has no default inside it
-		c.schema = Schema{"type", "array", "items", element.schema, "maxItems", CountMax}
+	case IsNamedBytes(t) || IsReadAsList(t):
 		c.fromText = func(text []byte) ([]byte, error) {
 			switch {
 			case bytes.HasPrefix(text, []byte("[")) && json.Valid(text):
 				return plain.fromJSON(jsonDecoder{}, t, text)
-			case isReadAsList(t):
+			case IsReadAsList(t):
 				return nil, fmt.Errorf("is %.40q, not a list in JSON", text)
 			}
 			return plain.fromText(text)
@@ -47,14 +45,14 @@ func withMethods(t reflect.Type, plain typeCodec) typeCodec {
 	return c
 }
 
-// isNamedBytes reports whether a type is a slice of one-byte constants that have a marshaler. It is stored as bytes, and
+// IsNamedBytes reports whether a type is a slice of one-byte constants that have a marshaler. It is stored as bytes, and
 // shown as a list.
-func isNamedBytes(t reflect.Type) bool {
+func IsNamedBytes(t reflect.Type) bool {
 	return gotype.ClassOf(t) == gotype.Bytes && gotype.Of(t.Elem()).Methods != nil
 }
 
-// isReadAsList reports whether a type is a slice of one-byte constants that have an unmarshaler, which a string would bypass.
-func isReadAsList(t reflect.Type) bool {
+// IsReadAsList reports whether a type is a slice of one-byte constants that have an unmarshaler, which a string would bypass.
+func IsReadAsList(t reflect.Type) bool {
 	return gotype.ClassOf(t) == gotype.Bytes && gotype.Of(t.Elem()).Unmarshaler != nil
 }
 

@@ -12,16 +12,27 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
+// checkInner returns the error of the codecs of what is inside a type that has no plainCodec.
+func checkInner(t reflect.Type) (err error) {
+	switch adapter := gotype.Of(t).Adapter; {
+	case adapter != nil:
+		_, err = typeCodecOf(adapter.Stored)
+	case t.Kind() == reflect.Struct:
+		_, err = CodecOf(t)
+	default:
+		_, err = typeCodecOf(t.Elem())
+	}
+	return err
+}
+
 // nestedCodec returns the codec of a struct, slice, array, map, adapted type or inner pointer. Its text is JSON;
 // that of a pointer is what it points to, and that of an adapted type is what is stored.
 func nestedCodec(t reflect.Type) (typeCodec, error) {
-	schema, err := nestedSchema(t)
-	if err != nil {
+	if err := checkInner(t); err != nil {
 		return typeCodec{}, err
 	}
 	stored, check := codec.ValueOf(t), checkKinds.visitor(t)
 	c := typeCodec{
-		schema: schema,
 		parse: func(to fieldRef, arg []byte, _ *stringArena) error {
 			if err := stored.Read(arg, to.Value, CountMax); err != nil || check == nil {
 				return err

@@ -21,7 +21,7 @@ func isWord(t reflect.Type) bool {
 	case own.Adapter != nil:
 		return isWord(own.Adapter.Stored)
 	default:
-		return own.Class.IsScalar() && !isReadAsList(t)
+		return own.Class.IsScalar() && !IsReadAsList(t)
 	}
 }
 
@@ -124,29 +124,4 @@ func (c *StructCodec) JSONOfParameters(parameters map[string][]string) []byte {
 		}
 	}
 	return ObjectOf(members)
-}
-
-// Parameters returns the OpenAPI parameter of each field. in is "path" or "query".
-func (c *Components) Parameters(codec *StructCodec, in string) (parameters []Schema) {
-	conversion := plainConversion{components: c, input: true}
-	for _, i := range codec.shown {
-		f := &codec.fields[i]
-		parameter := Schema{"name", f.name, "in", in, "required", in == "path" || f.isRequired()}
-		schema := conversion.convert(f.schema(), false)
-		if isWord(f.typ) || f.isRepeated() {
-			parameters = append(parameters, append(parameter, "schema", schema))
-		} else {
-			parameters = append(parameters, append(parameter, "content", Schema{"application/json", Schema{"schema", schema}}))
-		}
-	}
-	return parameters
-}
-
-// Shown returns the plain schema of the values of a type as the APIs show them, or of those values and null.
-func (c *Components) Shown(t reflect.Type, nullable bool) Schema {
-	exact := resultSchema(t, true)
-	if nullable {
-		exact = orNull(exact)
-	}
-	return plainConversion{components: c}.of(exact)
 }

@@ -18,7 +18,7 @@ import (
 // Partial is the codec of an operation whose caller gives only some of the fields in JSON. The others are reserved: they come
 // from the path of a request, or a function of the application sets them.
 //
-// A reserved field never gets a value from the JSON, under any spelling. To Read, Usage and Schema it is like a
+// A reserved field never gets a value from the JSON, under any spelling. To Read, Usage and Members it is like a
 // hidden field.
 type Partial struct {
 	// StructCodec describes the fields that are left for the JSON. Never call its FromJSON, which lets an unmarshaler set
@@ -187,7 +187,6 @@ func (c *StructCodec) reserveInside(position int, index []int) error {
 		return nil
 	}
 	f.omittable = f.omittable || !slices.ContainsFunc(inner.shown, func(i int) bool { return inner.fields[i].isRequired() })
-	f.codec.schema = append(inner.Schema(), typeName, componentName(f.typ))
 	reserved := *f
 	f.codec.fromText = func(text []byte) ([]byte, error) {
 		if !json.Valid(text) {
@@ -232,7 +231,7 @@ func (p *Partial) checkGroups() error {
 		if len(reserved) > 0 && !left {
 			continue
 		}
-		if len(reserved) > 0 && (g.isMember() || len(customSchema(g.typ)) > 0) {
+		if len(reserved) > 0 && (g.isMember() || OwnSchema(g.typ) != nil) {
 			return fmt.Errorf("field %s is part of the JSON that %s defines for itself: move the field out of that type",
 				p.fields[reserved[0]].goName, g.typ)
 		}

@@ -1,29 +1,23 @@
 package args
 
 import (
+	"reflect"
 	"slices"
 
+	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/values"
 )
 
-// Keyword returns the value of a name in the schema, or nil.
-func (s Schema) Keyword(name string) any {
-	for i := 0; i+1 < len(s); i += 2 {
-		if key, _ := s[i].(string); key == name {
-			return s[i+1]
-		}
-	}
-	return nil
-}
-
-// WithOwnNames returns a result with the field names of the schema, and whether it has changed any. A result
+// WithOwnNames returns a result with the field names of its Go type, and whether it has changed any. A result
 // from another release, as in a cached reply, may have other names for the same fields.
 //
-// A field counts as renamed if only the result has its name, only the schema has the name at the same
+// A field counts as renamed if only the result has its name, only the type has the name at the same
 // position, and the kinds agree. No field does if one with a common name has moved.
-func (s Schema) WithOwnNames(result values.Value) (values.Value, bool) {
+func WithOwnNames(t reflect.Type, result values.Value) (values.Value, bool) {
+	t = sentType(t)
 	isList := result.Kind() == values.KindList
-	if !isList && result.Kind() != values.KindMap {
+	if !isList && result.Kind() != values.KindMap || !isSentAs(t, result.Kind()) || gotype.ClassOf(t) == gotype.Value {
 		return result, false
 	}
 	list, changed := result.List(), false
@@ -34,24 +28,31 @@ func (s Schema) WithOwnNames(result values.Value) (values.Value, bool) {
 		}
 		list[i] = v
 	}
-	element, _ := s.Keyword("additionalProperties").(Schema)
-	properties, _ := s.Keyword("properties").(Schema)
+	var fields []jsonwire.Field
+	isStruct := gotype.ClassOf(t) == gotype.Struct
+	if isStruct {
+		fields = gotype.Of(t).Shown
+	}
 	first, step := 1, 2
 	if isList {
-		element, _ = s.Keyword("items").(Schema)
-		properties, first, step = nil, 0, 1
+		first, step = 0, 1
 	}
 	for i := first; i < visible; i += step {
-		if len(properties) > i && properties[i-1] != list[i-1].Text() && properties.renames(result.List(), i-1) {
-			set(i-1, values.Bytes(properties[i-1].(string)))
+		if len(fields) > i/2 && fields[i/2].JSON != list[i-1].Text() && renames(fields, result.List(), i-1) {
+			set(i-1, values.Bytes(fields[i/2].JSON))
 		}
 		if kind := list[i].Kind(); kind != values.KindList && kind != values.KindMap {
 			continue
 		}
-		if properties != nil {
-			element, _ = properties.Keyword(list[i-1].Text()).(Schema)
+		var element reflect.Type
+		if !isStruct {
+			element = t.Elem()
+		} else if at := fieldNamed(fields, list[i-1].Text()); at >= 0 {
+			element = fields[at].Type
+		} else {
+			continue
 		}
-		if inner, renamed := element.WithOwnNames(list[i]); renamed {
+		if inner, renamed := WithOwnNames(element, list[i]); renamed {
 			set(i, inner)
 		}
 	}
@@ -64,38 +65,46 @@ func (s Schema) WithOwnNames(result values.Value) (values.Value, bool) {
 	return values.Map(list...), true
 }
 
-// renames reports whether these properties of an object have a new name for the pair of a map at an even index.
-func (s Schema) renames(pairs []values.Value, at int) bool {
+func fieldNamed(fields []jsonwire.Field, name string) int {
+	return slices.IndexFunc(fields, func(f jsonwire.Field) bool { return f.JSON == name })
+}
+
+// renames reports whether the fields of a struct have a new name for the pair of a map at an even index.
+func renames(fields []jsonwire.Field, pairs []values.Value, at int) bool {
 	for i := 0; i < len(pairs); i += 2 {
-		name := pairs[i].Text()
-		if inPlace := i < len(s) && s[i] == name; !inPlace && s.Keyword(name) != nil {
+		if own := fieldNamed(fields, pairs[i].Text()); own >= 0 && own != i/2 {
 			return false
 		}
 	}
-	field, _ := s[at+1].(Schema)
-	return field.accepts(pairs[at+1].Kind())
+	kind := pairs[at+1].Kind()
+	return kind == values.KindNone || isSentAs(sentType(fields[at/2].Type), kind)
 }
 
-// accepts reports whether a result with the schema may be of a kind.
-func (s Schema) accepts(kind values.Kind) bool {
-	word, _ := s.Keyword("type").(string)
-	if words, ok := s.Keyword("type").([]string); ok {
-		word = words[0] // the other one is null
+// sentType returns the type whose values a result has in place of those of t: without pointers and adapters.
+func sentType(t reflect.Type) reflect.Type {
+	switch own := gotype.Of(t); own.Class {
+	case gotype.Adapted:
+		return sentType(own.Adapter.Stored)
+	case gotype.Pointer:
+		return sentType(t.Elem())
 	}
-	switch {
-	case kind == values.KindNone:
+	return t
+}
+
+// isSentAs reports whether a result of a sentType may be of a kind.
+func isSentAs(t reflect.Type, kind values.Kind) bool {
+	switch gotype.ClassOf(t) {
+	case gotype.Value:
 		return true
-	case word == "":
-		return s.Keyword("anyOf") == nil || kind == values.KindBytes || kind == values.KindFloat
-	case word == "integer":
+	case gotype.Int, gotype.Uint:
 		return kind == values.KindInt || kind == values.KindUint
-	case word == "number":
-		return kind == values.KindFloat
-	case word == "boolean":
+	case gotype.Float:
+		return kind == values.KindFloat || kind == values.KindBytes // JSON has NaN as a string
+	case gotype.Bool:
 		return kind == values.KindBool
-	case word == "array":
+	case gotype.Slice, gotype.Array, gotype.ByteArray:
 		return kind == values.KindList
-	case word == "object":
+	case gotype.Map, gotype.Struct:
 		return kind == values.KindMap
 	}
 	return kind == values.KindBytes

@@ -34,7 +34,7 @@ func AppendTextJSON(dst []byte, t reflect.Type, quoted bool, text string) []byte
 		if _, isInteger := canonicalInt([]byte(text)); !isInteger {
 			return appendQuoted(dst, text)
 		}
-	case own.Class == gotype.Duration, own.Class == gotype.Time, own.Class == gotype.String, own.Class == gotype.Bytes && !isReadAsList(t):
+	case own.Class == gotype.Duration, own.Class == gotype.Time, own.Class == gotype.String, own.Class == gotype.Bytes && !IsReadAsList(t):
 		return appendQuoted(dst, text)
 	case own.Class == gotype.Bool:
 		if b, err := notation.Bool(text); err == nil {

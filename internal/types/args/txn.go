@@ -463,3 +463,6 @@ func parseAnyNumber(raw []byte) (values.Value, error) {
 	}
 	return values.Float(f), nil
 }
+
+// Arguments implements Codec.
+func (TxnCodec) Arguments() []Argument { return nil }

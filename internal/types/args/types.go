@@ -37,8 +37,6 @@ type typeCodec struct {
 	// newer reports whether an argument has fields that only a newer release knows; nil if the
 	// type has no fields.
 	newer func(arg []byte) bool
-	// schema is the JSON Schema of what a jsonDecoder accepts.
-	schema Schema
 	// unmarshals is true if the type has an unmarshaler.
 	unmarshals bool
 	// setJSON sets a scalar, which is zero, from its plain JSON. It is nil for other types.
@@ -106,7 +104,6 @@ func newTypeCodec(t reflect.Type) (typeCodec, error) {
 		c.setJSON = func(to reflect.Value, value jsonwire.Value, _ *stringArena) error {
 			return gotype.UnmarshalJSON(to, value.Raw)
 		}
-		c.schema = withPlainString(t, customSchema(t))
 	}
 	c.fromDefault = c.fromText
 	if class == gotype.Float {
@@ -139,10 +136,6 @@ func plainCodec(t reflect.Type) typeCodec {
 		return durationCodec
 	case gotype.Time:
 		return timeCodec(t)
-	case gotype.String:
-		c := bytesCodec
-		c.schema = stringSchema()
-		return c
 	case gotype.Bool:
 		return boolCodec
 	case gotype.Int:
@@ -176,7 +169,6 @@ var bytesCodec = typeCodec{
 	},
 	fromText: func(text []byte) ([]byte, error) { return text, nil },
 	setJSON:  setBytes,
-	schema:   bytesSchema(),
 }
 
 // copyBytes sets a string or a byte slice to a copy of content.
@@ -229,7 +221,6 @@ var boolCodec = typeCodec{
 		to.SetBool(b)
 		return err
 	},
-	schema: Schema{"type", "boolean"},
 }
 
 func jsonBool(raw json.RawMessage) (bool, error) {
@@ -263,7 +254,6 @@ func numberCodec(word string, parse func(reflect.Value, []byte) error, format fu
 	return typeCodec{
 		word:   word,
 		format: format,
-		schema: numberSchema(t),
 		parse: func(to fieldRef, arg []byte, _ *stringArena) error {
 			if err := parse(to.Value, arg); err != nil {
 				return numberError(err, fmt.Sprintf("%.40q", arg), withArticle(word), t.Bits())
@@ -348,7 +338,6 @@ var valueCodec = typeCodec{
 	setJSON: func(to reflect.Value, value jsonwire.Value, _ *stringArena) error {
 		return to.Addr().Interface().(*values.Value).UnmarshalJSON(value.Raw)
 	},
-	schema: valueSchema(),
 }
 
 // valueIn returns the Value that v is. Interface would allocate a copy.
@@ -410,7 +399,6 @@ var durationCodec = typeCodec{
 		to.SetInt(int64(d))
 		return err
 	},
-	schema: durationSchema(),
 }
 
 func parseDuration(parse func(string) (time.Duration, error), text string) (time.Duration, error) {
@@ -435,7 +423,6 @@ func timeCodec(t reflect.Type) typeCodec {
 			}
 			return setTime(to, notation.RFC3339, text)
 		},
-		schema: Schema{"type", "string", "format", "date-time"},
 	}
 	c.fromText = func(text []byte) ([]byte, error) {
 		v := reflect.New(t).Elem()

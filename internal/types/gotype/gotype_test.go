@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/gotype"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 	"github.com/quorate/quorate/internal/types/shape"
 	"github.com/quorate/quorate/values"
 )
@@ -380,8 +381,8 @@ func TestHiddenFields(t *testing.T) {
 	if _, err := c.FromJSON("OP", []byte(`{"name":"ann","age":30,"hash":"h"}`)); err == nil || errText == nil {
 		t.Errorf("JSON or text can set the hidden field: %v, %v", err, errText)
 	}
-	signature := args.NewSignature(c, reflect.TypeOf(full), args.ResultSchema(reflect.TypeOf(full)))
-	arguments, result := signature.Schemas()
+	signature := args.NewSignature(c, reflect.TypeOf(full))
+	arguments, result := jsonschema.Of(&signature)
 	untyped := must(values.Of(full))
 	stored := must(readRow(reflect.TypeOf(untyped), must(storedRow(untyped))))
 	if all := fmt.Sprintf("%s %s %s %v %v %v", arguments, result, c.Usage(), c.Arguments(), untyped, stored); strings.Contains(all, "hash") {
@@ -496,8 +497,8 @@ func TestSchemas(t *testing.T) {
 		`{"type":"array","items":{"anyOf":[`: []color{},
 		`{"type":"object","properties":{"y"`: point{},
 	} {
-		signature := args.NewSignature(argumentOf(value).StructCodec, reflect.TypeOf(value), args.ResultSchema(reflect.TypeOf(value)))
-		arguments, result := signature.Schemas()
+		signature := args.NewSignature(argumentOf(value).StructCodec, reflect.TypeOf(value))
+		arguments, result := jsonschema.Of(&signature)
 		if want == `{}` && !strings.Contains(string(arguments), `"v":{}`) || !strings.HasPrefix(string(result), want) {
 			t.Errorf("%T: the schemas are %s and %s, want %s", value, arguments, result, want)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/types/args"
+	"github.com/quorate/quorate/internal/types/jsonschema"
 	"github.com/quorate/quorate/values"
 )
 
@@ -25,7 +26,7 @@ func asResult[T any](t *testing.T, sent T) (got T) {
 
 // shown returns the JSON of a result.
 func shown(value any) string {
-	signature := args.NewSignature(nil, reflect.TypeOf(value), args.ResultSchema(reflect.TypeOf(value)))
+	signature := args.NewSignature(nil, reflect.TypeOf(value))
 	return string(must(json.Marshal(signature.Typed(must(values.Of(value))))))
 }
 
@@ -60,7 +61,7 @@ func TestPointer_ToAnEmptyStruct_IsKept(t *testing.T) {
 	a := argumentOf(sent)
 	list, err := a.fromJSON(want)
 	a.check(t, "the JSON of the result", list, err)
-	if schema := string(args.ResultSchema(reflect.TypeFor[*signal]()).JSON()); !strings.HasPrefix(schema, `{"type":["object","null"]`) {
+	if schema := string(jsonschema.Result(&args.Signature{Result: reflect.TypeFor[*signal]()}).JSON()); !strings.HasPrefix(schema, `{"type":["object","null"]`) {
 		t.Errorf("the schema is %s", schema)
 	}
 }
@@ -96,7 +97,7 @@ func TestFloat32_IsShownWithItsOwnDigits(t *testing.T) {
 }
 
 func TestFloat32_Condition_AcceptsWhatIsShown(t *testing.T) {
-	signature := args.NewSignature(must(args.CodecOf(reflect.TypeFor[marker]())), reflect.TypeFor[float32](), nil)
+	signature := args.NewSignature(must(args.CodecOf(reflect.TypeFor[marker]())), reflect.TypeFor[float32]())
 	codec := args.TxnCodec{
 		Lookup:    func(string) (args.Codec, error) { return signature.Codec, nil },
 		OwnResult: func(string) reflect.Type { return signature.OwnResult },

@@ -31,7 +31,7 @@ const (
 	// inSchema compares a release with the next one, for callers of all APIs.
 	inSchema resultUse = iota
 	// inCall compares a caller in Go with an executor. Either may be the newer one, and the caller finds a
-	// renamed field by its position: see args.Schema.WithOwnNames.
+	// renamed field by its position: see args.WithOwnNames.
 	inCall
 )
 

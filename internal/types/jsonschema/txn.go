@@ -1,18 +1,19 @@
-package args
+package jsonschema
 
-import "strings"
+import (
+	"strings"
 
-// Arguments implements Codec.
-func (TxnCodec) Arguments() []Argument { return nil }
+	"github.com/quorate/quorate/internal/types/args"
+)
 
-// Schema implements Codec. It has the names of operations in lower case, although FromJSON accepts
+// txnSchema is argumentsSchema for TXN. It has the names of operations in lower case, although FromJSON accepts
 // any case. It does not tell how deeply lists can be nested in "equals", or that an element of a
 // list can be base64.
-func (c TxnCodec) Schema() Schema {
+func txnSchema(c args.TxnCodec) Schema {
 	definitions, queries, all := Schema{}, Schema{}, Schema{}
 	for _, op := range c.Operations() {
 		name, reference := strings.ToLower(op.Name), Schema{"$ref", "#/$defs/" + op.Name}
-		definitions = append(definitions, op.Name, op.Codec.Schema())
+		definitions = append(definitions, op.Name, argumentsSchema(op.Codec))
 		all = append(all, name, reference)
 		if !op.Writes {
 			queries = append(queries, name, reference)
@@ -41,8 +42,8 @@ func objectWith(properties Schema, n int) Schema {
 	return Schema{"type", "object", "properties", properties, "additionalProperties", false, "minProperties", n, "maxProperties", n}
 }
 
-// TxnResultSchema returns the schema of a TxnResult.
-func TxnResultSchema() Schema {
+// txnResultSchema returns the schema of an args.TxnResult.
+func txnResultSchema() Schema {
 	text := Schema{"type", "string"}
 	value := Schema{"type", "object", "properties", Schema{"value", Schema{}}, "required", []string{"value"}, "additionalProperties", false}
 	failure := Schema{

@@ -1,4 +1,6 @@
-package args
+// Package jsonschema describes the JSON of arguments and results: exactly, as JSON Schemas of the edition 2020-12, and plainly, for
+// the generators that read an OpenAPI document. Package args reads that JSON, and its tests check that the two agree.
+package jsonschema
 
 import (
 	"encoding/json"
@@ -8,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
@@ -18,6 +21,16 @@ type Schema []any
 
 // JSON returns the schema as JSON.
 func (s Schema) JSON() []byte { return appendSchema(nil, s) }
+
+// Keyword returns the value of a name in the schema, or nil.
+func (s Schema) Keyword(name string) any {
+	for i := 0; i+1 < len(s); i += 2 {
+		if key, _ := s[i].(string); key == name {
+			return s[i+1]
+		}
+	}
+	return nil
+}
 
 // appendSchema appends a schema, or a value in one, as JSON.
 func appendSchema(dst []byte, v any) []byte {
@@ -156,11 +169,10 @@ func bounded(word, least, most string) Schema {
 // customSchema returns the schema of a type with its own UnmarshalJSON: that of its method
 // JSONSchema, or one that accepts anything.
 func customSchema(t reflect.Type) Schema {
-	custom, ok := reflect.New(t).Interface().(interface{ JSONSchema() string })
-	if !ok || !json.Valid([]byte(custom.JSONSchema())) {
-		return Schema{}
+	if own := args.OwnSchema(t); own != nil {
+		return anyOf(own)
 	}
-	return anyOf(json.RawMessage(custom.JSONSchema()))
+	return Schema{}
 }
 
 // methodsSchema returns the schema of what the marshaler of a type writes.
@@ -205,45 +217,6 @@ func quotedSchema(t reflect.Type) Schema {
 	return Schema{"type", "string"}
 }
 
-// Schema implements Codec.
-func (c *StructCodec) Schema() Schema {
-	if len(c.groups) == 1 && c.groups[0].name == "" {
-		if custom := customSchema(c.groups[0].typ); len(custom) > 0 {
-			return custom
-		}
-	}
-	properties, required, open := Schema{}, []string{}, false
-	for _, i := range c.shown {
-		if f := &c.fields[i]; !f.grouped {
-			properties = append(properties, f.name, f.schema())
-			if !f.optional && !f.omittable {
-				required = append(required, f.name)
-			}
-		}
-	}
-	for i := range c.groups {
-		g := &c.groups[i]
-		if g.isMember() {
-			properties, required = append(properties, g.name, unmarshalerSchema(g.typ)), append(required, g.name)
-			continue
-		}
-		open = true // an unmarshaler decides, so the names of the fields are only a guide
-		for _, f := range c.fields[g.first:g.end] {
-			if !f.hidden {
-				properties = append(properties, f.name, described(f.doc))
-			}
-		}
-	}
-	object := Schema{"type", "object", "properties", properties}
-	if len(required) > 0 {
-		object = append(object, "required", required)
-	}
-	if open {
-		return object
-	}
-	return append(object, "additionalProperties", false)
-}
-
 // described returns the schema that accepts any value, with the tag doc of a field.
 func described(doc string) Schema {
 	if doc == "" {
@@ -252,31 +225,7 @@ func described(doc string) Schema {
 	return Schema{"description", doc}
 }
 
-// schema returns the schema of a field. A field that may be left out may be null too, which is the same.
-func (f *field) schema() Schema {
-	s, value := described(f.doc), f.codec.schema
-	if f.quoted {
-		value = quotedSchema(f.typ)
-	}
-	if f.optional || f.omittable {
-		value = orNull(value)
-	}
-	s = append(s, value...)
-	if f.defaultArg != nil {
-		if text, err := f.defaultValue().AppendJSON(nil); err == nil {
-			if f.quoted {
-				text = appendQuoted(nil, string(text))
-			}
-			s = append(s, "default", json.RawMessage(text))
-		}
-	}
-	return withUnit(s, f.unit)
-}
-
-// ResultSchema returns the schema of a result of a Go type, as values.Of converts it.
-func ResultSchema(t reflect.Type) Schema { return resultSchema(t, false) }
-
-// resultSchema is ResultSchema, or the same for values.Show.
+// resultSchema returns the schema of a result of a Go type, as values.Of converts it, or as values.Show does.
 func resultSchema(t reflect.Type, shown bool) Schema {
 	own := gotype.Of(t)
 	switch {
@@ -307,7 +256,7 @@ func resultSchema(t reflect.Type, shown bool) Schema {
 		}
 		return orNull(resultSchema(t.Elem(), shown))
 	case gotype.Slice, gotype.Bytes:
-		if own.Class == gotype.Bytes && !(shown && isNamedBytes(t)) {
+		if own.Class == gotype.Bytes && !(shown && args.IsNamedBytes(t)) {
 			return bytesSchema()
 		}
 		return Schema{"type", "array", "items", resultSchema(t.Elem(), shown)}
@@ -345,35 +294,4 @@ func structSchema(t reflect.Type, shown bool) Schema {
 		}
 	}
 	return Schema{"type", "object", "properties", properties, "required", required, "additionalProperties", false, typeName, componentName(t)}
-}
-
-// nestedSchema returns the schema of an argument whose type has no plainCodec.
-func nestedSchema(t reflect.Type) (Schema, error) {
-	if adapter := gotype.Of(t).Adapter; adapter != nil {
-		stored, err := typeCodecOf(adapter.Stored)
-		return stored.schema, err
-	}
-	if t.Kind() == reflect.Struct {
-		c, err := CodecOf(t)
-		if err != nil {
-			return nil, err
-		}
-		if IsEmptyStruct(t) {
-			return orNull(c.Schema()), nil
-		}
-		return append(c.Schema(), typeName, componentName(t)), nil
-	}
-	element, err := typeCodecOf(t.Elem())
-	if err != nil {
-		return nil, err
-	}
-	switch gotype.ClassOf(t) {
-	case gotype.Pointer:
-		return orNull(element.schema), nil
-	case gotype.Map:
-		return Schema{"type", "object", "additionalProperties", element.schema}, nil
-	case gotype.Array, gotype.ByteArray:
-		return Schema{"type", "array", "items", element.schema, "minItems", t.Len(), "maxItems", t.Len()}, nil
-	}
-	return Schema{"type", "array", "items", element.schema, "maxItems", CountMax}, nil
 }

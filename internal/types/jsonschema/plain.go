@@ -1,4 +1,4 @@
-package args
+package jsonschema
 
 import (
 	"bytes"
@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // hint is the name of a pair in a Schema that only Components reads. It is not written as JSON, and is never the
@@ -36,8 +38,8 @@ type Components struct {
 }
 
 // Arguments returns a reference to the plain schema of the arguments of an operation.
-func (c *Components) Arguments(operation string, s *Signature) Schema {
-	exact := s.Schema()
+func (c *Components) Arguments(operation string, s *args.Signature) Schema {
+	exact := argumentsSchema(s.Codec)
 	// TXN defines the arguments of the other operations, which refer to no definition themselves.
 	conversion := plainConversion{components: c, input: true, defined: make(map[string]Schema)}
 	definitions, _ := exact.Keyword("$defs").(Schema)
@@ -51,8 +53,8 @@ func (c *Components) Arguments(operation string, s *Signature) Schema {
 }
 
 // Result returns the plain schema of the result of an operation.
-func (c *Components) Result(s *Signature) Schema {
-	return plainConversion{components: c}.of(s.shownResult())
+func (c *Components) Result(s *args.Signature) Schema {
+	return plainConversion{components: c}.of(Result(s))
 }
 
 // Add adds a named schema and returns a reference to it. If a different schema has the name, it appends a number.
@@ -227,4 +229,29 @@ func (s Schema) allowsNull() bool {
 	}
 	_, several := s.Keyword("type").([]string)
 	return several
+}
+
+// Parameters returns the OpenAPI parameter of each field. in is "path" or "query".
+func (c *Components) Parameters(codec *args.StructCodec, in string) (parameters []Schema) {
+	conversion := plainConversion{components: c, input: true}
+	members, _ := codec.Members() // parameters have no groups
+	for _, m := range members {
+		parameter := Schema{"name", m.Name, "in", in, "required", in == "path" || m.Required}
+		schema := conversion.convert(memberSchema(m), false)
+		if m.IsWords {
+			parameters = append(parameters, append(parameter, "schema", schema))
+		} else {
+			parameters = append(parameters, append(parameter, "content", Schema{"application/json", Schema{"schema", schema}}))
+		}
+	}
+	return parameters
+}
+
+// Shown returns the plain schema of the values of a type as the APIs show them, or of those values and null.
+func (c *Components) Shown(t reflect.Type, nullable bool) Schema {
+	exact := resultSchema(t, true)
+	if nullable {
+		exact = orNull(exact)
+	}
+	return plainConversion{components: c}.of(exact)
 }
