@@ -26,6 +26,14 @@ func TestReadmeService_LinksOnlyWhatItUses(t *testing.T) {
 	}
 }
 
+func TestDeclaringOrCallingAService_LinksNoToolsOfOperators(t *testing.T) {
+	for _, dependency := range dependencies(t, ".", "./client", "./kv", "./lease") {
+		if within(dependency, module+"/internal/rowtool") || within(dependency, module+"/internal/types/jsonschema") {
+			t.Errorf("a program without a node links %s", dependency)
+		}
+	}
+}
+
 // The README and the tutorial build with this tag. Without it, Pebble compiles the C source of zstd, which no node uses.
 func TestReadmeService_WithItsTag_CompilesNoZstdInC(t *testing.T) {
 	const zstd = "github.com/DataDog/zstd"

@@ -47,8 +47,10 @@ type PathError struct {
 	err  error
 }
 
+// Error implements error.
 func (e *PathError) Error() string { return e.err.Error() }
 
+// Unwrap returns the cause.
 func (e *PathError) Unwrap() error { return e.err }
 
 // AtPath prepends a step to the path of an error.
