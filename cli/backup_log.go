@@ -16,10 +16,9 @@ import (
 	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/cli/internal/screen"
-	"github.com/quorate/quorate/internal/acl"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/rowtool"
-	"github.com/quorate/quorate/lease"
 )
 
 // entryTime is the form in which the time of a log entry is printed. It is rounded down, so that --until
@@ -79,7 +78,8 @@ TTL, as by the command expire. A row whose TTL has ended is listed under "delete
 // isLeaseTable reports whether a table of a service belongs to package lease. A user's table may have a name such as
 // lease.notes, and even the name of one of these tables if the service lacks that package.
 func isLeaseTable(service *quorate.Service, table string) bool {
-	return bridge.Service(service).HasTable(acl.LockTable) && bridge.Service(lease.Service).HasTable(table)
+	locks := extension.LocksOf(service)
+	return locks != nil && bridge.Service(locks.Parts).HasTable(table)
 }
 
 // describeEntry returns a line with the keys that an entry has written, and whether it raises the level. The line has

@@ -48,6 +48,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/sys/dial"
 	"github.com/quorate/quorate/internal/sys/job"
@@ -139,6 +140,8 @@ type program struct {
 	*process.Process
 	// hasKV is the result of findKV.
 	hasKV bool
+	// locks is nil unless the service includes lease.Service.
+	locks *extension.Locks
 	table respapi.Table
 	// tasks and listeners run beside the node of serve and dev.
 	tasks     []server.Task
@@ -176,6 +179,7 @@ func newProgram(service *quorate.Service, name string, in io.Reader, out, log io
 		p.Out = &screen.Terminal{File: out}
 	}
 	p.hasKV = p.findKV()
+	p.locks = extension.LocksOf(service)
 	p.Environment = settings.NewEnvironment(service.Name())
 	if p.namedKV() && p.hasKV {
 		p.Environment = settings.NewEnvironment(builtInName)

@@ -11,7 +11,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/internal/bridge"
-	"github.com/quorate/quorate/lease"
 )
 
 // helpColumns is the width of a list of names in the help.
@@ -73,7 +72,7 @@ func (p *program) operationsByOrigin() (own, ofKV, ofLease []string) {
 		switch {
 		case op.Name() == "TXN":
 			own = append(own, name)
-		case slices.ContainsFunc(lease.Service.Operations(), same):
+		case p.locks != nil && slices.ContainsFunc(p.locks.Parts.Operations(), same):
 			ofLease = append(ofLease, name)
 		case p.hasKV && bridge.Operation(&op).BuiltIn(): // also those of kv/redis, which this package must not import
 			ofKV = append(ofKV, name)

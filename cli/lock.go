@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/settings"
-	"github.com/quorate/quorate/lease"
+	"github.com/quorate/quorate/internal/calls/extension"
 )
 
 // Exit codes of lock for a command that cannot start, as in a shell.
@@ -37,7 +37,7 @@ type lockFlags struct {
 
 // leaseCommands returns the commands of a service that includes package lease.
 func (p *program) leaseCommands() []*cobra.Command {
-	if !p.hasBuiltIn("LEASE.OPEN") {
+	if p.locks == nil {
 		return nil
 	}
 	f := &lockFlags{nodes: p.NewClientFlags(), ttl: settings.PositiveDuration(10 * time.Second)}
@@ -62,8 +62,8 @@ all of those processes have exited.`,
 				return settings.Missing(cmd, "NAME")
 			case cmd.ArgsLenAtDash() > 1: // as in --try true -- JOB, which would run the program true
 				return failure.Usage("%.64q stands between the name and --: put the whole command after --, and give a switch no value", words[1])
-			case f.limit < 1 || f.limit > lease.HoldersMax:
-				return failure.Usage("--limit is %d: must be from 1 to %d", f.limit, lease.HoldersMax)
+			case f.limit < 1 || f.limit > p.locks.HoldersMax:
+				return failure.Usage("--limit is %d: must be from 1 to %d", f.limit, p.locks.HoldersMax)
 			case f.try && (f.wait > 0 || f.limit != 1):
 				return failure.Usage("--try cannot be combined with --wait or --limit")
 			}
@@ -95,7 +95,7 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 	defer s.Close()
 	opening, cancel := context.WithTimeout(s.Context, f.nodes.Timeout)
 	defer cancel()
-	session, err := lease.Keep(opening, s.Client, time.Duration(f.ttl))
+	session, err := p.locks.Keep(opening, s.Client, time.Duration(f.ttl))
 	if err != nil {
 		return s.Outcome(false, err) // a session that was opened after all expires
 	}
@@ -110,12 +110,12 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 	switch {
 	case ctx.Err() != nil:
 		return failure.New("interrupted")
-	case errors.Is(err, lease.ErrHeld), errors.Is(err, context.DeadlineExceeded) && f.wait > 0:
-		return &failure.Error{Problem: failure.Problem{Message: fmt.Sprintf("the lock %q is held by %s", name, describeHolders(s, name)), Code: lease.ErrHeld.Code}, Exit: failure.ExitConflict}
-	case errors.Is(err, lease.ErrEnded):
+	case errors.Is(err, p.locks.ErrHeld), errors.Is(err, context.DeadlineExceeded) && f.wait > 0:
+		return &failure.Error{Problem: failure.Problem{Message: fmt.Sprintf("the lock %q is held by %s", name, p.describeHolders(s, name)), Code: p.locks.ErrHeld.Code}, Exit: failure.ExitConflict}
+	case errors.Is(err, p.locks.ErrEnded):
 		return failure.Unavailable(false, "the session expired while waiting for the lock %q", name)
 	case quorate.CodeOf(err) == quorate.CodeConflict:
-		return &failure.Error{Problem: failure.Problem{Message: err.Error(), Code: lease.ErrHeld.Code}, Exit: failure.ExitConflict}
+		return &failure.Error{Problem: failure.Problem{Message: err.Error(), Code: p.locks.ErrHeld.Code}, Exit: failure.ExitConflict}
 	case err != nil:
 		return s.Outcome(false, err)
 	case len(command) > 0:
@@ -132,11 +132,11 @@ func (p *program) runLock(ctx context.Context, f *lockFlags, name string, comman
 	}
 }
 
-func (f *lockFlags) acquire(ctx context.Context, session *lease.Session, name string) (*lease.Hold, error) {
+func (f *lockFlags) acquire(ctx context.Context, session extension.LockSession, name string) (extension.Hold, error) {
 	if f.wait > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(f.wait))
 		defer cancel()
 	}
-	return session.Acquire(ctx, lease.Acquire{Name: name, Value: f.value, Limit: f.limit, Try: f.try, HoldMin: time.Duration(f.holdMin)})
+	return session.Acquire(ctx, extension.LockRequest{Name: name, Value: f.value, Limit: f.limit, Try: f.try, HoldMin: time.Duration(f.holdMin)})
 }

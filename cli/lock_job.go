@@ -10,13 +10,13 @@ import (
 
 	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/sys/job"
-	"github.com/quorate/quorate/lease"
 )
 
 // runHolding runs a command until all of its processes have exited. It passes on the end of interrupt, and kills the
 // processes when the hold ends.
-func (p *program) runHolding(interrupt context.Context, hold *lease.Hold, command []string) error {
+func (p *program) runHolding(interrupt context.Context, hold extension.Hold, command []string) error {
 	code, err := job.Command{
 		Args:  command,
 		Env:   append(os.Environ(), p.Variable("lock-token")+"="+strconv.FormatUint(hold.Token(), 10)),
@@ -26,7 +26,7 @@ func (p *program) runHolding(interrupt context.Context, hold *lease.Hold, comman
 	switch {
 	case errors.Is(err, job.ErrLost):
 		// The job may be killed at its deadline just before a renewal succeeds, and then the context has no cause.
-		cause := cmp.Or(context.Cause(hold.Context()), lease.ErrLapsed)
+		cause := cmp.Or(context.Cause(hold.Context()), p.locks.ErrLapsed)
 		return failure.Unavailable(true, "the lock is lost, and the command was killed: %v", cause)
 	case errors.Is(err, job.ErrInterrupted):
 		p.interrupted = true

@@ -15,7 +15,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
-	"github.com/quorate/quorate/lease"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/values"
 )
 
@@ -39,7 +39,7 @@ To take a lock away from its holder, run: ` + p.Name + ` lease.break NAME`,
 				return err
 			}
 			defer s.Close()
-			claims, err := listClaims(s, append(words, "")[0])
+			claims, err := p.listClaims(s, append(words, "")[0])
 			if err != nil {
 				return s.Outcome(false, err)
 			}
@@ -50,17 +50,17 @@ To take a lock away from its holder, run: ` + p.Name + ` lease.break NAME`,
 	return cmd
 }
 
-func listClaims(s *remote.Session, prefix string) (claims []lease.Claim, err error) {
-	for page := (lease.ClaimPage{More: true}); page.More && err == nil; {
+func (p *program) listClaims(s *remote.Session, prefix string) (claims []extension.Claim, err error) {
+	for page := (extension.ClaimPage{More: true}); page.More && err == nil; {
 		ctx, cancel := context.WithTimeout(s.Context, s.Flags.Timeout)
-		page, err = quorate.Ask(ctx, s.Client, lease.Locks{Prefix: prefix, After: page.Next})
+		page, err = p.locks.List(ctx, s.Client, prefix, page.Next)
 		cancel()
 		claims = append(claims, page.Claims...)
 	}
 	return claims, err
 }
 
-func (p *program) printClaims(output string, claims []lease.Claim) error {
+func (p *program) printClaims(output string, claims []extension.Claim) error {
 	if output != screen.Table {
 		list, err := values.Of(claims)
 		if err != nil {
@@ -77,25 +77,25 @@ func (p *program) printClaims(output string, claims []lease.Claim) error {
 	var rows []map[string]string
 	for _, c := range claims {
 		rows = append(rows, map[string]string{
-			"name": c.Name, "state": string(c.State), "host": c.Host, "process": unlessZero(uint64(c.Process)), "user": c.User,
-			"age": c.Age.Round(time.Second).String(), "session": unlessZero(uint64(c.Session)), "token": unlessZero(c.Token), "value": c.Value,
+			"name": c.Name, "state": c.State, "host": c.Host, "process": unlessZero(uint64(c.Process)), "user": c.User,
+			"age": c.Age.Round(time.Second).String(), "session": unlessZero(c.Session), "token": unlessZero(c.Token), "value": c.Value,
 		})
 	}
 	return printRows(p.Out, output, rows, "name", "state", "host", "process", "user", "age", "session", "token", "value")
 }
 
 // describeHolders names the holders of a lock in a message, as far as they are known.
-func describeHolders(s *remote.Session, name string) string {
+func (p *program) describeHolders(s *remote.Session, name string) string {
 	ctx, cancel := context.WithTimeout(s.Context, min(s.Flags.Timeout, time.Second))
 	defer cancel()
-	page, _ := quorate.Ask(ctx, s.Client, lease.Locks{Prefix: name}) // after an error it is empty
-	holders := slices.DeleteFunc(page.Claims, func(c lease.Claim) bool { return c.Name != name || c.State == lease.StateQueued })
+	page, _ := p.locks.List(ctx, s.Client, name, "") // after an error it is empty
+	holders := slices.DeleteFunc(page.Claims, func(c extension.Claim) bool { return c.Name != name || c.State == extension.ClaimQueued })
 	if len(holders) == 0 || holders[0].Process == 0 {
 		return "others"
 	}
 	first := holders[0]
 	text := fmt.Sprintf("process %d on %q, which got it %v ago", first.Process, cmp.Or(first.Host, "an unknown host"), first.Age.Round(time.Second))
-	if first.State == lease.StateKept {
+	if first.State == extension.ClaimKept {
 		text += " and has finished; its minimum hold time has not passed"
 	}
 	if len(holders) > 1 {

@@ -83,12 +83,12 @@ func (t *topScreen) run(ctx context.Context, nodes *remote.Flags, count uint64) 
 func (t *topScreen) updateLocks(ctx context.Context, nodes *remote.Flags) {
 	p := t.program
 	switch {
-	case !p.hasBuiltIn("LEASE.OVERVIEW") || t.view.Status.Service != p.Service.Name():
+	case p.locks == nil || t.view.Status.Service != p.Service.Name():
 	case quorate.CodeOf(t.locks.err) == quorate.CodeForbidden:
 	case t.view.Health == monitor.Down:
 		t.locks = lockPanel{err: errors.New("the cluster cannot serve")}
 	default:
-		t.locks = readLocks(ctx, nodes)
+		t.locks = p.readLocks(ctx, nodes)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/ops/monitor"
-	"github.com/quorate/quorate/lease"
 	"github.com/quorate/quorate/node"
 )
 
@@ -27,8 +27,8 @@ func troubledScreen(text string) *topScreen {
 	status.Attention = status.Concerns()
 	p := wholeProgram(programService)
 	p.rootCommand()
-	claims := []lease.Claim{{Name: text, State: lease.StateHeld, Host: text, Token: 42}}
-	locks := lease.Summary{Held: 10_000, Contended: 1, Queued: 2, Locks: []lease.LockSummary{{Name: text, Held: 1, Queued: 2, Holders: claims, Queue: claims}}}
+	claims := []extension.Claim{{Name: text, State: "held", Host: text, Token: 42}}
+	locks := extension.LocksSummary{Held: 10_000, Contended: 1, Queued: 2, Locks: []extension.LockSummary{{Name: text, Held: 1, Queued: 2, Holders: claims, Queue: claims}}}
 	return &topScreen{program: p, flags: " --addr a:1", view: new(monitor.Monitor).Observe(time.Now(), status), locks: lockPanel{summary: &locks}}
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli/internal/remote"
 	"github.com/quorate/quorate/cli/internal/screen"
+	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/text/shellword"
-	"github.com/quorate/quorate/lease"
 )
 
 const (
@@ -22,12 +22,12 @@ const (
 
 // lockPanel is what top knows about the locks. Without a summary or an error, the cluster cannot list locks.
 type lockPanel struct {
-	summary *lease.Summary
+	summary *extension.LocksSummary
 	err     error
 }
 
 // readLocks asks for the locks that the user may see.
-func readLocks(ctx context.Context, nodes *remote.Flags) lockPanel {
+func (p *program) readLocks(ctx context.Context, nodes *remote.Flags) lockPanel {
 	ctx, cancel := context.WithTimeout(ctx, min(nodes.Timeout, remote.PollTimeout))
 	defer cancel()
 	s, err := nodes.Open(ctx)
@@ -35,7 +35,7 @@ func readLocks(ctx context.Context, nodes *remote.Flags) lockPanel {
 		return lockPanel{err: err}
 	}
 	defer s.Close()
-	summary, err := quorate.Ask(s.Context, s.Client, lease.Overview{})
+	summary, err := p.locks.Overview(s.Context, s.Client)
 	switch {
 	case err == nil:
 		return lockPanel{summary: &summary}
@@ -75,7 +75,7 @@ func (t *topScreen) lockLines() []screen.Line {
 	return lines
 }
 
-func describeLock(l lease.LockSummary) string {
+func describeLock(l extension.LockSummary) string {
 	text := screen.Size{Columns: lockColumns}.Clip(screen.Escape(l.Name)) + ":"
 	if len(l.Holders) > 0 {
 		text += fmt.Sprintf(" %s by %s", l.Holders[0].State, describeClaim(l.Holders[0]))
@@ -89,7 +89,7 @@ func describeLock(l lease.LockSummary) string {
 	return text
 }
 
-func describeClaim(c lease.Claim) string {
+func describeClaim(c extension.Claim) string {
 	who := cmp.Or(c.Host, fmt.Sprint("session ", c.Session))
 	if c.Process != 0 {
 		who += fmt.Sprintf("[%d]", c.Process)
@@ -98,7 +98,7 @@ func describeClaim(c lease.Claim) string {
 }
 
 // breakCommand returns the command that takes a lock away. It has the token, so that it cannot hit a later holder.
-func (t *topScreen) breakCommand(holder lease.Claim) string {
+func (t *topScreen) breakCommand(holder extension.Claim) string {
 	p := t.program
 	name := holder.Name
 	if !shellword.IsPlain(name) {

@@ -53,7 +53,10 @@ var (
 )
 
 // Service is the part to list in Define. All its tables and operations begin with "lease.".
-var Service = quorate.Define("lease",
+var Service = quorate.Define("lease", definitions, commandLine)
+
+// definitions is apart from Service because commandLine refers to it.
+var definitions = quorate.Define("lease",
 	numbers, clock, currentTick, sessions, deadlines, attachments, owners, locks, claims, queue, withdrawn, Entries, events, auditSource,
 	attachmentHook, idleClock,
 	quorate.OnRestore("lease.record_gap", recordGap),

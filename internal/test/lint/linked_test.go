@@ -11,6 +11,7 @@ import (
 var optional = []string{
 	"github.com/aws", "github.com/yuin/gopher-lua",
 	module + "/backup/s3", module + "/internal/ops/dump", module + "/internal/demo", module + "/kv", module + "/internal/redis/collection",
+	module + "/lease",
 }
 
 func TestReadmeService_LinksOnlyWhatItUses(t *testing.T) {
