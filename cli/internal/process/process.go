@@ -70,14 +70,18 @@ func (p *Process) Typed() string {
 	return screen.TypedProgram(screen.ProgramPath())
 }
 
-// goRun returns the command that runs a build again. With other tags, Go would compile much of it anew.
+// goRun returns the command that runs a build again. With other tags or compiler flags, Go would compile much of it anew.
 func goRun(build *debug.BuildInfo) string {
+	var tags, compilerFlags string
 	for _, setting := range build.Settings {
-		if setting.Key == "-tags" {
-			return "go run -tags " + shellword.Or(setting.Value, "TAGS") + " " + build.Path
+		switch {
+		case setting.Key == "-tags":
+			tags = "-tags " + shellword.Or(setting.Value, "TAGS") + " "
+		case setting.Key == "-gcflags" && shellword.IsPlain(setting.Value): // the program also works without them
+			compilerFlags = "-gcflags " + setting.Value + " "
 		}
 	}
-	return "go run " + build.Path
+	return "go run " + tags + compilerFlags + build.Path
 }
 
 // TypedAddrs returns --addr as it has to be typed again, with a space before it.

@@ -1,7 +1,10 @@
 package lint_test
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +44,28 @@ func TestReadmeService_WithItsTag_CompilesNoZstdInC(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "1")
 	if slices.Contains(dependencies(t, "-tags=pebblegozstd", "./examples/tickets"), zstd) {
 		t.Errorf("the tag pebblegozstd does not leave out %s", zstd)
+	}
+}
+
+// One command with other options would cost a newcomer a second build from scratch.
+func TestReadmeAndTutorial_BuildWithTheSameOptions(t *testing.T) {
+	const options = "-tags pebblegozstd -gcflags all=-dwarf=false"
+	const allTests = "go test ./..." // some of them build programs with Go's defaults anyway
+	goCommand := regexp.MustCompile("go (build|run|test) [^`#\n]*")
+	for _, page := range []string{"README.md", "docs/tutorial.md"} {
+		text, err := os.ReadFile(filepath.Join(root, page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		commands := goCommand.FindAllString(string(text), -1)
+		if len(commands) == 0 {
+			t.Errorf("the check finds no command in %s", page)
+		}
+		for _, command := range commands {
+			if !strings.Contains(command, options) && strings.TrimSpace(command) != allTests {
+				t.Errorf("%s: %s lacks %s", page, command, options)
+			}
+		}
 	}
 }
 
