@@ -7,7 +7,7 @@
 //	reads                lists, counts and watches of a user's service, beside etcd
 //	postgres             transactions, scans, indexes and totals of a user's service, beside PostgreSQL
 //	lists                the command rows list, beside the \copy of psql
-//	counter              the same small service on four systems, for docs/when.md and the scenario footprint
+//	counter              the same small service on four systems, for docs/when.md and the scenario footprint; its first build
 //	internal/program     command line, data directory and exit of the programs
 //	internal/cluster     starts and stops the nodes of each system
 //	internal/delay       delays the bytes between nodes, and their syncs
