@@ -46,15 +46,8 @@ func parse(args []string) (p plan, err error) {
 	if p.Quick {
 		p.rounds = 1
 	}
-	previous := int64(0)
-	for text := range strings.SplitSeq(*sizes, ",") {
-		size, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || size <= previous || size%stepRows != 0 {
-			return plan{}, flags.Refuse("-rows must be ascending multiples of %d", stepRows)
-		}
-		p.sizes, previous = append(p.sizes, size), size
-	}
-	return p, nil
+	p.sizes, err = flags.Sizes(*sizes, stepRows)
+	return p, err
 }
 
 func run(ctx context.Context, p plan) (err error) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -87,6 +88,19 @@ func (f *Flags) Parse(args []string) (Options, error) {
 	}
 	f.options.Command = strings.TrimSpace("go -C bench run ./" + f.Name() + " " + strings.Join(args, " "))
 	return f.options, nil
+}
+
+// Sizes parses the value of -rows: ascending multiples of step, separated by commas. It prints its error.
+func (f *Flags) Sizes(list string, step int64) (sizes []int64, err error) {
+	previous := int64(0)
+	for text := range strings.SplitSeq(list, ",") {
+		size, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || size <= previous || size%step != 0 {
+			return nil, f.Refuse("-rows must be ascending multiples of %d", step)
+		}
+		sizes, previous = append(sizes, size), size
+	}
+	return sizes, nil
 }
 
 // Refuse prints and returns an error in the command line.
