@@ -7,6 +7,7 @@
 //	reads                lists, counts and watches of a user's service, beside etcd
 //	postgres             transactions, scans, indexes and totals of a user's service, beside PostgreSQL
 //	lists                the command rows list, beside the \copy of psql
+//	chores               work on a whole table, beside PostgreSQL: new indexes and totals, backfills, triggers and rows restore
 //	counter              the same small service on four systems, for docs/when.md and the scenario footprint; its first build
 //	internal/program     command line, data directory and exit of the programs
 //	internal/cluster     starts and stops the nodes of each system
@@ -14,7 +15,7 @@
 //	internal/member      runs a node inside a copy of the benchmark program
 //	internal/shop        the service of commands on both systems, with a load that verifies the state
 //	internal/registry    the service of reads on both systems, with their clients
-//	internal/orders      the service of postgres on both systems, with their clients
+//	internal/orders      the service of postgres, lists and chores on both systems, with their clients
 //	internal/fill        stores many keys fast
 //	internal/loop        closed-loop load generator
 //	internal/redisbench  runs redis-benchmark and parses its output

@@ -52,6 +52,11 @@ func Orders(ctx context.Context, dir string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, member.QuorateOrders)
 }
 
+// Releases is like Orders, but each node serves the orders.Release in its Env. See member.QuorateReleases for the meaning of Ready.
+func Releases(ctx context.Context, dir string) (*Cluster, error) {
+	return Conditions{}.members(ctx, dir, member.QuorateReleases)
+}
+
 // members starts copies of this program that run members of a system.
 func (under Conditions) members(ctx context.Context, dir, system string) (*Cluster, error) {
 	self, err := os.Executable()
@@ -71,12 +76,13 @@ func (under Conditions) members(ctx context.Context, dir, system string) (*Clust
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	servesOrders := system == member.QuorateOrders || system == member.QuorateReleases
 	for i, n := range c.Nodes {
 		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: peers}
-		if system == "etcd" || system == member.QuorateRegistry || system == member.QuorateOrders {
+		if system == "etcd" || system == member.QuorateRegistry || servesOrders {
 			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
 		}
-		if system == member.QuorateOrders {
+		if servesOrders {
 			n.HTTP, config.HTTP = addrs[2*Size+i], addrs[2*Size+i]
 		}
 		n.Process = c.newProcess(i, self, member.Args(config)...)
@@ -119,6 +125,22 @@ func (n *Node) Load(ctx context.Context, load member.Load, began func()) (loop.R
 		return loop.Result{}, fmt.Errorf("run the load in a node: %s", event.Error)
 	}
 	return *event.Result, nil
+}
+
+// Quit ends a member gracefully, which Stop does not, and keeps its data.
+func (n *Node) Quit() error {
+	n.member.close()
+	return n.Wait(startMax)
+}
+
+// Flush makes a node of Orders or Releases catch up with its leader, and write its memtables to disk.
+func (n *Node) Flush(ctx context.Context) error {
+	return n.member.perform(ctx, member.Request{Flush: true})
+}
+
+// Profile ends the CPU profile of a member, if it writes one. Unless file is empty, the next profile begins there.
+func (n *Node) Profile(ctx context.Context, file string) error {
+	return n.member.perform(ctx, member.Request{Profile: &file})
 }
 
 // CompareStates returns an error unless all nodes of a Shop have the same state.
@@ -175,6 +197,15 @@ func (p *pipes) request(ctx context.Context, request member.Request) (member.Eve
 		return member.Event{}, fmt.Errorf("send a request to a member: %w", err)
 	}
 	return p.receive(ctx)
+}
+
+// perform sends a request that has no result, and waits until it is done.
+func (p *pipes) perform(ctx context.Context, request member.Request) error {
+	event, err := p.request(ctx, request)
+	if err == nil && event.Error != "" {
+		err = errors.New(event.Error)
+	}
+	return err
 }
 
 // receive waits for an event. If ctx ends first, the pipe cannot be used again.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/test/procs"
 )
 
@@ -115,6 +116,20 @@ func (c *Cluster) standbysFollow(ctx context.Context) error {
 		err = fmt.Errorf("%s standbys follow", count)
 	}
 	return err
+}
+
+// AwaitStandbys waits until the standbys of Postgres have replayed all that the primary has written.
+func (c *Cluster) AwaitStandbys(ctx context.Context) error {
+	const query = "select count(*) from pg_stat_replication where replay_lsn >= pg_current_wal_flush_lsn()"
+	for {
+		count, err := outputOf(c.Nodes[0].Psql(ctx, "-At", "-c", query))
+		if err != nil || count == fmt.Sprint(Size-1) {
+			return err
+		}
+		if !backoff.Sleep(ctx, 5*pollPause) {
+			return fmt.Errorf("wait for the standbys: %w", context.Cause(ctx))
+		}
+	}
 }
 
 // stopPostgres asks for an immediate shutdown. After SIGKILL, the server's other processes would continue for a moment, and its

@@ -29,7 +29,7 @@ const eventsFile = 3
 
 // Config is the configuration of a member.
 type Config struct {
-	// System is "etcd", "dragonboat", "quorate", QuorateShop, DragonboatShop, QuorateRegistry or QuorateOrders.
+	// System is "etcd", "dragonboat", "quorate", QuorateShop, DragonboatShop, QuorateRegistry, QuorateOrders or QuorateReleases.
 	System string
 	// Dir is the data directory. It exists, and is empty at the first start.
 	Dir string
@@ -40,9 +40,9 @@ type Config struct {
 	// Listen is the address on which etcd listens for its peers. It differs from that in Peers
 	// behind a link with a delay.
 	Listen string `json:",omitempty"`
-	// Client is the address for the Go clients of etcd, QuorateRegistry or QuorateOrders.
+	// Client is the address for the Go clients of etcd, QuorateRegistry, QuorateOrders or QuorateReleases.
 	Client string `json:",omitempty"`
-	// HTTP is the address of the HTTP API of QuorateOrders.
+	// HTTP is the address of the HTTP API of QuorateOrders or QuorateReleases.
 	HTTP string `json:",omitempty"`
 }
 
@@ -54,6 +54,10 @@ type Request struct {
 	Load *Load `json:",omitempty"`
 	// Digest asks a node that runs the shop for the digest of its state.
 	Digest bool `json:",omitempty"`
+	// Flush makes a node of Quorate catch up with its leader, and write its memtables to disk.
+	Flush bool `json:",omitempty"`
+	// Profile ends the CPU profile, if one is being written. Unless it is empty, the next one begins in that file.
+	Profile *string `json:",omitempty"`
 }
 
 // Load describes callers that write to random keys.
@@ -101,6 +105,7 @@ func systems() map[string]func(Config) (member, error) {
 		DragonboatShop:  openDragonboatShop,
 		QuorateRegistry: openQuorateRegistry,
 		QuorateOrders:   openQuorateOrders,
+		QuorateReleases: openQuorateRelease,
 	}
 }
 
@@ -160,10 +165,14 @@ func serve(config Config, requests io.Reader, events io.Writer) error {
 }
 
 func answer(n member, request Request, say *json.Encoder) Event {
-	if request.Digest {
+	switch {
+	case request.Digest:
 		return digest(n)
-	}
-	if request.Load == nil {
+	case request.Flush:
+		return outcome(flush(n))
+	case request.Profile != nil:
+		return outcome(switchProfile(*request.Profile))
+	case request.Load == nil:
 		return Event{Leads: n.leads()}
 	}
 	result, err := runLoad(n, request.Load, func() {
@@ -173,6 +182,14 @@ func answer(n member, request Request, say *json.Encoder) Event {
 		return Event{Error: err.Error()}
 	}
 	return Event{Result: &result}
+}
+
+// outcome returns the answer to a request that has no result.
+func outcome(err error) Event {
+	if err != nil {
+		return Event{Error: err.Error()}
+	}
+	return Event{}
 }
 
 func runLoad(n member, load *Load, began func()) (loop.Result, error) {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/bench/internal/loop"
+	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 	"github.com/quorate/quorate/values"
@@ -49,6 +51,35 @@ func awaitCluster(ctx context.Context, n *node.Node, config Config) error {
 		}
 	}
 	return n.Ready(ctx)
+}
+
+// awaitLeader returns within a millisecond of the moment when a restarted node knows a leader. The node may not be ready yet.
+func awaitLeader(ctx context.Context, n *node.Node, config Config) error {
+	if n.Cluster() == "" {
+		return awaitCluster(ctx, n, config)
+	}
+	for {
+		if _, known := n.Leader(); known {
+			return nil
+		}
+		if !backoff.Sleep(ctx, time.Millisecond) {
+			return fmt.Errorf("wait for a leader: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// flush begins a backup and refuses its first bytes. By then the node has caught up and flushed its state, but has read no rows.
+func flush(n member) error {
+	server, ok := n.(serverMember)
+	if !ok {
+		return errors.New("only a server of Quorate can flush")
+	}
+	reader, writer := io.Pipe()
+	_ = reader.Close() // never fails
+	if err := server.Backup(context.Background(), writer); !errors.Is(err, io.ErrClosedPipe) {
+		return fmt.Errorf("begin a backup: %w", err)
+	}
+	return nil
 }
 
 func (m quorateMember) leads() bool {

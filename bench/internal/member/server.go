@@ -19,6 +19,9 @@ const (
 	QuorateRegistry = "quorate registry"
 	// QuorateOrders serves package orders.
 	QuorateOrders = "quorate orders"
+	// QuorateReleases serves the orders.Release that its environment names. After a restart, it sends Event.Ready as soon as
+	// it knows a leader, because background work begins then.
+	QuorateReleases = "quorate releases"
 )
 
 // serverMember is a Quorate node with its server.
@@ -27,11 +30,17 @@ type serverMember struct {
 	stop func() error
 }
 
-func openQuorateRegistry(c Config) (member, error) { return openServer(registry.Service, c) }
+func openQuorateRegistry(c Config) (member, error) {
+	return openServer(registry.Service, c, awaitCluster)
+}
 
-func openQuorateOrders(c Config) (member, error) { return openServer(orders.Service, c) }
+func openQuorateOrders(c Config) (member, error) { return openServer(orders.Service, c, awaitCluster) }
 
-func openServer(service *quorate.Service, c Config) (member, error) {
+func openQuorateRelease(c Config) (member, error) {
+	return openServer(orders.ReleaseService(), c, awaitLeader)
+}
+
+func openServer(service *quorate.Service, c Config, await func(context.Context, *node.Node, Config) error) (member, error) {
 	s, err := server.New(service, server.Config{
 		Node: node.Config{Dir: c.Dir, Peer: c.Peers[c.ID], Join: c.Peers},
 		RESP: c.Client,
@@ -52,7 +61,7 @@ func openServer(service *quorate.Service, c Config) (member, error) {
 	defer cancelStart()
 	n, err := s.Node(starting)
 	if err == nil {
-		err = awaitCluster(starting, n, c)
+		err = await(starting, n, c)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start node %d: %w", c.ID, errors.Join(err, stop()))

@@ -5,6 +5,7 @@ package orders
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 )
 
@@ -39,6 +40,19 @@ func OrderOf(number int64) Order {
 		Placed:   time.Unix(1_790_000_000+number, 0).UTC(),
 		Note:     fmt.Sprintf("leave parcel %d with the neighbour in flat %d, and ring twice at the side door", number, number%997),
 	}
+}
+
+// WideOrderOf is like OrderOf, with random letters after the note. The row has just under 2 KiB, from which PostgreSQL would
+// compress it.
+func WideOrderOf(number int64) Order {
+	random := rand.New(rand.NewPCG(uint64(number), 0))
+	letters := make([]byte, 1800)
+	for i := range letters {
+		letters[i] = 'a' + byte(random.IntN(26))
+	}
+	order := OrderOf(number)
+	order.Note += string(letters)
+	return order
 }
 
 // Line is a line of a cart.

@@ -45,7 +45,12 @@ func (p Postgres) Version(ctx context.Context) (string, error) {
 
 // Vacuum does what autovacuum would do some time after a load. The planner gets statistics, and a count needs only its index.
 func (p Postgres) Vacuum(ctx context.Context) error {
-	_, err := p.pool.Exec(ctx, "vacuum analyze")
+	return p.Exec(ctx, "vacuum analyze")
+}
+
+// Exec runs a statement.
+func (p Postgres) Exec(ctx context.Context, statement string) error {
+	_, err := p.pool.Exec(ctx, statement)
 	return err
 }
 
@@ -70,18 +75,18 @@ func scanOrder(row pgx.Row) (o Order, err error) {
 }
 
 // copyOrders stores orders with COPY, which is PostgreSQL's fastest way.
-func copyOrders(ctx context.Context, tx pgx.Tx, table string, first int64, rows []Order) (int64, error) {
+func copyOrders(ctx context.Context, tx pgx.Tx, table string, load Load) (int64, error) {
 	columns := []string{"id", "customer", "status", "cents", "placed", "note"}
-	return tx.CopyFrom(ctx, pgx.Identifier{table}, columns, pgx.CopyFromSlice(len(rows), func(i int) ([]any, error) {
-		o := rows[i]
-		return []any{first + int64(i), o.Customer, o.Status, o.Cents, o.Placed, o.Note}, nil
+	return tx.CopyFrom(ctx, pgx.Identifier{table}, columns, pgx.CopyFromSlice(len(load.Rows), func(i int) ([]any, error) {
+		o := load.Rows[i]
+		return []any{load.Key(i), o.Customer, o.Status, o.Cents, o.Placed, o.Note}, nil
 	}))
 }
 
 // Load implements Client.
 func (p Postgres) Load(ctx context.Context, command Load) (count int64, err error) {
 	err = pgx.BeginFunc(ctx, p.pool, func(tx pgx.Tx) error {
-		if count, err = copyOrders(ctx, tx, "orders", command.First, command.Rows); err != nil {
+		if count, err = copyOrders(ctx, tx, "orders", command); err != nil {
 			return err
 		}
 		_, err = tx.Exec(ctx, "insert into accounts select generate_series($1::bigint, $2::bigint), 0", command.First, command.First+count-1)
@@ -162,7 +167,7 @@ func (p Postgres) Cart(ctx context.Context, query Cart) ([]Line, error) {
 // Archive implements Client.
 func (p Postgres) Archive(ctx context.Context, command Archive) (count int64, err error) {
 	err = pgx.BeginFunc(ctx, p.pool, func(tx pgx.Tx) error {
-		count, err = copyOrders(ctx, tx, "archive", command.First, command.Rows)
+		count, err = copyOrders(ctx, tx, "archive", Load{First: command.First, Rows: command.Rows})
 		return err
 	})
 	return count, err

@@ -63,12 +63,27 @@ var Service = quorate.Define("orders",
 type Load struct {
 	First int64   `json:"first"`
 	Rows  []Order `json:"rows"`
+	// Hashed stores each order under a hash of its number, so that the keys are in random order.
+	Hashed bool `json:"hashed,omitzero"`
+}
+
+// Key returns the key of Rows[i].
+func (l Load) Key(i int) int64 {
+	number := l.First + int64(i)
+	if !l.Hashed {
+		return number
+	}
+	// The finalizer of SplitMix64. Each step can be reversed, so no two numbers have the same key.
+	x := uint64(number)
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return int64(x ^ x>>31)
 }
 
 // Apply implements quorate.Command.
 func (l Load) Apply(tx *quorate.Tx) (int64, error) {
 	for i, order := range l.Rows {
-		orders.Put(tx, l.First+int64(i), order)
+		orders.Put(tx, l.Key(i), order)
 		accounts.Put(tx, l.First+int64(i), 0)
 	}
 	return int64(len(l.Rows)), nil
