@@ -83,11 +83,10 @@ func PageOf[I, K, V any](from Reader, rows func(Reader, ...Bound[I]) iter.Seq2[K
 // PageWhere is PageOf for the rows for which keep returns true. The function keep may read other rows.
 //
 // The rows that keep rejects do not count toward limit, but toward the 10,000 rows and 4 MiB. So if few rows match, a page
-// can be short or empty while More is true.
+// can be short while More is true, and the last page can be empty.
 //
-// Next of a page with rows names its last row. But Next of an empty page may name a row that keep has rejected, and reveals
-// that row's keys. So separate tenants with bounds, and not with keep. If keep must hide rows from the caller, never return Next of
-// an empty page: read on until a page has rows, or return no cursor once More is false.
+// Next never names a row that keep has rejected. So a page reads on until its first row, however long that takes. Where millions
+// of rows in a row may be rejected, select with bounds or an index instead.
 func PageWhere[I, K, V any](from Reader, rows func(Reader, ...Bound[I]) iter.Seq2[K, V], keep func(K, V) bool, after string, limit int, bounds ...Bound[I]) (Page[K, V], error) {
 	var page Page[K, V]
 	pager := core.NewPager(after, limit, filterFunc(keep))

@@ -114,17 +114,16 @@ type pageLoop struct {
 	*Pager
 	cost pageCost
 	kept int
-	// rejected is the position of the last row that the filter has rejected.
-	rejected []byte
 }
 
 // admit reports whether a row is on the page of a loop, and if not, whether the scan continues.
 //
 // A full page goes on to the next row that it would have kept, so that it announces more rows only if there are some, or if it
-// has reached the limits of a page before it could tell.
+// has reached the limits of a page before it could tell. Those limits never end a page without rows: its cursor would have to name
+// a row that the filter has rejected, and that the caller may have no right to know.
 func (l *loop) admit(row *Slot) (onPage, more bool) {
 	p := &l.page
-	withinLimits := p.cost.add(row)
+	withinLimits := p.cost.add(row) || p.kept == 0
 	if withinLimits && p.keep != nil {
 		l.unlock() // the filter may read other rows
 		kept := p.keep(row)
@@ -132,15 +131,11 @@ func (l *loop) admit(row *Slot) (onPage, more bool) {
 			return false, false
 		}
 		if !kept {
-			p.rejected = append(p.rejected[:0], row.position...)
 			return false, true
 		}
 	}
 	if !withinLimits || p.kept == p.rowsMax {
 		p.more = true
-		if p.kept == 0 { // only then must the cursor name a row that the caller does not get
-			p.last = p.rejected
-		}
 		return false, false
 	}
 	p.kept++
@@ -154,7 +149,7 @@ type pageCost struct {
 	keySize, rowSize func(reflect.Value) int
 }
 
-// add counts a row, and reports whether the page is still within its limits. Its first row always is.
+// add counts a row, and reports whether the page is still within its limits.
 func (c *pageCost) add(row *Slot) bool {
 	if c.rows == 0 {
 		c.keySize, c.rowSize = packed.Sizer(row.key.Type()), packed.Sizer(row.row.Type())
@@ -162,7 +157,7 @@ func (c *pageCost) add(row *Slot) bool {
 	c.rows++
 	// A stored row is the larger one if it has fields that only a newer release knows. The page keeps it in memory.
 	c.bytes += max(c.keySize(row.key)+c.rowSize(row.row), row.storedBytes)
-	return c.rows == 1 || c.rows <= pageRowsMax && c.bytes <= PageBytesMax
+	return c.rows <= pageRowsMax && c.bytes <= PageBytesMax
 }
 
 // End returns the cursor after the page, and whether more rows follow.

@@ -53,7 +53,7 @@ func TestPageWhere_FillsEachPageWithTheMatchingRows(t *testing.T) {
 	})
 }
 
-func TestPageWhere_RejectedRowsCountTowardTheLimitsOfAPage(t *testing.T) {
+func TestPageWhere_NoCursorNamesARejectedRow(t *testing.T) {
 	for name, c := range map[string]struct{ rows, rowBytes, readMax int }{
 		"many rows":  {rows: 25_000, rowBytes: 1, readMax: 10_000},
 		"large rows": {rows: 60, rowBytes: 200 << 10, readMax: 20},
@@ -64,25 +64,28 @@ func TestPageWhere_RejectedRowsCountTowardTheLimitsOfAPage(t *testing.T) {
 			for key := range c.rows {
 				notes.Put(tx, key, strings.Repeat("x", c.rowBytes))
 			}
-			want := []int{3, c.rows - 1}
+			want := []int{3, c.rows - 2}
 			var got []int
 			for page := (quorate.Page[int, string]{More: true}); page.More; {
 				after, read := page.Next, 0
 				var err error
 				page, err = quorate.PageWhere(tx, notes.Range, func(key int, _ string) bool { read++; return slices.Contains(want, key) }, after, 5)
-				if err != nil || read > c.readMax || page.More && page.Next == after {
+				// The limits end the first page. The second has to read on until its first row.
+				if err != nil || after == "" && read > c.readMax || page.More && len(page.Keys) == 0 {
 					t.Fatalf("a page has read %d rows, and leads from %q to %q: %v", read, after, page.Next, err)
 				}
 				got = append(got, page.Keys...)
-				if len(page.Keys) > 0 { // its cursor may be handed to a caller, so it must not name a rejected row
-					last, err := quorate.PageOf(tx, notes.Range, "", 1, quorate.Equal(page.Keys[len(page.Keys)-1]))
-					if err != nil || page.Next != last.Next {
-						t.Errorf("the page with the keys %v has the cursor %q, want %q: %v", page.Keys, page.Next, last.Next, err)
-					}
+				last, err := quorate.PageOf(tx, notes.Range, "", 1, quorate.Equal(got[len(got)-1]))
+				if err != nil || page.Next != last.Next {
+					t.Errorf("the page with the keys %v has the cursor %q, want %q: %v", page.Keys, page.Next, last.Next, err)
 				}
 			}
 			if !slices.Equal(got, want) {
 				t.Errorf("got %v, want %v", got, want)
+			}
+			none, err := quorate.PageWhere(tx, notes.Backward, func(int, string) bool { return false }, "", 5)
+			if err != nil || none.Next != "" || none.More {
+				t.Errorf("without a match, the page is %+v: %v", none, err)
 			}
 		})
 	}
