@@ -15,7 +15,7 @@ type Backfill struct{ impl *core.Backfill }
 //
 // The function may write any table, and may change or delete its own row. It may be called again for any row, so it must be
 // idempotent. It must also correct what an earlier call has written, since the row may have changed. To run a changed
-// function for all rows, change the name too.
+// function for all rows, change the name too. A row that a call leaves as it was is not written, and reaches no watch.
 //
 // An error or a panic undoes the writes for that row alone. The status names the row, and the leader continues with the
 // others. It then retries the failed rows, with pauses of up to 30 seconds, until each has succeeded or is deleted. A row that

@@ -14,6 +14,12 @@ import (
 // backfillErrorMax bounds the characters that are stored of the error of a row.
 const backfillErrorMax = 300
 
+// PruningState is the State of a leader, which can leave out the writes that change nothing.
+type PruningState interface {
+	// Pruner is storage.Batch.Pruner.
+	Pruner() (prune func())
+}
+
 // stepBackfill makes the step of a backfill, and records which tables its function has used.
 func (s *FillStep) stepBackfill(tx *Handle, w index.Walker) error {
 	id, state := s.Fill.ID, tx.writable
@@ -32,7 +38,11 @@ func (s *FillStep) stepBackfill(tx *Handle, w index.Walker) error {
 			return index.Visit{}
 		}
 		called = true
-		return s.visitBackfill(tx, b, rowKey, stored)
+		// A pass that begins again mostly stores what is there already, and must not send the whole table to each watcher.
+		prune := state.(PruningState).Pruner()
+		outcome := s.visitBackfill(tx, b, rowKey, stored)
+		prune()
+		return outcome
 	}
 	record := schema.LoadBackfill(state, id)
 	if _, complete := state.Get(b.readyKey); complete && !record.Called {

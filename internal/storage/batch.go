@@ -147,8 +147,12 @@ func (b *Batch) Rollback() {
 // Savepoint returns a function that undoes the writes since the call of Savepoint. It must not be
 // called after Accept or Rollback, or after the function of an earlier savepoint.
 func (b *Batch) Savepoint() (restore func()) {
-	to := savepoint{writes: len(b.journal), bytes: b.bytes, expiryStats: b.expiryStats, holes: b.holes}
+	to := b.position()
 	return func() { b.rollbackTo(to) }
+}
+
+func (b *Batch) position() savepoint {
+	return savepoint{writes: len(b.journal), bytes: b.bytes, expiryStats: b.expiryStats, holes: b.holes}
 }
 
 // Squasher returns a function that forgets the values which were both written and replaced since the call of Squasher,

@@ -122,6 +122,18 @@ func (g *guard) Squasher() (squash func() int) {
 	}
 }
 
+// Pruner implements core.PruningState.
+func (g *guard) Pruner() (prune func()) {
+	g.Lock()
+	defer g.Unlock()
+	inner := g.batch.Pruner()
+	return func() {
+		g.Lock()
+		defer g.Unlock()
+		inner()
+	}
+}
+
 // Scan implements core.State.
 func (g *guard) Scan(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return g.scan((*storage.Batch).Scan, start, end)
