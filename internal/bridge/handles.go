@@ -46,7 +46,7 @@ func Revision(tx *quorate.Tx) uint64 { return Handle(&tx.View).At().Revision }
 func RunTx(tx *quorate.Tx, fn func(*quorate.Tx) error) error {
 	h := Handle(&tx.View)
 	h.At().InUpdate = true
-	return core.RunView(h, func() error {
+	return core.RunFunction(h, func() error {
 		h.CheckOperation(string(acl.Write), true)
 		return fn(tx)
 	})

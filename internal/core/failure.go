@@ -2,10 +2,13 @@ package core
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"runtime"
 	"runtime/debug"
+	"time"
 
 	"github.com/quorate/quorate/internal/types/gotype"
 )
@@ -64,6 +67,21 @@ func RunView(view *Handle, fn func() error) (err error) {
 		return failure{failed}.detailed()
 	}
 	return view.Failure(err)
+}
+
+// RunFunction is RunView for the function that a program has passed to View or Update. Once that has returned and the call has
+// ended, each use of the handle panics.
+func RunFunction(view *Handle, fn func() error) error {
+	return RunView(view, func() error {
+		err := fn()
+		view.mu.Lock()
+		defer view.mu.Unlock()
+		// A function that gives up at a deadline cannot wait for its goroutines, whose next use would then end the process.
+		gaveUp := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) ||
+			view.at.Parent != nil && view.at.Parent.Err() != nil || view.at.TimeMax > 0 && time.Since(view.at.Began) >= view.at.TimeMax
+		view.returned = !gaveUp
+		return err
+	})
 }
 
 func recoverFailure(err *error) {

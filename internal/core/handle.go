@@ -43,6 +43,8 @@ type Handle struct {
 
 	// usedLate is set once a use after the end has been reported.
 	usedLate bool
+	// returned is set once the function of a View or Update has returned: see RunFunction.
+	returned bool
 	// ended is set, with the lock, when the call has returned. A loop reads it without the lock.
 	ended atomic.Bool
 	// savepoints counts the calls of Savepoint that have not returned, and spans the open spans: see BeginSpan.
@@ -115,10 +117,11 @@ func (h *Handle) enter() bool {
 	return !h.ended.Load()
 }
 
-// refuseLateUse logs a late use. If that is a part of another call, it fails that call.
+// refuseLateUse logs a late use. If that is a part of another call, it fails that call. It panics in the caller of a View or Update,
+// who would otherwise take a table for empty, or a write for done. A goroutine that an operation has left behind must not end the node.
 func (h *Handle) refuseLateUse() {
 	h.reportLateUse()
-	if isInCall() {
+	if h.returned || isInCall() {
 		panic(failure{errEnded()})
 	}
 }
@@ -149,7 +152,8 @@ func (h *Handle) unlock(p any) {
 		return
 	}
 	defer h.mu.Unlock()
-	if h.at.Guard == nil || isInCall() {
+	_, isFailure := p.(failure)
+	if isLateUse := isFailure && h.returned && h.ended.Load(); isLateUse || h.at.Guard == nil || isInCall() {
 		panic(p)
 	}
 	if p == ErrAbandoned {

@@ -101,15 +101,17 @@ var (
 // endSavepoint returns the error of a Savepoint whose function has returned fnErr.
 func (h *Handle) endSavepoint(saved savepoint, outer int32, fnErr error) (err error) {
 	err = errEnded() // also if the call is abandoned
-	h.use(func() {
-		h.savepoints--
-		if h.savepoints != outer {
-			err, h.err = errOverlap(), cmp.Or(h.err, errOverlap())
-			return
-		}
-		err = h.settle(saved, fnErr)
-	})
-	return err
+	h.mu.Lock()
+	defer h.leave()
+	if h.ended.Load() { // the call has failed for that, and the goroutine has not asked for this use
+		return err
+	}
+	h.savepoints--
+	if h.savepoints != outer {
+		h.err = cmp.Or(h.err, errOverlap())
+		return errOverlap()
+	}
+	return h.settle(saved, fnErr)
 }
 
 // Isolate is a Savepoint after which the transaction can always continue, also if fn panics or must wait for an index.

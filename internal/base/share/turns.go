@@ -12,6 +12,8 @@ const (
 	turnMax = time.Millisecond
 	// overdue is after how long a turn no longer counts. The code of a service may hang.
 	overdue = time.Second
+	// overdueBriefly is overdue for work that may wait for others at any time. It leaves a busy processor time to end the turn itself.
+	overdueBriefly = 4 * turnMax
 	// restMin and restMax bound how long a processor rests. Timers are hardly more exact than restMin, and
 	// Go looks for messages long before restMax.
 	restMin = 20 * time.Microsecond
@@ -61,6 +63,8 @@ type Work struct {
 	turn   *turn // nil while there is none
 	// since is when the work first needed a turn.
 	since time.Time
+	// brief is true if a turn is overdue after overdueBriefly.
+	brief bool
 }
 
 // Work returns work that has not begun. Pause must be called at its end.
@@ -68,6 +72,10 @@ func (t Turns) Work() Work { return Work{turns: t} }
 
 // WorkFor is Work for a caller, which takes turns with other callers however much work it has.
 func (t Turns) WorkFor(caller Owner) Work { return Work{turns: t, caller: caller} }
+
+// BriefWorkFor is WorkFor for code that cannot call Pause before it waits, such as the function of a View, which may write to a slow
+// client or make calls. Its turn then goes to the next work after a few milliseconds.
+func (t Turns) BriefWorkFor(caller Owner) Work { return Work{turns: t, caller: caller, brief: true} }
 
 // Add counts more units of work, of about 100 ns each, and waits for a turn if there are many by now. It
 // returns how long it waited.
@@ -102,6 +110,11 @@ func (w *Work) Resume() (waited time.Duration) {
 		w.since = began
 	}
 	w.turn = w.turns.begin(laneKey{w.caller, ageClass(began.Sub(w.since))})
+	if w.brief {
+		w.turn.overdue.Reset(overdueBriefly)
+	} else {
+		w.turn.overdue.Reset(overdue)
+	}
 	return w.turn.began.Sub(began)
 }
 
@@ -136,7 +149,6 @@ func (t Turns) begin(key laneKey) *turn {
 		next.rest -= slept.Sub(next.began)
 		next.began = slept
 	}
-	next.overdue.Reset(overdue)
 	return next
 }
 

@@ -1,6 +1,8 @@
 package usercode_test
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -56,8 +58,53 @@ func aside(f func()) {
 	group.Wait()
 }
 
+// isUpdate reports whether a test of eachTransaction runs the function of an Update.
+func isUpdate(t *testing.T) bool { return strings.Contains(t.Name(), "/Update") }
+
+// refusesLateUse reports whether use panics because its call has ended.
+func refusesLateUse(use func()) (refused bool) {
+	defer func() { refused = strings.Contains(fmt.Sprint(recover()), "the call has ended") }()
+	use()
+	return false
+}
+
+func TestUpdateAndView_LateUse_Panics(t *testing.T) {
+	withCluster(t, 3, 0, func(t *testing.T, c *cluster) {
+		for _, db := range []quorate.DB{c.leader(), c.follower(), quoratetest.NewLocal(t, service)} {
+			for _, result := range []error{nil, errors.New("not now")} {
+				var tx *quorate.Tx
+				var view, inner *quorate.View
+				var rows, indexed iter.Seq2[string, int64]
+				_ = db.Update(t.Context(), func(own *quorate.Tx) error {
+					tx, rows = own, counts.Range(own)
+					return cmp.Or(db.View(own.Context(), func(own *quorate.View) error { inner = own; return nil }), result)
+				})
+				_ = db.View(t.Context(), func(own *quorate.View) error { view, indexed = own, byCount.Range(own); return result })
+				for name, use := range map[string]func(){
+					"Put": func() { counts.Put(tx, "late", 1) }, "Get": func() { counts.Get(view, "first") }, "Count": func() { byCount.Count(inner) },
+					"Range": func() { _ = maps.Collect(rows) }, "Range of an index": func() { _ = maps.Collect(indexed) },
+				} {
+					if !refusesLateUse(use) || !refusesLateUse(use) {
+						t.Errorf("%T, after %v: a late %s does not panic", db, result, name)
+					}
+				}
+			}
+			// A function that gives up cannot wait for its goroutines.
+			ctx, cancel := context.WithCancel(t.Context())
+			var left *quorate.View
+			_ = db.View(ctx, func(view *quorate.View) error { left = view; cancel(); return ctx.Err() })
+			if refusesLateUse(func() { counts.Get(left, "first") }) {
+				t.Errorf("%T: a goroutine of a canceled View would end the process", db)
+			}
+		}
+	})
+}
+
 func TestTx_LateUse_HasNoEffect(t *testing.T) {
 	eachTransaction(t, func(t *testing.T, c *cluster, run func() error) {
+		if isUpdate(t) {
+			return // see TestUpdateAndView_LateUse_Panics
+		}
 		var kept *quorate.Tx
 		var read func() int
 		c.apply = func(tx *quorate.Tx) error {
@@ -95,7 +142,7 @@ func TestTx_LateUse_HasNoEffect(t *testing.T) {
 	})
 }
 
-func TestView_LateUse_FindsNothing(t *testing.T) {
+func TestQuery_LateUse_FindsNothing(t *testing.T) {
 	withCluster(t, 1, 0, func(t *testing.T, c *cluster) {
 		var kept []func() int
 		c.read = func(view *quorate.View) error {
@@ -106,14 +153,13 @@ func TestView_LateUse_FindsNothing(t *testing.T) {
 		for _, db := range []quorate.DB{c.leader(), quoratetest.NewLocal(t, quorate.Define("local", service, trigger))} {
 			c.must(errorOf(quorate.Do(t.Context(), db, add{Key: "second"})))
 			c.must(errorOf(quorate.Ask(t.Context(), db, query{})))
-			c.must(db.View(t.Context(), c.read))
 		}
 		for i, read := range kept {
 			if n := read(); n != 0 {
 				t.Errorf("view %d finds %d", i, n)
 			}
 		}
-		c.expect(stats.Mistakes{LateUses: 2}, "operation=QUERY", "operation=View")
+		c.expect(stats.Mistakes{LateUses: 1}, "operation=QUERY")
 	})
 }
 
@@ -129,8 +175,13 @@ func TestTx_GoroutineRacesWithTheEnd(t *testing.T) {
 				racing.Go(func() {
 					last = counts.Add(tx, "raced", 1)
 					close(begun)
-					for range 200 {
-						last = max(last, counts.Add(tx, "raced", 1))
+					refused := refusesLateUse(func() {
+						for range 200 {
+							last = max(last, counts.Add(tx, "raced", 1))
+						}
+					})
+					if refused && !isUpdate(t) {
+						t.Error("a goroutine of an operation would end the node")
 					}
 				})
 				<-begun

@@ -2,6 +2,8 @@ package usercode_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -49,9 +51,9 @@ func TestTx_EndsInsideACollection_DoesNotPanic(t *testing.T) {
 						}
 					})
 					<-begun
-					return nil
+					return context.Canceled // so that late uses find nothing, as those of an operation do
 				})
-				if err != nil && !strings.Contains(err.Error(), "the call has ended") {
+				if !errors.Is(err, context.Canceled) && !strings.Contains(err.Error(), "the call has ended") {
 					t.Errorf("%s: %v", name, err)
 				}
 			}

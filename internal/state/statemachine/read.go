@@ -237,7 +237,10 @@ func (m *Machine) RunView(ctx context.Context, clock logtime.Time, actor Actor, 
 		*actor.Revision = at.Revision
 	}
 	at.Parent = ctx
-	err := m.runView(&limitedView{View: state, timeout: most, caller: ctx}, at, fn)
+	limited := &limitedView{View: state, timeout: most, caller: ctx}
+	limited.work = m.turns.BriefWorkFor(share.Owner{Address: actor.Address, Login: string(actor.Login)})
+	defer limited.work.Pause()
+	err := m.runView(limited, at, fn)
 	// fn may have stopped early because of ctx, and still have returned nil.
 	return cmp.Or(err, core.ViewEnded(ctx))
 }
@@ -255,7 +258,7 @@ func (m *Machine) runView(state *limitedView, at core.ApplyContext, fn func(*quo
 
 // callView calls the function of DB.View, if its user may read.
 func callView(view *quorate.View, fn func(*quorate.View) error) error {
-	return core.RunView(bridge.Handle(view), func() error {
+	return core.RunFunction(bridge.Handle(view), func() error {
 		bridge.Handle(view).CheckOperation(string(acl.Read), false)
 		return fn(view)
 	})

@@ -330,9 +330,11 @@ func TestScan_EndsInsideABatch(t *testing.T) {
 				next()
 			}
 		}))
-		if key, ok := next(); ok {
-			t.Errorf("%s: got row %s after the call has ended", name, key)
-		}
+		func() {
+			defer func() { _ = recover() }()
+			key, _ := next()
+			t.Errorf("%s: got row %q after the call has ended, instead of a panic", name, key)
+		}()
 
 		ctx, cancel := context.WithCancel(t.Context())
 		count := 0

@@ -359,11 +359,19 @@ func drain[K, V any](rows iter.Seq2[K, V]) func() {
 	return func() { rows(func(K, V) bool { return true }) }
 }
 
+// keepTx is a command that keeps its Tx. That of an Update would panic at any later use.
+type keepTx struct{}
+
+func (keepTx) Apply(tx *quorate.Tx) (bool, error) {
+	keptTx = tx
+	return true, nil
+}
+
 // The failure of a table panics where Operation.Run or RunView will recover it. On any other goroutine, a panic would
 // end the process.
 func TestTx_FailurePanicsOnlyInsideACall(t *testing.T) {
-	db := quoratetest.NewLocal(t, quorate.Define("late", quorate.Write[useKept]("USE", "")))
-	if err := db.Update(t.Context(), func(tx *quorate.Tx) error { keptTx = tx; return nil }); err != nil {
+	db := quoratetest.NewLocal(t, quorate.Define("late", quorate.Write[useKept]("USE", ""), quorate.Write[keepTx]("KEEP", "")))
+	if _, err := quorate.Do(t.Context(), db, keepTx{}); err != nil {
 		t.Fatal(err)
 	}
 	if keptTxPanics(0) {
