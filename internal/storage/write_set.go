@@ -264,12 +264,17 @@ func (w *writeSet) merge(first int) {
 		added[i] = first + i
 	}
 	slices.SortFunc(added, func(x, y int) int { return w.compare(x, w.all[y].key) })
-	merged := make([]int, 0, len(w.all))
-	for _, slot := range w.sorted {
-		for len(added) > 0 && w.compare(added[0], w.all[slot].key) < 0 {
-			merged, added = append(merged, added[0]), added[1:]
+	// From the last key to the first, in place. A trigger that runs many times in one entry adds few keys to many, so the position of
+	// each is searched, and the others are only moved.
+	w.sorted = append(w.sorted, added...)
+	for end := first; len(added) > 0; added = added[:len(added)-1] {
+		slot := added[len(added)-1]
+		at := end
+		if end > 0 && w.compare(w.sorted[end-1], w.all[slot].key) > 0 {
+			at, _ = slices.BinarySearchFunc(w.sorted[:end], w.all[slot].key, w.compare)
 		}
-		merged = append(merged, slot)
+		copy(w.sorted[at+len(added):], w.sorted[at:end])
+		w.sorted[at+len(added)-1] = slot
+		end = at
 	}
-	w.sorted = append(merged, added...)
 }

@@ -74,6 +74,7 @@ func (r *runner) beginWaiters() {
 		bridge.Handle(&r.memory).ForgetState()
 	}
 	m.room.Begin(clock.Time, continues)
+	m.room.NoteCalls(len(r.calls))
 }
 
 // wakeWaiters wakes the waiters that the calls of the entry concern, and runs those that are ready while it has room.

@@ -29,10 +29,12 @@ const (
 	bytesMax       = 64 << 20
 	waiterBytesMin = 2 << 10
 	// triggerRunsMax bounds the runs of a trigger in one entry, so that one which wakes itself does not starve callers.
-	triggerRunsMax = 4
+	// That bound doubles with each entry in a row that has no calls, up to idleDoublingsMax times, so that a backlog needs fewer commits.
+	triggerRunsMax   = 4
+	idleDoublingsMax = 3
 )
 
-// Room holds the waiters of a leader. Only the goroutine that executes an entry calls Begin, Wake, WakeTwins,
+// Room holds the waiters of a leader. Only the goroutine that executes an entry calls Begin, NoteCalls, Wake, WakeTwins,
 // Next, Block, Pause and End. All other methods are safe for concurrent use.
 type Room struct {
 	memory *share.Pool
@@ -55,6 +57,8 @@ type Room struct {
 	wakeAt logtime.Time
 	// paused has the triggers that are asleep although they have work.
 	paused []pausedLine
+	// idleEntries counts the entries in a row without calls, up to idleDoublingsMax+1.
+	idleEntries int
 	// entry counts the calls of Begin, and joined the waiters so far.
 	entry, joined uint64
 	// count is the number of waiters of callers that have no reply yet.
@@ -149,6 +153,18 @@ func (r *Room) Begin(now logtime.Time, continues bool) {
 	}
 }
 
+// NoteCalls takes the number of calls in the entry that has begun.
+func (r *Room) NoteCalls(count int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case count > 0:
+		r.idleEntries = 0
+	case r.idleEntries <= idleDoublingsMax:
+		r.idleEntries++
+	}
+}
+
 // Wake makes the lines ready that have read one of the keys.
 func (r *Room) Wake(written iter.Seq[[]byte]) {
 	r.mu.Lock()
@@ -205,7 +221,7 @@ func (r *Room) wake(l *line) {
 	}
 	r.forgetReads(l)
 	l.readyIn = r.entry
-	if first := l.waiters[0]; first.IsTrigger && first.ranIn == r.entry && first.runs >= triggerRunsMax {
+	if first := l.waiters[0]; first.IsTrigger && first.ranIn == r.entry && first.runs >= triggerRunsMax<<max(r.idleEntries-1, 0) {
 		l.readyIn++
 	}
 	heap.Push(&r.ready, l)
