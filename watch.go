@@ -35,7 +35,7 @@ var _ [0]int = [FromNow - watchstep.FromNow]int{}
 // 0 or no longer in the log, it first yields all rows as of a single revision. The same happens if the log
 // has rows of a version that the table no longer converts: see AtVersion. A slow loop does not delay
 // writers: changes are read from the log on demand. Transactions that were committed together show only
-// the last value of each row. A field that is tagged json:"-" is zero in each row, also in the process of a node.
+// the last value of each row. A field that is tagged json:"-" is zero in the rows that a client gets.
 //
 // Writes outside the bounds neither wake the watch nor show in it. After 15 s without a change, it yields only a revision, so
 // that the revision which you have stored stays in the log.
