@@ -84,7 +84,7 @@ func TestIntegrity_Verify_CoversDerivedData(t *testing.T) {
 		}
 		c.repaired(2, 1)
 		err = c.nodes[2].View(ctx, func(view *quorate.View) error {
-			if words, total := b.byWord.Count(view), b.length.Get(view, "all"); words != 2 || total.Sum != int64(len(wordBookLine)) {
+			if words, total := countWords(view, b), b.length.Get(view, "all"); words != 2 || total.Sum != int64(len(wordBookLine)) {
 				return fmt.Errorf("the repaired node has %d words and the total %v", words, total)
 			}
 			return nil
@@ -121,4 +121,11 @@ func TestCheckBackup_CoversDerivedData(t *testing.T) {
 			c.t.Errorf("the check says %v, want %q", err, want)
 		}
 	})
+}
+
+func countWords(view *quorate.View, b *wordBook) (words int) {
+	for range b.byWord.Keys(view) {
+		words++
+	}
+	return words
 }

@@ -117,7 +117,7 @@ func (x *Index) Get(view *Handle, key any) *Slot {
 		first.row.Set(row.row)
 		return x.unique
 	})
-	x.open(view).visitRows(l, x.entryRange(view, []Bound{{Kind: BoundEqual, Key: key}}, false), false)
+	x.open(view).visitRows(l, x.entryRange(view, []Bound{{Kind: BoundEqual, Key: key}}, false), false, nil)
 	return first
 }
 
@@ -128,7 +128,9 @@ func (x *Index) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
 		return Scan{}
 	}
 	within, pager := x.open(view).beginScan(view, bounds, backward)
-	return x.guardCursor(Scan{view, pager, func(l *loop) { x.visitRows(l, within, backward) }}, bounds)
+	selected := x.selectedRange(view, bounds, backward)
+	run := func(l *loop) { x.visitRows(l, within, backward, x.newRepeats(selected, within, backward)) }
+	return x.guardCursor(Scan{view, pager, run}, bounds)
 }
 
 // beginScan returns the entries that are within all bounds, and after the cursor of a page. The pager is nil without a page.
@@ -181,8 +183,8 @@ func (x *Index) entryRange(view *Handle, bounds []Bound, backward bool) keyRange
 	return within
 }
 
-// visitRows passes the rows of some entries to a loop, as far as the user may read them.
-func (x *Index) visitRows(l *loop, within keyRange, backward bool) {
+// visitRows passes the rows of some entries to a loop, as far as the user may read them. If r is nil, it passes a row for each entry.
+func (x *Index) visitRows(l *loop, within keyRange, backward bool, r *repeats) {
 	view := l.view
 	view.checkTable(x.table)
 	if within.empty() {
@@ -190,11 +192,11 @@ func (x *Index) visitRows(l *loop, within keyRange, backward bool) {
 	}
 	switch c := view.unfinishedChain(x.table); {
 	case c != nil: // even a ready index has only the rows that have arrived
-		l.visitSlots(c.scanIndex(view, x, within, backward))
+		l.visitSlots(c.scanIndex(view, x, within, backward, r))
 	case x.usable(view):
-		x.visitStoredRows(l, batchScanOf(within, backward, l.page.Pager))
+		x.visitStoredRows(l, batchScanOf(within, backward, l.page.Pager), r)
 	case !x.TableIsEmpty(view.state): // an empty table needs no budget, as in a new cluster
-		l.visitSlots(x.scanTable(view, within, backward))
+		l.visitSlots(x.scanTable(view, within, backward, r))
 	}
 }
 
@@ -202,11 +204,14 @@ func (x *Index) visitRows(l *loop, within keyRange, backward bool) {
 var rowBatches = sync.Pool{New: func() any { return new([]KeyValue) }}
 
 // visitStoredRows is visitRows for an index that is usable. It fetches the rows of each batch of entries together.
-func (x *Index) visitStoredRows(l *loop, scan BatchScan) {
+func (x *Index) visitStoredRows(l *loop, scan BatchScan, r *repeats) {
 	memory := rowBatches.Get().(*[]KeyValue)
 	defer rowBatches.Put(memory)
 	l.view.scanBatches(scan)(func(entries []KeyValue) bool {
 		entries = x.readableEntries(l.view, entries)
+		if r != nil {
+			entries = slices.DeleteFunc(entries, func(entry KeyValue) bool { return r.hasMet(x.rowKey(l.view, entry.Key, entry.Value)) })
+		}
 		*memory = slices.Grow(*memory, len(entries))
 		rows := (*memory)[:len(entries)]
 		defer clear(rows)
@@ -214,7 +219,7 @@ func (x *Index) visitStoredRows(l *loop, scan BatchScan) {
 			rows[i].Key = x.rowKey(l.view, entry.Key, entry.Value)
 		}
 		l.view.fetchAhead(rows)
-		return l.visitBatch(len(rows), x.table.slots, func(i int, into *Slot) bool { return x.readRow(l, entries[i].Key, rows[i], into) })
+		return l.visitBatch(len(rows), x.table.slots, func(i int, into *Slot) bool { return x.readRow(l, entries[i].Key, rows[i], into, r) })
 	})
 }
 
@@ -228,8 +233,11 @@ func (x *Index) readableEntries(view *Handle, entries []KeyValue) []KeyValue {
 }
 
 // readRow decodes the row of an entry, which must be a row that has this entry. Its value is nil unless it was fetched ahead.
-// readRow returns false if the call has ended.
-func (x *Index) readRow(l *loop, entry []byte, row KeyValue, into *Slot) bool {
+// readRow returns false if the call has ended. It marks the slot if the row is a repeat.
+func (x *Index) readRow(l *loop, entry []byte, row KeyValue, into *Slot, r *repeats) bool {
+	if into.isRepeat = r.hasMet(row.Key); into.isRepeat { // earlier in the same batch
+		return true
+	}
 	if row.Value == nil {
 		if !l.lock() {
 			return false
@@ -244,13 +252,14 @@ func (x *Index) readRow(l *loop, entry []byte, row KeyValue, into *Slot) bool {
 	if !l.readRow(x.table, row, into) {
 		return false
 	}
-	if !x.hasEntry(row.Key, into, entry) {
+	found, isFirst := x.match(row.Key, into, entry, r)
+	if !found {
 		if l.lock() {
 			l.view.failDiffers(x, row.Key)
 		}
 		return false
 	}
-	into.position = entry
+	into.position, into.isRepeat = entry, !isFirst
 	return true
 }
 
@@ -283,17 +292,11 @@ func (x *Index) keyInEntry(entry, rowKey []byte) []byte {
 	return entry[:len(entry)-len(rowKey)+len(x.table.prefix)]
 }
 
-// rowWithEntry returns a row if it exists and has an entry, and otherwise nil.
-func (x *Index) rowWithEntry(view *Handle, entry, rowKey []byte) *Slot {
-	stored, _ := view.get(rowKey)
-	return x.withEntry(view, entry, rowKey, stored)
-}
-
-// withEntry is rowWithEntry for what a row stores; nil if there is no row.
-func (x *Index) withEntry(view *Handle, entry, rowKey, stored []byte) *Slot {
+// withEntry returns a row if it has an entry at which a scan must yield it, and otherwise nil. stored is nil if there is no row.
+func (x *Index) withEntry(view *Handle, entry, rowKey, stored []byte, r *repeats) *Slot {
 	if stored != nil {
 		row := x.table.decodeInput(view, rowKey, stored)
-		if x.hasEntry(rowKey, row, entry) {
+		if found, isFirst := x.match(rowKey, row, entry, r); found && isFirst {
 			row.position = entry
 			return row
 		}

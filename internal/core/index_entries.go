@@ -112,20 +112,7 @@ func (x *Index) keyTooLong(rowKey, entry []byte) error {
 
 // storedEntries is entries for a row that has yet to be decoded.
 func (x *Index) storedEntries(view *Handle, rowKey, stored []byte) (entryList, error) {
-	row := x.table.decode(view, rowKey, stored)
+	row := x.table.decodeInPlace(view, rowKey, stored)
 	defer row.Release()
 	return x.entries(view, rowKey, row, nil)
-}
-
-// hasEntry reports whether the function gives a row an entry. Unlike entries, it neither copies nor sorts.
-func (x *Index) hasEntry(rowKey []byte, row *Slot, entry []byte) (found bool) {
-	defer func() { _ = recover() }() // a row for which the function panics has no entry
-	result := x.results.Get().(*Slot)
-	if x.keyOf(row, result) {
-		for i := 0; i < x.keyCount(result) && !found; i++ {
-			found = bytes.Equal(x.encodeEntry(result, i, rowKey), entry)
-		}
-	}
-	result.Release()
-	return found
 }

@@ -23,10 +23,15 @@ func (x *Index) ScanKeys(view *Handle, bounds []Bound) Scan {
 	}}, bounds)
 }
 
-// Count returns the number of entries within all bounds.
+// Count returns the number of rows that ScanRows yields.
 func (x *Index) Count(view *Handle, bounds []Bound) (count int) {
 	view.use(func() {
-		x.open(view).visibleEntries(view, x.entryRange(view, bounds, false), nil, func(entries []KeyValue) bool {
+		within := x.open(view).entryRange(view, bounds, false)
+		if r := x.newRepeats(x.selectedRange(view, bounds, false), within, false); r != nil {
+			count = x.countRows(view, r)
+			return
+		}
+		x.visibleEntries(view, within, nil, func(entries []KeyValue) bool {
 			count += len(entries)
 			return true
 		})
@@ -34,14 +39,14 @@ func (x *Index) Count(view *Handle, bounds []Bound) (count int) {
 	return count
 }
 
-// visibleEntries yields batches with the entries of the rows that visitRows visits. Their values mean nothing. pager may be nil.
+// visibleEntries yields batches with all entries of the rows that visitRows visits. Their values mean nothing. pager may be nil.
 func (x *Index) visibleEntries(view *Handle, within keyRange, pager *Pager, yield func([]KeyValue) bool) {
 	view.checkTable(x.table)
 	switch {
 	case within.empty():
 	case x.needsRows(view):
 		visit := func(row *Slot) bool { return yield([]KeyValue{{Key: row.position}}) }
-		x.visitRows(view.internalLoop(visit), within, false)
+		x.visitRows(view.internalLoop(visit), within, false, nil)
 	default:
 		scan := batchScanOf(within, false, pager)
 		scan.KeysOnly = !view.restricts(x.table) // the rights are those for the row, which the value locates

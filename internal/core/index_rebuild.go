@@ -92,18 +92,18 @@ func (x *Index) scannedEntries(view *Handle, rowKey, stored []byte) (own entryLi
 }
 
 // scanTable yields the rows of an index that is not ready.
-func (x *Index) scanTable(view *Handle, within keyRange, backward bool) iter.Seq[*Slot] {
+func (x *Index) scanTable(view *Handle, within keyRange, backward bool, r *repeats) iter.Seq[*Slot] {
 	return func(yield func(*Slot) bool) {
 		found := x.computeEntries(view, within)
 		if backward {
 			slices.Reverse(found)
 		}
 		for _, one := range found {
-			if !x.mayRead(view, one.rowKey) {
+			if !x.mayRead(view, one.rowKey) || r.hasMet(one.rowKey) {
 				continue
 			}
-			// The loop may have deleted or moved the row.
-			if row := x.rowWithEntry(view, one.entry, one.rowKey); row != nil && !yield(row) {
+			stored, _ := view.get(one.rowKey) // the loop may have deleted or moved the row
+			if row := x.withEntry(view, one.entry, one.rowKey, stored, r); row != nil && !yield(row) {
 				return
 			}
 		}
@@ -119,7 +119,8 @@ func (x *Index) isTaken(view *Handle, entry, rowKey []byte) bool {
 		return false
 	case old != nil && old.unique && old.usable(view):
 		task, _ := x.Task(view.state)
-		return task.Phase == index.Filling && x.hasDuplicate(view, entry, rowKey) // before that, entries may be stale
+		isFresh := task.Phase == index.Filling || x.ready(view) // before that, entries may be stale
+		return isFresh && x.hasDuplicate(view, entry, rowKey)
 	}
 	key := x.keyInEntry(entry, rowKey)
 	return slices.ContainsFunc(x.computeEntries(view, prefixRange(string(key))), func(other computedEntry) bool {

@@ -66,13 +66,13 @@ func (c *chain) scan(view *Handle, within keyRange, backward bool) iter.Seq2[[]b
 }
 
 // scanIndex yields the rows whose entries would be within a range of an index, as far as the user may read them.
-func (c *chain) scanIndex(view *Handle, x *Index, within keyRange, backward bool) iter.Seq[*Slot] {
+func (c *chain) scanIndex(view *Handle, x *Index, within keyRange, backward bool, r *repeats) iter.Seq[*Slot] {
 	return func(yield func(*Slot) bool) {
 		for _, found := range c.sortedRows(view, x, within, backward) {
-			if !x.mayRead(view, found.rowKey) {
+			if !x.mayRead(view, found.rowKey) || r.hasMet(found.rowKey) {
 				continue
 			}
-			if row := x.withEntry(view, found.position, found.rowKey, found.read(view)); row != nil && !yield(row) {
+			if row := x.withEntry(view, found.position, found.rowKey, found.read(view), r); row != nil && !yield(row) {
 				return
 			}
 		}

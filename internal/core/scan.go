@@ -111,7 +111,7 @@ func (l *loop) visitBatch(count int, slots *sync.Pool, decode func(i int, into *
 			state.Pulse()
 			row.clear()
 		}
-		more = decode(i, row) && l.visit(row)
+		more = decode(i, row) && (row.isRepeat || l.visit(row))
 	}
 	row.Release()
 	return l.resume(more)

@@ -22,6 +22,8 @@ type Slot struct {
 	// position is the key of the state at which a scan has found the row, and storedBytes the size of the row there.
 	position    []byte
 	storedBytes int
+	// isRepeat means that the scan has yielded the row at an earlier position, and that the slot may be empty: see repeats.
+	isRepeat bool
 }
 
 // slotBytesMax bounds the buffer that a slot keeps. Nearly all rows fit. A larger row is copied dozens of times while a new
@@ -49,7 +51,7 @@ func (t *Table) Slot() *Slot {
 // Release clears the slot for its next user.
 func (s *Slot) Release() {
 	s.clear()
-	s.reader, s.position = codec.Reader{}, nil
+	s.reader, s.position, s.isRepeat = codec.Reader{}, nil, false
 	if cap(s.buf) <= slotBytesMax {
 		s.pool.Put(s)
 	}
@@ -117,6 +119,14 @@ func (t *Table) decode(view *Handle, rowKey, stored []byte) *Slot {
 	t.readRow(view, rowKey, stored, s)
 	s.position = rowKey
 	s.storedBytes = len(rowKey) + len(stored)
+	return s
+}
+
+// decodeInPlace is decode for a row that only the functions of indexes see. Its strings share the memory of stored.
+func (t *Table) decodeInPlace(view *Handle, rowKey, stored []byte) *Slot {
+	s := t.decodeKey(view, rowKey)
+	s.reader.InPlace = true
+	t.readRow(view, rowKey, stored, s)
 	return s
 }
 

@@ -3,7 +3,6 @@ package core
 import (
 	"bytes"
 	"iter"
-	"slices"
 	"time"
 )
 
@@ -114,9 +113,6 @@ func (r *StoredScan) indexedRows(visit func(entry, rowKey, stored []byte) bool) 
 		keys, tableKey := x.decodeEntry(r.view, entry)
 		keys.Release()
 		rowKey := append([]byte(r.table.prefix), tableKey...)
-		if isRepeated := x.kind == severalKeys && !bytes.Equal(entry, r.firstEntry(x, rowKey, row, r.selected)); isRepeated {
-			return true
-		}
 		// The stored bytes may hold more than the decoded row.
 		stored, found := r.view.get(rowKey)
 		if !found {
@@ -124,20 +120,7 @@ func (r *StoredScan) indexedRows(visit func(entry, rowKey, stored []byte) bool) 
 		}
 		return visit(entry, rowKey, stored)
 	})
-	x.visitRows(l, r.remaining, r.backward)
-}
-
-// firstEntry returns the entry of a row that a scan of a range reaches first. The row is listed only there, so that a sum counts
-// it once. That needs no memory of earlier rows, and holds across pages.
-func (r *StoredScan) firstEntry(x *Index, rowKey []byte, row *Slot, selected keyRange) []byte {
-	entries, err := x.entries(r.view, rowKey, row, nil)
-	if err != nil {
-		r.view.fail(err)
-	}
-	if r.backward {
-		slices.Reverse(entries)
-	}
-	return entries[slices.IndexFunc(entries, selected.contains)] // the scan has found one
+	x.visitRows(l, r.remaining, r.backward, x.newRepeats(r.selected, r.remaining, r.backward))
 }
 
 // Groups is Rows for totals. The position of a group is its key.

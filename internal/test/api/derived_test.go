@@ -123,15 +123,24 @@ func (d *postOffice) differs(from quorate.Reader, pageRows int) (err error) {
 		expect("Get of a total", d.byOwner.Get(from, owner), totals[owner])
 	}
 	expect("Count of a tag", d.byTag.Count(from, quorate.Equal("x")), len(tagged["x"]))
-	expect("Count of the codes", d.byCode.Count(from), len(holders))
+	expect("Count of the codes", d.byCode.Count(from), len(slices.Compact(slices.Sorted(maps.Values(holders)))))
 	expect("pages of totals", allPages(from, d.byOwner.Range, 1), groups)
-	expect("pages of tags", allPages(from, d.byTag.Range, pageRows), entries)
+	expect("pages of tags", allPages(from, d.byTag.Range, pageRows), firstOfEach(entries))
 	expect("pages of the keys of tags", allPages(from, d.byTag.Keys, pageRows), keys)
 	slices.Reverse(groups)
 	slices.Reverse(entries)
 	expect("backward pages of totals", allPages(from, d.byOwner.Backward, 2), groups)
-	expect("backward pages of tags", allPages(from, d.byTag.Backward, pageRows), entries)
+	expect("backward pages of tags", allPages(from, d.byTag.Backward, pageRows), firstOfEach(entries))
 	return err
+}
+
+// firstOfEach returns a list without its repetitions.
+func firstOfEach(list []string) []string {
+	seen := make(map[string]bool)
+	return slices.DeleteFunc(slices.Clone(list), func(one string) bool {
+		defer func() { seen[one] = true }()
+		return seen[one]
+	})
 }
 
 // writeAnyhow changes a row in one of all the ways of a transaction.
@@ -272,7 +281,7 @@ func TestMultiIndex_Put_KeyLimit(t *testing.T) {
 		db := quoratetest.NewLocal(t, d.service)
 		mustUpdate(t, db, func(tx *quorate.Tx) {
 			d.parcels.Put(tx, 1, parcel{Tags: slices.Repeat(manyTags(1000), 5)})
-			if count := d.byTag.Count(tx); count != 1000 {
+			if count := len(allPages(tx, d.byTag.Keys, 1000)); count != 1000 {
 				t.Errorf("1000 keys, each five times, give %d entries", count)
 			}
 		})
@@ -292,7 +301,7 @@ func TestUniqueMultiIndex_Put(t *testing.T) {
 		d.parcels.Put(tx, 1, parcel{Codes: []int{8, 9}})
 		d.parcels.Put(tx, 2, parcel{Codes: []int{7}})
 		err := tx.Savepoint(func() error { d.parcels.Put(tx, 3, parcel{Codes: []int{1, 9}}); return nil })
-		if id, _, _ := d.byCode.Get(tx, 9); !errors.Is(err, d.byCode.Conflict()) || id != 1 || d.byCode.Count(tx) != 3 {
+		if id, _, _ := d.byCode.Get(tx, 9); !errors.Is(err, d.byCode.Conflict()) || id != 1 || len(allPages(tx, d.byCode.Keys, 10)) != 3 {
 			t.Errorf("a second row with the code gets %v; the code belongs to row %d", err, id)
 		}
 	})
@@ -308,6 +317,7 @@ func TestMultiIndex_Page_HiddenField(t *testing.T) {
 	byToken := quorate.NewMultiIndex(accounts, "token", func(_ int, a account) []string { return a.Tokens })
 	tx := quoratetest.NewTx(t, quorate.Define("accounts", byName, byToken))
 	accounts.Put(tx, 1, account{[]string{"b", "a"}, []string{"secret"}})
+	accounts.Put(tx, 2, account{Names: []string{"c"}})
 	if pages := allPages(tx, byName.Range, 1); len(pages) != 2 {
 		t.Errorf("the pages of a visible field are %q", pages)
 	}
