@@ -18,8 +18,8 @@ type Index[I, K, V any] struct {
 }
 
 // NewIndex returns an index of the rows for which key returns true. Every service that has the
-// table must list the index in Define. The function key must depend only on its arguments; if
-// you change the function, change the name too.
+// table must list the index in Define. The function key must depend only on its arguments. A new build
+// compares the index with its rows before it uses it. If you change the function, change the name too, which avoids a wait.
 //
 // Lookups yield only the rows that the user may read. An entry expires with its row.
 func NewIndex[I, K, V any](table Table[K, V], name string, key func(K, V) (I, bool)) Index[I, K, V] {
@@ -38,7 +38,8 @@ func NewUniqueIndex[I, K, V any](table Table[K, V], name string, key func(K, V) 
 // NewMultiIndex is like NewIndex, but a row has any number of keys, such as its labels. A key that is repeated counts once. A
 // write fails with CodeTooLarge if it gives a row more than 1,000 different keys.
 //
-// A range yields a row once for each of its keys within the bounds, so Equal yields each row once.
+// Range, Backward and their pages yield a row once, at the first of its keys within the bounds, and Count counts it once. Keys
+// yields each key.
 //
 // A row that had more than 1,000 keys before the index existed, or that is restored, can still be read and written. It stops
 // the fill of the index until it has fewer.
@@ -82,7 +83,7 @@ func (x Index[I, K, V]) Resume(key I, rowKey K) Bound[I] {
 	return Bound[I]{kind: core.BoundResume, key: key, detail: core.ResumedRow{Index: x.impl, Key: new(rowKey)}}
 }
 
-// Ready reports whether the index is filled, so that a lookup neither scans the table nor waits for the fill. An
+// Ready reports whether the index is filled and known to match its function, so that a lookup neither scans the table nor waits for the fill. An
 // operation can use it to choose between the two indexes of a ReplaceIndex.
 func (x Index[I, K, V]) Ready(from Reader) bool { return x.impl.IsFilled(from.handle()) }
 

@@ -9,7 +9,7 @@ type IndexStatus struct {
 	Name  string `json:"name"`
 	Table string `json:"table"`
 	// Phase is "waiting" (for a leader whose release has the index with this node's function), "dropping" (under a leader whose
-	// release lacks it), "clearing" (removing stale entries) or "filling".
+	// release lacks it), "clearing" (removing stale entries), "filling" or "comparing" (this node checks the entries against its function).
 	Phase string `json:"phase"`
 	// Done is the number of entries or rows that the phase has processed.
 	Done uint64 `json:"done"`

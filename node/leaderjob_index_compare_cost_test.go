@@ -61,8 +61,8 @@ func TestIndexComparison_Cost(t *testing.T) {
 			t.Errorf("a new leader has compared indexes for %v of %v", worked, time.Since(began))
 		}
 		time.Sleep(time.Minute)
-		if got := calls.Swap(0); got != 2*indexes*rows {
-			t.Errorf("the comparison has made %d calls, want one for each row and entry", got)
+		if got := calls.Swap(0); got != indexes*rows {
+			t.Errorf("the comparison has made %d calls, want one for each row and index", got)
 		}
 
 		slow.Store(false)
@@ -80,7 +80,7 @@ func TestIndexComparison_Cost(t *testing.T) {
 
 		lead(1)
 		time.Sleep(5 * time.Minute)
-		if passes := calls.Load() / (2 * indexes * (rows - 1)); passes < 2 || passes > 4 {
+		if passes := calls.Load() / (indexes * (rows - 1)); passes < 2 || passes > 4 {
 			t.Errorf("in five minutes, a follower has compared the indexes %d times", passes)
 		}
 	})

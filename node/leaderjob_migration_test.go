@@ -161,7 +161,7 @@ func upgradePurses(t *testing.T, r *rand.Rand, release *quorate.Service, mayWait
 func TestMigration_LoopThatWritesDuringAMove(t *testing.T) {
 	testkit.Sequential(t)
 	inBubble(t, func(t *testing.T) {
-		c := startPurses(t, 3, 3100, nil)
+		c := startPurses(t, 3, 5100, nil) // more than two steps without callers
 		defer c.close()
 		release := nextRelease(movedPurses(textKey, numberKey))
 		c.replace(0, release)

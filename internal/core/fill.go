@@ -47,8 +47,9 @@ func orUnguarded(guard RowGuard) RowGuard {
 // FillStep is one step of a Fill. It is used once, because an abandoned call may still write to it.
 type FillStep struct {
 	Fill Fill
-	// Count is index.Walker.Total. Guard may be nil.
+	// Count is index.Walker.Total, and Idle is index.Walker.Idle. Guard may be nil.
 	Count uint64
+	Idle  int
 	Guard RowGuard
 
 	// The results are valid if the call has succeeded. The other two are for a backfill: Errors has the first error in the state once
@@ -68,7 +69,7 @@ func (s *FillStep) Command(service *Service) *Operation {
 	return Function(service, name, func(tx *Handle) (_ values.Value, err error) {
 		defer s.Guard.End()
 		tx.ownWriter().bypasses = true
-		w := index.Walker{Total: s.Count, TimeMax: tx.at.TimeMax}
+		w := index.Walker{Total: s.Count, TimeMax: tx.at.TimeMax, Idle: s.Idle}
 		switch id := s.Fill.ID; {
 		case s.Fill.IsMigration():
 			w.Visit = s.mustVisit(tx, func(rowKey, stored []byte) { migrateRow(tx, id.Table, rowKey, stored) })
@@ -76,8 +77,11 @@ func (s *FillStep) Command(service *Service) *Operation {
 		case id.IsBackfill():
 			err = s.stepBackfill(tx, w)
 		default:
-			w.Visit = s.mustVisit(tx, func(rowKey, stored []byte) { FillIndex(tx, id.Name, rowKey, stored) })
+			// The index is nil if the service lacks it. Its task then only deletes entries.
+			fill := &indexFill{Index: service.indexes[id.Name], tx: tx, groups: make(map[string]*index.Group)}
+			w.Visit = s.mustVisit(tx, fill.add)
 			s.Step = w.Step(tx.writable, id)
+			fill.finish()
 		}
 		return values.Value{}, err
 	})
@@ -85,9 +89,12 @@ func (s *FillStep) Command(service *Service) *Operation {
 
 // mustVisit returns the visit of an index or a migration. Neither can leave out a row, so a row that fails ends the transaction.
 func (s *FillStep) mustVisit(tx *Handle, work func(rowKey, stored []byte)) func(rowKey, stored []byte) index.Visit {
+	var row KeyValue
+	visit := func() { work(row.Key, row.Value) } // one closure for all rows
 	return func(rowKey, stored []byte) index.Visit {
 		before := tx.writtenBytes
-		if refusal := s.Guard.Visit(rowKey, stored, func() { work(rowKey, stored) }); refusal != nil {
+		row = KeyValue{rowKey, stored}
+		if refusal := s.Guard.Visit(rowKey, stored, visit); refusal != nil {
 			tx.failRow(rowKey, refusal)
 		}
 		return index.Visit{Bytes: tx.writtenBytes - before}

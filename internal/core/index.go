@@ -8,7 +8,9 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/quorate/quorate/internal/base/syncmap"
 	"github.com/quorate/quorate/internal/types/codec"
 	"github.com/quorate/quorate/internal/types/index"
 )
@@ -25,6 +27,8 @@ type Index struct {
 	readyKey []byte
 	// predecessor is the old index of a ReplaceIndex, or nil.
 	predecessor *Index
+	// declaration counts the indexes with the same ID that this process has declared before.
+	declaration uint64
 	// keyOf runs the user's function for a row, puts the result into a slot from results, and reports whether the row is in the index.
 	keyOf   func(row, into *Slot) bool
 	results *sync.Pool // of *Slot
@@ -73,10 +77,22 @@ func newIndex(kind indexKind, table *Table, name string, keyType, resultType ref
 		id.Name = totalsName(table, name)
 	}
 	x := &Index{ID: id, table: table, kind: kind, key: key, keyType: keyType, prefix: id.Entries(), readyKey: id.ReadyKey(), keyOf: keyOf}
-	x.results = newSlotPool(keyType, resultType)
+	x.results, x.declaration = newSlotPool(keyType, resultType), countDeclaration(id)
 	table.indexes = append(table.indexes, x)
 	return x
 }
+
+// declarations has an *atomic.Uint64 for each index.ID that was declared.
+var declarations syncmap.Map
+
+func countDeclaration(id index.ID) uint64 {
+	count, _ := declarations.LoadOrStore(id, new(atomic.Uint64))
+	return count.(*atomic.Uint64).Add(1) - 1
+}
+
+// DeclarationOf tells an index of the service from others with the same ID that one program declares, such as the releases in a test.
+// Their functions may differ, although the executable is the same.
+func (s *Service) DeclarationOf(id index.ID) uint64 { return s.indexes[id.Name].declaration }
 
 // zeroIndex is the error for the zero Index.
 const zeroIndex = "an index is the zero Index: create it with quorate.NewIndex, NewMultiIndex or NewTotals"
@@ -270,11 +286,6 @@ func (x *Index) mayRead(view *Handle, rowKey []byte) bool {
 func (x *Index) ready(view *Handle) bool {
 	_, found := view.state.Get(x.readyKey)
 	return found
-}
-
-func (x *Index) failNotReady(view *Handle) {
-	task, _ := x.Task(view.state)
-	view.await(index.NotReady{Task: task})
 }
 
 // rowKey returns the key in the state of the row to which an entry belongs.

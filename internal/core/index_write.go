@@ -19,8 +19,7 @@ import (
 // flag.
 //
 // A table knows its indexes, and Define or the first write fails if the service does not list one of them. Otherwise a unique
-// index that no code reads could be left out unnoticed. A read checks that each row still has the key under which it was found,
-// which detects most index functions that have changed under the same name.
+// index that no code reads could be left out unnoticed. A read checks that each row still has the key under which it was found.
 
 // indexedRow is what the indexes of a table have of one row. Each write to a row is between beforeWrite and
 // afterWrite, which compare it. It is made from the stored bytes, so an index function sees the same row each time.
@@ -131,7 +130,7 @@ func (h *Handle) repairedRow(table *Table, rowKey []byte) (row *indexedRow) {
 	schema.Touch(h.writable, table.name) // ends the backoff of a failing fill
 	h.skipsFailedRows = true
 	if h.at.Scans != nil {
-		h.at.Scans = &index.ScanBudget{TimeMax: h.at.Scans.TimeMax} // the shared budget has given up on this table
+		h.at.Scans = &index.ScanBudget{TimeMax: h.at.Scans.TimeMax, Trust: h.at.Scans.Trust} // the shared budget has given up on this table
 	}
 	return row
 }
@@ -164,10 +163,8 @@ func (h *Handle) indexedRow(table *Table, rowKey []byte) *indexedRow {
 		return r // if it has expired, so have its entries
 	}
 	r.expiry = h.state.Expiry(rowKey)
-	row := table.decodeKey(h, rowKey)
+	row := table.decodeInPlace(h, rowKey, stored)
 	defer row.Release()
-	row.reader.InPlace = true // only the functions of the indexes see it
-	table.readRow(h, rowKey, stored, row)
 	for i, x := range table.indexes {
 		var room entryList
 		if i < len(r.room) {
@@ -316,29 +313,6 @@ func (x *Index) hasDuplicate(view *Handle, entry, rowKey []byte) bool {
 		}
 	}
 	return false
-}
-
-// FillIndex adds a row to an index, even if that is unique and has the key already. A fill must call it only once for each row.
-func FillIndex(tx *Handle, name string, rowKey, stored []byte) {
-	x := tx.service.indexes[name]
-	if tx.hidden(rowKey, stored) {
-		return
-	}
-	own, err := x.storedEntries(tx, rowKey, stored)
-	if err != nil {
-		tx.fail(err)
-	}
-	expiry := tx.state.Expiry(rowKey)
-	if x.countsExpiring(own, expiry != 0) {
-		tx.fail(x.storedExpiryError(rowKey))
-	}
-	for _, entry := range own {
-		if x.kind == totals {
-			x.count(tx, entry)
-		} else {
-			x.put(tx, entry, rowKey, expiry)
-		}
-	}
 }
 
 // indexMoved adds a row that a migration has moved to its table to the indexes. It checks no unique keys: the rehearsal has.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/types/schema"
 )
@@ -17,19 +16,14 @@ const (
 	examplesMax, examplesBytesMax = 10, 1000
 )
 
-// Inspection compares an index with its rows, searches a unique index for duplicates, or searches a table for rows that its
-// operations would not write. It only reads. Its steps may see different states, unless it NeedsOneState. A copy continues independently.
+// Inspection searches a unique index for duplicates, or a table for rows that its operations would not write. It only reads, and its
+// steps may see different states. A copy continues independently.
 type Inspection struct {
 	// Finding is complete after the last step. Its Count is 0 if nothing was found.
 	schema.Finding
 	table *Table
 	index *Index // nil for the inspection of a table
 	rest  keyRange
-	tally tally
-	// running is true during the query of a step. Copies share it. It is nil unless the inspection compares rows.
-	running *atomic.Bool
-	// Guard is for the next step of an inspection that compares rows. It may be nil.
-	Guard RowGuard
 }
 
 // Inspections returns the inspections of a service, which may be nil. Without allRows, a table is checked only for the
@@ -39,12 +33,7 @@ func Inspections(s *Service, allRows bool) (all []Inspection) {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.indexes)) {
-		x := s.indexes[name]
-		all = append(all, Inspection{
-			Finding: schema.Finding{Kind: schema.IndexDiffers, Table: x.Table, Index: name},
-			table:   x.table, index: x, rest: prefixRange(x.table.prefix), running: new(atomic.Bool),
-		})
-		if x.unique {
+		if x := s.indexes[name]; x.unique {
 			all = append(all, Inspection{Finding: schema.Finding{Kind: schema.DuplicateKeys, Table: x.Table, Index: name}, table: x.table, index: x, rest: prefixRange(x.prefix)})
 		}
 	}
@@ -67,28 +56,15 @@ func (n *Inspection) Step(view *Handle) (ready, more bool) {
 		return true, n.checkRows(view)
 	case !n.index.ready(view):
 		return false, true
-	case n.comparesRows():
-		defer orUnguarded(n.Guard).End()
-		return true, n.compareRows(view)
 	}
 	return true, n.compareEntries(view)
 }
-
-// guarded calls compare, which gives a row to the function of the index. A row for which that function ends the process differs:
-// the release that has stored the row had another function.
-func (n *Inspection) guarded(rowKey, stored []byte, compare func()) {
-	if refusal := orUnguarded(n.Guard).Visit(rowKey, stored, compare); refusal != nil {
-		n.add(func() string { return fmt.Sprintf("%s: %v", n.table.keyText(rowKey), refusal) })
-	}
-}
-
-func (n *Inspection) comparesRows() bool { return n.Kind == schema.IndexDiffers }
 
 func (n *Inspection) checkRows(view *Handle) (more bool) {
 	read := 0
 	for rowKey, stored := range view.unexpired(view.state.Scan(n.rest.start, n.rest.end)) {
 		if err := n.table.checkWritable(view, rowKey, stored); err != nil {
-			n.add(func() string { return fmt.Sprintf("%s: %v", n.table.keyText(rowKey), err) })
+			addExample(&n.Finding, func() string { return fmt.Sprintf("%s: %v", n.table.keyText(rowKey), err) })
 		}
 		read++
 		if read == inspectionKeysMax {
@@ -106,7 +82,7 @@ func (n *Inspection) compareEntries(view *Handle) (more bool) {
 		rowKey := n.index.rowKey(view, entry, value)
 		key := n.index.keyInEntry(entry, rowKey)
 		if bytes.Equal(key, lastKey) {
-			n.add(func() string { return n.table.keyText(lastRow) + " and " + n.table.keyText(rowKey) })
+			addExample(&n.Finding, func() string { return n.table.keyText(lastRow) + " and " + n.table.keyText(rowKey) })
 		}
 		lastKey, lastRow = append(lastKey[:0], key...), rowKey
 		read++
@@ -118,14 +94,14 @@ func (n *Inspection) compareEntries(view *Handle) (more bool) {
 	return false
 }
 
-// add counts a row or a pair, and names it if it is among the first.
-func (n *Inspection) add(name func() string) {
-	n.Count++
+// addExample counts a row or a pair, and names it if it is among the first.
+func addExample(f *schema.Finding, name func() string) {
+	f.Count++
 	switch {
-	case n.Count == 1:
-		n.Rows = name()
-	case n.Count <= examplesMax && len(n.Rows) < examplesBytesMax:
-		n.Rows += "; " + name()
+	case f.Count == 1:
+		f.Rows = name()
+	case f.Count <= examplesMax && len(f.Rows) < examplesBytesMax:
+		f.Rows += "; " + name()
 	}
 }
 

@@ -41,14 +41,6 @@ func (x *Index) regroup(tx *Handle, rowKey []byte, old, now entryList) {
 	x.storeGroup(tx, groupKey, group)
 }
 
-// count adds a row that the fill has reached to its group.
-func (x *Index) count(tx *Handle, entry []byte) {
-	groupKey, amount := splitAmount(entry)
-	group := x.loadGroup(tx, groupKey)
-	group.Add(amount)
-	x.storeGroup(tx, groupKey, group)
-}
-
 // loadGroup reads a group for a write. The call has not asked for it, so other writes to the group must not repeat the call.
 func (x *Index) loadGroup(tx *Handle, groupKey []byte) index.Group {
 	stored, found := tx.unrecordedState().Get(groupKey)

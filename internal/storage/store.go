@@ -209,6 +209,7 @@ type Store struct {
 	seed          memtable.Seed
 	memtableBytes int
 	alwaysCold    bool
+	note          []byte // see Note
 
 	// writeMu is held while the mutable memtable is written to or rotated.
 	writeMu chanmutex.Mutex
@@ -281,6 +282,9 @@ func Open(o Options) (*Store, error) {
 	}
 	s := &Store{fs: o.FS, dir: o.Dir, fail: newFailure(o.Failed), seed: memtable.NewSeed(), writeMu: chanmutex.New(), memtableBytes: cmp.Or(o.MemtableBytes, memtableBytes)}
 	s.tracked, s.alwaysCold = newTrackedFS(o.FS), o.AlwaysCold
+	if !o.ReadOnly {
+		s.note = readNote(o)
+	}
 	s.reclaimed.writes.Store(-1) // nothing is known of those before
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.released = make(chan struct{})

@@ -80,6 +80,11 @@ func (s *Store) replaceFile(c fileCopy) error {
 	if err := s.fs.Rename(draft, c.path); err != nil {
 		return err
 	}
+	return s.syncDir()
+}
+
+// syncDir makes the names in the directory of the state durable.
+func (s *Store) syncDir() error {
 	dir, err := s.fs.OpenDir(s.dir)
 	if err != nil {
 		return err

@@ -2,157 +2,253 @@ package leaderjob
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/index"
+	"github.com/quorate/quorate/internal/types/schema"
 )
 
-// The state does not record which function has made the entries of an index, and a release may change that function. So every node,
-// in any role, compares each index with its rows by its own function. At the first difference it doubts the index, and answers as
-// if that were not ready. A leader also has the index filled again, but only once in a term:
+// A node uses an index only once it knows that the entries are those of its own function: see index.Trust. So every node, in any role,
+// compares the indexes without a verdict with their rows. Calls wait for that, so it runs at full speed, in one pass for each table.
+//
+// An index that differs stays unused. A leader also has it filled again, but only once in a term:
 //
 //   - The index follows the function of the leader. Nodes of another release cannot undo that, so refills end when elections do.
 //   - If the index differs again, its function depends on more than the row, and no refill would help.
 //
-// Only the leader's function makes entries during a term, so one clean comparison is enough for the leader. A follower repeats
-// it, since two functions may differ only for later rows. Its pauses grow with the age of the term, as a rollout then becomes unlikely.
-//
-// Comparisons take turns with the inspections, one step at a time, and share their tenth of a core. So a difference in the first rows
-// is found in the first turn of its index, and a later one only after the rows before it. A difference in totals is found only after
-// all rows and groups, since a group does not name its rows.
+// Two functions may differ only for rows that are written later, so the comparison is repeated in the background. It then takes turns
+// with the inspections, and shares their tenth of a core. Only the leader's function makes entries during a term, so one clean
+// comparison is enough for the leader. The pauses of a follower grow with the age of the term, as a rollout then becomes unlikely.
 
-const (
-	// doubtInterval is how often a node checks whether an index still differs where it did.
-	doubtInterval = 250 * time.Millisecond
-	// A follower pauses between two comparisons for at least the age of the term divided by comparisonAgeShare.
-	comparisonAgeShare = 4
-)
+// A follower pauses between two comparisons for at least the age of the term divided by comparisonAgeShare.
+const comparisonAgeShare = 4
 
-// comparer compares one index with its rows, for as long as the node runs.
+// catchUpPauses is how often a node with an index to compare checks whether it has caught up.
+var catchUpPauses = backoff.Schedule{Min: 2 * time.Millisecond, Max: 25 * time.Millisecond}
+
+// comparer compares the indexes of one table with its rows, for as long as the node runs.
 type comparer struct {
 	*Set
-	id    index.ID
-	start core.Inspection
-	// witness is the comparison before the step that has found a difference, or nil.
-	witness *core.Inspection
-	// wasUnready is true if the index has lacked its mark since the difference was last seen.
-	wasUnready bool
-	// cleanTerm is the term of the state in which the last comparison without a difference has begun, and refilledTerm the
-	// last term in which it has had the index filled again.
+	indexes []*comparedIndex
+	// term is the newest term of the state, which the comparer has first seen at termBegan. due is when to compare in the background.
+	term           uint64
+	termBegan, due time.Time
+}
+
+// comparedIndex is what a comparer knows about an index beside its standing.
+type comparedIndex struct {
+	index.ID
+	// cleanTerm is the term of the state that has last matched, and refilledTerm the last term in which this node has had the index filled again.
 	cleanTerm, refilledTerm uint64
+	// err is why the last comparison has failed, or nil. It has failed so many times in a row, and is not repeated before retry.
+	err      error
+	failures int
+	retry    time.Time
+	// abandoned is the comparison in which the function of the index has not returned, or nil.
+	abandoned *core.Comparison
+}
+
+// newComparers returns a comparer for each table with indexes.
+func (s *Set) newComparers() map[string]*comparer {
+	byTable := make(map[string]*comparer)
+	for _, id := range bridge.Service(s.leader.Service).Info().Indexes {
+		if byTable[id.Table] == nil {
+			// A node that starts needs its processors for the calls that have waited.
+			byTable[id.Table] = &comparer{Set: s, due: time.Now().Add(rehearsalPauseMin)}
+		}
+		byTable[id.Table].indexes = append(byTable[id.Table].indexes, &comparedIndex{ID: id})
+	}
+	return byTable
 }
 
 func (c *comparer) run(ctx context.Context) {
-	machine := c.leader.Machine
-	raised := machine.Doubts().Watch(c.id)
-	var (
-		term      uint64
-		termBegan = time.Now()
-	)
-	for failures := 0; ctx.Err() == nil; {
-		changed, began := machine.ShapesChanged(), time.Now()
-		if now := machine.Meta().Term; now != term {
-			term, termBegan = now, began
+	machine, earliest := c.leader.Machine, c.due
+	for waits := 0; ctx.Err() == nil; {
+		trustChanged, shapesChanged, leaderChanged := machine.Trust().Changed(), machine.ShapesChanged(), c.leader.Group.Changed()
+		if term := machine.Meta().Term; term != c.term {
+			c.term, c.termBegan, c.due = term, time.Now(), earliest
 		}
-		wait, err := c.compare(ctx)
-		if err == nil {
-			failures = 0
+		var wait time.Duration
+		// A node that lags would compare a state that lacks the newest rows.
+		if c.Runner.term() != 0 || c.leader.Serves() == nil {
+			waits, wait = 0, c.round(ctx)
+		} else if waits++; machine.Trust().Awaited() {
+			wait = catchUpPauses.After(waits)
 		} else {
-			failures++
-			wait = max(wait, retries.After(failures))
-		}
-		if wait == 0 {
-			wait = max(rehearsalPauseMin, rehearsalPauseFactor*time.Since(began), time.Since(termBegan)/comparisonAgeShare)
-		}
-		if ctx.Err() == nil && !isTransient(err) {
-			c.Runner.Report(ID{Kind: Inspection, Name: c.id.Name, Scope: c.start.Kind}, Progress{}, err)
+			wait = refreshInterval
 		}
 		select {
 		case <-ctx.Done():
-		case <-changed:
-		case <-raised:
+		case <-trustChanged:
+		case <-shapesChanged:
+		case <-leaderChanged:
 		case <-time.After(wait):
 		}
 	}
 }
 
-// compare compares the index up to its first difference. It returns the pause before the next try, or 0 if the index matches.
-func (c *comparer) compare(ctx context.Context) (wait time.Duration, err error) {
-	doubts, term := c.leader.Machine.Doubts(), c.leader.Machine.Meta().Term
-	if term == c.cleanTerm && term == c.Runner.term() && term != 0 && !doubts.Has(c.id) {
-		return 0, nil
+// round does what is due, and returns the pause before the next round.
+func (c *comparer) round(ctx context.Context) time.Duration {
+	machine := c.leader.Machine
+	view := machine.View()
+	defer view.Release()
+	machine.TrustAbsent(view)
+	uncompared, compared := c.comparable(view)
+	began := time.Now()
+	switch {
+	case len(uncompared) > 0:
+		c.compare(ctx, view, uncompared, false)
+	case began.Before(c.due):
+	case len(compared) > 0:
+		c.compare(ctx, view, compared, true)
 	}
-	if c.witness != nil {
-		pass := *c.witness
-		switch ready, _, err := c.step(ctx, &pass); {
-		case err != nil || !ready:
-			return refreshInterval, err
-		case pass.Count > 0:
-			return doubtInterval, c.refill(ctx, &pass)
-		case c.wasUnready:
-			// A leader has filled the index again, probably with this function. Lookups need not wait for the whole comparison.
-			c.witness = nil
-			doubts.Settle(c.id)
+	if len(uncompared) > 0 || !began.Before(c.due) {
+		c.due = time.Now().Add(max(rehearsalPauseMin, rehearsalPauseFactor*time.Since(began), time.Since(c.termBegan)/comparisonAgeShare))
+	}
+	_ = machine.SaveTrust() // without the note, the next process only compares again
+
+	next := c.due
+	for _, x := range c.indexes {
+		err := errors.Join(x.err, c.refill(ctx, x))
+		if ctx.Err() == nil && !isTransient(err) {
+			c.Runner.Report(ID{Kind: Inspection, Name: x.Name, Scope: schema.IndexDiffers}, Progress{}, err)
 		}
-		// Without a refill, the step proves nothing about other rows: its row may have changed, or it has ended sooner than before.
+		if retry := time.Now().Add(refreshInterval); isTransient(err) && retry.Before(next) {
+			next = retry
+		}
+		if x.retry.After(began) && x.retry.Before(next) {
+			next = x.retry
+		}
 	}
-	for pass := c.start; ; {
-		before := pass
-		switch ready, more, err := c.step(ctx, &pass); {
-		case err != nil || !ready:
-			return refreshInterval, err
-		case pass.Count > 0:
-			c.witness = &before
-			doubts.Raise(c.id)
+	if len(uncompared) > 0 { // a failure may have left some of them
+		return 0
+	}
+	return time.Until(next)
+}
+
+// comparable returns the indexes that can be compared in a state: those without a verdict, and those that have one, which may be out of
+// date. The readiness of the node does not wait for any other.
+func (c *comparer) comparable(view *storage.View) (uncompared, compared []*comparedIndex) {
+	trust := c.leader.Machine.Trust()
+	for _, x := range c.indexes {
+		s := trust.Standings()[x.ID]
+		switch {
+		case s.Since > view.Meta().Revision: // the next round has a newer state
+			x.retry = time.Now().Add(catchUpPauses.Max)
+		case isTransient(x.err) && time.Now().Before(x.retry):
+		case !x.IsReady(view) || x.hangs() || x.err != nil && time.Now().Before(x.retry):
+			trust.StopAwaiting(x.ID)
+		case s.Verdict == index.Uncompared:
+			uncompared = append(uncompared, x)
+		case s.Verdict == index.Differs || x.cleanTerm != c.Runner.term() || x.cleanTerm == 0:
+			compared = append(compared, x)
+		}
+	}
+	return uncompared, compared
+}
+
+// hangs reports whether the function of the index has not returned. Each further call would leave one more goroutine behind.
+func (x *comparedIndex) hangs() bool {
+	if x.abandoned != nil {
+		if _, hangs := x.abandoned.Hanging(); !hangs {
+			x.abandoned = nil
+		}
+	}
+	return x.abandoned != nil
+}
+
+// compare compares some indexes with the rows of a state, and records the verdicts. A paced comparison gives way to any other work.
+func (c *comparer) compare(ctx context.Context, view *storage.View, indexes []*comparedIndex, paced bool) {
+	machine, began := c.leader.Machine, time.Now()
+	var ids []index.ID
+	for _, x := range indexes {
+		ids = append(ids, x.ID)
+	}
+	comparison := core.NewComparison(bridge.Service(c.leader.Service), ids)
+	comparison.GuardOf = c.crashes.comparisonGuards()
+	step := func() error { return machine.Compare(comparison, view) }
+	for !comparison.Done() {
+		var err error
+		if paced {
+			err = c.inTurn(ctx, step)
+		} else {
+			err = step()
+		}
+		if ctx.Err() != nil || paced && c.hasUrgentWork() {
+			return
+		}
+		if err != nil {
+			fail(indexes, comparison, err)
+			return
+		}
+	}
+	if !paced && time.Since(began) >= time.Second {
+		c.leader.Log.Info("indexes compared with their rows", "table", ids[0].Table, "count", len(ids), "duration", time.Since(began))
+	}
+	for i, x := range indexes {
+		x.err, x.failures = nil, 0
+		verdict := index.Matches
+		if comparison.Finding(i).Count > 0 {
+			verdict = index.Differs
+		} else {
+			x.cleanTerm = view.Meta().Term
+		}
+		if verdict == index.Differs && machine.Trust().Standings()[x.ID].Verdict != verdict {
 			c.leader.Log.Warn("an index does not match its rows by the function of this release, and is not used until it is filled again",
-				"table", c.id.Table, "index_name", c.id.Name, "rows", pass.Rows)
-			return doubtInterval, c.refill(ctx, &pass)
-		case !more:
-			c.cleanTerm, c.witness = term, nil
-			doubts.Settle(c.id)
-			return 0, nil
+				"table", x.Table, "index_name", x.Name)
 		}
+		machine.Trust().Settle(x.ID, verdict, view.Meta().Revision)
 	}
 }
 
-// step makes one step of a comparison. For totals, it makes all steps on one state, so their witness is the whole comparison.
-func (c *comparer) step(ctx context.Context, pass *core.Inspection) (ready, more bool, err error) {
-	var pinned *storage.View
-	if pass.NeedsOneState() {
-		pinned = c.leader.Machine.View()
-		defer pinned.Release()
-	}
-	for {
-		pass.Guard = newRowGuard(core.Fill{ID: c.id}, c.crashes, nil)
-		ready, more, err = c.inspect(ctx, pass, pinned)
-		if err == nil && !ready {
-			c.wasUnready = true
-		} else if pass.Count > 0 {
-			c.wasUnready = false
+// hasUrgentWork reports whether calls may wait for an index of the table: for its first comparison, or until this leader fills it again.
+func (c *comparer) hasUrgentWork() bool {
+	view, term := c.leader.Machine.View(), c.Runner.term()
+	defer view.Release()
+	uncompared, _ := c.comparable(view)
+	return len(uncompared) > 0 || term != 0 && slices.ContainsFunc(c.indexes, func(x *comparedIndex) bool {
+		return c.leader.Machine.Trust().Standings()[x.ID].Verdict == index.Differs && x.refilledTerm != term
+	})
+}
+
+// fail notes the error of a comparison. If the function of one index is to blame, the others can be compared without it.
+func fail(indexes []*comparedIndex, comparison *core.Comparison, err error) {
+	culprit, hangs := comparison.Hanging()
+	for _, x := range indexes {
+		if hangs && x.ID != culprit {
+			continue
 		}
-		if decided := err != nil || !ready || !more || pass.Count > 0; decided || pinned == nil {
-			return ready, more, err
+		x.failures++
+		x.err, x.retry = err, time.Now().Add(retries.After(x.failures))
+		if hangs {
+			x.abandoned = comparison
+			x.err = quorate.Errorf(quorate.CodeTooSlow, "the function of index %q has not returned for a row; the leader's log has its stack", x.Name)
 		}
 	}
 }
 
 // refill has an index that differs filled again, if this node leads.
-func (c *comparer) refill(ctx context.Context, found *core.Inspection) error {
-	switch term := c.Runner.term(); term {
-	case 0:
+func (c *comparer) refill(ctx context.Context, x *comparedIndex) error {
+	machine := c.leader.Machine
+	switch term := c.Runner.term(); {
+	case term == 0 || machine.Trust().Standings()[x.ID].Verdict != index.Differs:
 		return nil
-	case c.refilledTerm:
+	case term == x.refilledTerm:
 		return fmt.Errorf("index %q does not match its rows although this leader has filled it, so lookups scan the table or wait: "+
-			"make its function depend only on the key and the row (%s)", c.id.Name, found.Rows)
+			"make its function depend only on the key and the row; upgrade check names the rows", x.Name)
 	default:
-		if err := c.leader.commit(ctx, c.leader.Machine.RefillIndex(term, c.id)); err != nil {
-			return err
+		err := c.leader.commit(ctx, machine.RefillIndex(term, x.ID))
+		if err == nil {
+			x.refilledTerm, x.cleanTerm = term, 0
 		}
-		c.refilledTerm, c.witness = term, nil
-		c.leader.Machine.Doubts().Settle(c.id) // the index is not ready, and this node's function fills it
-		return nil
+		return err
 	}
 }

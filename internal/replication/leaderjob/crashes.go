@@ -3,10 +3,8 @@ package leaderjob
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
-	"io"
 	"log/slog"
-	"os"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -46,14 +44,9 @@ const (
 // mark is a hash of some work and of the key of a row. Its low valueBits also depend on the value of the row.
 type mark uint64
 
-func markOf(work string, rowKey, stored []byte) mark {
-	var digest xxhash.Digest
-	digest.Reset()
-	_, _ = digest.WriteString(work) // it never fails
-	_, _ = digest.Write(rowKey)
-	row := digest.Sum64() >> valueBits
-	_, _ = digest.Write(stored)
-	return mark(max(row<<valueBits|digest.Sum64()%(1<<valueBits), 1))
+func markOf(work uint64, rowKey, stored []byte) mark {
+	row := (work ^ xxhash.Sum64(rowKey)) >> valueBits
+	return mark(max(row<<valueBits|xxhash.Sum64(stored)%(1<<valueBits), 1))
 }
 
 // refuses reports whether the marks of ended processes refuse the row of another mark.
@@ -81,27 +74,24 @@ type crashLog struct {
 	taken   [crashSlots]bool
 	// peers has the marks of the other voters, as they have last answered.
 	peers []mark
-}
-
-// programHash identifies the running program. A corrected program often has the same version, such as "(devel)".
-func programHash(version string) uint64 {
-	if path, err := os.Executable(); err == nil {
-		if info, err := os.Stat(path); err == nil {
-			version += fmt.Sprint(" ", info.Size(), " ", info.ModTime().UnixNano())
-		}
-	}
-	return xxhash.Sum64String(version)
+	// all has the marks of crashed and peers, and buf is memory for one mark. Both spare each row an allocation.
+	all []mark
+	buf [markBytes]byte
 }
 
 func openCrashLog(disk platform.Platform, dir string, program uint64, log *slog.Logger) *crashLog {
 	c := &crashLog{disk: disk, path: disk.FS.PathJoin(dir, crashFile), lock: make(chan struct{}, 1), crashed: make(map[int]mark)}
-	file, err := disk.OpenSlotFile(c.path)
+	file, err := disk.OpenSlotFile(c.path, markBytes*(1+crashSlots), func(stored []byte) []byte { return c.adopt(stored, program) })
 	if err != nil {
 		log.Warn("cannot note the rows of background work; a row that ends the process would be tried again", "error", err)
 		return c
 	}
 	c.file = file
-	stored, _ := io.ReadAll(io.NewSectionReader(file, 0, markBytes*(1+crashSlots)))
+	return c
+}
+
+// adopt takes the marks that earlier processes of a program have stored, and returns the new contents of the file.
+func (c *crashLog) adopt(stored []byte, program uint64) []byte {
 	var found []mark
 	if all := decodeMarks(stored); len(all) > 0 && uint64(all[0]) == program {
 		found = slices.DeleteFunc(all[1:], func(m mark) bool { return m == 0 })
@@ -115,9 +105,12 @@ func openCrashLog(disk platform.Platform, dir string, program uint64, log *slog.
 		c.crashed[slot] = m
 		contents = binary.LittleEndian.AppendUint64(contents, uint64(m))
 	}
-	_, _ = file.WriteAt(append(contents, make([]byte, markBytes*(crashSlots-len(found)))...), 0)
-	return c
+	c.gather()
+	return append(contents, make([]byte, markBytes*(crashSlots-len(found)))...)
 }
+
+// gather sets all. It needs the lock.
+func (c *crashLog) gather() { c.all = slices.AppendSeq(slices.Clone(c.peers), maps.Values(c.crashed)) }
 
 func decodeMarks(data []byte) (marks []mark) {
 	for ; len(data) >= markBytes; data = data[markBytes:] {
@@ -141,7 +134,7 @@ func (c *crashLog) release() { <-c.lock }
 // write needs the lock.
 func (c *crashLog) write(slot int, m mark) {
 	if c.file != nil && slot >= 0 {
-		_, _ = c.file.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(m)), int64(markBytes*(1+slot)))
+		_, _ = c.file.WriteAt(binary.LittleEndian.AppendUint64(c.buf[:0], uint64(m)), int64(markBytes*(1+slot)))
 	}
 }
 
@@ -156,11 +149,7 @@ func (c *crashLog) enter(slot *int, m mark) (suspected, refused bool) {
 	}
 	c.acquire()
 	defer c.release()
-	marks := append(make([]mark, 0, len(c.peers)+len(c.crashed)), c.peers...)
-	for _, own := range c.crashed {
-		marks = append(marks, own)
-	}
-	if refuses(marks, m) {
+	if refuses(c.all, m) {
 		return true, true
 	}
 	for free := 0; *slot == noSlot && free < crashSlots; free++ {
@@ -169,7 +158,7 @@ func (c *crashLog) enter(slot *int, m mark) (suspected, refused bool) {
 		}
 	}
 	c.write(*slot, m)
-	return slices.Contains(marks, m), false
+	return slices.Contains(c.all, m), false
 }
 
 // leave frees the slot of a step. c may be nil.
@@ -193,6 +182,7 @@ func (c *crashLog) acquit(m mark) {
 			c.write(slot, 0)
 		}
 	}
+	c.gather()
 }
 
 // close closes the file. A step that still runs has not ended the process, and leaves no mark. c may be nil.
@@ -262,4 +252,5 @@ func (s *Set) askCrashes(ctx context.Context) {
 	s.crashes.acquire()
 	defer s.crashes.release()
 	s.crashes.peers = slices.Concat(answers...)
+	s.crashes.gather()
 }

@@ -20,6 +20,7 @@ type crashDisk struct{ vfs.FS }
 func (d crashDisk) visit(program uint64, row string, crashes bool, peers ...mark) (refused bool) {
 	c := openCrashLog(platform.Platform{FS: d}, "", program, slog.New(slog.DiscardHandler))
 	c.peers = peers
+	c.gather()
 	guard := newRowGuard(core.Fill{}, c, nil)
 	defer func() {
 		if recover() == nil {

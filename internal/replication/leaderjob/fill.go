@@ -41,6 +41,11 @@ type filler struct {
 	passes, rounds int
 	// loggedFailure is true once the log has the error of a row, with its stack.
 	loggedFailure bool
+	// calls is Leader.Calls before the last step, and idle the number of steps since that has changed.
+	calls uint64
+	idle  int
+	// count gets the number of keys of the running pass. It is nil unless they are being counted.
+	count chan uint64
 }
 
 // newFiller returns the filler for a job of the leader.
@@ -81,7 +86,8 @@ func (f *filler) step(ctx context.Context) (Result, error) {
 		}
 		f.fatal.add(row, err)
 		// Callers have waited for the step, which may have taken far longer than pacing charges.
-		return Result{Wait: max(time.Since(began), retries.Min)}, fmt.Errorf("%s: %w", core.DescribeKey(bridge.Service(f.service), row.key), err)
+		rowKey, _, _ := row.get()
+		return Result{Wait: max(time.Since(began), retries.Min)}, fmt.Errorf("%s: %w", core.DescribeKey(bridge.Service(f.service), rowKey), err)
 	}
 	f.last = step.Step
 	f.logStep(step)
@@ -101,19 +107,42 @@ func (f *filler) prepare(ctx context.Context) (*core.FillStep, *rowGuard) {
 	guard := newRowGuard(f.fill, nil, &f.fatal)
 	step := &core.FillStep{Fill: f.fill, Guard: guard}
 	if f.set == nil {
+		step.Idle = index.IdleDoublingsMax
 		return step, guard
 	}
+	if calls := f.set.leader.Calls(); calls != f.calls {
+		f.calls, f.idle = calls, 0
+	}
+	step.Idle = f.idle
+	f.idle++
 	guard.crashes = f.set.crashes
 	if !f.askedCrashes {
 		f.set.askCrashes(ctx)
 		f.askedCrashes = true
 	}
-	// The keys are counted outside the step, for which writes wait, and only if one step was not enough.
-	if f.last.More && f.last.Total == 0 && f.last.Done > 0 {
-		start, end := f.last.Rest(f.last.Prefix)
-		step.Count = f.last.Done + f.machine.CountKeys(ctx, start, end)
-	}
+	step.Count = f.countedKeys(ctx)
 	return step, guard
+}
+
+// countedKeys returns the number of keys of the running pass, or 0 if that is not known yet or not needed. The keys are counted
+// beside the steps, and only if one step was not enough.
+func (f *filler) countedKeys(ctx context.Context) uint64 {
+	switch last := f.last; {
+	case !last.More || last.Total > 0 || last.Done == 0:
+		f.count = nil // a count that still runs is for a pass that has ended
+	case f.count == nil:
+		count := make(chan uint64, 1)
+		f.count = count
+		f.set.counting.Go(func() {
+			start, end := last.Rest(last.Prefix)
+			count <- last.Done + f.machine.CountKeys(ctx, start, end)
+		})
+	case len(f.count) > 0:
+		total := <-f.count
+		f.count = nil
+		return total
+	}
+	return 0
 }
 
 func (f *filler) resultOf(step *core.FillStep) (Result, error) {

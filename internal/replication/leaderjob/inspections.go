@@ -13,7 +13,6 @@ import (
 	"github.com/quorate/quorate/internal/base/sorting"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
-	"github.com/quorate/quorate/internal/storage"
 	"github.com/quorate/quorate/internal/types/schema"
 )
 
@@ -59,9 +58,6 @@ func (s *Set) inspectionJobs() ([]Job, <-chan struct{}) {
 	s.findings.byJob = make(map[ID][]schema.Finding)
 	jobs := []Job{{ID: ID{Kind: Inspection}, Step: s.findOmitted}}
 	for _, start := range core.Inspections(bridge.Service(s.leader.Service), false) {
-		if start.Kind == schema.IndexDiffers {
-			continue // see comparer
-		}
 		n := &inspector{Set: s, id: ID{Kind: Inspection, Name: cmp.Or(start.Index, start.Table), Scope: start.Kind}, start: start}
 		jobs = append(jobs, Job{ID: n.id, Step: n.step, Urgent: true})
 	}
@@ -91,19 +87,19 @@ type inspector struct {
 	began   time.Time
 }
 
-// inspect makes one step of a pass in its turn. The pause is before the step, so that a result is used at once.
-func (s *Set) inspect(ctx context.Context, pass *core.Inspection, pinned *storage.View) (ready, more bool, err error) {
+// inTurn makes one step of an inspection or a comparison in its turn. The pause is before the step, so that a result is used at once.
+func (s *Set) inTurn(ctx context.Context, step func() error) error {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
-		return false, false, ctx.Err()
+		return ctx.Err()
 	}
 	backoff.Sleep(ctx, time.Until(s.nextTurn))
 	began := time.Now()
-	ready, more, err = s.leader.Machine.Inspect(pass, pinned)
+	err := step()
 	s.nextTurn = time.Now().Add(inspectionPauseFactor * min(time.Since(began), pacedTimeMax))
-	return ready, more, err
+	return err
 }
 
 func (n *inspector) step(ctx context.Context) (Result, error) {
@@ -112,7 +108,11 @@ func (n *inspector) step(ctx context.Context) (Result, error) {
 		n.changed = n.leader.Machine.ShapesChanged()
 		n.began = time.Now()
 	}
-	ready, more, err := n.inspect(ctx, n.pass, nil)
+	var ready, more bool
+	err := n.inTurn(ctx, func() (err error) {
+		ready, more, err = n.leader.Machine.Inspect(n.pass)
+		return err
+	})
 	if err == nil && ready && more {
 		return Result{}, nil
 	}

@@ -10,7 +10,7 @@
 //
 // The tests of the jobs need whole nodes. They are in node/leaderjob_*_test.go, and for backfills in internal/test/api:
 //
-//	go test ./node -run 'Test(Expiry|Findings|Index|IndexFunction|Jobs|Migration|Rehearsal)_'
+//	go test ./node -run 'Test(Expiry|Findings|Index|IndexComparison|IndexFunction|Jobs|Migration|Rehearsal)_'
 //	go test ./internal/test/api -run 'Test(Backfill|Trigger)_'
 package leaderjob
 

@@ -19,7 +19,7 @@ import (
 const (
 	// refreshInterval is how often a node rehearses the rows that the older release has stored.
 	refreshInterval = 100 * time.Millisecond
-	// unreadyMax bounds the delay of readiness by a rehearsal, because programs open their node with a deadline.
+	// unreadyMax bounds the delay of readiness by a rehearsal or by a leader's comparison, because programs open their node with a deadline.
 	unreadyMax = 10 * time.Second
 	// Unless writes wait for a new result, a rehearsal is repeated after rehearsalPauseMin, or after rehearsalPauseFactor
 	// times its duration if that is longer.

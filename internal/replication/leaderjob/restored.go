@@ -78,18 +78,23 @@ func InspectRestored(data *localdata.Data, log *slog.Logger) {
 // indexes with their rows: that would prolong an outage, and the first leader repeats it. It reports each inspection that has
 // found rows or has failed.
 func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Finding, error)) error {
-	var last string // the inspections of one index follow each other
-	for _, n := range core.Inspections(bridge.Service(r.service), true) {
-		if !fill && n.Kind == schema.IndexDiffers {
-			continue
+	service := bridge.Service(r.service)
+	for _, id := range service.Info().Indexes {
+		if !fill {
+			break
 		}
+		finding, err := r.compare(ctx, id)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil, finding.Count > 0:
+			report(finding, err)
+		}
+	}
+	for _, n := range core.Inspections(service, true) {
 		var err error
-		if fill && n.Index != "" && n.Index != last {
-			last = n.Index
-			err = r.fill(ctx, index.ID{Table: n.Table, Name: n.Index})
-		}
 		for ready, more := true, true; ready && more && err == nil && ctx.Err() == nil; {
-			ready, more, err = r.machine.Inspect(&n, nil) // nothing else writes a restored state
+			ready, more, err = r.machine.Inspect(&n)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -99,6 +104,23 @@ func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Fin
 		}
 	}
 	return nil
+}
+
+// compare fills an index, and compares it with its rows.
+func (r restored) compare(ctx context.Context, id index.ID) (schema.Finding, error) {
+	comparison := core.NewComparison(bridge.Service(r.service), []index.ID{id})
+	comparison.NamesRows = true
+	empty := comparison.Finding(0)
+	err := r.fill(ctx, id)
+	view := r.machine.View()
+	defer view.Release()
+	for err == nil && id.IsReady(view) && !comparison.Done() {
+		err = cmp.Or(ctx.Err(), r.machine.Compare(comparison, view))
+	}
+	if err != nil { // an abandoned step may still write to the comparison
+		return empty, err
+	}
+	return comparison.Finding(0), nil
 }
 
 // fill makes an index ready, with the rows that migrations move to its table.

@@ -3,42 +3,69 @@ package leaderjob
 import (
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // rowGuard is the core.RowGuard of one step. It refuses the rows that have ended processes or have failed whole steps, and
 // knows which row is to blame if its own step fails.
 type rowGuard struct {
-	work string
+	work uint64
 	// crashes and fatal may be nil.
 	crashes *crashLog
 	fatal   *fatalRows
-	// slot belongs to the goroutine of the step.
-	slot int
-	// current is the last row that was visited.
-	current atomic.Pointer[visitedRow]
+	// slot belongs to the goroutine of the step. The guards of one comparison share it.
+	slot *int
+	// began is the origin of the times of current, which is the last row that was visited. It is unused without fatal.
+	began   time.Time
+	current visitedRow
 }
 
-// visitedRow is one visit of a row.
+// visitedRow is the last visit of one step. An abandoned step visits no further row, but may still end that visit.
 type visitedRow struct {
-	key   []byte
-	mark  mark
-	began time.Time
+	// mu guards the fields below.
+	mu   sync.Mutex
+	key  []byte
+	mark mark
 	// took is negative while the visit runs.
-	took atomic.Int64
+	took time.Duration
 }
 
-func (r *visitedRow) isRunning() bool { return r.took.Load() < 0 }
+func (r *visitedRow) set(key []byte, m mark, took time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.key, r.mark, r.took = key, m, took
+}
+
+func (r *visitedRow) get() (key []byte, m mark, took time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.key, r.mark, r.took
+}
+
+func (r *visitedRow) isRunning() bool {
+	_, _, took := r.get()
+	return took < 0
+}
 
 // workOf names the functions of a fill, which a comparison or a rehearsal calls too. All migrations have one name.
-func workOf(fill core.Fill) string { return fill.Name + "\x00" }
+func workOf(fill core.Fill) uint64 { return xxhash.Sum64String(fill.Name) }
 
 func newRowGuard(fill core.Fill, crashes *crashLog, fatal *fatalRows) *rowGuard {
-	return &rowGuard{work: workOf(fill), crashes: crashes, fatal: fatal, slot: noSlot}
+	return &rowGuard{work: workOf(fill), crashes: crashes, fatal: fatal, slot: new(noSlot), began: time.Now()}
+}
+
+// comparisonGuards returns core.Comparison.GuardOf. Only the mark of the function that runs is in the file, so no other is blamed.
+func (c *crashLog) comparisonGuards() func(index.ID) core.RowGuard {
+	slot := new(noSlot)
+	return func(id index.ID) core.RowGuard {
+		return &rowGuard{work: workOf(core.Fill{ID: id}), crashes: c, slot: slot}
+	}
 }
 
 // Visit implements core.RowGuard.
@@ -47,15 +74,14 @@ func (g *rowGuard) Visit(rowKey, stored []byte, visit func()) error {
 	if err := g.fatal.refusal(m); err != nil {
 		return err
 	}
-	suspected, refused := g.crashes.enter(&g.slot, m)
+	suspected, refused := g.crashes.enter(g.slot, m)
 	if refused {
 		return core.ErrEndsProcess
 	}
 	if g.fatal != nil {
-		row := &visitedRow{key: rowKey, mark: m, began: time.Now()}
-		row.took.Store(-1)
-		g.current.Store(row)
-		defer func() { row.took.Store(int64(time.Since(row.began))) }()
+		began := time.Since(g.began) // half the cost of time.Now
+		g.current.set(rowKey, m, -1)
+		defer func() { g.current.set(rowKey, m, time.Since(g.began)-began) }()
 	}
 	visit()
 	if suspected {
@@ -65,15 +91,16 @@ func (g *rowGuard) Visit(rowKey, stored []byte, visit func()) error {
 }
 
 // End implements core.RowGuard.
-func (g *rowGuard) End() { g.crashes.leave(&g.slot) }
+func (g *rowGuard) End() { g.crashes.leave(g.slot) }
 
 // culprit returns the row that has failed the whole step with an error, or nil. took is the time of the step.
 func (g *rowGuard) culprit(fill core.Fill, err error, took time.Duration) *visitedRow {
-	row := g.current.Load()
+	row := &g.current
+	key, _, rowTook := row.get()
 	switch code := quorate.CodeOf(err); {
-	case row == nil:
+	case key == nil:
 		return nil
-	case code == quorate.CodeTooSlow && (row.isRunning() || time.Duration(row.took.Load()) > min(took/2, slowRowMin)):
+	case code == quorate.CodeTooSlow && (rowTook < 0 || rowTook > min(took/2, slowRowMin)):
 		return row
 	case (code == quorate.CodeTooLarge || code == quorate.CodePanicked) && !fill.IsMigration() && fill.IsBackfill():
 		return row // the next step can pass it; an index or a migration could not, and its error already names the row
@@ -106,7 +133,8 @@ func (f *fatalRows) add(row *visitedRow, err error) {
 	if f.byMark == nil {
 		f.byMark = make(map[mark]fatalRow)
 	}
-	f.byMark[row.mark] = fatalRow{row, err}
+	_, m, _ := row.get()
+	f.byMark[m] = fatalRow{row, err}
 }
 
 // refusal returns the error of a row, or nil. f may be nil.

@@ -6,6 +6,7 @@
 //
 //	reason                             successor                                            cooldown
 //	shutdown, operator                 the named voter, or the healthiest, then by priority none
+//	comparing                          a voter that has compared its indexes                2
 //	damaged                            a voter in a better condition                        2; none if the state is unusable
 //	not committing, slow disk or links a voter that is four times faster                    4
 //	disk space                         a voter with space, if a majority has space          2
@@ -77,7 +78,7 @@ type Situation struct {
 	// Snapshotting is true while the leader sends a snapshot, which a handover would cancel. An attempt after a failed one does
 	// not count, since the attempts may never end.
 	Snapshotting bool
-	// Claims are in any order. ReasonPriority and ReasonDamaged need none.
+	// Claims are in any order. ReasonPriority, ReasonComparing and ReasonDamaged need none.
 	Claims []Claim
 	// NewerUsed is when an operation was last called that an earlier leader did not know.
 	NewerUsed time.Time
@@ -87,7 +88,7 @@ type Situation struct {
 
 // Decide returns the claim of the highest rank that is due, with its candidates in the order of preference.
 func Decide(s Situation) (decided Claim, due bool) {
-	claims := append(slices.Clone(s.Claims), Claim{Reason: ReasonPriority}, Claim{Reason: ReasonDamaged})
+	claims := append(slices.Clone(s.Claims), Claim{Reason: ReasonPriority}, Claim{Reason: ReasonComparing}, Claim{Reason: ReasonDamaged})
 	sorting.Stable(claims, func(a, b Claim) int { return cmp.Compare(b.Reason, a.Reason) })
 	for _, c := range claims {
 		if !c.Reason.Requested() && (s.Now.Before(s.Attempts.retryAt[c.Reason]) || s.coolsDown(c.Reason)) {
@@ -140,7 +141,9 @@ func (s Situation) suits(c Claim, v Voter) bool {
 	case len(c.To) > 0 && !slices.Contains(c.To, v.ID):
 		return false
 	case c.Reason == ReasonDamaged:
-		return v.Condition < s.Condition && !v.Failing
+		return max(v.Condition, Comparing) < s.Condition && !v.Failing
+	case c.Reason == ReasonComparing:
+		return s.Condition == Comparing && v.Condition == Sound && v.Healthy && !v.Failing
 	case v.Condition > s.Condition && !c.Reason.Requested():
 		return false // it would hand back
 	case c.Reason.Degraded():

@@ -18,6 +18,7 @@ const (
 	ReasonSlowDisk
 	ReasonNotCommitting
 	ReasonDamaged
+	ReasonComparing
 	ReasonOperator
 	ReasonShutdown
 	reasonCount
@@ -38,6 +39,7 @@ var reasonTexts = [reasonCount]reasonText{
 	ReasonSlowDisk:         {"slow-disk", "its disk is slow"},
 	ReasonNotCommitting:    {"not-committing", "its log entries are not being committed"},
 	ReasonDamaged:          {"damaged", "its state is damaged or suspect"},
+	ReasonComparing:        {"comparing", "it has yet to compare its indexes with their rows"},
 	ReasonOperator:         {"operator", "an operator or the program has requested it"},
 	ReasonShutdown:         {"shutdown", "it is shutting down"},
 }
@@ -70,6 +72,8 @@ type Condition uint8
 // The conditions.
 const (
 	Sound Condition = iota
+	// Comparing is a sound state whose indexes the node cannot use yet.
+	Comparing
 	// Distrusted is a state that works, but has a damaged file or is suspect. It serves while its node has to lead.
 	Distrusted
 	Unusable

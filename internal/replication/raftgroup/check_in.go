@@ -20,7 +20,7 @@ import (
 // commits, and a state that keeps up. So each follower checks in with its leader:
 //
 //	check-in  u8 1 | priority u64, as two's complement | flags u8 (1 healthy, 2 its state is distrusted, 4 unusable,
-//	          8 its previous check-in got no answer)
+//	          8 its previous check-in got no answer, 16 it is comparing its indexes)
 //	answer    u8 1 | commit index u64 | flags u8 (1 serves)
 //
 // Forwarded calls have their own connection, which a lost large message can block. So the follower pings it too. The
@@ -163,7 +163,7 @@ func (g *Group) keepContact() {
 	pauses := backoff.Schedule{Min: g.config.ElectionTimeout / 100, Max: g.config.ElectionTimeout / checkInsPerTimeout}
 	for failures := 1; ; failures++ {
 		changed := g.Changed()
-		healthy := g.Health() == nil
+		healthy := g.isFit()
 		if leader := g.Leader(); leader.ID != "" && leader.ID != g.config.Self {
 			g.checkIn(leader, healthy, changed)
 		}
@@ -171,7 +171,7 @@ func (g *Group) keepContact() {
 		switch {
 		case healthy:
 			pause = cadence.Until(pauses.Max)
-		case g.Health() == nil:
+		case g.isFit():
 			pause = pauses.Min // the leader does not know yet
 		}
 		select {
@@ -183,6 +183,9 @@ func (g *Group) keepContact() {
 		}
 	}
 }
+
+// isFit reports whether this node is ready to lead, as far as the group is concerned.
+func (g *Group) isFit() bool { return g.Health() == nil && g.fitness() != leaderpolicy.Comparing }
 
 // checkIn is what a follower tells its leader.
 type checkIn struct {
@@ -200,8 +203,9 @@ func (g *Group) checkIn(leader transport.Member, healthy bool, changed <-chan st
 	defer cancel()
 	answered, waited := g.config.RPC.transport.Ping(leader, transport.Calls)
 	g.contact.notePing(answered, waited, timeout)
-	own := g.condition()
-	request := wire.Encode(9).U64(uint64(g.reportedPriority())).Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID))
+	own := g.fitness()
+	request := wire.Encode(9).U64(uint64(g.reportedPriority())).
+		Flags(healthy, own == leaderpolicy.Distrusted, own == leaderpolicy.Unusable, g.contact.isUnanswered(leader.ID), own == leaderpolicy.Comparing)
 	sent := time.Now()
 	answer, err := g.config.RPC.transport.CallUntil(ctx, changed, leader, transport.Control, transport.MethodCheckIn, request.Body)
 	var commit uint64
@@ -229,6 +233,8 @@ func (r *RPC) handleCheckIn(_ context.Context, from transport.Member, body []byt
 		report.condition = leaderpolicy.Unusable
 	} else if wire.Flag(flags, 1) {
 		report.condition = leaderpolicy.Distrusted
+	} else if wire.Flag(flags, 4) {
+		report.condition = leaderpolicy.Comparing
 	}
 	var commit uint64
 	serves := false

@@ -25,6 +25,14 @@ func (g *Group) condition() leaderpolicy.Condition {
 	return leaderpolicy.Sound
 }
 
+// fitness is the condition by which a leader is chosen. A node that is comparing its indexes serves, but leads only if no other can.
+func (g *Group) fitness() leaderpolicy.Condition {
+	if c := g.condition(); c != leaderpolicy.Sound || !g.config.Machine.Trust().Awaited() {
+		return c
+	}
+	return leaderpolicy.Comparing
+}
+
 // CheckState returns ErrDamaged if this node must not answer calls from its state.
 func (g *Group) CheckState() error {
 	if c := g.condition(); c == leaderpolicy.Unusable || (c == leaderpolicy.Distrusted && !g.IsLeader()) {

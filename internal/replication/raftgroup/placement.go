@@ -197,7 +197,7 @@ func (p *placement) step(requested ...leaderpolicy.Claim) {
 func (p *placement) situation(i *instance, claims []leaderpolicy.Claim) leaderpolicy.Situation {
 	g := p.group
 	s := leaderpolicy.Situation{
-		Now: time.Now(), Timeout: g.config.ElectionTimeout, Priority: int64(g.config.Priority), Condition: g.condition(),
+		Now: time.Now(), Timeout: g.config.ElectionTimeout, Priority: int64(g.config.Priority), Condition: g.fitness(),
 		Claims: claims, Attempts: p.attempts, History: g.leaderChanges.History(),
 	}
 	for _, f := range i.transport.followers.of(g.OtherVoters()) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/replication/clocksync"
 	"github.com/quorate/quorate/internal/replication/diskspace"
 	"github.com/quorate/quorate/internal/replication/integrity"
@@ -14,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/raftgroup"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/feed"
+	"github.com/quorate/quorate/internal/sys/platform"
 )
 
 // running is the parts of a replica that exist once the node is in a cluster. Its fields never change.
@@ -36,6 +38,9 @@ func (r *Replica) running() (*running, error) {
 func (r *Replica) Start(members Members) error {
 	c, d := &r.config, r.data
 	d.Machine.RecordShapes()
+	if service := bridge.Service(r.service); len(service.Info().Indexes) > 0 {
+		d.Machine.RequireTrust(platform.ProgramHash(service.ProgramVersion()))
+	}
 	if first := members.InitialVoters; first.Count > 0 && first.Cluster == members.Cluster {
 		d.Machine.BeginVoters(first)
 	}

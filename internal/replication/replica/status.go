@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/quorate/quorate/internal/bridge"
@@ -47,10 +48,13 @@ func (r *Replica) Ready() error {
 	if err := r.serves(); err != nil {
 		return err
 	}
+	if run, err := r.running(); err == nil && run.jobs.AwaitsComparison() {
+		return errors.New("the node is comparing its indexes with their rows, as each new build does once")
+	}
 	return r.rehearsalReady()
 }
 
-// serves is Ready without the wait for a rehearsal.
+// serves is Ready without the waits for a comparison and a rehearsal.
 func (r *Replica) serves() error {
 	run, err := r.running()
 	switch {
@@ -110,9 +114,10 @@ func (r *Replica) UnreadyIndexes() []index.Task {
 	known := bridge.Service(r.service).Info().Indexes
 	tasks = index.Unready(view, tasks, known)
 	for _, id := range known {
-		// This node does not use the index until a leader of its release has filled it again.
-		if r.data.Machine.Doubts().Has(id) && !slices.ContainsFunc(tasks, func(task index.Task) bool { return task.ID == id }) {
-			tasks = append(tasks, index.Task{ID: id})
+		// This node does not use the index until it has compared it, or until a leader of its release has filled it again.
+		trust := r.data.Machine.Trust()
+		if !trust.Allows(id, math.MaxUint64) && !slices.ContainsFunc(tasks, func(task index.Task) bool { return task.ID == id }) {
+			tasks = append(tasks, index.Task{ID: id, Phase: trust.PhaseOf(id)})
 		}
 	}
 	return tasks

@@ -19,6 +19,7 @@
 //	dedup.go, sessions.go, receipt.go   making a retried call take effect once
 //	transaction.go, conflicts.go        functions that run as transactions on a follower
 //	waiters.go                          calls that sleep until a key changes
+//	indexes.go, trust.go                which indexes this node may use
 //	shapes.go, rehearsal.go             the recorded types of a service, and trial runs of migrations
 //
 // To test the package alone, and in clusters:
@@ -38,6 +39,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/base/chanmutex"
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/level"
 	"github.com/quorate/quorate/internal/base/logtime"
@@ -105,6 +107,8 @@ type Machine struct {
 	heap  *queryHeap
 	// scans limits the table scans of calls that need an index which is not ready.
 	scans *scanBudgets
+	// note says which indexes this program has compared (trust.go).
+	note trustNote
 
 	// storeMu guards the pointer store. It is never held while the store is read, because a reader that hangs must
 	// not block anything else. Only ReplaceStore writes the pointer, so the merging goroutine reads it without the lock.
@@ -258,7 +262,7 @@ func New(c Config) *Machine {
 		m.collectors = extension.Collectors(c.Service)
 	}
 	m.room = waiting.NewRoom(triggers)
-	m.scans = newScanBudgets(m.timeout)
+	m.scans, m.note.lock = newScanBudgets(m.timeout), chanmutex.New()
 	if m.onMerge == nil {
 		m.onMerge = func(storage.Meta, storage.Meta) {}
 	}
@@ -329,9 +333,11 @@ func (m *Machine) ReplaceStore(s *storage.Store) error {
 		"a snapshot at index %d does not replace a state at index %d", s.Meta().Index, old.Meta().Index)
 	// The cache of users is emptied first, or a call could read the new state with the rights of the old state.
 	m.users.Store(nil)
-	m.storeMu.Lock()
-	m.store = s
-	m.storeMu.Unlock()
+	m.distrustDuring(s.Meta().Revision, func() {
+		m.storeMu.Lock()
+		defer m.storeMu.Unlock()
+		m.store = s
+	})
 	m.cacheUsers()
 
 	// The snapshot covers entries that this node has never merged. It may have been the leader, so the snapshot may

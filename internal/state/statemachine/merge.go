@@ -157,6 +157,10 @@ func (m *Machine) apply(e *Entry, h *entry.Header, writes []byte, before, after 
 			ErrDiverged, before.Revision, before.Chain, h.Chain, e.Term)
 	}
 	addEffects(&after, h)
+	changesMarks, err := m.reviewWork(writes, own != nil, after.Revision)
+	if err != nil {
+		return err
+	}
 	m.onMerge(before, after)
 	if h.Users {
 		// The cache of users is emptied before the writes become visible. Otherwise a call could read the new
@@ -164,8 +168,11 @@ func (m *Machine) apply(e *Entry, h *entry.Header, writes []byte, before, after 
 		m.users.Store(nil)
 		defer m.cacheUsers()
 	}
-	err := m.storeWrites(e, writes, own, after)
+	err = m.storeWrites(e, writes, own, after)
 	m.publishWrites(writes, own, after, err == nil)
+	if changesMarks {
+		m.Trust().Notify()
+	}
 	// The job that deletes expired keys sleeps until the next expiry, of which NextExpiry is only a lower bound. So
 	// even a later value may belong to a new key that expires before all others, and each change is announced.
 	if after.NextExpiry != 0 && after.NextExpiry != before.NextExpiry {

@@ -155,7 +155,7 @@ func (m *Machine) newRunner(view *storage.View, from baseState, stamp logtime.St
 	r.handle = &r.memory
 	r.meta.Clock = meta.Clock.Advance(stamp.Time, stamp.Term, stamp.Offset)
 	r.admission = m.gate.Begin(calls, r.users, stamp.Term, r.meta.Clock.Time)
-	r.reconcile(m.shapesOf(view))
+	r.reconcile(view)
 	r.storeInitialVoters(view)
 	r.deleteExpired()
 	r.evictReplies(evictMin + 3*len(calls))

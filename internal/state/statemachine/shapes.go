@@ -209,12 +209,14 @@ func (m *Machine) omits(view *storage.View, table string) bool {
 // reconcile writes down the shapes of this release and the indexes that it maintains, in the first entry of a term,
 // and after each change of the record. An entry may be lost while the term goes on, so only a state that needs no
 // change ends that.
-func (r *runner) reconcile(s *shapes) {
+func (r *runner) reconcile(view *storage.View) {
 	m := r.machine
+	s := m.shapesOf(view)
 	r.guard.backfills, r.guard.predated = s.backfills, s.predated
 	if m.reconciled == s.stamp {
 		return
 	}
+	m.TrustAbsent(view)
 	state := storage.DataState{Batch: r.batch}
 	changed := m.recordsShapes.Load() && schema.Reconcile(state, s.recorded, m.release)
 	if m.recordsShapes.Load() {

@@ -56,7 +56,7 @@ func TestTotals_Fill_BesideWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, old := rand.New(rand.NewPCG(seeds.First(t), 0)), plainPostOffice()
 		d := newPostOffice(newParcels(), func() {
-			if bytes.Contains(debug.Stack(), []byte("core.FillIndex")) { // only the fill holds no lock that stops virtual time
+			if bytes.Contains(debug.Stack(), []byte("core.(*indexFill)")) { // only the fill holds no lock that stops virtual time
 				time.Sleep(10 * time.Millisecond)
 			}
 		})
@@ -388,9 +388,9 @@ func TestTotals_Comparison_BesideWrites(t *testing.T) {
 			if !restarted.Load() {
 				return
 			}
-			if stack := debug.Stack(); bytes.Contains(stack, []byte("core.FillIndex")) {
+			if stack := debug.Stack(); bytes.Contains(stack, []byte("core.(*indexFill)")) {
 				filled.Add(1)
-			} else if bytes.Contains(stack, []byte("core.(*Inspection)")) {
+			} else if bytes.Contains(stack, []byte("core.(*Comparison)")) {
 				compared.Add(1)
 				time.Sleep(time.Millisecond)
 			}
@@ -401,7 +401,7 @@ func TestTotals_Comparison_BesideWrites(t *testing.T) {
 		c.Stop(n)
 		restarted.Store(true)
 		c.Start(n)
-		for range 200 {
+		for range 400 { // the comparison in the background begins after two seconds
 			mustUpdate(t, n, func(tx *quorate.Tx) { d.parcels.Put(tx, r.IntN(200), parcel{Owner: "a", Grams: r.Int64N(100)}) })
 			time.Sleep(10 * time.Millisecond)
 		}

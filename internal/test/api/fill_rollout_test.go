@@ -139,7 +139,7 @@ func TestIndex_FirstDifferenceVanishes_StaysNotReady(t *testing.T) {
 			}
 		}
 		update(func(tx *quorate.Tx) { exact.users.Delete(tx, count) })
-		time.Sleep(10 * time.Second)
+		time.Sleep(time.Minute)
 		lower.mustFindAll(t, observer, true)
 	})
 }

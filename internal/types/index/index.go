@@ -3,7 +3,8 @@
 // It keeps one rule: an index is marked as ready only while it has exactly the entries of its table's rows.
 // A leader updates the indexes that its release knows with each write. So before its first write it takes
 // the mark from all others ([Reconcile]). An index without the mark has a [Task], which leaders do in small
-// steps ([Walker.Step]). Package schema migrates rows by the same loop.
+// steps ([Walker.Step]). Package schema migrates rows by the same loop. The mark holds for the function of that leader,
+// so each node also needs [Trust] in the index.
 //
 // Package core makes the entries of a row, and reads them. A backfill is kept as a kind of index: see [BackfillID].
 package index
@@ -83,9 +84,12 @@ func (id ID) rows() string { return id.VisitedTable() + "\x00" }
 // ReadyKey returns the key that exists while the index is ready.
 func (id ID) ReadyKey() []byte { return id.key(readyPrefix) }
 
+// IsMark reports whether a key is the ReadyKey of an index or a backfill.
+func IsMark(key []byte) bool { return IsReadyKey(key) && !bytes.HasPrefix(key, []byte(extentPrefix)) }
+
 // MarkedReady returns the index whose ReadyKey a key is, if it is one.
 func MarkedReady(key []byte) (id ID, ok bool) {
-	if !bytes.HasPrefix(key, []byte(readyPrefix)) || bytes.HasPrefix(key, []byte(extentPrefix)) {
+	if !IsMark(key) {
 		return id, false
 	}
 	return idOf(key, readyPrefix), true
@@ -126,6 +130,8 @@ const (
 	Clearing
 	// Filling adds the entry of each row, and then marks the index as ready.
 	Filling
+	// Comparing is never stored. It describes an index with the mark that a node has yet to compare with its rows: see Trust.
+	Comparing Phase = 0xff
 )
 
 // String returns the name of the phase.
@@ -137,6 +143,8 @@ func (p Phase) String() string {
 		return "clearing"
 	case Filling:
 		return "filling"
+	case Comparing:
+		return "comparing"
 	}
 	return "waiting"
 }
@@ -181,6 +189,29 @@ func readTask(state Reader, id ID, stored []byte) Task {
 	return t
 }
 
+// TaskOf returns the index whose task a key is, if it is one.
+func TaskOf(key []byte) (id ID, ok bool) {
+	if len(key) < len(taskPrefix) || string(key[:len(taskPrefix)]) != taskPrefix {
+		return id, false
+	}
+	return idOf(key, taskPrefix), true
+}
+
+// BeginsClearing reports whether a stored task has yet to delete the first of the entries of its index.
+func BeginsClearing(stored []byte) bool { return bytes.Equal(stored, []byte{byte(Clearing), 0}) }
+
+// IsReady reports whether the index has the mark of a ready index.
+func (id ID) IsReady(state Reader) bool {
+	_, ready := state.Get(id.ReadyKey())
+	return ready
+}
+
+// IsAbsent reports whether the index has neither that mark nor a task, and so no entries.
+func (id ID) IsAbsent(state Reader) bool {
+	_, hasTask := state.Get(id.key(taskPrefix))
+	return !hasTask && !id.IsReady(state)
+}
+
 // Task returns the task of the index, and whether it has one.
 func (id ID) Task(state Reader) (Task, bool) {
 	stored, found := state.Get(id.key(taskPrefix))
@@ -199,8 +230,7 @@ func Tasks(state Reader) (tasks []Task) {
 // has begun to fill the index.
 func Unready(state Reader, tasks []Task, known []ID) []Task {
 	for _, id := range known {
-		_, ready := state.Get(id.ReadyKey())
-		if !ready && !slices.ContainsFunc(tasks, func(task Task) bool { return task.ID == id }) {
+		if !id.IsReady(state) && !slices.ContainsFunc(tasks, func(task Task) bool { return task.ID == id }) {
 			task, _ := id.Task(state)
 			tasks = append(tasks, task)
 		}

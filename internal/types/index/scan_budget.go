@@ -17,8 +17,8 @@ type ScanBudget struct {
 	TimeMax time.Duration
 	// Share, unless it is 0, limits the scans of all calls to one part of the time in so many.
 	Share int
-	// Doubts is shared by the budgets of a node. It may be nil.
-	Doubts *Doubts
+	// Trust is shared by the budgets of a node. It may be nil.
+	Trust *Trust
 
 	// mu guards the fields below.
 	mu sync.Mutex

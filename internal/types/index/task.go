@@ -111,6 +111,9 @@ type NotReady struct{ Task }
 
 // Error says what the index waits for.
 func (e NotReady) Error() string {
+	if e.Phase == Comparing {
+		return "index " + e.Name + " is being compared with its rows, since this program has not used it before; try again"
+	}
 	if e.isMaintained() {
 		return "index " + e.Name + " is being filled; the status shows the progress, and the leader's log shows whether it is stuck"
 	}
@@ -119,7 +122,8 @@ func (e NotReady) Error() string {
 
 func (t Task) isMaintained() bool { return t.Phase == Clearing || t.Phase == Filling }
 
-// UnknownToLeader reports whether a call has failed in this process because the leader's release lacks an index.
+// UnknownToLeader reports whether a call has failed in this process for an index that the leader is not filling: its release lacks
+// the index, or this node does not trust the index. The leader may be able to answer the call.
 func UnknownToLeader(err error) bool {
 	cause, ok := errors.AsType[NotReady](err)
 	return ok && !cause.isMaintained()

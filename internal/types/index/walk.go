@@ -22,6 +22,8 @@ const (
 	// stepDoublingsMax is how often a pass that is behind doubles these limits. With keys that expire, a step then writes
 	// 3 × 4 MiB and one row.
 	stepDoublingsMax = 4
+	// IdleDoublingsMax is how often a pass doubles them while there are no callers. The first caller then waits for 40 ms at most.
+	IdleDoublingsMax = 3
 )
 
 // Position is how far a pass has come. The zero value has not begun.
@@ -73,6 +75,8 @@ type Walker struct {
 	Total uint64
 	// TimeMax is the time limit of the call that makes the step, or 0.
 	TimeMax time.Duration
+	// Idle is the number of steps since callers were last active. Larger steps need fewer commits, and sum more rows into one write.
+	Idle int
 }
 
 // Step is the result of one step.
@@ -102,8 +106,8 @@ func (w Walker) Deleting(state State) Walker {
 // Advance visits the next keys with a prefix. The caller stores the position in the same transaction, unless the pass has reached its end.
 func (w Walker) Advance(state State, prefix string, p *Position) (reachedEnd, waits bool) {
 	if len(p.end) == 0 {
-		for last := range state.ScanBackward([]byte(prefix), end(prefix)) {
-			p.end = successor(last[len(prefix):])
+		for key := range state.ScanBackward([]byte(prefix), end(prefix)) {
+			p.end = successor(key[len(prefix):])
 			break
 		}
 	} else if p.Total == 0 {
@@ -112,19 +116,27 @@ func (w Walker) Advance(state State, prefix string, p *Position) (reachedEnd, wa
 	if bytes.Compare(p.next, p.end) >= 0 {
 		return true, false
 	}
-	scale := 1 << p.doublings()
+	idle := min(w.Idle, IdleDoublingsMax)
+	scale := 1 << max(int(p.doublings()), idle)
+	keysMax := stepKeysMax * scale << idle // without callers, rows that take little time and write little need not end a step
 	deadline := time.Now().Add(max(stepTimeMax, min(stepTimeMax*time.Duration(scale), w.TimeMax/8)))
 	visited, written := 0, 0
+	var last []byte
+	defer func() {
+		if last != nil {
+			p.next = successor(last[len(prefix):])
+		}
+	}()
 	for key, value := range state.Scan(p.Rest(prefix)) {
-		outcome := w.Visit(bytes.Clone(key), value)
+		outcome := w.Visit(key, value)
 		if outcome.Waits {
 			return false, true
 		}
 		p.Done++
-		p.next = successor(key[len(prefix):])
+		last = key
 		visited++
 		written += outcome.Bytes
-		if visited == scale*stepKeysMax || written >= scale*stepBytesMax || time.Until(deadline) <= 0 {
+		if visited == keysMax || written >= scale*stepBytesMax || time.Until(deadline) <= 0 {
 			return false, false
 		}
 	}
