@@ -23,7 +23,7 @@ type Patched struct {
 	Current  json.RawMessage `json:"current"`
 	// Unchanged is true if the row had the values of the patch already. It is written all the same.
 	Unchanged bool `json:"unchanged,omitempty"`
-	// Undo is nil if the row is unchanged, or if no patch can bring the previous values back.
+	// Undo is nil if the row is unchanged, if no patch can bring the previous values back, or if it is too large beside Previous.
 	Undo *Undo `json:"undo,omitempty"`
 }
 
@@ -146,15 +146,15 @@ func (p Patched) encode() ([]byte, error) {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false) // the lines stay as Get returns them
-	for _, leaveOut := range []func(){
-		func() {},
-		func() { p.Current = []byte(notShown) },
-		func() { p.Previous = []byte(notShown) },
-		func() { p.Undo = nil },
+	for _, shorter := range []Patched{
+		p,
+		{p.Previous, []byte(notShown), p.Unchanged, p.Undo},
+		{p.Previous, []byte(notShown), p.Unchanged, nil},
+		{[]byte(notShown), []byte(notShown), p.Unchanged, p.Undo},
+		{[]byte(notShown), []byte(notShown), p.Unchanged, nil},
 	} {
-		leaveOut()
 		text.Reset()
-		if err := encoder.Encode(p); err != nil || text.Len() <= previousBytesMax {
+		if err := encoder.Encode(shorter); err != nil || text.Len() <= previousBytesMax {
 			return text.Bytes(), err
 		}
 	}

@@ -2,6 +2,7 @@ package patch
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"strconv"
@@ -31,8 +32,11 @@ func membersOf(raw json.RawMessage) map[string]json.RawMessage {
 // MergeJSON returns a document with the changes of a patch.
 func MergeJSON(document, patch json.RawMessage) json.RawMessage {
 	members, changes := membersOf(document), membersOf(patch)
-	if members == nil || changes == nil {
+	if changes == nil {
 		return patch
+	}
+	if members == nil { // a null in the new object is no member either
+		members = make(map[string]json.RawMessage)
 	}
 	for name, change := range changes {
 		if isNull(change) {
@@ -94,39 +98,67 @@ func objectOrNil(members map[string]json.RawMessage) json.RawMessage {
 	return args.ObjectOf(members)
 }
 
-// EqualJSON reports whether two documents differ only in what Normalize undoes.
+// EqualJSON reports whether two documents differ only in spaces, escapes, the order of members, and the notation of numbers.
+// It rounds no number.
 func EqualJSON(a, b json.RawMessage) bool {
-	return bytes.Equal(a, b) || bytes.Equal(Normalize(a), Normalize(b))
+	return bytes.Equal(a, b) || bytes.Equal(normalize(a, exactNumber), normalize(b, exactNumber))
+}
+
+// exactNumber returns the one notation of a number in which its digits neither begin nor end with a zero.
+func exactNumber(number json.Number) json.Number {
+	text, isNegative := strings.CutPrefix(strings.ToLower(string(number)), "-")
+	mantissa, power, _ := strings.Cut(text, "e")
+	whole, fraction, _ := strings.Cut(mantissa, ".")
+	significant := strings.TrimRight(whole+fraction, "0")
+	digits := strings.TrimLeft(significant, "0")
+	if digits == "" {
+		return "0"
+	}
+	exponent, err := strconv.ParseInt(cmp.Or(power, "0"), 10, 32)
+	if err != nil {
+		return number // such an exponent is compared as it is written
+	}
+	if isNegative {
+		digits = "-" + digits
+	}
+	return json.Number(digits + "e" + strconv.FormatInt(exponent+int64(len(whole)-len(significant)), 10))
 }
 
 // Normalize undoes what a program such as jq may do to JSON that it copies: spaces, escapes, the order of members, and the
 // notation of numbers. Exported rows hold a checksum of the result, so the result never changes.
-func Normalize(text []byte) []byte {
+func Normalize(text []byte) []byte { return normalize(text, roundedNumber) }
+
+// roundedNumber returns a number as a float has it. An integer keeps its digits, of which a float has too few.
+func roundedNumber(number json.Number) json.Number {
+	if f, err := number.Float64(); err == nil && strings.ContainsAny(string(number), ".eE") {
+		return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
+	}
+	return number
+}
+
+func normalize(text []byte, notation func(json.Number) json.Number) []byte {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	var tree any
 	if decoder.Decode(&tree) != nil {
 		return text
 	}
-	normal, _ := json.Marshal(normalizeNumbers(tree)) // decoded JSON can be encoded
+	normal, _ := json.Marshal(normalizeNumbers(tree, notation)) // decoded JSON can be encoded
 	return normal
 }
 
-func normalizeNumbers(tree any) any {
+func normalizeNumbers(tree any, notation func(json.Number) json.Number) any {
 	switch node := tree.(type) {
 	case map[string]any:
 		for name, member := range node {
-			node[name] = normalizeNumbers(member)
+			node[name] = normalizeNumbers(member, notation)
 		}
 	case []any:
 		for i, element := range node {
-			node[i] = normalizeNumbers(element)
+			node[i] = normalizeNumbers(element, notation)
 		}
 	case json.Number:
-		// An integer keeps its digits, of which a float has too few.
-		if f, err := node.Float64(); err == nil && strings.ContainsAny(string(node), ".eE") {
-			return json.Number(strconv.FormatFloat(f, 'f', -1, 64))
-		}
+		return notation(node)
 	}
 	return tree
 }

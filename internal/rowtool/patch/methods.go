@@ -44,6 +44,8 @@ func (p *patcher) mergeThroughMethods(v reflect.Value, raw json.RawMessage) (Dif
 	}
 	old, exact := inputOf(v)
 	switch {
+	case !isObject(old) && v.Type() == gotype.RawMessage && !p.compares:
+		return p.replace(v, MergeJSON(old, raw))
 	case !isObject(old):
 		return p.replace(v, raw)
 	case p.compares:

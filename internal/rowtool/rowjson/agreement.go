@@ -1,6 +1,7 @@
 package rowjson
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ func (t *typed) CheckAgreement(raw json.RawMessage, stored []byte, sum string) e
 		return nil
 	}
 	for _, p := range []Purpose{ForExport, ForInput} {
-		if text, _ := t.rowText(stored, p); text != nil && patch.EqualJSON(text, raw) {
+		if text, _ := t.rowText(stored, p); text != nil && bytes.Equal(patch.Normalize(text), patch.Normalize(raw)) {
 			return nil
 		}
 	}
