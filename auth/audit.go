@@ -27,37 +27,48 @@ type Event struct {
 	Action string `json:"action"`
 }
 
-// The state has the newest events as JSON, each under auditPrefix and its number (u64, big-endian).
+// The state has the newest events as JSON, in two rings. An event's key is the prefix of its ring and its number (u64, big-endian).
 const (
 	auditPrefix = acl.Prefix + "audit/"
-	// eventsMax bounds the events. With the longest rules they take 4 MiB.
+	// rowsPrefix begins the ring of the changes of rows, which come in thousands and must not push out other events. Its keys lie
+	// between the first two keys of the other ring, so a release with one ring shows them too, and leaves them alone.
+	rowsPrefix = auditPrefix + "\x00\x00\x00\x00\x00\x00\x00\x00"
+	// eventsMax bounds the events of a ring. With the longest rules they take 4 MiB.
 	eventsMax = 1000
 )
 
-func auditKey(number uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte(auditPrefix), number)
+// storedEvent is an Event in the state. Run is empty, or names the changes that share the event.
+type storedEvent struct {
+	Event
+	Run string `json:"run,omitempty"`
 }
 
-// appendEvent adds an event and drops the oldest one.
-func appendEvent(state core.State, event Event) error {
-	var number uint64
-	for key := range state.ScanBackward(auditKey(0), auditKey(math.MaxUint64)) {
-		number = binary.BigEndian.Uint64(key[len(auditPrefix):]) + 1
+func eventKey(ring string, number uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte(ring), number)
+}
+
+// appendEvent adds an action of the user of ctx to a ring, and drops the oldest event there. It returns the number of the event, from 1.
+func appendEvent(ctx context.Context, tx *quorate.Tx, ring, action, run string) (number uint64, err error) {
+	state, _ := bridge.StateOf(tx)
+	number = 1
+	for key := range state.ScanBackward(eventKey(ring, 1), eventKey(ring, math.MaxUint64)) {
+		number = binary.BigEndian.Uint64(key[len(ring):]) + 1
 		break
 	}
-	text, err := json.Marshal(event)
-	state.Set(auditKey(number), text)
+	origin := acl.OriginOf(ctx)
+	text, err := json.Marshal(storedEvent{Event{tx.Now().Add(-tx.ClockAhead()).UTC(), origin.Login.User(), origin.Address, action}, run})
+	state.Set(eventKey(ring, number), text)
 	if number >= eventsMax {
-		state.Delete(auditKey(number - eventsMax))
+		state.Delete(eventKey(ring, number-eventsMax))
 	}
-	return err
+	return number, err
 }
 
 // events returns the audit trail, the oldest event first.
 func (u *Users) events(ctx context.Context) (events []Event, err error) {
 	events = []Event{}
 	err = u.node.View(asProcess(ctx), func(view *quorate.View) error {
-		for _, text := range bridge.Handle(view).State().Scan(auditKey(0), auditKey(math.MaxUint64)) {
+		for _, text := range bridge.Handle(view).State().Scan(eventKey(auditPrefix, 0), eventKey(auditPrefix, math.MaxUint64)) {
 			events = append(events, Event{})
 			if err := json.Unmarshal(text, &events[len(events)-1]); err != nil {
 				return fmt.Errorf("read the audit trail: %w", err)
@@ -93,6 +104,45 @@ func checkAdmin(ctx context.Context, users *acl.List) error {
 // majority. Use Administer for actions that need a majority anyway.
 func (u *Users) CheckAdmin(ctx context.Context) error { return checkAdmin(ctx, u.list()) }
 
+// CheckReader is CheckAdmin for reading rows, for which +@rows is enough. It reports whether the user has +@admin, and so may see
+// hidden fields.
+func (u innerUsers) CheckReader(ctx context.Context) (isAdmin bool, err error) {
+	users := u.list()
+	if err = checkAdmin(ctx, users); quorate.CodeOf(err) != quorate.CodeForbidden {
+		return err == nil, err
+	}
+	if user := users.LoggedIn(acl.OriginOf(ctx).Login); !user.MayReadRows() {
+		return false, quorate.Errorf(quorate.CodeForbidden, "user %s has no permissions for this: it needs +@admin or +@rows", user.Name)
+	}
+	return false, nil
+}
+
+// ViewRows runs fn in a view of the node, if CheckReader allows it. Other views need +@read, but this one does not: +@rows is a
+// right of its own. The rules for keys and tables apply all the same.
+func (u innerUsers) ViewRows(ctx context.Context, run func(context.Context, func(*quorate.View) error, ...quorate.Option) error, fn func(view *quorate.View, isAdmin bool) error) error {
+	login := acl.OriginOf(ctx).Login
+	user, viewCtx := u.list().LoggedIn(login), ctx
+	lacksRead := user != nil && !user.IsAdmin() && user.MayReadRows() && !user.May(string(acl.Read), acl.Read)
+	if lacksRead {
+		viewCtx = asProcess(ctx)
+	}
+	return run(viewCtx, func(view *quorate.View) error {
+		isAdmin, err := u.CheckReader(ctx) // in the view, so that the node knows all changes of users
+		if err != nil {
+			return err
+		}
+		if !lacksRead {
+			return fn(view, isAdmin)
+		}
+		user := u.list().LoggedIn(login)
+		if user == nil { // it would have all rights
+			return bridge.ErrRevoked
+		}
+		bridge.WithRights(view, user, func() { err = fn(view, isAdmin) })
+		return err
+	})
+}
+
 // checkAdminNow is CheckAdmin after all changes that were acknowledged before.
 func (u *Users) checkAdminNow(ctx context.Context) error {
 	if err := inner.Of(u).Refresh(ctx); err != nil {
@@ -114,15 +164,23 @@ func (u innerUsers) Administer(ctx context.Context, action string) error {
 	return u.change(ctx, func(core.State, *acl.List) (string, error) { return action, nil })
 }
 
-// Record is Administer for an action that is a transaction. It returns an error unless the user of ctx has +@admin in tx,
+// RecordRows is Administer for a transaction that changes rows. It returns an error unless the user of ctx has +@admin in tx,
 // and adds the action to the audit trail there. Call LogAction after the commit.
-func (u innerUsers) Record(ctx context.Context, tx *quorate.Tx, action string) error {
+//
+// The transactions of a run have one event: each passes the name of the run, and the number that the one before has returned.
+func (u innerUsers) RecordRows(ctx context.Context, tx *quorate.Tx, action, run string, earlier uint64) (number uint64, err error) {
 	state, _ := bridge.StateOf(tx)
 	if err := checkAdmin(ctx, acl.Load(state)); err != nil {
-		return err
+		return 0, err
 	}
-	origin := acl.OriginOf(ctx)
-	return appendEvent(state, Event{Time: tx.Now().Add(-tx.ClockAhead()).UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
+	if run != "" && earlier != 0 { // the number is from a client, and must not keep a change out of the trail
+		var event storedEvent
+		text, _ := state.Get(eventKey(rowsPrefix, earlier))
+		if json.Unmarshal(text, &event) == nil && event.Run == run && event.User == acl.OriginOf(ctx).Login.User() {
+			return earlier, nil
+		}
+	}
+	return appendEvent(ctx, tx, rowsPrefix, action, run)
 }
 
 // LogAction logs an action of the user of ctx.
@@ -133,7 +191,7 @@ func (u innerUsers) LogAction(ctx context.Context, action string) {
 
 // change checks the right, runs fn and records the action that it returns, all in one transaction.
 func (u *Users) change(ctx context.Context, fn func(core.State, *acl.List) (action string, err error)) error {
-	origin, action := acl.OriginOf(ctx), ""
+	action := ""
 	err := u.node.Update(asProcess(ctx), func(tx *quorate.Tx) (err error) {
 		state, _ := bridge.StateOf(tx)
 		users := acl.Load(state)
@@ -143,7 +201,8 @@ func (u *Users) change(ctx context.Context, fn func(core.State, *acl.List) (acti
 		if action, err = fn(state, users); err != nil {
 			return err
 		}
-		return appendEvent(state, Event{Time: tx.Now().Add(-tx.ClockAhead()).UTC(), User: origin.Login.User(), Client: origin.Address, Action: action})
+		_, err = appendEvent(ctx, tx, auditPrefix, action, "")
+		return err
 	})
 	if err == nil {
 		inner.Of(u).LogAction(ctx, action)

@@ -95,11 +95,11 @@ func (u *Users) resolveOperation(sign, name string) (rules []string, err error) 
 }
 
 // baseCategories are stored as they are, and so include the operations of later releases.
-var baseCategories = []string{string(acl.All), string(acl.Read), string(acl.Write), string(acl.Admin)}
+var baseCategories = []string{string(acl.All), string(acl.Read), string(acl.Write), string(acl.Admin), string(acl.Rows)}
 
 // categories returns the operations in each category, whose name has no @ here.
 func (u *Users) categories() map[string][]string {
-	all := map[string][]string{"read": nil, "write": nil, "admin": nil}
+	all := map[string][]string{"read": nil, "write": nil, "admin": nil, "rows": nil}
 	for _, op := range u.node.Service().Operations() {
 		if category := string(acl.CategoryOf(op.Writes()))[1:]; !bridge.Operation(&op).Info().Container {
 			all[category] = append(all[category], strings.ToLower(op.Name()))

@@ -71,14 +71,23 @@ func (s *Server) newMux() (mux *http.ServeMux, sentence string) {
 	if _, taken := mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: openAPIPath}}); taken == "" {
 		list("GET "+openAPIPath, s.serveOpenAPI)
 	}
+	isFree := func(path string) bool {
+		_, taken := mux.Handler(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
+		return s.config.Rows != nil && taken == ""
+	}
 	for _, verb := range []string{"get", "patch", "put", "delete", "restore"} {
-		_, taken := mux.Handler(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: rowsPath + verb}})
-		if s.config.Rows != nil && taken == "" {
+		if isFree(rowsPath + verb) {
 			list("POST "+rowsPath+verb, s.rowsRoute(verb))
 		}
 	}
-	if _, taken := mux.Handler(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: listPath}}); s.config.Rows != nil && taken == "" {
+	if isFree(listPath) {
 		list("POST "+listPath, s.listRows)
+	}
+	if isFree(sqlPath) {
+		list("POST "+sqlPath, s.listSQL)
+	}
+	if isFree(batchPath) {
+		mux.HandleFunc("POST "+batchPath, s.rowsRoute("batch"))
 	}
 	if s.config.Users != nil {
 		list("POST "+aclPath, s.aclCommand)

@@ -2,18 +2,21 @@ package httpapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
+	"math"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/session"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/calls/callreply"
+	"github.com/quorate/quorate/internal/rowtool/bulk"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 	"github.com/quorate/quorate/rows"
@@ -22,6 +25,8 @@ import (
 const (
 	rowsPath    = "/v1/rows/"
 	restorePath = rowsPath + "restore"
+	// batchPath is how the command line runs a file: see package bulk. It is no API.
+	batchPath = rowsPath + "batch"
 )
 
 // rowsRequest is a request to a route of Config.Rows.
@@ -40,7 +45,12 @@ func (s *Server) rowsRoute(verb string) http.HandlerFunc {
 			memory:  s.memory.Account(share.Host(r.RemoteAddr)),
 		}
 		defer request.memory.Close()
-		switch result, err := s.serveRows(w, request, verb); {
+		result, err := s.serveRows(w, request, verb)
+		switch body, isBinary := result.(binaryBody); {
+		case err == nil && isBinary:
+			w.Header().Set("Content-Type", "application/octet-stream")
+			w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+			_, _ = w.Write(body) // an error means that the client is gone
 		case err == nil:
 			sendJSON(w, result)
 		case verb == "get":
@@ -60,8 +70,11 @@ func (s *Server) serveRows(w http.ResponseWriter, r rowsRequest, verb string) (a
 	if r.timeout, err = readTimeout(r.Header); err != nil {
 		return nil, err
 	}
-	if verb == "restore" {
+	switch verb {
+	case "restore":
 		return s.restoreRows(w, r)
+	case "batch":
+		return s.answerBatch(w, r)
 	}
 	return s.editRow(r, verb)
 }
@@ -127,48 +140,39 @@ func (r rowsRequest) decode(into any, limit int64) error {
 	return nil
 }
 
-// restoreRows has no deadline. The node limits each of its transactions.
+// untilClosing returns the context of a request that has no deadline. The node limits each of its transactions.
+func (s *Server) untilClosing(w http.ResponseWriter, r rowsRequest) (_ context.Context, done func()) {
+	ctx, cancel := context.WithCancel(r.Context())
+	stop := context.AfterFunc(s.closing, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(responseTimeout)) // a server of the user's own may have no deadlines
+	}
+}
+
 func (s *Server) restoreRows(w http.ResponseWriter, r rowsRequest) (any, error) {
 	options := rows.RestoreOptions{Overwrite: r.URL.RawQuery == "overwrite=true"}
 	if !options.Overwrite && r.URL.RawQuery != "" && r.URL.RawQuery != "overwrite=false" {
 		return nil, quorate.Errorf(quorate.CodeInvalid, "the only parameter of %s is overwrite, true or false", restorePath)
 	}
-	if err := checkRestoreSize(r.ContentLength, r.memory); err != nil {
-		return nil, err
+	if !r.memory.Grow(restoreMemoryBytes) {
+		return nil, callreply.ErrNoMemory
 	}
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	defer context.AfterFunc(s.closing, cancel)()
-	control := http.NewResponseController(w)
-	defer func() { _ = control.SetWriteDeadline(time.Now().Add(responseTimeout)) }() // a server of the user's own may have no deadlines
-	return s.config.Rows.Restore(ctx, r.id, &restoreBody{request: r.Request, memory: r.memory}, options)
+	ctx, done := s.untilClosing(w, r)
+	defer done()
+	return s.config.Rows.Restore(ctx, r.id, restoreBody{r.Request}, options)
 }
 
-// checkRestoreSize refuses a body for which no retry would help.
-func checkRestoreSize(size int64, memory *share.Account) error {
-	switch {
-	case size > rows.RestoreBytesMax:
-		return quorate.Errorf(quorate.CodeTooLarge, "the body is over the limit of %d bytes: restore the rows in parts", rows.RestoreBytesMax)
-	case size > 0 && !memory.CouldHold(size):
-		return quorate.Errorf(quorate.CodeTooLarge, "this node has too little memory to restore %d bytes at once: restore the rows in parts", size)
-	}
-	return nil
-}
+// restoreMemoryBytes is what a restore is charged, whatever its size: about the lines of one transaction.
+const restoreMemoryBytes = bulk.BytesMax
 
-// restoreBody takes the memory of a body as it arrives, and gives its errors their codes.
-type restoreBody struct {
-	request *http.Request
-	memory  *share.Account
-	size    int64 // so far
-}
+// restoreBody gives the errors of a body their codes.
+type restoreBody struct{ request *http.Request }
 
 // Read implements io.Reader.
-func (b *restoreBody) Read(p []byte) (int, error) {
+func (b restoreBody) Read(p []byte) (int, error) {
 	n, err := b.request.Body.Read(p)
-	b.size += int64(n)
-	if !b.memory.Grow(n) {
-		return 0, cmp.Or[error](checkRestoreSize(b.size, b.memory), callreply.ErrNoMemory)
-	}
 	if err := checkCharset(b.request, p[:n]); err != nil {
 		return 0, err
 	}
@@ -178,10 +182,40 @@ func (b *restoreBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// bodyLimitOf returns the limit of the body of a request.
+// answerBatch returns the encoded bulk.Answer for an encoded bulk.Request.
+func (s *Server) answerBatch(w http.ResponseWriter, r rowsRequest) (binaryBody, error) {
+	switch size := r.ContentLength; {
+	case size < 0:
+		return nil, quorate.Errorf(quorate.CodeInvalid, "%s needs the header Content-Length", batchPath)
+	case size > rows.RestoreBytesMax || !r.memory.CouldHold(size):
+		return nil, quorate.Errorf(quorate.CodeTooLarge, "%d bytes of rows are too much for one transaction on this node", size)
+	case !r.memory.Grow(int(size)):
+		return nil, callreply.ErrNoMemory
+	}
+	body := make([]byte, r.ContentLength)
+	if _, err := io.ReadFull(r.Body, body); err != nil {
+		return nil, bodyError(err)
+	}
+	var request bulk.Request
+	if err := bulk.Decode(body, &request); err != nil {
+		return nil, err
+	}
+	ctx, done := s.untilClosing(w, r)
+	defer done()
+	answer, err := inner.Of(s.config.Rows).Answer(ctx, string(r.id), &request)
+	if err != nil {
+		return nil, err
+	}
+	return bulk.Encode(answer), nil
+}
+
+// binaryBody is a result that is sent as it is.
+type binaryBody []byte
+
+// bodyLimitOf returns the limit of the body of a request. A restore keeps its lines on disk, and a batch has its own limit.
 func (s *Server) bodyLimitOf(r *http.Request) int64 {
-	if r.URL.Path == restorePath {
-		return rows.RestoreBytesMax
+	if r.URL.Path == restorePath || r.URL.Path == batchPath {
+		return math.MaxInt64
 	}
 	return bodyLimit(s.config.Service)
 }

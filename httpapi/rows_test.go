@@ -83,15 +83,13 @@ type smallNode struct{ quorate.Executor }
 
 func (smallNode) MemoryBytes() int64 { return 32 << 20 }
 
-func TestRows_RestoreThatCanNeverFit_IsTooLarge(t *testing.T) {
+func TestRows_RestoreLargerThanTheMemoryOfItsClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := quoratetest.NewCluster(t, kv.Service, 1).Leader().Node()
 		handler := httpapi.New(httpapi.Config{Executor: smallNode{n}, Rows: rows.New(n, nil)}).Handler()
-		for _, declared := range []int64{rows.RestoreBytesMax + 1, 9 << 20, -1} {
-			request, response := httptest.NewRequest(http.MethodPost, "/v1/rows/restore", strings.NewReader(strings.Repeat(" ", 9<<20))), httptest.NewRecorder()
-			request.ContentLength = declared
-			handler.ServeHTTP(response, request)
-			checkJSON(t, fmt.Sprint("a length of ", declared), response, 413, `{"code":"too_large"}`)
-		}
+		body := strings.Repeat(" ", 9<<20) + `{"table":"kv","key":"a","row":{"value":1}}`
+		response := httptest.NewRecorder()
+		handler.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/v1/rows/restore", strings.NewReader(body)))
+		checkJSON(t, "9 MiB", response, 200, `{"restored":1}`)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/callreply"
@@ -42,7 +43,7 @@ type rowPage struct {
 func (s *Server) tables(w http.ResponseWriter, r *http.Request) {
 	service := bridge.Service(s.config.Service)
 	details := rowtool.DescribeTables(service)
-	if s.users.CheckAdmin(r.Context()) != nil { // like the rows, their fields may be more than the service shows its callers
+	if _, err := inner.Of(s.users).CheckReader(r.Context()); err != nil { // like the rows, their fields may be more than the service shows its callers
 		for name := range details {
 			details[name] = rowtool.TableDetails{}
 		}
@@ -54,7 +55,7 @@ func (s *Server) tables(w http.ResponseWriter, r *http.Request) {
 	}{core.RowTables(service), core.BuiltInTables(service), details})
 }
 
-// rows serves GET /v1/tables/{name}. It is for administrators: a service may show its callers less than its rows.
+// rows serves GET /v1/tables/{name}. It needs +@admin or +@rows: a service may show its callers less than its rows.
 func (s *Server) rows(w http.ResponseWriter, r *http.Request) {
 	memory := s.memory.Account(share.Host(r.RemoteAddr))
 	defer memory.Close()
@@ -117,11 +118,8 @@ func (s *Server) readRows(r *http.Request, memory *share.Account) (page rowPage,
 	defer s.pages.release()
 	page.Rows = []json.RawMessage{}
 	page.KeyFields, page.RowFields = listing.FieldNames(bridge.Service(s.config.Service))
-	err = s.config.View(ctx, func(view *quorate.View) error {
-		// In the view, so that the node knows all changes of users.
-		if err := s.users.CheckAdmin(ctx); err != nil {
-			return err
-		}
+	err = inner.Of(s.users).ViewRows(ctx, s.config.View, func(view *quorate.View, isAdmin bool) error {
+		listing.Visible = !isAdmin
 		size, fits := 0, true
 		err := rowtool.ListRows(bridge.Handle(view), listing, func(position, line []byte) bool {
 			if len(page.Rows) == limit || size > pageBytesMax {

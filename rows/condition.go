@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/rowtool/patch"
@@ -71,7 +70,7 @@ func (e *Editor) check(c Condition, at, found core.Row) error {
 	if c.If == nil {
 		return nil
 	}
-	other, err := rowtool.CompareRow(bridge.Service(e.db.Service()), found, trimmed(c.If))
+	other, err := rowtool.CompareRow(e.service(), found, trimmed(c.If))
 	if err != nil {
 		return invalid(e.name(at), err)
 	}
@@ -82,7 +81,7 @@ func (e *Editor) check(c Condition, at, found core.Row) error {
 }
 
 func (e *Editor) checkLine(line json.RawMessage, at, found core.Row) error {
-	service := bridge.Service(e.db.Service())
+	service := e.service()
 	seen, err := rowtool.DecodeShown(service, line)
 	switch {
 	case err != nil:

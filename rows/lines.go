@@ -12,15 +12,13 @@ import (
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/rowtool"
+	"github.com/quorate/quorate/internal/rowtool/bulk"
 	"github.com/quorate/quorate/internal/text/textfile"
 )
 
-// lineBytesMax bounds a line: a row takes up to six times its size with escapes.
-const lineBytesMax = 8 * quorate.SizeLimitMax
-
 // eachLine calls visit with each line of an export but its header.
 func eachLine(from io.Reader, visit func(table string, line []byte) error) error {
-	records := textfile.NewRecords(from, lineBytesMax)
+	records := textfile.NewRecords(from, bulk.LineBytesMax)
 	for {
 		line, err := records.Next()
 		if err == io.EOF {
@@ -100,16 +98,33 @@ func Select(service *quorate.Service, key Key, from io.Reader, to io.Writer) err
 
 // partOf is RecordRestorer.PartOf for any service.
 func partOf(service *quorate.Service, row core.Row) (group uint64, owner []byte) {
+	if !row.Indirect {
+		return 0, nil
+	}
 	if restorers := bridge.Extensions[extension.RecordRestorer](service); len(restorers) > 0 {
 		return restorers[0].PartOf(row)
 	}
 	return 0, nil
 }
 
+// groupOf is RecordRestorer.GroupOf for any row.
+func groupOf(service *quorate.Service, row core.Row) uint64 {
+	if !row.Record {
+		return 0
+	}
+	if restorers := bridge.Extensions[extension.RecordRestorer](service); len(restorers) > 0 {
+		return restorers[0].GroupOf(row)
+	}
+	return 0
+}
+
 // openRecord returns nil unless the row is a record of package kv.
 func openRecord(service *quorate.Service, row core.Row, parts map[string][]byte) (extension.Record, error) {
+	if !row.Record {
+		return nil, nil
+	}
 	restorers := bridge.Extensions[extension.RecordRestorer](service)
-	if !row.Record || len(restorers) == 0 {
+	if len(restorers) == 0 {
 		return nil, nil
 	}
 	record, err := restorers[0].Open(row, parts)

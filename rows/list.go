@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/rowtool/rowjson"
+	"github.com/quorate/quorate/internal/rowtool/sqlscript"
 )
 
 // Query selects the lines of List.
@@ -57,6 +58,7 @@ const (
 // List writes the selected rows to w, each as the line that Get returns and a line feed, and returns their number. All are from one
 // state, which has every write that was acknowledged before the call. Rows that the user may not read are left out, and a table
 // without any readable part is an error. Rows have the newest version of their table, unless their migration fails.
+// For a user without +@admin, an index finds no row by a hidden field.
 //
 // The list is complete only if the error is nil. It fails when the node begins to stop, after nine minutes, or when a Write
 // takes a minute. The snapshot is then released, even while w blocks. Each Write has whole lines.
@@ -64,6 +66,43 @@ func (e *Editor) List(ctx context.Context, query Query, w io.Writer) (lines int6
 	if query.Limit < 0 {
 		return 0, quorate.Errorf(quorate.CodeInvalid, "the limit is negative")
 	}
+	listing := rowtool.Listing{
+		Table: query.Table, Index: query.Index, Totals: query.Totals, Backward: query.Backward,
+		Equal: rowjson.Leading{JSON: query.Key}, From: rowjson.Leading{JSON: query.From}, To: rowjson.Leading{JSON: query.To},
+		Show: func(row core.Row) []byte {
+			line, _ := e.show(row)
+			return line
+		},
+	}
+	return e.stream(ctx, fmt.Sprintf("list table %.64q", query.Table), w, func(view *core.Handle, isAdmin bool, yield func([]byte) bool) error {
+		listing.Visible = !isAdmin
+		listed := 0
+		return rowtool.ListRows(view, listing, func(_, line []byte) bool {
+			listed++
+			return yield(line) && listed != query.Limit
+		})
+	})
+}
+
+// SQL writes some tables to w as a script for the shells sqlite3 and psql, or all tables that the user may read. The script
+// is one transaction, which replaces the tables of an earlier script. Each field is a column of its Go type, whatever the options of its
+// json tag, and hidden fields are absent. The state, the rights and the time limits are those of List.
+func (e *Editor) SQL(ctx context.Context, w io.Writer, tables ...string) error {
+	action := "list all tables as SQL"
+	if len(tables) > 0 {
+		action = fmt.Sprintf("list tables %.64q as SQL", tables)
+	}
+	_, err := e.stream(ctx, action, w, func(view *core.Handle, _ bool, yield func([]byte) bool) error {
+		return sqlscript.Write(view, tables, yield)
+	})
+	return err
+}
+
+// lineSource yields the lines of a list, without their line feeds.
+type lineSource func(view *core.Handle, isAdmin bool, yield func(line []byte) bool) error
+
+// stream writes the lines of a source to w, and returns their number.
+func (e *Editor) stream(ctx context.Context, action string, w io.Writer, source lineSource) (lines int64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(listTimeMax, func() {
@@ -71,7 +110,7 @@ func (e *Editor) List(ctx context.Context, query Query, w io.Writer) (lines int6
 	})
 	defer timer.Stop()
 
-	l := &list{editor: e, query: query, ctx: ctx, cancel: cancel, pieces: make(chan []byte), work: e.turns.Work()}
+	l := &list{editor: e, action: action, source: source, ctx: ctx, cancel: cancel, pieces: make(chan []byte), work: e.turns.Work()}
 	l.running.Go(l.read)
 	for piece := range l.pieces {
 		if _, err = w.Write(piece); err != nil {
@@ -92,7 +131,8 @@ func (e *Editor) List(ctx context.Context, query Query, w io.Writer) (lines int6
 // list reads the rows of one List. It has a goroutine of its own, so that it can give up its snapshot while the writer blocks.
 type list struct {
 	editor *Editor
-	query  Query
+	action string // for the log
+	source lineSource
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	// pieces passes all pieces but the last to the writer. It has no buffer, so a send shows that the previous piece is written.
@@ -114,32 +154,18 @@ func (l *list) read() {
 			l.err = core.WithCause(quorate.Errorf(quorate.CodePanicked, "the list has panicked"), fmt.Errorf("%v\n%s", p, debug.Stack()))
 		}
 	}()
-	l.err = l.editor.db.View(l.ctx, l.readView)
+	l.err = inner.Of(l.editor.users).ViewRows(l.ctx, l.editor.db.View, l.readView)
 	if cause, isOwn := context.Cause(l.ctx).(*quorate.Error); isOwn && l.err != nil {
 		l.err = cause
 	}
 }
 
-func (l *list) readView(view *quorate.View) error {
-	e, query := l.editor, l.query
-	if err := e.users.CheckAdmin(l.ctx); err != nil { // in the view, so that the node knows all changes of users
-		return err
-	}
-	inner.Of(e.users).LogAction(l.ctx, fmt.Sprintf("list table %.64q", query.Table))
-	listing := rowtool.Listing{
-		Table: query.Table, Index: query.Index, Totals: query.Totals, Backward: query.Backward,
-		Equal: rowjson.Leading{JSON: query.Key}, From: rowjson.Leading{JSON: query.From}, To: rowjson.Leading{JSON: query.To},
-		Show: func(row core.Row) []byte {
-			line, _ := e.show(row)
-			return line
-		},
-	}
+func (l *list) readView(view *quorate.View, isAdmin bool) error {
+	inner.Of(l.editor.users).LogAction(l.ctx, l.action)
 	var unsent error
-	err := rowtool.ListRows(bridge.Handle(view), listing, func(_, line []byte) bool {
+	err := l.source(bridge.Handle(view), isAdmin, func(line []byte) bool {
 		l.piece = append(append(l.piece, line...), '\n')
-		if l.lines++; l.lines == int64(query.Limit) {
-			return false
-		}
+		l.lines++
 		l.work.Add(1 + len(line)/bytesPerUnit)
 		if len(l.piece) >= pieceBytes {
 			unsent = l.send()

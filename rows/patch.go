@@ -40,15 +40,7 @@ type Undo struct {
 // An object changes the fields of a struct, or the keys of a map, that it names, at every depth. null removes a key, or clears a
 // pointer, a list or a map. Any other value, also a list, is replaced whole.
 func (e *Editor) Patch(ctx context.Context, id quorate.CallID, key Key, change Change) (Patched, error) {
-	switch {
-	case namesNothing(change.Row) && change.Expires == "", string(trimmed(change.Row)) == "null":
-		return Patched{}, quorate.Errorf(quorate.CodeInvalid, "the patch names no field")
-	case !namesNothing(change.Row) && !json.Valid(change.Row):
-		return Patched{}, quorate.Errorf(quorate.CodeInvalid, "the patch is not JSON")
-	case change.Overwrite:
-		return Patched{}, quorate.Errorf(quorate.CodeInvalid, "a patch has no option overwrite: use put to discard what it would keep")
-	}
-	if err := change.validate(false); err != nil {
+	if err := change.validatePatch(); err != nil {
 		return Patched{}, err
 	}
 	answer, err := e.change(ctx, stepID(id, "patch", key, change), "patch", key, func(tx *quorate.Tx, at core.Row) ([]byte, error) {
@@ -63,6 +55,18 @@ func (e *Editor) Patch(ctx context.Context, id quorate.CallID, key Key, change C
 		err = json.Unmarshal(answer, &result)
 	}
 	return result, err
+}
+
+func (c Change) validatePatch() error {
+	switch {
+	case namesNothing(c.Row) && c.Expires == "", string(trimmed(c.Row)) == "null":
+		return quorate.Errorf(quorate.CodeInvalid, "the patch names no field")
+	case !namesNothing(c.Row) && !json.Valid(c.Row):
+		return quorate.Errorf(quorate.CodeInvalid, "the patch is not JSON")
+	case c.Overwrite:
+		return quorate.Errorf(quorate.CodeInvalid, "a patch has no option overwrite: use put to discard what it would keep")
+	}
+	return c.validate(false)
 }
 
 func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (result Patched, err error) {
@@ -87,7 +91,7 @@ func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (res
 		return result, err
 	}
 	result.Current, _ = e.show(core.FindRow(view, row))
-	sameContent := rowtool.SameContent(bridge.Service(e.db.Service()), found, patched)
+	sameContent := rowtool.SameContent(e.service(), found, patched)
 	result.Unchanged = sameContent && found.Expiry.Equal(patched.Expiry)
 	// After a conversion the row has another type, in which the previous values mean nothing.
 	converted := !bytes.Equal(row.Key, patched.Key) || !bytes.Equal(row.Stored, patched.Stored)
@@ -106,7 +110,7 @@ func (e *Editor) applyPatch(row core.Row, change Change) (_ core.Row, difference
 	if !namesNothing(change.Row) {
 		changes = trimmed(change.Row)
 	}
-	if row, difference, err = rowtool.PatchRow(bridge.Service(e.db.Service()), row, changes); err != nil {
+	if row, difference, err = rowtool.PatchRow(e.service(), row, changes); err != nil {
 		return row, difference, err
 	}
 	switch change.Expires {

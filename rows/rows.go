@@ -1,4 +1,4 @@
-// Package rows lets administrators list, read, repair and restore the rows of a running cluster, without an operation for it.
+// Package rows lets operators list, read, correct and restore the rows of a running cluster, without an operation for it.
 //
 //	editor := rows.New(n, nil)
 //	line, err := editor.Get(ctx, rows.Key{Table: "accounts", Key: []byte(`"ann"`)})
@@ -7,8 +7,10 @@
 // the indexes, reaches watchers and waiters, and is added to the audit trail in the same transaction. It runs no operation, so
 // rules between the rows of a service are left to the administrator.
 //
-// The user of the context needs +@admin and the rights for the row, and +@write for a change. The node's own process has all
-// rights. Changes take an id, which may be empty: the same change under the same id takes effect once, as with quorate.UpdateOnce.
+// The user of the context needs +@admin and the rights for the row, and +@write for a change. To read rows without their hidden
+// fields, +@rows replaces +@admin. The node's own process has all rights.
+//
+// Changes take an id, which may be empty: the same change under the same id takes effect once, as with quorate.UpdateOnce.
 package rows
 
 import (
@@ -33,6 +35,7 @@ import (
 
 // Editor works on the rows of a cluster through one of its nodes. It is safe for concurrent use.
 type Editor struct {
+	innerPart
 	db    quorate.DB
 	users *auth.Users
 	// turns keeps long lists from taking all processors.
@@ -44,8 +47,17 @@ func New(db quorate.DB, users *auth.Users) *Editor {
 	if users == nil {
 		users = auth.New(db, auth.Config{})
 	}
-	return &Editor{db, users, share.NewTurns()}
+	e := &Editor{db: db, users: users, turns: share.NewTurns()}
+	e.innerPart = inner.With(innerEditor{e})
+	return e
 }
+
+// innerEditor has the methods of an Editor that only package httpapi calls, through inner.Of.
+type innerEditor struct{ *Editor }
+
+type innerPart = inner.Part[innerEditor]
+
+func (e *Editor) service() *core.Service { return bridge.Service(e.db.Service()) }
 
 // Key names a row.
 type Key struct {
@@ -81,17 +93,27 @@ const previousBytesMax = 256 << 10
 // Get returns a row as a line of node.ExportRows, or an error with quorate.CodeNotFound. A row whose migration has not begun,
 // or fails, has its old version. A row that JSON cannot express has stored_row too, and a note with the cause.
 func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err error) {
-	at, err := e.locate(ctx, key)
+	if err := inner.Of(e.users).Refresh(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := inner.Of(e.users).CheckReader(ctx); err != nil { // before the key reaches an unmarshaler
+		return nil, err
+	}
+	at, err := decode(e.db.Service(), key, Change{}, 0)
 	if err != nil {
 		return nil, err
 	}
-	err = e.db.View(ctx, func(view *quorate.View) error {
+	err = inner.Of(e.users).ViewRows(ctx, e.db.View, func(view *quorate.View, isAdmin bool) (err error) {
 		found := core.FindRow(bridge.Handle(view), at)
-		if found.Stored == nil {
+		if !isAdmin { // also without a row, whose absence may tell of a hidden field
+			line, err = rowtool.ShowVisible(e.service(), at, found)
+		} else if found.Stored != nil {
+			line, _ = e.show(found)
+		}
+		if err == nil && found.Stored == nil {
 			return e.notFound(at)
 		}
-		line, _ = e.show(found)
-		return nil
+		return err
 	})
 	if err == nil {
 		inner.Of(e.users).LogAction(ctx, "get "+e.name(at))
@@ -101,7 +123,7 @@ func (e *Editor) Get(ctx context.Context, key Key) (line json.RawMessage, err er
 
 // show is rowtool.ShowRow, and also counts a collection whose elements are in other rows as partial.
 func (e *Editor) show(found core.Row) (line []byte, partial bool) {
-	line, partial = rowtool.ShowRow(bridge.Service(e.db.Service()), found)
+	line, partial = rowtool.ShowRow(e.service(), found)
 	if _, parts := openRecord(e.db.Service(), found, nil); errors.Is(parts, extension.ErrNoParts) {
 		return append(line[:len(line)-1], `,"note":"this line lacks the elements of the collection, so it cannot be restored"}`...), true
 	}
@@ -112,17 +134,21 @@ func (e *Editor) show(found core.Row) (line []byte, partial bool) {
 // would have returned before: nil if there was no row, and only a note if its line is over 256 KiB. After a failed rehearsal,
 // each failed row can be replaced in its old version.
 func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Change) (previous json.RawMessage, err error) {
-	if len(change.Row) == 0 {
-		return nil, quorate.Errorf(quorate.CodeInvalid, "the row is missing")
-	}
-	if strings.TrimSpace(string(change.Row)) == "null" && !change.Overwrite { // as jq prints for a missing field
-		return nil, quorate.Errorf(quorate.CodeInvalid, "the row is null: use the option overwrite to store a zero row")
-	}
-	if err := change.validate(true); err != nil {
+	if err := change.validatePut(); err != nil {
 		return nil, err
 	}
 	return e.change(ctx, stepID(id, key, change), "put", key, func(tx *quorate.Tx, at core.Row) ([]byte, error) {
-		row, err := e.decodeChange(&tx.View, at, key, change)
+		found := core.FindRow(bridge.Handle(&tx.View), at)
+		if err := e.check(change.Condition, at, found); err != nil {
+			return nil, err
+		}
+		row, err := e.decodePut(found, key, change, storedForm{})
+		if err == nil {
+			err = e.checkComplete(row, change, found)
+		}
+		if err == nil {
+			row, err = convert(&tx.View, row, change)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -132,9 +158,8 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 				return nil, e.check(change.Condition, at, found)
 			}
 			var partial bool
-			line, partial = e.show(found)
-			if partial && !change.Overwrite {
-				return nil, quorate.Errorf(quorate.CodeInvalid, "%s has content that JSON does not show: keep it with rows patch, or use the option overwrite to discard it", e.name(at))
+			if line, partial = e.show(found); partial && !change.Overwrite {
+				return nil, e.errPartial(at)
 			}
 			if len(line) > previousBytesMax && !change.Overwrite {
 				return nil, quorate.Errorf(quorate.CodeInvalid, "%s is too large to be returned: save it with rows get, and use the option overwrite", e.name(at))
@@ -145,6 +170,20 @@ func (e *Editor) Put(ctx context.Context, id quorate.CallID, key Key, change Cha
 		}
 		return line, e.store(tx, row)
 	})
+}
+
+func (c Change) validatePut() error {
+	if len(c.Row) == 0 {
+		return quorate.Errorf(quorate.CodeInvalid, "the row is missing")
+	}
+	if string(trimmed(c.Row)) == "null" && !c.Overwrite { // as jq prints for a missing field
+		return quorate.Errorf(quorate.CodeInvalid, "the row is null: use the option overwrite to store a zero row")
+	}
+	return c.validate(true)
+}
+
+func (e *Editor) errPartial(at core.Row) error {
+	return quorate.Errorf(quorate.CodeInvalid, "%s has content that JSON does not show: keep it with rows patch, or use the option overwrite to discard it", e.name(at))
 }
 
 // store stores a converted row. A key of package kv gets a new version.
@@ -159,30 +198,39 @@ func (e *Editor) store(tx *quorate.Tx, row core.Row) error {
 	return core.StoreRow(bridge.Handle(&tx.View), row)
 }
 
-// decodeChange checks the condition of a change, and returns the row to store.
-func (e *Editor) decodeChange(view *quorate.View, at core.Row, key Key, change Change) (core.Row, error) {
-	found := core.FindRow(bridge.Handle(view), at)
-	if err := e.check(change.Condition, at, found); err != nil {
-		return at, err
+// commit returns a row as it must be stored with the parts of its record, which may be nil.
+func commit(tx *quorate.Tx, row core.Row, record extension.Record) (_ core.Row, err error) {
+	if record != nil {
+		row.Stored, err = record.Commit(tx)
 	}
+	return row, err
+}
+
+// decodePut returns the row of a put: in the version of the row that was found at its key, or else in the newest.
+func (e *Editor) decodePut(found core.Row, key Key, change Change, stored storedForm) (core.Row, error) {
 	shown := 0
-	if found.Stored != nil && found.Table == at.Table {
+	if found.Stored != nil && found.Table == key.Table {
 		shown, _ = codec.SplitVersion(found.Stored)
 	}
-	row, err := decode(e.db.Service(), key, change, shown)
+	row, err := stored.decode(e.db.Service(), key, change, shown)
 	if err != nil {
-		var again error
-		if row, again = decode(e.db.Service(), key, change, 0); again != nil {
-			return row, err
+		if newest, again := stored.decode(e.db.Service(), key, change, 0); again == nil {
+			return newest, nil
 		}
 	}
-	// An omitted field is no reason to try the newest version. It may be optional there, and its value would be lost.
-	if !change.Overwrite {
-		if err := rowtool.CheckComplete(bridge.Service(e.db.Service()), row, trimmed(change.Row), found); err != nil {
-			return row, quorate.Errorf(quorate.CodeInvalid, "%s: %w: give all fields, change some with rows patch, or use the option overwrite", e.name(at), err)
-		}
+	return row, err
+}
+
+// checkComplete refuses a put that omits a field. That is no reason to try the newest version: the field may be optional there, and
+// its value would be lost.
+func (e *Editor) checkComplete(row core.Row, change Change, found core.Row) error {
+	if change.Overwrite {
+		return nil
 	}
-	return convert(view, row, change)
+	if err := rowtool.CheckComplete(e.service(), row, trimmed(change.Row), found); err != nil {
+		return quorate.Errorf(quorate.CodeInvalid, "%s: %w: give all fields, change some with rows patch, or use the option overwrite", e.name(row), err)
+	}
+	return nil
 }
 
 // convert returns a changed row as it must be stored now.
@@ -231,11 +279,11 @@ func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key
 		return nil, err
 	}
 	if isManaged(e.db.Service(), at) {
-		return nil, quorate.Errorf(quorate.CodeInvalid, "table %q is internal, and one changed row would corrupt it: use the operations on keys, or lease.break, lease.close and lease.delete", at.Table)
+		return nil, errManaged(at)
 	}
 	action := verb + " " + e.name(at)
 	previous, err := quorate.UpdateOnce(ctx, e.db, id, func(tx *quorate.Tx) ([]byte, error) {
-		if err := inner.Of(e.users).Record(ctx, tx, action); err != nil {
+		if _, err := inner.Of(e.users).RecordRows(ctx, tx, action, "", 0); err != nil {
 			return nil, err
 		}
 		line, err := write(tx, at)
@@ -284,6 +332,17 @@ func (e *Editor) locate(ctx context.Context, key Key) (core.Row, error) {
 
 // decode is rowtool.DecodeTyped for a key and a change, which may be zero.
 func decode(service *quorate.Service, key Key, change Change, version int) (core.Row, error) {
+	return storedForm{}.decode(service, key, change, version)
+}
+
+// storedForm is the members of a line that have what JSON cannot express. They may all be missing.
+type storedForm struct {
+	StoredKey json.RawMessage `json:"stored_key,omitempty"`
+	StoredRow json.RawMessage `json:"stored_row,omitempty"`
+	RowSum    json.RawMessage `json:"row_sum,omitempty"`
+}
+
+func (stored storedForm) decode(service *quorate.Service, key Key, change Change, version int) (core.Row, error) {
 	change.Overwrite, change.Condition = false, Condition{} // the other fields are the same in a line
 	if change.Expires == never {
 		change.Expires = ""
@@ -291,8 +350,9 @@ func decode(service *quorate.Service, key Key, change Change, version int) (core
 	line, err := json.Marshal(struct {
 		Key
 		Change
+		storedForm
 		OwnJSON bool `json:"own_json"`
-	}{key, change, true})
+	}{key, change, stored, true})
 	if err != nil {
 		return core.Row{}, invalid("the key or row is not JSON", errors.Unwrap(err))
 	}
@@ -309,7 +369,7 @@ func invalid(where string, err error) error {
 
 // name names a row in an error or in the audit trail.
 func (e *Editor) name(row core.Row) string {
-	name := rowtool.NameRow(bridge.Service(e.db.Service()), row)
+	name := rowtool.NameRow(e.service(), row)
 	if short := fmt.Sprintf("%.256s", name); short != name {
 		return fmt.Sprintf("%s… of table %q", short, row.Table)
 	}
@@ -323,6 +383,10 @@ func (e *Editor) notFound(row core.Row) error {
 // isManaged reports whether a row is valid only together with others that the library maintains.
 func isManaged(service *quorate.Service, row core.Row) bool {
 	return row.Indirect || strings.HasPrefix(row.Table, "lease.") && bridge.Service(service).HasTable(acl.LockTable)
+}
+
+func errManaged(row core.Row) error {
+	return quorate.Errorf(quorate.CodeInvalid, "table %q is internal, and one changed row would corrupt it: use the operations on keys, or lease.break, lease.close and lease.delete", row.Table)
 }
 
 func hasExpired(view *quorate.View, row core.Row) bool {

@@ -121,7 +121,7 @@ func TestEditor(t *testing.T) {
 		f.must(errorOf(rows.New(f.cluster.Follower().Node(), nil).Put(ctx, "id", ann, first))) // a retry
 		f.contains(f.get(ann), `"row":{"mail":"b","balance":2},"expires":"2040-01-01T00:00:00`)
 		f.contains(f.put(bob, `{"mail":"b","balance":0}`), "unique index")
-		f.contains(f.restore(`{"table":"accounts","key":"bob","row":{"mail":"b"}}`, true), `row "bob" of table "accounts": another row`)
+		f.contains(f.restore(`{"table":"accounts","key":"bob","row":{"mail":"b","balance":0}}`, true), `row "bob" of table "accounts": another row`)
 		f.contains(f.put(bob, `{"balance":"x"}`), "not an integer")
 		f.contains(f.put(bob, `{"ballance":1}`), "ballance")
 		f.contains(f.put(ann, `null`), "is null")
@@ -188,15 +188,15 @@ func TestRestore_ManyTransactions_AreOneAuditEvent(t *testing.T) {
 			}
 			return &text
 		}
-		f.must(errorOf(f.editor().Restore(f.Context(), "", lines(300), rows.RestoreOptions{})))
+		f.must(errorOf(f.editor().Restore(f.Context(), "", lines(1300), rows.RestoreOptions{})))
 		for range 2 { // its first transaction stores nothing, and the retry changes nothing
-			f.must(errorOf(f.editor().Restore(f.Context(), "second", lines(1000), rows.RestoreOptions{})))
+			f.must(errorOf(f.editor().Restore(f.Context(), "second", lines(2500), rows.RestoreOptions{})))
 		}
 		trail, err := auth.New(f.node().Node(), auth.Config{}).Command(f.Context(), "AUDIT")
 		f.must(err)
 		text, err := json.Marshal(trail)
 		f.must(err)
-		f.contains(regexp.MustCompile(`restore \w+ \d+|up to \d+`).FindAllString(string(text), -1), "[restore row 0 up to 44 restore row 300 up to 488]")
+		f.contains(regexp.MustCompile(`restore \w+ \d+|up to \d+`).FindAllString(string(text), -1), "[restore row 0 up to 300 restore row 1300 up to 500]")
 	})
 }
 

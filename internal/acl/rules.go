@@ -30,7 +30,7 @@ var (
 	// validHash matches SHA-256, or PBKDF2 with its salt.
 	validHash = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(pbkdf2:[A-Z2-7]{26}:)?[0-9a-f]{64}$`) })
 	// validOperation matches a rule for a category or an operation.
-	validOperation = regexp.MustCompile(`^[+-](@all|@read|@write|@admin|[a-z0-9._-]+)$`)
+	validOperation = regexp.MustCompile(`^[+-](@all|@read|@write|@admin|@rows|[a-z0-9._-]+)$`)
 )
 
 // CheckName returns an error if no user can have a name.

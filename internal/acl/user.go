@@ -14,6 +14,7 @@ const (
 	Read  Category = "@read"
 	Write Category = "@write"
 	Admin Category = "@admin" // users, members, backups and other clients
+	Rows  Category = "@rows"  // it has no operations: see MayReadRows
 )
 
 // CategoryOf returns the category of a command or query.
@@ -57,6 +58,12 @@ func (u *User) May(operation string, category Category) bool {
 
 // IsAdmin reports whether the user has the category Admin.
 func (u *User) IsAdmin() bool { return u.May("", Admin) }
+
+// MayReadRows reports whether the user may read the rows of tables as they are stored, which may be more than operations show. The
+// rule +@all does not give that to a user who is no administrator: such users are older than the category.
+func (u *User) MayReadRows() bool {
+	return u.IsAdmin() || slices.Contains(u.Operations, "+"+string(Rows))
+}
 
 // MayUseChannel reports whether the user may send and receive the messages of a channel.
 func (u *User) MayUseChannel(channel string) bool {

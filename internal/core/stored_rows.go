@@ -85,12 +85,13 @@ func ConvertRow(view *Handle, row Row) Row {
 	return row
 }
 
-// StoreRow stores a result of ConvertRow, or deletes the row if Stored is nil.
-func StoreRow(tx *Handle, row Row) error {
+// StoreRow stores a result of ConvertRow, or deletes the row if Stored is nil. shared has UniqueKeys that the row may take from
+// other rows, which the transaction must then change too.
+func StoreRow(tx *Handle, row Row, shared ...string) error {
 	if err := CheckRow(tx, row); err != nil {
 		return err
 	}
-	storeRow(tx, row, false, nil)
+	storeRow(tx, row, false, shared)
 	return nil
 }
 
@@ -148,6 +149,12 @@ func HasUniqueIndex(s *Service, row Row) bool {
 		t = retired.chain.table
 	}
 	return slices.ContainsFunc(t.indexes, func(x *Index) bool { return x.unique })
+}
+
+// IsTaken reports whether an error of storing a row is the conflict of a unique index.
+func IsTaken(s *Service, row Row, err error) bool {
+	t, _ := s.storedTable(row.Table)
+	return slices.ContainsFunc(t.indexes, func(x *Index) bool { return x.unique && errors.Is(err, x.Conflict()) })
 }
 
 // UniqueKeys returns the keys of a decoded row in unique indexes. A row that cannot be converted or indexed has none.

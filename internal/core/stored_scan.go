@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"iter"
 	"time"
+
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // This file scans stored rows for the tools of operators. A StoredScan reads what an operation would read, with the same rights, and
@@ -28,6 +30,13 @@ type StoredScan struct {
 	backward            bool
 	// converts is false if the table has no older version, or if its migration would hang as its rehearsal has.
 	converts bool
+	// ignoresHidden is set by IgnoreHidden, if the rows have hidden fields.
+	ignoresHidden bool
+}
+
+// MayList reports whether the user of a view may read any row of a table.
+func MayList(view *Handle, table *Layout) bool {
+	return view.attempt(func() { view.checkTable(table.table) }) == nil
 }
 
 // NewStoredScan returns a scan of all that the user may read of a table, by an index or totals unless x is nil.
@@ -51,6 +60,16 @@ func NewStoredScan(view *Handle, table *Layout, x *IndexLayout, backward bool) (
 		}
 	}
 	return r, nil
+}
+
+// IgnoreHidden keeps the scan from revealing hidden fields through the keys of an index, whose function may read them. The scan
+// then leaves out a row that would not have its key without those fields. Nothing tells that of totals, so it refuses them.
+func (r *StoredScan) IgnoreHidden() error {
+	r.ignoresHidden = r.table.hasHiddenRows()
+	if r.ignoresHidden && r.index != nil && r.index.kind == totals {
+		return Errorf(CodeForbidden, "the totals of table %q may be computed from its hidden fields, so they need +@admin", r.table.name)
+	}
+	return nil
 }
 
 // Select limits the scan to the keys that match equal, between two inclusive bounds. It begins at a cursor, unless that is empty:
@@ -113,6 +132,9 @@ func (r *StoredScan) indexedRows(visit func(entry, rowKey, stored []byte) bool) 
 		keys, tableKey := x.decodeEntry(r.view, entry)
 		keys.Release()
 		rowKey := append([]byte(r.table.prefix), tableKey...)
+		if r.ignoresHidden && !r.hasVisibleEntry(rowKey, row, entry) {
+			return true
+		}
 		// The stored bytes may hold more than the decoded row.
 		stored, found := r.view.get(rowKey)
 		if !found {
@@ -121,6 +143,15 @@ func (r *StoredScan) indexedRows(visit func(entry, rowKey, stored []byte) bool) 
 		return visit(entry, rowKey, stored)
 	})
 	x.visitRows(l, r.remaining, r.backward, x.newRepeats(r.selected, r.remaining, r.backward))
+}
+
+// hasVisibleEntry reports whether a row has an entry also without its hidden fields, which it clears.
+func (r *StoredScan) hasVisibleEntry(rowKey []byte, row *Slot, entry []byte) bool {
+	if gotype.ClearHidden(row.row) != nil {
+		return false
+	}
+	entries, _ := r.index.entries(r.view, rowKey, row, nil) // a function that fails without those fields gives none
+	return entries.has(entry)
 }
 
 // Groups is Rows for totals. The position of a group is its key.

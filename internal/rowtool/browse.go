@@ -65,7 +65,7 @@ func (l *Listing) FieldNames(s *core.Service) (key, row []string) {
 func (l *Listing) source(s *core.Service) (*table, *core.IndexLayout, error) {
 	t := tableOf(s, l.Table)
 	// The rows of an indirect table are parts of others, and are not for display.
-	if !s.HasTable(l.Table) || t.Indirect && l.Show == nil {
+	if !s.HasTable(l.Table) || t.Indirect && (l.Show == nil || l.Visible) {
 		return nil, nil, core.Errorf(core.CodeNotFound, "there is no table %.64q in service %s; its tables are %q", l.Table, s.Name(), core.RowTables(s))
 	}
 	switch {

@@ -76,7 +76,7 @@ func (t *table) decodeRow(s *core.Service, fields *rowjson.Fields, key, row json
 		}
 	}
 	if row != nil && !both {
-		if stored, err = typed.json.ParseRow(row, fields.Origin()); err != nil {
+		if stored, err = typed.json.ParseComplete(row, fields.Origin(), fields.Gaps); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package rowtool
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/rowtool/rowjson"
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/codec"
+	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // This file reads and writes the lines of single rows.
@@ -19,21 +21,26 @@ import (
 // DecodeLine checks the types in a line of ExportRows, which may lack the row. version applies if the line has none; 0 is the
 // newest. The error wraps ErrNoRow for a link or a dropped table. If only the row is invalid, the result has its key.
 func DecodeLine(s *core.Service, line []byte, version int) (core.Row, error) {
-	return decodeLine(s, line, version, false)
+	return decodeLine(s, line, version, false, nil)
 }
 
 // DecodeTyped is DecodeLine for a key and a row that an operator has typed. They are read as arguments are, so the refusal of
 // an unmarshaler stands.
 func DecodeTyped(s *core.Service, line []byte, version int) (core.Row, error) {
-	return decodeLine(s, line, version, true)
+	return decodeLine(s, line, version, true, nil)
 }
 
-func decodeLine(s *core.Service, line []byte, version int, typed bool) (row core.Row, err error) {
+// DecodeComplete is DecodeLine for an exported line, whose row must have no gaps but those of an older release.
+func DecodeComplete(s *core.Service, line []byte, gaps *args.Gaps) (core.Row, error) {
+	return decodeLine(s, line, 1, false, gaps)
+}
+
+func decodeLine(s *core.Service, line []byte, version int, typed bool, gaps *args.Gaps) (row core.Row, err error) {
 	fields, key, content, err := rowjson.Split(line)
 	if err != nil {
 		return row, err
 	}
-	fields.Typed = typed
+	fields.Typed, fields.Gaps = typed, gaps
 	t := tableOf(s, fields.Table)
 	switch {
 	case fields.Table == "", (key == nil) == (fields.StoredKey == nil):
@@ -135,4 +142,61 @@ func ShowStored(s *core.Service, table string, stateKey, stored []byte) string {
 		_, stored = codec.SplitVersion(stored)
 	}
 	return string(t.json.AppendLine(line, stateKey[min(len(t.Prefix), len(stateKey)):], stored, rowjson.ForExport)) + "}"
+}
+
+// ShowVisible is ShowRow for a user who may only read rows. The line has no hidden field, and so cannot always be restored.
+// found is the result of core.FindRow for at, and has no line if it is no row.
+func ShowVisible(s *core.Service, at, found core.Row) ([]byte, error) {
+	if err := tableOf(s, at.Table).checkVisible(); err != nil || found.Stored == nil {
+		return nil, err
+	}
+	return tableOf(s, found.Table).visibleLine(found, rowjson.ForInput), nil
+}
+
+// checkVisible returns an error if naming a key of the table, or a position in it, would reveal a hidden field.
+func (t *table) checkVisible() error {
+	if t.Indirect || t.Raw || t.KeyType != nil && gotype.HasHidden(t.KeyType) {
+		return core.Errorf(core.CodeForbidden, "table %q is internal, or its keys have hidden fields, so its rows need +@admin", t.Name)
+	}
+	return nil
+}
+
+func (t *table) visibleLine(row core.Row, p rowjson.Purpose) []byte {
+	stored, note := row.Stored, ""
+	if t.RowType != nil {
+		t, stored, note = t.readable(stored)
+	}
+	if t.Version > 1 {
+		_, stored = codec.SplitVersion(stored)
+	}
+	line := endLine(t.json.AppendVisible(t.beginLine(nil), row.Key[len(t.Prefix):], stored, p), row.Expiry)
+	if note != "" { // its cause may quote the row
+		line = append(line[:len(line)-1], `,"note":"this release cannot read the row"}`...)
+	}
+	return line
+}
+
+// CheckStored returns a row of DecodeLine that has been outside the node as stored bytes, or an error if no line can have given it.
+func CheckStored(s *core.Service, row core.Row) (core.Row, error) {
+	t := tableOf(s, row.Table)
+	key, isInTable := bytes.CutPrefix(row.Key, []byte(t.Prefix))
+	if !isInTable || t.isDropped() || !t.Retired && !t.Raw && !s.HasTable(row.Table) {
+		return row, fmt.Errorf("service %s has no table %.64q with such a key", s.Name(), row.Table)
+	}
+	row.Indirect, row.Record = t.Indirect, t.Record
+	if row.Stored == nil { // an empty row is no deletion
+		row.Stored = []byte{}
+	}
+	version, content := 1, row.Stored
+	if t.RowType != nil {
+		version, content = codec.SplitVersion(row.Stored)
+	}
+	typed := t
+	if t.Version > 1 || version > 1 {
+		typed = t.atVersion(version)
+	}
+	if typed == nil {
+		return row, fmt.Errorf("the row has version %d, which this release cannot convert", version)
+	}
+	return row, typed.json.Check(key, content, s.SizeLimit())
 }

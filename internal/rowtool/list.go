@@ -1,6 +1,7 @@
 package rowtool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -24,6 +25,9 @@ type Listing struct {
 	Cursor []byte
 	// Show returns the line of a row as ShowRow does. If it is nil, the lines are for display, and omit what the types hide.
 	Show func(core.Row) []byte
+	// Visible is for a user who must not learn hidden fields. The lines are then those of ShowVisible, and an index finds no row by
+	// such a field.
+	Visible bool
 }
 
 // CursorAt returns the Cursor of a listing that begins with the line at a position. It is not empty unless that line is the first.
@@ -44,6 +48,11 @@ func ListRows(view *core.Handle, l Listing, yield func(position, line []byte) bo
 	scan, err := core.NewStoredScan(view, &t.Layout, x, l.Backward) // it checks the rights before input reaches an unmarshaler
 	if err != nil {
 		return err
+	}
+	if l.Visible {
+		if err := cmp.Or(t.checkVisible(), scan.IgnoreHidden()); err != nil {
+			return err
+		}
 	}
 	keyType, what := t.KeyType, "table "+t.Name
 	if x != nil {
@@ -108,7 +117,12 @@ func (l *Listing) selectKeys(scan *core.StoredScan, keyType reflect.Type, follow
 
 // line returns the line of any row. A row that cannot be decoded has a note.
 func (l *Listing) line(t *table, row core.Row) []byte {
-	if l.Show != nil {
+	switch {
+	case l.Visible && l.Show == nil:
+		return t.visibleLine(row, rowjson.ForDisplay)
+	case l.Visible:
+		return t.visibleLine(row, rowjson.ForInput)
+	case l.Show != nil:
 		return l.Show(row)
 	}
 	stored, note := row.Stored, ""

@@ -16,6 +16,8 @@ type RecordRestorer interface {
 	// PartOf returns a number that the parts of one record share, or 0 if the row is no part. For the first part, it also
 	// returns the key of that record in the state.
 	PartOf(row core.Row) (group uint64, owner []byte)
+	// GroupOf returns the number that the parts of a record share, or 0 if it has none.
+	GroupOf(row core.Row) uint64
 	// Open checks a record against the exported parts, which are given by their keys in the state.
 	Open(row core.Row, parts map[string][]byte) (Record, error)
 }

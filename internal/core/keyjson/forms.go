@@ -29,12 +29,17 @@ const (
 
 // FromJSON returns the only field of a struct from JSON, as for an argument of an operation, but missing fields are zero.
 func FromJSON(arguments reflect.Type, name string, raw json.RawMessage, origin args.Origin) (reflect.Value, error) {
+	return FromCompleteJSON(arguments, name, raw, origin, nil)
+}
+
+// FromCompleteJSON is FromJSON with the checks of gaps, unless that is nil.
+func FromCompleteJSON(arguments reflect.Type, name string, raw json.RawMessage, origin args.Origin, gaps *args.Gaps) (reflect.Value, error) {
 	c, err := args.CodecOf(arguments)
 	if err != nil {
 		return reflect.Value{}, err
 	}
 	value := reflect.New(arguments).Elem()
-	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{name: raw}, origin)
+	return value.Field(0), c.ReadStored(value, map[string]json.RawMessage{name: raw}, origin, gaps)
 }
 
 // ChooseForm returns the first JSON of a value that parse reads as exactly what is stored. Failing that, it returns the first

@@ -42,6 +42,12 @@ func (restorer) PartOf(row core.Row) (group uint64, owner []byte) {
 	return binary.BigEndian.Uint64(row.Key[len(tablePrefix):]), owner
 }
 
+// GroupOf implements extension.RecordRestorer.
+func (restorer) GroupOf(row core.Row) uint64 {
+	defer func() { _ = recover() }() // Open reports an edited line
+	return numberInRow(row.Stored)
+}
+
 // restored implements extension.Record.
 type restored struct {
 	stateKey []byte

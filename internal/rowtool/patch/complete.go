@@ -63,7 +63,7 @@ func checkFields(v, old reflect.Value, given map[string]json.RawMessage) error {
 			replaced = old.FieldByIndex(f.Index)
 		}
 		var err error
-		if raw := given[f.JSON]; raw != nil && (!isNull(raw) || isNullable(f.Type)) {
+		if raw := given[f.JSON]; raw != nil && (!isNull(raw) || args.IsNullable(f.Type)) {
 			err = checkComplete(v.FieldByIndex(f.Index), replaced, raw)
 		} else if hasValue := replaced.IsValid() && !isStoredAsZero(replaced); hasValue || !f.OmitEmpty && !f.OmitZero {
 			err = errOmitted

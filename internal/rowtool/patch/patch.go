@@ -255,25 +255,16 @@ func (p *patcher) replace(v reflect.Value, raw json.RawMessage) (Difference, err
 	return Difference{Before: before, After: after, Loose: !exact || !isPinned(t, after)}, nil
 }
 
-// decodeWhole is decode, for which null is the zero of the types that isNullable accepts.
+// decodeWhole is decode, for which null is the zero of the types that args.IsNullable accepts.
 func decodeWhole(v reflect.Value, raw json.RawMessage) error {
 	switch {
 	case !isNull(raw):
-	case !isNullable(v.Type()):
+	case !args.IsNullable(v.Type()):
 		return errNull
 	case gotype.Of(v.Type()).Unmarshaler == nil:
 		return nil
 	}
 	return args.ReadTyped(v, raw)
-}
-
-// isNullable reports whether null is a value of a type. Elsewhere a decoder takes it for a missing field.
-func isNullable(t reflect.Type) bool {
-	own := gotype.Of(t)
-	if own.Methods != nil && own.Methods.Nullable() || args.IsEmptyStruct(t) || t == gotype.RawMessage {
-		return true
-	}
-	return own.Unmarshaler == nil && slices.Contains([]gotype.Class{gotype.Pointer, gotype.Slice, gotype.Map, gotype.Bytes, gotype.Value}, own.Class)
 }
 
 // isPinned reports whether the JSON of a value holds, as a condition, for that value alone. It does not if the JSON leaves something

@@ -20,7 +20,7 @@ import (
 
 // KeyFields returns the fields of a key in the order in which they sort, or nil unless JSON shows the key as these fields.
 func KeyFields(keyType reflect.Type) []jsonwire.Field {
-	if !showsFields(keyType) {
+	if !ShowsFields(keyType) {
 		return nil
 	}
 	return jsonwire.StoredFields(keyType)
@@ -31,19 +31,19 @@ func RowFields(rowType reflect.Type) []jsonwire.Field {
 	if rowType.Kind() == reflect.Pointer {
 		rowType = rowType.Elem()
 	}
-	if !showsFields(rowType) {
+	if !ShowsFields(rowType) {
 		return nil
 	}
 	return jsonwire.Fields(rowType)
 }
 
-// showsFields reports whether a type and all that it embeds are structs without an adapter or a marshaler.
-func showsFields(t reflect.Type) bool {
+// ShowsFields reports whether a type and all that it embeds are structs without an adapter or a marshaler.
+func ShowsFields(t reflect.Type) bool {
 	if own := gotype.Of(t); own.Class != gotype.Struct || own.Methods != nil {
 		return false
 	}
 	for f := range t.Fields() {
-		if jsonwire.Embedded(f) && !showsFields(f.Type) {
+		if jsonwire.Embedded(f) && !ShowsFields(f.Type) {
 			return false
 		}
 	}

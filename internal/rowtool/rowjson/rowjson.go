@@ -26,6 +26,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/core"
@@ -50,17 +51,19 @@ const (
 
 // Fields are the fields of a line that do not depend on the types of the table.
 type Fields struct {
-	Table     string `json:"table"`
-	Version   int    `json:"version"`
-	OwnJSON   bool   `json:"own_json"`
-	StoredKey []byte `json:"stored_key"`
-	StoredRow []byte `json:"stored_row"`
+	Table     string
+	Version   int
+	OwnJSON   bool
+	StoredKey []byte
+	StoredRow []byte
 	// RowSum is the checksum of a line that has both "row" and stored_row.
-	RowSum string `json:"row_sum"`
+	RowSum string
 	// Expires is parsed by ParseExpiry.
-	Expires json.RawMessage `json:"expires"`
+	Expires json.RawMessage
 	// Typed is true if the key and the row are the input of an operator, and not from an export.
-	Typed bool `json:"-"`
+	Typed bool
+	// Gaps is nil unless the row must be complete.
+	Gaps *args.Gaps
 }
 
 // Origin returns who has written the key and the row.
@@ -83,6 +86,10 @@ type Codec interface {
 	// ParseKey and ParseRow return what is stored for the JSON of a key or a row.
 	ParseKey(raw json.RawMessage, origin args.Origin) ([]byte, error)
 	ParseRow(raw json.RawMessage, origin args.Origin) ([]byte, error)
+	// ParseComplete is ParseRow with the checks of gaps, unless that is nil.
+	ParseComplete(raw json.RawMessage, origin args.Origin, gaps *args.Gaps) ([]byte, error)
+	// AppendVisible is AppendLine for a user who must not see hidden fields. It has no stored_row, which may hold those of any release.
+	AppendVisible(dst, key, stored []byte, p Purpose) []byte
 	// CheckAgreement returns an error unless the JSON of a row is what a release has written beside the stored bytes.
 	CheckAgreement(raw json.RawMessage, stored []byte, sum string) error
 	// Check returns an error if the table cannot read what is stored.
@@ -106,12 +113,21 @@ func Typed(keyType, rowType reflect.Type, key codec.Key, row codec.Row) Codec {
 }
 
 func (t *typed) ParseRow(raw json.RawMessage, origin args.Origin) ([]byte, error) {
+	return t.ParseComplete(raw, origin, nil)
+}
+
+func (t *typed) ParseComplete(raw json.RawMessage, origin args.Origin, gaps *args.Gaps) ([]byte, error) {
+	if gaps != nil {
+		if gaps.Struct = t.rowType; t.rowType.Kind() == reflect.Pointer {
+			gaps.Struct = t.rowType.Elem()
+		}
+	}
 	value := reflect.New(t.rowType).Elem()
 	var err error
 	if row, ok := value.Addr().Interface().(core.TextRow); ok && raw[0] == '{' {
 		err = row.ParseRow(core.RowText(raw))
 	} else {
-		value, err = keyjson.FromJSON(t.rowField, "row", raw, origin)
+		value, err = keyjson.FromCompleteJSON(t.rowField, "row", raw, origin, gaps)
 	}
 	if err != nil {
 		return nil, err
@@ -154,6 +170,19 @@ func (t *typed) AppendLine(dst, key, stored []byte, p Purpose) []byte {
 		dst = fmt.Appendf(dst, `,"row_sum":%q`, rowSum(text, stored))
 	}
 	return dst
+}
+
+func (t *typed) AppendVisible(dst, key, stored []byte, p Purpose) []byte {
+	v := reflect.New(t.rowType).Elem()
+	text := []byte("null")
+	if t.row.Read(new(codec.Reader), stored, v) == nil && gotype.ClearHidden(v) == nil { // a marshaler could show a hidden field
+		if row, ok := v.Addr().Interface().(core.TextRow); ok && p != ForDisplay && row.FormatRow() != nil {
+			text = row.FormatRow()
+		} else if shown, err := ForDisplay.Append(nil, v.Interface()); err == nil {
+			text = shown
+		}
+	}
+	return append(append(t.AppendKey(dst, key, ForDisplay), `,"row":`...), text...)
 }
 
 // rowText returns the JSON of a stored row, or nil if the row has none. exact means that the JSON alone restores the row.
@@ -202,34 +231,78 @@ func (Untyped) ParseKey(json.RawMessage, args.Origin) ([]byte, error) { return n
 // ParseRow implements Codec.
 func (Untyped) ParseRow(json.RawMessage, args.Origin) ([]byte, error) { return nil, errNoTypes }
 
+// ParseComplete implements Codec.
+func (Untyped) ParseComplete(json.RawMessage, args.Origin, *args.Gaps) ([]byte, error) {
+	return nil, errNoTypes
+}
+
+// AppendVisible implements Codec.
+func (u Untyped) AppendVisible(dst, key, _ []byte, p Purpose) []byte {
+	return append(u.AppendKey(dst, key, p), `,"row":null`...)
+}
+
 // CheckAgreement implements Codec.
 func (Untyped) CheckAgreement(json.RawMessage, []byte, string) error { return errNoTypes }
 
 // Check implements Codec.
 func (Untyped) Check(_, _ []byte, _ int) error { return nil }
 
+// ErrHeader is the error of Split for the first line of an export, which has no row.
+var ErrHeader = errors.New("a line needs table, key and row")
+
 // Split returns the fields of a line. key and row are nil if the line does not have them as JSON.
 func Split(line []byte) (fields Fields, key, row json.RawMessage, err error) {
 	given, err := jsonwire.Object(line)
-	if err != nil {
+	switch {
+	case err != nil:
 		return fields, nil, nil, err
+	case given["op"] != nil:
+		return fields, nil, nil, errors.New("this is a change, which rows apply reads")
+	case given["table"] != nil:
+	case given["value"] != nil || given["then"] != nil:
+		return fields, nil, nil, errors.New("it has no table, so it is not from backup rows; the output of export is for import")
+	case given["revision"] != nil && given["key"] == nil:
+		return fields, nil, nil, ErrHeader
 	}
-	if given["table"] == nil && (given["value"] != nil || given["then"] != nil) {
-		return fields, nil, nil, errors.New("this is the output of export, which import reads; restore reads the output of backup rows")
+	var wrong string // of several errors, always the same one counts
+	for name, raw := range given {
+		if failure := fields.set(name, raw); failure != nil && (err == nil || name < wrong) {
+			wrong, err = name, failure
+		}
 	}
-	key, row = given["key"], given["row"]
-	delete(given, "key")
-	delete(given, "row")
-	delete(given, "note") // rowtool.ShowRow adds it for the reader
-	// Stored(v0.6.0): rows get of that release printed the JSON of a row under this name, beside stored_row.
-	delete(given, "visible")
-	rest, err := json.Marshal(given)
-	if err == nil {
-		d := json.NewDecoder(bytes.NewReader(rest))
-		d.DisallowUnknownFields()
-		err = d.Decode(&fields)
+	return fields, given["key"], given["row"], err
+}
+
+// set sets the field for a member of a line.
+func (f *Fields) set(name string, raw json.RawMessage) error {
+	var into any
+	switch strings.ToLower(name) { // as encoding/json
+	case "table":
+		into = &f.Table
+	case "version":
+		into = &f.Version
+	case "own_json":
+		into = &f.OwnJSON
+	case "stored_key":
+		into = &f.StoredKey
+	case "stored_row":
+		into = &f.StoredRow
+	case "row_sum":
+		into = &f.RowSum
+	case "expires":
+		f.Expires = raw
+		return nil
+	default:
+		// The note is for the reader. Stored(v0.6.0): rows get of that release printed the JSON of a row as visible, beside stored_row.
+		if name == "key" || name == "row" || name == "note" || name == "visible" {
+			return nil
+		}
+		return fmt.Errorf("unknown field %.64q", name)
 	}
-	return fields, key, row, err
+	if err := json.Unmarshal(raw, into); err != nil {
+		return fmt.Errorf("field %q: %w", name, err)
+	}
+	return nil
 }
 
 // ParseExpiry returns the time in the field "expires", or the zero time if there is none.

@@ -166,6 +166,8 @@ type field struct {
 	defaultText string
 	// quoted is the option string. omittable means that JSON may leave the field out for zero, although a call must have it.
 	quoted, omittable bool
+	// mayBeOmitted means that the JSON of a row may lack the field: its tag has omitempty or omitzero.
+	mayBeOmitted bool
 	// grouped is true if the field is in one of the groups. standardName is the name that encoding/json gives it.
 	grouped      bool
 	standardName string
@@ -237,6 +239,7 @@ func fieldOf(from jsonwire.Field) (field, error) {
 		name: from.JSON, index: from.Index, typ: from.Type, doc: strings.TrimSpace(from.Tag.Get("doc")), unit: from.Tag.Get("unit"),
 		applyDefaults: applyDefaults.visitor(from.Type), checkKinds: checkKinds.visitor(from.Type),
 		hidden: from.Hidden, isZero: reflect.Value.IsZero, goName: from.Name, quoted: from.Quoted, standardName: from.StandardName(),
+		mayBeOmitted: from.OmitEmpty || from.OmitZero,
 	}
 	// The zero of a Value is no argument.
 	f.omittable = (from.OmitEmpty || from.OmitZero) && (f.checkKinds == nil || f.checkKinds(reflect.New(from.Type).Elem()) == nil)

@@ -54,7 +54,7 @@ func TestHardwareAddr_TakesItsText(t *testing.T) {
 		t.Errorf("base64 and the default give %+v, %v", got, err)
 	}
 	var row plug
-	err = c.ReadStored(reflect.ValueOf(&row).Elem(), map[string]json.RawMessage{"mac": []byte(`"` + usual + `"`)}, args.FromExport)
+	err = c.ReadStored(reflect.ValueOf(&row).Elem(), map[string]json.RawMessage{"mac": []byte(`"` + usual + `"`)}, args.FromExport, nil)
 	if err != nil || string(row.MAC) != usual {
 		t.Errorf("an exported row is restored as %+v, %v", row, err)
 	}

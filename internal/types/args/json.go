@@ -100,9 +100,9 @@ const (
 )
 
 // ReadStored sets the fields of a struct from those of a JSON object, as those of a row: missing ones are zero, also
-// if they have a default.
-func (c *StructCodec) ReadStored(v reflect.Value, given map[string]json.RawMessage, origin Origin) error {
-	d := jsonDecoder{stored: true, origin: origin}
+// if they have a default. gaps may be nil.
+func (c *StructCodec) ReadStored(v reflect.Value, given map[string]json.RawMessage, origin Origin, gaps *Gaps) error {
+	d := jsonDecoder{stored: true, origin: origin, gaps: gaps}
 	members := c.newMembers(make([]jsonwire.Value, len(c.fields)), d.readsGroups(c))
 	for name, raw := range given {
 		members.add([]byte(name), jsonwire.Value{Raw: raw})

@@ -66,6 +66,7 @@ type jsonDecoder struct {
 	stored   bool // no field is required
 	compares bool // the value is what a condition expects
 	origin   Origin
+	gaps     *Gaps // nil unless a row must be complete
 	// arena is nil until there are enough elements to fill it with strings.
 	arena *stringArena
 	// room has the members of the structs that are being read, from the outermost to the innermost.
@@ -254,6 +255,11 @@ func (d *jsonDecoder) readsGroups(c *StructCodec) bool {
 // unmarshaler reads.
 func (d *jsonDecoder) decodeFields(given *members, v reflect.Value, body []byte) error {
 	c := given.codec
+	if d.gaps != nil {
+		if err := d.gaps.check(given); err != nil {
+			return err
+		}
+	}
 	for _, i := range c.shown {
 		f := &c.fields[i]
 		if f.grouped && given.withGroups {

@@ -38,7 +38,7 @@ func (d *jsonDecoder) decodeExported(p *jsonPlan, v reflect.Value, value jsonwir
 	}
 	// No export has such JSON. It is from rows get, or a person has written it as an argument.
 	v.SetZero()
-	asArgument := jsonDecoder{elements: d.elements, stored: d.stored}
+	asArgument := jsonDecoder{elements: d.elements, stored: d.stored, gaps: d.gaps}
 	if asArgument.decodeAs(p, v, value) != nil {
 		return err
 	}

@@ -482,7 +482,7 @@ func TestPlainFirst_DefaultsAndOldExportsKeepTheirMeaning(t *testing.T) {
 	}
 	for origin, want := range map[args.Origin]int64{args.FromPlainExport: 12, args.FromExport: 1200, args.FromCaller: 1200} {
 		a := argumentOf(price{})
-		err := a.ReadStored(a.operation, map[string]json.RawMessage{"v": []byte(`{"amount":12}`)}, origin)
+		err := a.ReadStored(a.operation, map[string]json.RawMessage{"v": []byte(`{"amount":12}`)}, origin, nil)
 		if got := a.operation.Field(0).Interface(); err != nil || got != (price{want}) {
 			t.Errorf("origin %v: %v (%v), want %d", origin, got, err, want)
 		}

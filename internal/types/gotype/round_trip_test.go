@@ -279,7 +279,7 @@ func TestDate_ThatWouldMove_IsRefused(t *testing.T) {
 		a := argumentOf(c.value)
 		_, errJSON := a.fromJSON(c.json)
 		_, errText := a.fromText(strings.Trim(c.json, `"`))
-		errRow := a.ReadStored(reflect.New(a.operation.Type()).Elem(), map[string]json.RawMessage{"v": []byte(c.json)}, args.FromPlainExport)
+		errRow := a.ReadStored(reflect.New(a.operation.Type()).Elem(), map[string]json.RawMessage{"v": []byte(c.json)}, args.FromPlainExport, nil)
 		for how, err := range map[string]error{"JSON": errJSON, "text": errText, "a row": errRow} {
 			if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), `"2027-02-28"`) {
 				t.Errorf("a %T in %s: %v", c.value, how, err)

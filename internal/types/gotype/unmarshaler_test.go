@@ -183,7 +183,7 @@ func TestCheckNames(t *testing.T) {
 func TestRow_MemberThatTheUnmarshalerSkips_IsRefused(t *testing.T) {
 	type row struct{ In decodes[[]untagged] }
 	for text, refused := range map[string]bool{`{"v":[{"first_name":"a"}]}`: true, `{"v":[{"FirstName":"a"}]}`: false, `{"v":[{"first_name":""}]}`: false} {
-		err := must(args.CodecOf(reflect.TypeFor[row]())).ReadStored(reflect.ValueOf(new(row)).Elem(), map[string]json.RawMessage{"in": []byte(text)}, args.FromCaller)
+		err := must(args.CodecOf(reflect.TypeFor[row]())).ReadStored(reflect.ValueOf(new(row)).Elem(), map[string]json.RawMessage{"in": []byte(text)}, args.FromCaller, nil)
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "FirstName, which is ignored") {
 			t.Errorf("%s: %v", text, err)
 		}

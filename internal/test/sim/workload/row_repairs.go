@@ -26,7 +26,7 @@ import (
 type repairedKeys struct{ Step, Got, Want string }
 
 var repairedKeysCheck = feature.NewCheck(feature.Check[repairedKeys]{
-	Name: "row-repairs", Promise: 3, Rule: "a repair, restore or deletion by prefix changes exactly its rows, once",
+	Name: "row-repairs", Promise: 3, Rule: "a repair, restore, file of changes or deletion by prefix changes exactly its rows, once",
 	Holds: func(e repairedKeys) bool { return e.Got == e.Want }, Sound: repairedKeys{Got: "a", Want: "a"}, Broken: repairedKeys{Want: "a"},
 })
 
@@ -55,7 +55,7 @@ func (a rowAdmin) change() {
 	prefix := fmt.Sprint(a.Name, "/", a.Random.IntN(2), "/")
 	name, id := fmt.Sprint(prefix, a.Random.IntN(2)), a.NewID()
 	key, exists := rows.Key{Table: "kv", Key: []byte(strconv.Quote(name))}, a.lengths[name] > 0
-	switch a.Random.IntN(6) {
+	switch a.Random.IntN(7) {
 	case 0:
 		a.deletePrefix(kv.DeletePrefix{Prefix: kv.Key(prefix), DryRun: a.Random.IntN(2) == 0})
 	case 1:
@@ -70,6 +70,8 @@ func (a rowAdmin) change() {
 			a.expect("put "+name, previous != nil, exists)
 			a.lengths[name] = 1
 		}
+	case 3:
+		a.applyFile(prefix, id)
 	default:
 		length, options := 1+a.Random.IntN(200), rows.RestoreOptions{Overwrite: a.Random.IntN(2) == 0}
 		lines := a.exportList(name, length)
@@ -82,6 +84,24 @@ func (a rowAdmin) change() {
 		if report.Restored == 1 {
 			a.lengths[name] = length
 		}
+	}
+}
+
+// applyFile deletes one key of a prefix, and creates the other on the condition that it is absent. The file is atomic.
+func (a rowAdmin) applyFile(prefix string, id quorate.CallID) {
+	first := a.Random.IntN(2)
+	deleted, created := fmt.Sprint(prefix, first), fmt.Sprint(prefix, 1-first)
+	lines := fmt.Sprintf(`{"op":"delete","table":"kv","key":%q} {"op":"put","table":"kv","key":%q,"row":{"list":[%q]},"if_absent":true}`, deleted, created, id)
+	options := rows.ApplyOptions{DryRun: a.Random.IntN(4) == 0}
+	applied, err := edit(a.Actor, func(e *rows.Editor) (rows.Applied, error) {
+		return e.Apply(a.Ctx, id, strings.NewReader(lines), options)
+	})
+	if err != nil {
+		return
+	}
+	a.expect("apply a file to "+prefix, applied.NotApplied == 0, a.lengths[created] == 0)
+	if applied.NotApplied == 0 && !options.DryRun {
+		a.lengths[deleted], a.lengths[created] = 0, 1
 	}
 }
 
