@@ -29,6 +29,8 @@ type BackupInfo struct {
 	// the number of users stored. Keys is then the number of stored rows.
 	Expired uint64 `json:"-"`
 	Users   int    `json:"-"`
+	// Duplicates is set by Restore: the number of rows that have the key of another row in a unique index.
+	Duplicates uint64 `json:"-"`
 }
 
 // BackupStatus describes the regular backups of a cluster.

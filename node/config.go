@@ -89,6 +89,10 @@ type Config struct {
 	Restore func() (io.ReadCloser, error)
 	// RestoreFrom names the backup of Restore, in up to 1 KiB. Node.Init refuses first nodes that name different ones.
 	RestoreFrom string
+	// Frozen makes a node with Alone a copy that does nothing by itself, to look at a backup. Its clock stands at the time of that
+	// backup, so nothing expires. It runs no triggers, backfills or functions of quorate.OnRestore, and RunOnLeader never calls its
+	// function. Package server starts neither tasks nor backups. Calls work as on any node, also commands.
+	Frozen bool
 	// AloneAfter is for trials on one machine. If it is positive, a new node with neither Join nor
 	// Alone listens for this long. If a member of a cluster dials its address in that time, the node stops
 	// with an error that names the cluster. Otherwise it runs as with Alone until it stops. If it is negative, a new node with
@@ -269,6 +273,9 @@ func (c Config) check() error {
 	}
 	if c.NeverVote && (c.Alone || !c.hasOthers()) {
 		return errors.New("a node with --never-vote (Config.NeverVote) founds no cluster: name the peer addresses of the voters with --join (Config.Join), and omit --alone")
+	}
+	if c.Frozen && !c.Alone {
+		return errors.New("a frozen node needs Config.Alone: other members would act on its data")
 	}
 	if c.Alone && c.hasOthers() {
 		return errors.New("--alone cannot be combined with other members in --join")

@@ -164,6 +164,7 @@ func start(service *quorate.Service, config Config) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	data := dir.DataConfig(service, config.CallTimeout)
 	data.Log, data.Failed, data.Cluster, data.TimeNote = config.Log, n.fail, n.Cluster, dir.LoadTimeNote()
+	data.FrozenAt = config.frozenAt(dir)
 	data.HasOthers = dir.Identity().Cluster != "" && !config.isAlone()
 	data.Check, data.MakeRoom = n.checkData, func() { config.oldData().MakeRoom(0) }
 	n.replica = replica.New(n.ctx, replica.Config{

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"time"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/share"
@@ -14,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/cluster/datadir"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/localdata"
+	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/internal/text/progress"
 )
 
@@ -25,7 +27,7 @@ import (
 const restoreFromBytesMax = 1 << 10
 
 // Restore initializes an empty data directory for the first member of a new cluster, with the state in a
-// backup. Only Dir, Log and ArgsBytesMax of the configuration are used. Start the node with the directory, and the
+// backup. Only Dir, Log, ArgsBytesMax and Frozen of the configuration are used. Start the node with the directory, and the
 // other nodes with Config.Join. The log that package backup has archived may follow the backup: without a gap, in
 // one or more parts, which may overlap. The result describes the state after that log has been applied.
 //
@@ -42,17 +44,38 @@ const restoreFromBytesMax = 1 << 10
 //
 // Restore returns ErrShape if Open would refuse the restored data. It keeps duplicates under a unique index, rows of package kv
 // that a write would refuse and the tables that the service omits, and reports them in Config.Log.
+// Check BackupInfo.Duplicates.
 func Restore(service *quorate.Service, config Config, backup io.Reader) (info BackupInfo, err error) {
 	err = inNewDirectory(service, config, datadir.WillRestore, func(h datadir.History) error {
 		logWarning(h.Log, backup)
 		restored, err := backupfile.Restore(h, backup)
 		info = BackupInfo(restored)
 		if err == nil {
-			leaderjob.InspectRestored(h.Data, h.Log)
+			info.Duplicates = leaderjob.InspectRestored(h.Data, h.Log)
 		}
 		return err
 	})
 	return info, err
+}
+
+// IsRestored reports whether Restore has prepared a directory, and no node has started on it since. The first node that does will
+// act on the data, unless it has Config.Frozen.
+func IsRestored(dir string) bool {
+	id, err := Config{Dir: dir, platform: platform.Platform{}.WithDefaults()}.directory().Load()
+	return err == nil && id.IsRestored() && id.Choice == nil // Start reports what is wrong with a directory
+}
+
+// frozenAt returns localdata.Config.FrozenAt.
+func (c Config) frozenAt(dir *datadir.Dir) func() time.Time {
+	if !c.Frozen {
+		return nil
+	}
+	return func() time.Time {
+		if lineage := dir.Identity().Lineage; len(lineage) > 0 {
+			return lineage[len(lineage)-1].When
+		}
+		return time.Time{}
+	}
 }
 
 // restoreCluster is peers.Config.Restore.
@@ -100,7 +123,9 @@ func inNewDirectory(service *quorate.Service, config Config, restore datadir.Int
 	if id := dir.Identity(); id.Starts.Count > 0 || id.Cluster != "" {
 		return errors.Join(fmt.Errorf("the data directory %s belongs to node %s: use an empty directory", config.Dir, id.Node), dir.Close())
 	}
-	err = localdata.Use(dir.DataConfig(service, backupfile.LoadTimeMax), func(data *localdata.Data) error {
+	data := dir.DataConfig(service, backupfile.LoadTimeMax)
+	data.FrozenAt = config.frozenAt(dir)
+	err = localdata.Use(data, func(data *localdata.Data) error {
 		return fn(datadir.History{Dir: dir, Data: data, Log: config.Log})
 	})
 	return config.explain(errors.Join(err, dir.Close()))
@@ -136,6 +161,14 @@ func ExportTables(service *quorate.Service, config Config, backup io.Reader, w i
 	return inNewDirectory(service, config, datadir.NoRestore, func(h datadir.History) error {
 		logWarning(h.Log, backup)
 		return backupfile.ExportTables(h, backup, w, tables)
+	})
+}
+
+// ExportSQL is like ExportTables, but writes the script of rows.Editor.SQL. Without tables, it has all tables of the service.
+func ExportSQL(service *quorate.Service, config Config, backup io.Reader, w io.Writer, tables ...string) error {
+	return inNewDirectory(service, config, datadir.NoRestore, func(h datadir.History) error {
+		logWarning(h.Log, backup)
+		return backupfile.ExportSQL(h, backup, w, tables)
 	})
 }
 

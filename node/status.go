@@ -58,6 +58,8 @@ type Status struct {
 	NotReady string `json:"not_ready,omitempty"`
 	// NeverVote is Config.NeverVote.
 	NeverVote bool `json:"never_vote,omitempty"`
+	// FrozenAt is zero unless the node has Config.Frozen. It is then the time at which its clock stands.
+	FrozenAt time.Time `json:"frozen_at,omitzero"`
 	// LeaderPriority is Config.LeaderPriority.
 	LeaderPriority int `json:"leader_priority,omitempty"`
 	// Handovers counts how often this node has handed over leadership since it started, because it was slow or
@@ -341,6 +343,9 @@ func (n *Node) own() Status {
 		Revision: r.State.Revision, AppliedIndex: r.State.Index, StateHash: fmt.Sprintf("%016x", r.State.Chain),
 		LeaderPriority: n.config.LeaderPriority, Handovers: n.replica.Counters().Handovers.Load(), LeaderReason: r.LeaderReason,
 		NeverVote: n.config.NeverVote, Integrity: n.Integrity(), StateBytes: n.replica.Data().Machine.StateBytes(),
+	}
+	if n.config.Frozen {
+		s.FrozenAt = r.State.Clock.Time.Date(r.State.Clock.Offset).UTC()
 	}
 	s.ClockAheadMS = n.replica.Data().Clock.Ahead(r.State.Clock).Milliseconds()
 	if id.Cluster != "" {

@@ -18,6 +18,9 @@ import (
 // election timeout delays a failover.
 func (s Status) describe() string {
 	parts := []string{s.describeVoters()}
+	if !s.FrozenAt.IsZero() {
+		parts = append(parts, "frozen at "+s.FrozenAt.Format(time.RFC3339)+": no triggers, tasks, expiry or backups")
+	}
 	for _, class := range []Failure{FailureUnresolved, FailureRejected} {
 		if names := s.failing(class); names != nil {
 			parts = append(parts, peerinfo.DescribeFailure(transport.Failure(class), names...))

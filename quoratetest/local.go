@@ -44,6 +44,14 @@ type Local struct {
 // measured on the caller's clock, like the deadline of its context, and does not follow this clock.
 func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	t.Helper()
+	c := emptyLocal(t, service)
+	c.begin()
+	return c
+}
+
+// emptyLocal returns a Local that has had no entry.
+func emptyLocal(t testing.TB, service *quorate.Service) *Local {
+	t.Helper()
 	c := &Local{t: t, service: service, lock: make(chan struct{}, 1), mistakes: errorLog(t)}
 	c.machine = statemachine.New(statemachine.Config{
 		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: c.mistakes, Triggers: true,
@@ -56,9 +64,13 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 		defer func() { <-c.lock }()
 		mustClose(t, c.machine.Close())
 	})
+	return c
+}
+
+// begin makes the first entry of the log.
+func (c *Local) begin() {
 	defer c.machine.ProposeLevel(1, level.Max)() // as in a new cluster
 	c.Advance(1)                                 // log time begins at 1
-	return c
 }
 
 // logTriggerFailures returns a statemachine.Config.OnTrigger that logs the first of each series of failed runs.
@@ -180,8 +192,8 @@ func (c *Local) executeLocked(later time.Duration, calls ...quorate.Call) []quor
 	return replies
 }
 
-// runFills makes the steps of the indexes and backfills until each is finished, or cannot continue. The state begins empty, so
-// only a write of package rows gives them work.
+// runFills makes the steps of the indexes and backfills until each is finished, or cannot continue. Only the rows of a backup,
+// or a write of package rows, give them work.
 func (c *Local) runFills() {
 	if !bridge.Service(c.service).HasFills() {
 		return
@@ -310,6 +322,8 @@ func (c *Local) Now() time.Time { return c.machine.Meta().Clock.Time.Date(offset
 
 // memoryLog implements feed.Log. It keeps all entries.
 type memoryLog struct {
+	// skipped is the index of the state at which the log begins.
+	skipped uint64
 	// mu guards entries.
 	mu      sync.Mutex
 	entries []statemachine.Entry
@@ -318,13 +332,13 @@ type memoryLog struct {
 func (l *memoryLog) append(data []byte) statemachine.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := statemachine.Entry{Index: uint64(len(l.entries)) + 1, Term: 1, Data: data}
+	e := statemachine.Entry{Index: l.skipped + uint64(len(l.entries)) + 1, Term: 1, Data: data}
 	l.entries = append(l.entries, e)
 	return e
 }
 
 // FirstIndex implements feed.Log.
-func (l *memoryLog) FirstIndex() uint64 { return 1 }
+func (l *memoryLog) FirstIndex() uint64 { return l.skipped + 1 }
 
 // HasAfter implements feed.Log. An entry is merged as soon as it is added.
 func (l *memoryLog) HasAfter(uint64) bool { return false }
@@ -333,5 +347,5 @@ func (l *memoryLog) HasAfter(uint64) bool { return false }
 func (l *memoryLog) Entry(_ context.Context, index uint64) (statemachine.Entry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.entries[index-1], nil
+	return l.entries[index-l.skipped-1], nil
 }

@@ -102,7 +102,7 @@ func New(service *quorate.Service, config Config) (*Server, error) {
 // schedule creates the scheduler of the backups, if there is a schedule.
 func (s *Server) schedule() (err error) {
 	schedule, n := s.config.Backups, &s.config.Node
-	if schedule.Store == nil {
+	if schedule.Store == nil || n.Frozen {
 		return nil
 	}
 	if s.scheduler, err = backup.NewScheduler(schedule); err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // Task is a function that runs alongside the node, on every node. For work that only one node should do, it
-// calls Node.RunOnLeader.
+// calls Node.RunOnLeader. A frozen node runs no task.
 //
 // It is called once the node is ready, and again with the new node after each node.ErrRestart. It may return nil at
 // any time. If it returns an error, the server stops and Run returns that error. After a temporary error, such
@@ -43,6 +43,9 @@ func (s *Server) startTasks(ctx context.Context, n *node.Node, listeners ports.L
 	t.serving, t.fail = context.WithCancelCause(ctx)
 	t.ctx, t.cancel = context.WithCancel(httpserver.WithLog(context.WithoutCancel(ctx), s.config.Log))
 	for i, task := range s.config.Tasks {
+		if s.config.Node.Frozen {
+			break
+		}
 		t.start(fmt.Sprint("task ", i+1), func() error {
 			if n.Ready(t.ctx) != nil {
 				return nil // the server stops already

@@ -55,6 +55,7 @@ type Info struct {
 	ContentHash string    `json:"content_hash,omitempty"`
 	Expired     uint64    `json:"-"`
 	Users       int       `json:"-"`
+	Duplicates  uint64    `json:"-"`
 }
 
 // Header is the header of a backup. Keys and ContentHash are known only at the end, and empty.

@@ -20,6 +20,7 @@ import (
 	"github.com/quorate/quorate/internal/replication/raftgroup/snapshots"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/rowtool"
+	"github.com/quorate/quorate/internal/rowtool/sqlscript"
 	"github.com/quorate/quorate/internal/state/statemachine"
 	"github.com/quorate/quorate/internal/text/notation"
 	"github.com/quorate/quorate/internal/text/textfile"
@@ -57,6 +58,21 @@ func ExportTables(h datadir.History, backup io.Reader, w io.Writer, tables []str
 	out := bufio.NewWriter(w)
 	err := h.Data.ReadRestored(func(view *quorate.View) error {
 		return rowtool.ExportTables(bridge.Handle(view), tables, lineWriter(out))
+	})
+	return errors.Join(err, out.Flush())
+}
+
+// ExportSQL is ExportTables for a script of SQL.
+func ExportSQL(h datadir.History, backup io.Reader, w io.Writer, tables []string) error {
+	if _, _, err := RestoreState(h, backup); err != nil {
+		return err
+	}
+	out := bufio.NewWriter(w)
+	err := h.Data.ReadRestored(func(view *quorate.View) error {
+		return sqlscript.Write(bridge.Handle(view), tables, func(line []byte) bool {
+			_, _ = out.Write(line) // the error is permanent
+			return out.WriteByte('\n') == nil
+		})
 	})
 	return errors.Join(err, out.Flush())
 }

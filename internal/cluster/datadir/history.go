@@ -98,7 +98,7 @@ func (h History) Fork(lineage []Ancestor) error {
 // restore, and the directory may be one of several copies.
 func (h History) BeginRestored() error {
 	id := h.Dir.Identity()
-	if id.Starts.Count > 0 || id.Since <= 1 {
+	if !id.IsRestored() {
 		return nil
 	}
 	if err := h.Fork(id.Lineage); err != nil {

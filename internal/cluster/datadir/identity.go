@@ -97,6 +97,9 @@ func (id *Identity) SetInitial(members []InitialMember, voters int) {
 	}
 }
 
+// IsRestored reports whether the directory has a state from elsewhere, on which no node has started yet.
+func (id *Identity) IsRestored() bool { return id.Starts.Count == 0 && id.Since > 1 }
+
 // BeganInSnapshot reports whether the node is one of several with which init has restored a backup. Their first configuration is
 // in the founder's snapshot, and the others begin with an empty log.
 func (id *Identity) BeganInSnapshot() bool { return len(id.InitialMembers) > 1 && id.Since > 1 }

@@ -23,6 +23,9 @@ func (s *Set) indexJobs() (jobs []Job, changed <-chan struct{}) {
 		jobs = append(jobs, Job{ID: ID{Kind: Index}, Step: s.leader.reconcile, Urgent: true})
 	}
 	for _, task := range tasks {
+		if task.IsBackfill() && machine.Frozen() {
+			continue
+		}
 		if task.IsBackfill() {
 			jobs = append(jobs, s.backfillJob(task.ID))
 		} else {
@@ -31,7 +34,7 @@ func (s *Set) indexJobs() (jobs []Job, changed <-chan struct{}) {
 		}
 	}
 	for _, id := range bridge.Service(s.leader.Service).Info().Backfills {
-		if _, sample, _ := machine.BackfillNeeds(id); sample {
+		if _, sample, _ := machine.BackfillNeeds(id); sample && !machine.Frozen() {
 			jobs = append(jobs, s.backfillJob(id))
 		}
 	}

@@ -59,19 +59,22 @@ func RehearseRestored(ctx context.Context, data *localdata.Data, log *slog.Logge
 	return rehearsal.Done, cmp.Or(err, errors.Join(failures...))
 }
 
-// InspectRestored logs how this release differs from a restored state, and the findings in all its rows. It changes nothing.
-func InspectRestored(data *localdata.Data, log *slog.Logger) {
+// InspectRestored logs how this release differs from a restored state, and the findings in all its rows. It changes nothing, and
+// returns the number of surplus rows in unique indexes.
+func InspectRestored(data *localdata.Data, log *slog.Logger) (duplicates uint64) {
 	shapeguard.LogWarnings(log, data.Machine.ShapeWarnings()...)
-	if log.Enabled(context.Background(), slog.LevelError) {
-		r := restored{data.Machine, data.Service()}
-		_ = r.inspect(context.Background(), false, func(f schema.Finding, err error) { // only its context can fail it
-			if err != nil {
-				log.Warn("rows could not be inspected; a leader would meet the same error", "table", f.Table, "index_name", f.Index, "error", err)
-				return
-			}
-			logFinding(log, f)
-		})
-	}
+	r := restored{data.Machine, data.Service()}
+	_ = r.inspect(context.Background(), false, func(f schema.Finding, err error) { // only its context can fail it
+		if err != nil {
+			log.Warn("rows could not be inspected; a leader would meet the same error", "table", f.Table, "index_name", f.Index, "error", err)
+			return
+		}
+		if f.Kind == schema.DuplicateKeys {
+			duplicates += uint64(f.Count)
+		}
+		logFinding(log, f)
+	})
+	return duplicates
 }
 
 // inspect makes all inspections. Without fill it leaves the indexes that are not ready to the cluster, and also the comparison of

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -54,6 +55,8 @@ type Config struct {
 	SaveTimeNote func(logtime.Note) error
 	// LevelRecord records the level of the cluster outside the state.
 	LevelRecord statemachine.LevelRecord
+	// FrozenAt is nil unless the node is frozen. It returns the time of the backup from which the state is, or zero.
+	FrozenAt func() time.Time
 	// HasOthers is true if the directory knows other members, from which a state that cannot be opened can be refilled.
 	HasOthers bool
 	// Check, if it is set, may refuse the data before Open has changed a file. It gets a preview that can only be read, has no
@@ -79,6 +82,8 @@ type Data struct {
 	Machine   *statemachine.Machine
 	Clock     *clocksync.Clock
 	aborted   atomic.Bool
+	// lastWrite is the time of day in the state as it was opened or restored.
+	lastWrite atomic.Pointer[time.Time]
 }
 
 // New returns data that is not open yet.
@@ -134,17 +139,40 @@ func (d *Data) Open() (err error) {
 		return err
 	}
 	term := func() uint64 { return d.WAL.Vote().Term }
-	d.Clock = clocksync.New(logtime.NewClock(d.Platform.SinceBoot, d.Platform.Now, c.TimeNote), c.SaveTimeNote, term, c.Log)
+	d.Clock = clocksync.New(d.newClock(), c.SaveTimeNote, term, c.Log)
 	d.Machine = statemachine.New(statemachine.Config{
 		Service: c.Service, Store: d.Snapshots.State(), Limits: statemachine.DefaultLimits, Log: c.Log, WallOffset: d.Clock.Target,
 		Timeout: c.CallTimeout, OnMerge: d.merged, LevelRecord: c.LevelRecord, LevelMax: c.Platform.LevelMax, Triggers: true,
 		OnTrigger: c.OnTrigger, Cluster: c.Cluster, Tolerate: d.tolerate, Overwritten: d.overwritten, AdmitsUnfit: c.Platform.AdmitsUnfit,
-		Memory: d.Platform.Memory,
+		Memory: d.Platform.Memory, Frozen: c.FrozenAt != nil,
 	})
 	if d.config.Integrity != nil {
 		d.config.Integrity.Restore(d.Machine.Store(), d.Snapshots.Generation())
 	}
 	return d.Machine.RecordLevel(d.Machine.Meta())
+}
+
+// newClock returns the clock of log time. That of a frozen node stands at its backup, or at the last write of the log after that.
+// Only log time expires rows, so nothing else needs to know.
+func (d *Data) newClock() *logtime.Clock {
+	c := d.config
+	if c.FrozenAt == nil {
+		return logtime.NewClock(d.Platform.SinceBoot, d.Platform.Now, c.TimeNote)
+	}
+	d.noteLastWrite(d.Snapshots.State().Meta().Clock)
+	boot := d.Platform.SinceBoot()
+	wall := func() time.Time {
+		return slices.MaxFunc([]time.Time{c.FrozenAt(), *d.lastWrite.Load()}, time.Time.Compare)
+	}
+	return logtime.NewClock(func() time.Duration { return boot }, wall, c.TimeNote)
+}
+
+func (d *Data) noteLastWrite(clock logtime.State) {
+	date := clock.Time.Date(clock.Offset)
+	if clock.Time == 0 { // the state has had no write
+		date = d.Platform.Now()
+	}
+	d.lastWrite.Store(&date)
 }
 
 // openCheckedLog opens the log, unless the checks refuse it together with the read-only state. It accepts damage that the

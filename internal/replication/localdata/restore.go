@@ -66,6 +66,7 @@ func (d *Data) Restore(self transport.NodeID, snapshot io.Reader, warn *slog.Log
 	if err != nil {
 		return state, err
 	}
+	d.noteLastWrite(state.Clock)
 	return state, d.Clock.ResumeFrom(state.Clock)
 }
 

@@ -43,7 +43,7 @@ type fenceKey struct{ replica *Replica }
 // RunOnLeader calls run in each term that this node leads, until run returns while the node still leads, ctx ends or the
 // replica closes. See node.Node.RunOnLeader.
 func (r *Replica) RunOnLeader(ctx context.Context, run func(ctx context.Context, term uint64) error) error {
-	leads := func(term uint64) bool { return term != 0 }
+	leads := func(term uint64) bool { return term != 0 && r.config.Data.FrozenAt == nil }
 	for r.awaitTerm(ctx, leads) {
 		term := r.leaderTerm()
 		if term == 0 {

@@ -89,8 +89,8 @@ type Machine struct {
 	levelMin int
 	// release has the shapes of the service: the properties of its types on which their encoding depends.
 	release *shape.Schema
-	// admitsUnfit is Config.AdmitsUnfit.
-	admitsUnfit bool
+	// admitsUnfit and frozen are as in Config.
+	admitsUnfit, frozen bool
 	// collectors note the rows that a deleted key leaves behind as garbage (collector.go).
 	collectors []extension.Collector
 	// receiptSession is the name under which this machine writes receipts: numbers in the state from which a deposed
@@ -224,6 +224,8 @@ type Config struct {
 	// Triggers makes executions run the triggers of the service: functions that run when what they have read changes.
 	// A machine that only builds a state leaves them out.
 	Triggers bool
+	// Frozen means that the service must not act by itself. It overrides Triggers, and skips the functions of quorate.OnRestore.
+	Frozen bool
 	// OnTrigger is called after each run of a trigger, and must return at once. After a run with Again, it may return a
 	// pause: the trigger then runs in the first entry after pauseMin, and needs an entry after pauseMax. It may be nil.
 	OnTrigger func(TriggerRun) (pauseMin, pauseMax time.Duration)
@@ -257,7 +259,7 @@ func New(c Config) *Machine {
 		ReplyWindow: c.Limits.Window, RepliesMax: c.Limits.CachedRepliesMax, Measure: m.measureRows, CallTimeout: m.timeout,
 	})
 	var triggers []quorate.Call
-	if c.Triggers {
+	if m.frozen = c.Frozen; c.Triggers && !c.Frozen {
 		triggers = bridge.Triggers(c.Service)
 		m.collectors = extension.Collectors(c.Service)
 	}
@@ -278,6 +280,9 @@ func New(c Config) *Machine {
 // Abandoned returns how many abandoned commands are still running. Each occupies a processor until the
 // process exits, because Go cannot stop a goroutine.
 func (m *Machine) Abandoned() int { return int(m.abandoned.Load()) }
+
+// Frozen returns Config.Frozen.
+func (m *Machine) Frozen() bool { return m.frozen }
 
 // Timeout returns the time limit of a call.
 func (m *Machine) Timeout() time.Duration { return m.timeout }

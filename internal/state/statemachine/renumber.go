@@ -27,7 +27,7 @@ func (m *Machine) Renumber(index, revision uint64) error {
 // follow the first ones of the new history. It returns the last of these.
 func (m *Machine) RunRestoreFuncs(first uint64) (last uint64, err error) {
 	funcs := bridge.Service(m.service).RestoreFuncs()
-	if len(funcs) == 0 {
+	if len(funcs) == 0 || m.frozen {
 		return first, nil
 	}
 	if err := m.Renumber(first, first); err != nil {
