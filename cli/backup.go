@@ -88,7 +88,7 @@ Exit code 1 means that the backup is truncated, corrupt or has extra data.`,
 		},
 	}
 	verify.Flags().VarP(&output, "output", "o", "output format")
-	cmd.AddCommand(verify, p.backupListCommand(), p.backupLogCommand(), p.backupRowsCommand())
+	cmd.AddCommand(verify, p.backupListCommand(), p.backupLogCommand(), p.backupRowsCommand(), p.backupOpenCommand())
 	return cmd
 }
 

@@ -46,6 +46,7 @@ into --temp-dir or TMPDIR.`,
 	}
 	cmd.Flags().StringArrayVar(&tables, "table", nil, "print only the rows of this table; repeat the flag for several")
 	flags.addTo(cmd, "print")
+	flags.addSuspectFlag(cmd)
 	return cmd
 }
 

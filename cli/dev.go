@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/cli/internal/screen"
 	"github.com/quorate/quorate/cli/internal/settings"
@@ -29,6 +30,10 @@ It admits no other member: to add nodes, run serve with its data directory inste
 		GroupID: process.GroupServer,
 		Args:    settings.NoWords,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if node.IsRestored(s.config.Dir) {
+				return failure.Usage("%s has a restored backup, whose triggers and tasks would act as in production: to look at the backup, use `%[2]s backup open FILE`; "+
+					"to make it the new cluster, use `%[2]s serve`, with --alone or --join", screen.Absolute(s.config.Dir), p.Typed())
+			}
 			s.endsWithTerminal = screen.IsTerminal(p.Out)
 			s.listening = s.greet
 			return s.run(cmd.Context())
@@ -53,6 +58,12 @@ func (s *serverFlags) greet(addrs map[string]string) {
 	fmt.Fprintf(&text, "http  %s://%s\nredis %s\n", scheme, http, cmp.Or(resp, "(not served)"))
 	for _, l := range s.listeners {
 		fmt.Fprintf(&text, "%-5s %s\n", l.Name, cmp.Or(addrs[l.Name], "(not served)"))
+	}
+	if s.config.Frozen {
+		fmt.Fprintf(&text, "peer  %s\ndata  a frozen copy, which is deleted when this command ends\n\nOpen the http address in a browser, or try in another terminal:\n  %s rows tables%s\n",
+			s.config.Peer, p.Typed(), p.TypedAddrs(resp)+security.typed())
+		io.WriteString(p.Out, text.String())
+		return
 	}
 	fmt.Fprintf(&text, "peer  %s\ndata  %s (durable)\n\nTry the http address in a browser, and in another terminal:\n", s.config.Peer, screen.Absolute(s.config.Dir))
 	command, path := p.firstCall(p.TypedAddrs(resp) + security.typed())

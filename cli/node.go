@@ -52,11 +52,16 @@ type serverFlags struct {
 // required, except for resp.
 func (s *serverFlags) addTo(cmd *cobra.Command, defaults node.Config, http, resp string) {
 	cmd.Annotations = map[string]string{settings.NodeMark: ""}
-	flags := cmd.Flags()
 	s.config.Dir = defaults.Dir
-	settings.PathVar(flags, &s.config.Dir, "data-dir", "data directory of this node")
+	settings.PathVar(cmd.Flags(), &s.config.Dir, "data-dir", "data directory of this node")
+	s.addPortsTo(cmd, defaults.Peer, http, resp)
+}
+
+// addPortsTo adds the flags of addTo but the data directory. Without the mark of a node, the variables of serve do not set them.
+func (s *serverFlags) addPortsTo(cmd *cobra.Command, peer, http, resp string) {
+	flags := cmd.Flags()
 	flags.StringVar(&s.http, "http", http, "address of the HTTP API")
-	flags.StringVar(&s.config.Peer, "peer", defaults.Peer, "address for the other nodes; without a host, all interfaces")
+	flags.StringVar(&s.config.Peer, "peer", peer, "address for the other nodes; without a host, all interfaces")
 	flags.StringVar(&s.config.Advertise, "advertise", "", "address at which the other nodes reach this one (default: --peer)")
 	flags.StringVar(&s.config.Name, "name", "", "name of this node, unique in its cluster (default: its address)")
 	flags.StringSliceVar(&s.httpHosts, "http-host", nil, "more host names at which clients reach this node, such as the name of a proxy")

@@ -24,6 +24,7 @@ func (p *program) restoreCommand() *cobra.Command {
 	var dir string
 	var limit int
 	var until moment
+	var acceptSuspect bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE|LOCATION",
 		Short: "Start a new cluster from a backup",
@@ -36,6 +37,9 @@ By default, the newest state is restored. --until restores the state before a lo
 a time, from the cluster that was live then. If several histories match, the command lists
 them and changes nothing: choose one with --history. backup list LOCATION shows what can be
 restored, and backup log LOCATION lists the entries.
+
+Exit code 6 means that the backup is suspect, which needs --accept-suspect, or that the
+restored rows have duplicates in a unique index. To look at a backup, use backup open.
 
 The original cluster is not affected, and its nodes cannot join the new cluster with
 their existing data. serve --restore performs the same restore for init.`,
@@ -55,6 +59,9 @@ their existing data. serve --restore performs the same restore for init.`,
 				return failure.New("%v", err)
 			}
 			defer file.Close()
+			if err := checkSuspect(file, acceptSuspect, acceptSuspectFlag); err != nil {
+				return err
+			}
 			file = p.printWarning(file)
 			p.shareWithService(dir)
 			meter := p.ShowProgress(cmd)
@@ -64,24 +71,47 @@ their existing data. serve --restore performs the same restore for init.`,
 				return failure.New("%v", err)
 			}
 			if info.Cluster == "" { // there was no backup
-				return p.printRestoredRows(info, dir)
+				return cmp.Or(p.printRestoredRows(info, dir), checkDuplicates(info))
 			}
 			_, err = fmt.Fprintf(p.Out, "restored revision %d to %s: start this node with serve, and the others with --join\nthe last write is log entry %d of %s\n",
 				info.Revision, screen.Absolute(dir), info.Index, info.LastWrite.Format(entryTime))
-			return failure.OfOutput(err)
+			return cmp.Or(failure.OfOutput(err), checkDuplicates(info))
 		},
 	}
 	sizeLimitVar(cmd.Flags(), &limit)
 	settings.PathVar(cmd.Flags(), &dir, "data-dir", "data directory of the first node")
 	cmd.Flags().Var(&until, "until", untilHelp)
 	cmd.Flags().StringVar(&until.History, "history", "", historyHelp)
+	cmd.Flags().BoolVar(&acceptSuspect, acceptSuspectFlag, false, acceptSuspectHelp)
 	return cmd
+}
+
+const (
+	acceptSuspectFlag = "accept-suspect"
+	acceptSuspectHelp = "use a backup although a member may have had damaged rows when it was made"
+)
+
+// checkSuspect refuses a state that may have wrong rows, unless a flag has accepted that.
+func checkSuspect(state io.Reader, accepted bool, flag string) error {
+	if r, ok := state.(*backup.Reader); ok && r.Warning() != "" && !accepted {
+		return conflict("%s; to use it all the same, add --%s", r.Warning(), flag)
+	}
+	return nil
+}
+
+// checkDuplicates returns the failure of a restore that has stored duplicates in a unique index.
+func checkDuplicates(info node.BackupInfo) error {
+	if info.Duplicates == 0 {
+		return nil
+	}
+	return conflict("the directory is complete, but %d rows have the key of another row in a unique index, so lookups of those keys fail: "+
+		"start the node, and change or delete the rows that status names", info.Duplicates)
 }
 
 // restoreFrom returns the node.Config.Restore for openRestore, and its RestoreFrom; nil if from is "".
 //
 // When ctx ends, the restore fails with the error of ctx. The node takes context.Canceled for a clean stop.
-func (p *program) restoreFrom(ctx context.Context, from string, until moment) (open func() (io.ReadCloser, error), name string) {
+func (p *program) restoreFrom(ctx context.Context, from string, until moment, acceptSuspect bool) (open func() (io.ReadCloser, error), name string) {
 	if from == "" {
 		return nil, ""
 	}
@@ -97,7 +127,13 @@ func (p *program) restoreFrom(ctx context.Context, from string, until moment) (o
 		if errors.Is(err, backup.ErrNoBackups) || errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w; check the location and its mount, or omit --restore if the cluster is to begin empty", err)
 		}
-		return state, err
+		if err != nil {
+			return nil, err
+		}
+		if err := checkSuspect(state, acceptSuspect, "restore-"+acceptSuspectFlag); err != nil {
+			return nil, errors.Join(err, state.Close())
+		}
+		return state, nil
 	}, name
 }
 

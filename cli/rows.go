@@ -2,9 +2,7 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -12,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli/internal/failure"
 	"github.com/quorate/quorate/cli/internal/process"
 	"github.com/quorate/quorate/cli/internal/screen"
@@ -27,8 +24,8 @@ func (p *program) rowsCommand() *cobra.Command {
 		Use:   "rows",
 		Short: "List, correct or restore the rows of any table",
 		Long: `List, correct or restore the rows of any table, also a row that blocks a migration
-or an index. These commands need +@admin and the HTTP port of a member. Each change
-is added to the audit trail.
+or an index. These commands need the HTTP port of a member, and +@admin; to read rows
+without their hidden fields, +@rows is enough. Each change is added to the audit trail.
 
 KEY and ROW are JSON, as status and backup rows print them. A KEY that is not JSON is
 taken as a string.`,
@@ -41,7 +38,8 @@ taken as a string.`,
 		Short:   "Print a row as a line of JSON",
 		Example: "  " + p.Name + " rows get accounts ann",
 	})
-	cmd.AddCommand(p.listRowsCommand(), get, p.patchRowCommand(), p.putRowCommand(), p.deleteRowCommand(), p.restoreRowsCommand())
+	cmd.AddCommand(p.tablesRowsCommand(), p.listRowsCommand(), get, p.sqlRowsCommand(), p.patchRowCommand(), p.putRowCommand(), p.deleteRowCommand(),
+		p.applyRowsCommand(), p.restoreRowsCommand())
 	return cmd
 }
 
@@ -159,102 +157,4 @@ func keyJSON(word string) (json.RawMessage, error) {
 		return json.RawMessage(word), nil
 	}
 	return screen.JSONOf(values.Bytes(word)), nil
-}
-
-func (p *program) restoreRowsCommand() *cobra.Command {
-	nodes := p.NewClientFlags()
-	cmd := &cobra.Command{
-		Use:   "restore [FILE]",
-		Short: "Put lines of backup rows back into the running cluster",
-		Long: `Put lines of backup rows or rows get back into the running cluster. Without FILE, or
-with -, it reads standard input. Select rows with --table and --key, which also find
-the elements of a large collection.
-
-A row that exists with other content is kept, and the exit code is 6, unless you pass
---overwrite. Expired rows, users, locks and sessions are not restored. Once a member
-has begun, --timeout does not end the command.`,
-		Example: "  " + p.Name + " backup rows monday.qbk | " + p.Name + " rows restore --table kv --key user:7",
-	}
-	cmd.Flags().String("table", "", "only rows of this table; the keys of database 0 are in kv, and of database 3 in kv.3")
-	cmd.Flags().String("key", "", "only the row with this key in --table")
-	overwrite := cmd.Flags().Bool("overwrite", false, "replace rows that exist, although they may be newer")
-	nodes.AddTo(cmd)
-	nodes.HTTPFlag(cmd)
-	nodes.IDFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, words []string) error {
-		if len(words) == 0 {
-			words = []string{settings.Stdio}
-		}
-		if err := settings.OneFile(cmd, words); err != nil {
-			return err
-		}
-		lines, err := newSpool()
-		if err != nil {
-			return err
-		}
-		defer lines.close()
-		err = p.selectLines(cmd.Context(), lines, words[0], cmd.Flag("table"), cmd.Flag("key"))
-		if e, ok := errors.AsType[*quorate.Error](err); ok {
-			return failure.OfCall(e, true)
-		}
-		if err != nil {
-			return failure.From(err)
-		}
-		answer, err := nodes.PostRows(cmd.Context(), fmt.Sprint("restore?overwrite=", *overwrite), lines.open)
-		if err != nil {
-			return err
-		}
-		return p.reportRestoredRows(nodes.Output.Value, answer)
-	}
-	return cmd
-}
-
-// selectLines copies the lines that the flags select. An empty flag, as from an unset variable, never selects everything.
-func (p *program) selectLines(ctx context.Context, to io.Writer, name string, table, key *pflag.Flag) (err error) {
-	only := repair.Key{Table: table.Value.String()}
-	if only.Table == "" && (table.Changed || key.Changed) {
-		return failure.Usage("--table is empty or missing")
-	}
-	if key.Changed {
-		if only.Key, err = keyJSON(key.Value.String()); err != nil {
-			return err
-		}
-	}
-	file, err := p.OpenFile(ctx, name)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	if table.Changed {
-		return repair.Select(p.Service, only, file, to)
-	}
-	_, err = io.Copy(to, file)
-	return err
-}
-
-// reportRestoredRows prints the report of a restore, and returns a failure if a row was kept or none is in place.
-func (p *program) reportRestoredRows(output string, answer []byte) error {
-	var r repair.Report
-	err := json.Unmarshal(answer, &r)
-	if err != nil || output == screen.JSON {
-		err = printJSON(p.Out, answer)
-	} else {
-		_, err = fmt.Fprintf(p.Out, "%d restored, %d unchanged, %d in conflict, %d expired, %d skipped\n", r.Restored, r.Unchanged, r.Conflicts, r.Expired, r.Skipped)
-		if r.Invalid > 0 {
-			fmt.Fprintf(p.Log, "warning: restored rows that a write would refuse: %d, such as %s\n", r.Invalid, screen.Escape(strings.Join(r.Warnings, "; ")))
-		}
-	}
-	switch {
-	case err != nil:
-		return failure.OfOutput(err)
-	case r.Conflicts > 0:
-		f := failure.New("rows that exist with other content were kept, such as %s: compare with rows get, and replace them with --overwrite", strings.Join(r.Conflicting, ", "))
-		f.Code, f.Exit = quorate.CodeConflict, failure.ExitConflict
-		return f
-	case r.Restored+r.Unchanged > 0:
-		return nil
-	case r.Expired > 0:
-		return failure.New(`nothing was restored: to restore an expired row, change or remove "expires" in its line`)
-	}
-	return failure.New("nothing was restored: the input has no rows, or only rows of internal or dropped tables")
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/quorate/quorate/cli/internal/settings"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/core"
+	"github.com/quorate/quorate/internal/rowtool/sqlscript"
 	repair "github.com/quorate/quorate/rows"
 )
 
@@ -27,8 +28,8 @@ func (p *program) listRowsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list TABLE",
 		Short: "Print the rows of a table as JSON lines",
-		Long: `Print the rows of a table as JSON lines, all from one consistent state. Filter and join
-them with jq or SQLite.
+		Long: `Print the rows of a table as JSON lines, all from one consistent state. To filter, join
+and group them, use rows sql.
 
 --key, --from and --to select by the key of the table, or of --index or --totals. Of a
 struct, give the leading fields: as a JSON object, or with one flag for each field.
@@ -74,7 +75,7 @@ has begun, --timeout does not end it.`,
 		if err = cmp.Or(errs[0], errs[1], errs[2], err); err != nil {
 			return err
 		}
-		return p.listRows(cmd.Context(), nodes, body)
+		return p.listRows(cmd.Context(), nodes, jsonLines, body)
 	}
 	return cmd
 }
@@ -96,13 +97,33 @@ func leadingJSON(words []string) (_ json.RawMessage, err error) {
 	return json.Marshal(fields)
 }
 
+// listFormat is the lines of a route that streams a list.
+type listFormat struct {
+	route string
+	// classify reports whether a line after count others is printed, and whether it completes the list.
+	classify func(line []byte, count int64) (isPrinted, isLast bool)
+}
+
+var (
+	jsonLines = listFormat{"list", func(line []byte, count int64) (bool, bool) {
+		isRow := bytes.HasPrefix(line, []byte(`{"table":`))
+		return isRow, !isRow && string(line) == fmt.Sprintf(`{"end":{"rows":%d}}`+"\n", count)
+	}}
+	sqlScript = listFormat{"sql", func(line []byte, _ int64) (bool, bool) {
+		return !bytes.HasPrefix(line, []byte(errorPrefix)), string(line) == sqlscript.Commit+"\n"
+	}}
+)
+
+// errorPrefix begins the last line of a list that has failed.
+const errorPrefix = "error: "
+
 // listRows prints the answer to a query. It tries other members only until one begins to answer: they would list another state.
-func (p *program) listRows(ctx context.Context, nodes *remote.Flags, query []byte) error {
+func (p *program) listRows(ctx context.Context, nodes *remote.Flags, format listFormat, query []byte) error {
 	var broken error
-	post := remote.RowsPost{Route: "list", Body: func() (io.Reader, int64) { return bytes.NewReader(query), int64(len(query)) }}
+	post := remote.RowsPost{Route: format.route, Body: func() (io.Reader, int64) { return bytes.NewReader(query), int64(len(query)) }}
 	post.Receive = func(response io.ReadCloser) {
 		screen.KeepPrivateIfNew(p.Out)
-		broken = copyList(&screen.InterruptibleWriter{Context: ctx, To: p.Out}, response)
+		broken = copyList(&screen.InterruptibleWriter{Context: ctx, To: p.Out}, response, format)
 	}
 	if _, err := nodes.SendRows(ctx, post); err != nil {
 		return err
@@ -117,9 +138,9 @@ const (
 	listBufferBytes = 64 << 10
 )
 
-// copyList copies the rows of a response of POST /v1/rows/list, and returns a failure unless they are all. It then ends the output
-// with a line that is not JSON, so that the next program of a pipeline fails too, and so does a later reader of the file.
-func copyList(to io.Writer, response io.ReadCloser) error {
+// copyList copies the rows of a response, and returns a failure unless they are all. It then ends the output
+// with a line that is neither JSON nor SQL, so that the next program of a pipeline fails too, and so does a later reader of the file.
+func copyList(to io.Writer, response io.ReadCloser, format listFormat) error {
 	out := bufio.NewWriterSize(to, listBufferBytes)
 	lines := bufio.NewScanner(impatientReader{response})
 	lines.Buffer(make([]byte, listBufferBytes), remote.RowAnswerBytesMax)
@@ -128,9 +149,9 @@ func copyList(to io.Writer, response io.ReadCloser) error {
 	cause := failure.Problem{Code: quorate.CodeUnavailable, Message: "the response has ended early"}
 	for lines.Scan() {
 		line := lines.Bytes()
-		if !bytes.HasPrefix(line, []byte(`{"table":`)) {
-			complete = string(line) == fmt.Sprintf(`{"end":{"rows":%d}}`+"\n", count)
-			if text, isError := bytes.CutPrefix(line, []byte("error: ")); isError {
+		var isPrinted bool
+		if isPrinted, complete = format.classify(line, count); !isPrinted {
+			if text, isError := bytes.CutPrefix(line, []byte(errorPrefix)); isError {
 				_ = json.Unmarshal(text, &cause) // otherwise the general cause stands
 			}
 			break
@@ -139,6 +160,9 @@ func copyList(to io.Writer, response io.ReadCloser) error {
 			return failure.OfOutput(err)
 		}
 		count++
+		if complete {
+			break
+		}
 	}
 	if complete {
 		return failure.OfOutput(out.Flush())

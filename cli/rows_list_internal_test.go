@@ -15,7 +15,7 @@ func TestCopyList_CutAnywhere_Fails(t *testing.T) {
 	const whole = twoRows + `{"end":{"rows":2}}` + "\n"
 	for cut := range len(whole) + 1 {
 		var out strings.Builder
-		err := copyList(&out, io.NopCloser(strings.NewReader(whole[:cut])))
+		err := copyList(&out, io.NopCloser(strings.NewReader(whole[:cut])), jsonLines)
 		printed, marked := strings.CutSuffix(out.String(), "error: this list is incomplete\n")
 		hasWholeRows := strings.HasPrefix(twoRows, printed) && (printed == "" || strings.HasSuffix(printed, "\n"))
 		if isCut := cut < len(whole); (err != nil) != isCut || marked != isCut || !hasWholeRows || !isCut && printed != twoRows {
@@ -30,7 +30,7 @@ func TestCopyList_NamesTheCause(t *testing.T) {
 		`{"end":{"rows":3}}`:       "incomplete",
 		`<html>Bad Gateway</html>`: "incomplete",
 	} {
-		if err := copyList(io.Discard, io.NopCloser(strings.NewReader(twoRows+last+"\n"))); err == nil || !strings.Contains(err.Error(), want) {
+		if err := copyList(io.Discard, io.NopCloser(strings.NewReader(twoRows+last+"\n")), jsonLines); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", last, err, want)
 		}
 	}
@@ -39,7 +39,7 @@ func TestCopyList_NamesTheCause(t *testing.T) {
 func TestCopyList_SilentNode_Fails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		response, _ := io.Pipe()
-		if err := copyList(io.Discard, response); err == nil || !strings.Contains(err.Error(), "has sent nothing") {
+		if err := copyList(io.Discard, response, jsonLines); err == nil || !strings.Contains(err.Error(), "has sent nothing") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -48,7 +48,7 @@ func TestCopyList_SilentNode_Fails(t *testing.T) {
 func TestCopyList_FullDisk_Fails(t *testing.T) {
 	reader, full := io.Pipe()
 	reader.CloseWithError(errors.New("no space left"))
-	if err := copyList(full, io.NopCloser(strings.NewReader(twoRows+`{"end":{"rows":2}}`+"\n"))); err == nil || !strings.Contains(err.Error(), "no space left") {
+	if err := copyList(full, io.NopCloser(strings.NewReader(twoRows+`{"end":{"rows":2}}`+"\n")), jsonLines); err == nil || !strings.Contains(err.Error(), "no space left") {
 		t.Errorf("got %v", err)
 	}
 }

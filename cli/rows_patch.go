@@ -27,7 +27,7 @@ whole. Use - for standard input.
 
 The command prints the previous row, and the command that undoes the change. If a
 condition does not hold, nothing changes, and the exit code is 6.`,
-		Example: "  " + screen.TypedExample(p.Name+" rows patch", "accounts", "ann", `{"balance":350}`, "--if", `{"balance":300}`),
+		Example: "  " + screen.TypedExample(screen.TypedExample(p.Name+" rows patch", "accounts", "ann", `{"balance":350}`)+" --if", `{"balance":300}`),
 	}
 	change, flags := new(repair.Change), cmd.Flags()
 	flags.IntVar(&change.Version, "version", 0, "only if rows get shows the row in this version of the table")
@@ -74,17 +74,22 @@ func (p *program) undoAdvice(cmd *cobra.Command, nodes *remote.Flags, patched re
 	if patched.Undo == nil {
 		return "no patch can undo this; " + byRestore
 	}
-	_, subcommand, _ := strings.Cut(cmd.CommandPath(), " ")
-	command := p.Typed() + " " + subcommand + p.TypedAddrs(nodes.Addrs...) + screen.TypedFlag("http-addr", nodes.HTTPAddrs...)
+	command := p.typedRowsCommand(cmd, nodes, cmd.Name())
+	if command += typedUndo(patched.Undo); len(command) > undoBytesMax {
+		return "the command that undoes this is too long for a shell; " + byRestore
+	}
+	return "to undo this, unless these values change again:\n  " + command
+}
+
+// typedRowsCommand returns a sibling of a running command, with the flags that reach the same cluster.
+func (p *program) typedRowsCommand(cmd *cobra.Command, nodes *remote.Flags, name string) string {
+	command := p.Typed() + " " + cmd.Parent().Name() + " " + name + p.TypedAddrs(nodes.Addrs...) + screen.TypedFlag("http-addr", nodes.HTTPAddrs...)
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if slices.Contains([]string{"secret-file", "tls-ca", "username", "password-file"}, f.Name) {
 			command += screen.TypedFlag(f.Name, f.Value.String())
 		}
 	})
-	if command += typedUndo(patched.Undo); len(command) > undoBytesMax {
-		return "the command that undoes this is too long for a shell; " + byRestore
-	}
-	return "to undo this, unless these values change again:\n  " + command
+	return command
 }
 
 // typedUndo returns the flags and the words of rows patch for an Undo, with a space before each.

@@ -37,6 +37,7 @@ func (p *program) serveCommand() (cmd *cobra.Command) {
 func (p *program) serveWith(run func(*serverFlags, context.Context) error) *cobra.Command {
 	s := serverFlags{program: p}
 	var until moment
+	var acceptSuspect bool
 	verifyRate := settings.ByteSize(2 << 20)
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -109,7 +110,7 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 			if s.config.LogRetention == 0 || cmd.Flags().Changed("trailing-entries") && !cmd.Flags().Changed("log-retention") {
 				s.config.LogRetention = -1
 			}
-			s.config.Restore, s.config.RestoreFrom = p.restoreFrom(cmd.Context(), s.restore, until)
+			s.config.Restore, s.config.RestoreFrom = p.restoreFrom(cmd.Context(), s.restore, until, acceptSuspect)
 			if ports.IsLoopback(s.config.Peer) {
 				s.config.AloneAfter = claimWait(s.config.ElectionTimeout)
 			}
@@ -132,6 +133,7 @@ or a member runs a release before v0.7.0. The last line of the log says what to 
 	settings.PathVar(flags, &s.restore, "restore", "backup file or location with which a new cluster begins")
 	flags.Var(&until, "restore-until", untilHelp)
 	flags.StringVar(&until.History, "restore-history", "", historyHelp)
+	flags.BoolVar(&acceptSuspect, "restore-"+acceptSuspectFlag, false, acceptSuspectHelp)
 	flags.DurationVar(&s.config.ReplaceAfter, "replace-after", 10*time.Minute, "how long a voter may be down before a standby replaces it, or a standby or an observer before it is forgotten; 0 for never")
 	flags.Uint64Var(&s.config.SnapshotEntries, "snapshot-entries", 8192, "log entries between snapshots")
 	flags.Uint64Var(&s.config.TrailingEntries, "trailing-entries", 4096, "log entries to keep before a snapshot")

@@ -23,13 +23,25 @@ type unpackFlags struct {
 	until     moment
 	tempDir   string
 	sizeLimit int
+	// acceptSuspect allows a backup that may have damaged rows.
+	acceptSuspect bool
 }
 
 // AddTo adds the flags to a command. The verb says what the command does with the state.
 func (f *unpackFlags) addTo(cmd *cobra.Command, verb string) {
+	f.addMomentTo(cmd, verb)
+	sizeLimitVar(cmd.Flags(), &f.sizeLimit)
+}
+
+// addSuspectFlag adds the flag of a command whose output may be stored or trusted.
+func (f *unpackFlags) addSuspectFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.acceptSuspect, acceptSuspectFlag, false, acceptSuspectHelp)
+}
+
+// addMomentTo is addTo for a command that has a size limit already.
+func (f *unpackFlags) addMomentTo(cmd *cobra.Command, verb string) {
 	cmd.Flags().Var(&f.until, "until", verb+" the state before this log entry or time")
 	cmd.Flags().StringVar(&f.until.History, "history", "", historyHelp)
-	sizeLimitVar(cmd.Flags(), &f.sizeLimit)
 	settings.PathVar(cmd.Flags(), &f.tempDir, "temp-dir", "directory with enough space for the unpacked state (default: the system's temporary directory)")
 }
 
@@ -60,6 +72,9 @@ func (p *program) unpack(ctx context.Context, cmd *cobra.Command, source string,
 		return err
 	}
 	defer file.Close()
+	if err := checkSuspect(file, flags.acceptSuspect, acceptSuspectFlag); err != nil {
+		return err
+	}
 	file = p.printWarning(file)
 	dir, remove, err := newTempDir(flags.tempDir)
 	if err != nil {

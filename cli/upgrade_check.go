@@ -42,5 +42,6 @@ FILE and LOCATION have the same meaning as for restore. The state is unpacked in
 		},
 	}
 	flags.addTo(cmd, "check")
+	flags.acceptSuspect = true // the check stores nothing
 	return cmd
 }

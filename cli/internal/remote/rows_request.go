@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,12 @@ const RowAnswerBytesMax = 8 * quorate.SizeLimitMax
 
 // openBody returns a new reader of the body of a request, and its size.
 type openBody func() (io.Reader, int64)
+
+// TablesRoute is the RowsPost.Route of GET /v1/tables, which has no body.
+const TablesRoute = "tables"
+
+// batchWait is how long a node may take for the transaction of a batch, beyond the timeout.
+const batchWait = 10 * time.Second
 
 // RowsPost is a request to a route below /v1/rows/. All attempts have the same id.
 type RowsPost struct {
@@ -45,13 +52,33 @@ func (r *Flags) SendRows(ctx context.Context, post RowsPost) (answer []byte, err
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
-	members, err := r.AwaitHTTPMembers(ctx)
+	members, err := r.leaderFirst(ctx)
 	if err != nil {
 		return nil, err
 	}
-	sorting.Stable(members, func(a, b node.Member) int { return Rank(b) - Rank(a) }) // the leader first
-	post.id, post.end = cmp.Or(r.ID, rand.Text()), time.Now().Add(r.Timeout)
-	var last *quorate.Error
+	post.id = cmp.Or(r.ID, rand.Text())
+	answer, last := r.sendToAny(ctx, members, post)
+	if last == nil {
+		return answer, nil
+	}
+	f := failure.OfCall(last, !slices.Contains([]string{"get", "list", "sql", TablesRoute}, post.Route))
+	if f.MayHaveBeenApplied() && failure.IsTemporary(last.Code) {
+		f.Message += "; repeat the command with " + screen.SameID(post.id) + ", under which it takes effect once"
+		f.ID = post.id
+	}
+	return nil, f
+}
+
+// leaderFirst returns the members with an HTTP API.
+func (r *Flags) leaderFirst(ctx context.Context) ([]node.Member, error) {
+	members, err := r.AwaitHTTPMembers(ctx)
+	sorting.Stable(members, func(a, b node.Member) int { return Rank(b) - Rank(a) })
+	return members, err
+}
+
+// sendToAny tries some members in turn, until one answers or the time is over.
+func (r *Flags) sendToAny(ctx context.Context, members []node.Member, post RowsPost) (answer []byte, last *quorate.Error) {
+	post.end = time.Now().Add(r.Timeout)
 	for unknown := false; len(members) > 0; members = members[1:] {
 		if answer, last = r.postTo(ctx, members[0], post); last == nil {
 			return answer, nil
@@ -71,12 +98,7 @@ func (r *Flags) SendRows(ctx context.Context, post RowsPost) (answer []byte, err
 		}
 		members = append(members, members[0])
 	}
-	f := failure.OfCall(last, post.Route != "get" && post.Route != "list")
-	if f.MayHaveBeenApplied() && failure.IsTemporary(last.Code) {
-		f.Message += "; repeat the command with " + screen.SameID(post.id) + ", under which it takes effect once"
-		f.ID = post.id
-	}
-	return nil, f
+	return nil, last
 }
 
 // postTo makes one attempt.
@@ -87,19 +109,28 @@ func (r *Flags) postTo(ctx context.Context, m node.Member, post RowsPost) ([]byt
 		}
 		return &quorate.Error{Code: quorate.CodeUnavailable, OutcomeUnknown: mayHaveArrived(err), Message: fmt.Sprintf("%s did not answer: %v", m.Name, err)}
 	}
-	content, size := post.Body()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.MemberURL(m, "/v1/rows/"+post.Route), content)
+	method, path, content, size := http.MethodGet, "/v1/tables", io.Reader(http.NoBody), int64(0)
+	if post.Route != TablesRoute {
+		method, path = http.MethodPost, "/v1/rows/"+post.Route
+		content, size = post.Body()
+	}
+	request, err := http.NewRequestWithContext(ctx, method, r.MemberURL(m, path), content)
 	if err != nil {
 		return nil, quorate.Errorf(quorate.CodeFailed, "%v", err)
 	}
 	request.ContentLength = size
 	left := min(max(time.Until(post.end), PollInterval), changeTimeoutMax).Round(time.Millisecond)
 	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set("Idempotency-Key", post.id)
+	if post.id != "" {
+		request.Header.Set("Idempotency-Key", post.id)
+	}
 	request.Header.Set("Quorate-Timeout", left.String())
 	within := left + time.Second // the node knows why it takes long, and must answer before
 	if strings.HasPrefix(post.Route, "restore") {
 		within = 0
+	} else if post.Route == batchRoute { // it has several transactions if it is large
+		request.Header.Set("Content-Type", "application/octet-stream")
+		within += batchWait + time.Duration(size>>20)*time.Second
 	}
 	response, err := r.SendHTTP(m, request, within)
 	if err != nil {

@@ -53,7 +53,7 @@ var SharedVariables = []string{
 }
 
 // momentFlags has the flags of serve that choose the moment of a restore. They have no variables.
-var momentFlags = []string{"restore-until", "restore-history"}
+var momentFlags = []string{"restore-until", "restore-history", "restore-accept-suspect"}
 
 // HasVariable reports whether an environment variable sets a flag of a command.
 func HasVariable(cmd *cobra.Command, f *pflag.Flag) bool {
