@@ -262,4 +262,6 @@ type OperationInfo struct {
 	WatchedTable string
 	// Trigger is the name of the trigger that it runs, or "".
 	Trigger string
+	// Scripts is nil unless its first argument is a script.
+	Scripts ScriptCache
 }

@@ -160,6 +160,14 @@ func (s *Service) checkInTxn(call args.Call) (*Operation, error) {
 	if inner.Name == args.TxnName {
 		return nil, errNested()
 	}
+	if call.Repeats() {
+		// A few bytes must not cost the decoding of a long argument. So only a script is repeated, and its call is checked
+		// when it runs, within the time limit.
+		if op := s.Qualified(call.Name); op.RunsScripts() {
+			return op, nil
+		}
+		return nil, Errorf(CodeInvalid, "only a script can be repeated from an earlier call")
+	}
 	return s.Check(inner.Name, "", "", &inner.Call)
 }
 

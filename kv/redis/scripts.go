@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"errors"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/redis/lua"
 	"github.com/quorate/quorate/internal/redis/multidb"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
@@ -19,7 +21,7 @@ import (
 
 // Service is kv.Service with the operations that the commands for scripts, collections and messages need.
 var Service = quorate.Define(kv.Service.Name(), kv.Service,
-	bridge.BuiltInWrite[Eval]("EVAL", "Run a script in Lua 5.1 as one transaction. It calls Redis commands with redis.call."),
+	runningScripts(bridge.BuiltInWrite[Eval]("EVAL", "Run a script in Lua 5.1 as one transaction. It calls Redis commands with redis.call.")),
 	messages,
 	bridge.BuiltInWrite[Publish]("PUBLISH", "Send a message to the clients that have subscribed to a channel with SUBSCRIBE."),
 	bridge.BuiltInRead[Messages]("MESSAGES", "Return the messages published after a position. Messages are kept for 10 seconds."),
@@ -37,6 +39,34 @@ type Eval struct {
 	Keys     []string `doc:"KEYS in the script"`
 	Args     []string `doc:"ARGV in the script"`
 	ReadOnly *bool    `doc:"refuse commands that write"`
+}
+
+// runningScripts marks an operation whose first argument is a script.
+func runningScripts(op quorate.Operation) quorate.Operation {
+	bridge.Operation(&op).Info().Scripts = scriptCache{}
+	return op
+}
+
+// Every script can be repeated in a transaction.
+const _ = uint(args.RepeatedBytesMax - lua.ScriptBytesMax)
+
+// scriptCache is the cache of package lua as a core.ScriptCache. A script's name is its SHA.
+type scriptCache struct{}
+
+func (scriptCache) Name(text []byte) (string, bool) {
+	script, known := lua.FindText(text)
+	if !known {
+		return "", false
+	}
+	return script.SHA, true
+}
+
+func (scriptCache) Text(sha string) []byte {
+	script, known := lua.Find(sha)
+	if !known {
+		return nil
+	}
+	return script.Source
 }
 
 // Validate compiles the script, so that compiling does not count against the transaction's time limit.
@@ -169,18 +199,39 @@ func eval(readOnly bool) func(args [][]byte) (quorate.Call, error) {
 		case keys > int64(len(rest)):
 			return quorate.Call{}, newError("Number of keys can't be greater than number of args")
 		}
-		e := Eval{Script: string(args[0]), Keys: stringsOf(rest[:keys]), Args: stringsOf(rest[keys:])}
+		e := Eval{Keys: stringsOf(rest[:keys]), Args: stringsOf(rest[keys:])}
 		if readOnly {
 			e.ReadOnly = &readOnly
 		}
-		call, err := Service.Call(e)
-		err = bridge.Service(Service).LeaveSizeToNode(bridge.Call(&call), err)
-		return call, err
+		return evalCall(e, args[0])
 	}
 }
 
-// evalSHA returns EVALSHA sha1 numkeys key … arg …, or EVALSHA_RO. The call has the text of the
-// script, since the leader may not know it.
+// evalCall returns the call of e with a script. The call shares the memory of the text, because a pipeline or a transaction
+// may hold thousands of calls of one long script.
+func evalCall(e Eval, text []byte) (quorate.Call, error) {
+	if _, compiles := lua.FindText(text); !compiles || len(text) == 0 {
+		e.Script = string(text)
+		call, err := Service.Call(e) // compiles the script
+		if list := bridge.Raw(&call).Args; len(text) > 0 && len(list) > 0 {
+			list[0] = text
+		}
+		return call, bridge.Service(Service).LeaveSizeToNode(bridge.Call(&call), err)
+	}
+	// The text is not even copied. The Executor checks the rest of the call.
+	e.Script = "to be replaced"
+	list, err := bridge.Service(Service).Qualified("EVAL").Encode(reflect.ValueOf(e))
+	if err != nil {
+		return quorate.Call{}, err
+	}
+	list[0] = text
+	call := bridge.NewCall("EVAL", list)
+	bridge.Raw(&call).Once = true // as Service.Call sets it
+	return call, nil
+}
+
+// evalSHA returns EVALSHA sha1 numkeys key … arg …, or EVALSHA_RO. It is the same call as EVAL, so a retry
+// with ONCE may use either. A node leaves the text out when it forwards the call.
 func evalSHA(readOnly bool) func(args [][]byte) (quorate.Call, error) {
 	run := eval(readOnly)
 	return func(args [][]byte) (quorate.Call, error) {
@@ -188,7 +239,7 @@ func evalSHA(readOnly bool) func(args [][]byte) (quorate.Call, error) {
 		if !ok {
 			return quorate.Call{}, &respapi.Error{Prefix: "NOSCRIPT", Text: "No matching script. Please use EVAL."}
 		}
-		return run(append([][]byte{[]byte(known.Text)}, args[1:]...))
+		return run(append([][]byte{known.Source}, args[1:]...))
 	}
 }
 

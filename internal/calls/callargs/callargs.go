@@ -74,6 +74,18 @@ func TxnCall(txn Txn) (quorate.Call, error) {
 	return bridge.Wire{Name: args.TxnName, Args: list}.Call(), err
 }
 
+// FittingTxnCall is TxnCall, but writes the text of each script only once if the call would otherwise be over the size limit.
+//
+// Mixed(v0.7.0): that release cannot decode the shorter form, so all transactions that it accepts keep their form.
+func FittingTxnCall(service *quorate.Service, txn Txn) (quorate.Call, error) {
+	call, err := TxnCall(txn)
+	if err != nil || bridge.Raw(&call).ArgsBytes() <= service.SizeLimit() {
+		return call, err
+	}
+	txn.MarkRepeats(func(nested args.Call) bool { return bridge.Service(service).Qualified(nested.Name).RunsScripts() })
+	return TxnCall(txn)
+}
+
 // AckCall returns a call that only acknowledges replies in the session of its id: an empty transaction,
 // which every service has.
 func AckCall(id string, ackedBelow uint64) quorate.Call {

@@ -19,6 +19,8 @@ import (
 type Script struct {
 	SHA  string // in hex digits, as in EVALSHA
 	Text string
+	// Source is Text as the argument of calls, which share it. It must not be modified.
+	Source []byte
 	// Writes is false if the first line has the flag no-writes, and Flagged is true if there is such a line:
 	//
 	//	#!lua flags=no-writes,allow-stale
@@ -41,11 +43,13 @@ const (
 
 // Compile returns the compiled script. The error is a sentence with the line, or an *Error about the flags.
 func Compile(text string) (*Script, error) {
-	sha := sum(text)
-	if s, ok := Find(sha); ok {
+	compiled.mu.Lock()
+	s, ok := compiled.byText[text]
+	compiled.mu.Unlock()
+	if ok {
 		return s, nil
 	}
-	s := &Script{SHA: sha, Text: text}
+	s = &Script{SHA: sum(text), Text: text}
 	code, err := s.readFlags()
 	if err != nil {
 		return nil, err
@@ -53,6 +57,7 @@ func Compile(text string) (*Script, error) {
 	if s.proto, err = compile(code); err != nil {
 		return nil, err
 	}
+	s.Source = []byte(text)
 	compiled.add(s)
 	return s, nil
 }
@@ -321,18 +326,28 @@ const (
 type cache struct {
 	mu      sync.Mutex // guards the fields below
 	scripts map[string]*Script
-	bytes   int
+	// byText has the same scripts. A lookup there is many times faster than the SHA of a text.
+	byText map[string]*Script
+	bytes  int
 }
 
 // compiled is the scripts of this process. It is only a cache: clients send a script again that is
 // not in it.
-var compiled = cache{scripts: make(map[string]*Script)}
+var compiled = cache{scripts: make(map[string]*Script), byText: make(map[string]*Script)}
 
 // Find returns a script that was compiled before.
 func Find(sha string) (*Script, bool) {
 	compiled.mu.Lock()
 	defer compiled.mu.Unlock()
 	s, ok := compiled.scripts[strings.ToLower(sha)]
+	return s, ok
+}
+
+// FindText is Find for the text of a script.
+func FindText(text []byte) (*Script, bool) {
+	compiled.mu.Lock()
+	defer compiled.mu.Unlock()
+	s, ok := compiled.byText[string(text)]
 	return s, ok
 }
 
@@ -348,6 +363,7 @@ func Flush() {
 	compiled.mu.Lock()
 	defer compiled.mu.Unlock()
 	clear(compiled.scripts)
+	clear(compiled.byText)
 	compiled.bytes = 0
 }
 
@@ -363,9 +379,11 @@ func (c *cache) add(s *Script) {
 			break
 		}
 		delete(c.scripts, sha)
+		delete(c.byText, other.Text)
 		c.bytes -= scriptBytes(other)
 	}
 	c.scripts[s.SHA] = s
+	c.byText[s.Text] = s
 	c.bytes += scriptBytes(s)
 }
 

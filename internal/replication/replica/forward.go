@@ -111,23 +111,41 @@ func (r *router) send(ctx context.Context, leader transport.Member, calls []quor
 	if err != nil {
 		return refuse(len(calls), err)
 	}
+	began := time.Now()
+	answer, err := r.postCalls(ctx, forwardRequest{leader, shapes, timeLeft, sent}, calls)
+	return r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, &calls[0], began, err))
+}
+
+// forwardRequest is what a request has besides its calls.
+type forwardRequest struct {
+	leader   transport.Member
+	shapes   *shape.Calls
+	timeLeft []byte
+	sent     sentCalls
+}
+
+// post encodes and sends a request, and returns the answer of the leader. scripts may be nil: see forward_scripts.go.
+func (r *router) post(ctx context.Context, request forwardRequest, calls []quorate.Call, scripts []namedScript) ([]byte, error) {
 	method := transport.MethodExecuteShaped
 	traced := entry.HasTrace(calls)
 	if traced {
 		method = transport.MethodExecuteTraced
 	}
-	body := appendShapesHeader(make([]byte, 0, requestBytesUsual), shapes)
-	body = append(body, timeLeft...)
-	body = sent.appendCalls(body, calls, traced)
+	body := appendShapesHeader(make([]byte, 0, requestBytesUsual), request.shapes)
+	if scripts != nil {
+		method = transport.MethodExecuteScripts
+		body = appendScripts(body, scripts)
+	}
+	body = append(body, request.timeLeft...)
+	body = request.sent.appendCalls(body, calls, traced)
 
-	began := time.Now()
-	answer, err := callLeader(ctx, r.port, leader, transport.Calls, method, body, sent.stopWaiting)
+	answer, err := callLeader(ctx, r.port, request.leader, transport.Calls, method, body, request.sent.stopWaiting)
 	if err == nil && len(answer) == 0 {
 		// The header had only a digest of the shapes. An empty answer means that the leader does not know the digest
 		// and has executed nothing, so it is safe to send the calls again, with the shapes in full.
-		answer, err = callLeader(ctx, r.port, leader, transport.Calls, method, withShapes(body, shapes), sent.stopWaiting)
+		return callLeader(ctx, r.port, request.leader, transport.Calls, method, withShapes(body, request.shapes), request.sent.stopWaiting)
 	}
-	return r.readReplies(calls, answer, r.withLeaderProbe(ctx, leader, &calls[0], began, err))
+	return answer, err
 }
 
 // appendCalls appends the part of a request that follows the milliseconds left.
@@ -223,9 +241,9 @@ func callLeader(ctx context.Context, port *transport.Transport, leader transport
 }
 
 // serveCalls answers a request of another node from a new goroutine. If the replica is closing, it refuses each call.
-func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, body []byte, reply func([]byte, error)) {
+func (s *server) serveCalls(from transport.Member, shapes *shape.Calls, scripts []namedScript, body []byte, reply func([]byte, error)) {
 	accepted := s.calls.Run(func(ctx context.Context) {
-		reply(s.executeForwarded(ctx, from, shapes, body), nil)
+		reply(s.executeForwarded(ctx, from, shapes, scripts, body), nil)
 	})
 	if !accepted {
 		// The sender needs a reply for each call. From an error of the whole request it could not tell that nothing
@@ -261,9 +279,12 @@ func readForwarded(body []byte) (calls []quorate.Call, left time.Duration, err e
 
 // executeForwarded executes the calls of a request, and returns the encoded replies. It continues if the sender stops
 // waiting, so the calls may still be committed then.
-func (s *server) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, body []byte) []byte {
+func (s *server) executeForwarded(ctx context.Context, from transport.Member, shapes *shape.Calls, scripts []namedScript, body []byte) []byte {
 	began := time.Now()
 	calls, left, err := readForwarded(body)
+	if err == nil {
+		err = restoreScripts(calls, scripts)
+	}
 	if err != nil {
 		return entry.AppendReplies(nil, refuse(1, quorate.Errorf(quorate.CodeInternal, "read calls: %v", err)))
 	}

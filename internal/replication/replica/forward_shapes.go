@@ -142,6 +142,6 @@ func (s *server) serveExecuteShaped(_ context.Context, from transport.Member, bo
 	case err != nil:
 		reply(nil, err)
 	default:
-		s.serveCalls(from, sent, body, reply)
+		s.serveCalls(from, sent, nil, body, reply)
 	}
 }

@@ -231,6 +231,7 @@ func (r *Replica) Serve(port *transport.Transport) {
 		machine:           r.data.Machine,
 		counters:          r.counters,
 		shapes:            r.shapes,
+		scripts:           scriptCacheOf(r.service),
 		calls:             r.calls,
 		decoded:           &r.decoded,
 		closing:           r.closing,

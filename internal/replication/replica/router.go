@@ -41,7 +41,7 @@ import (
 //     its log entry has committed, and a linearizable query after a majority has confirmed the leader.
 //
 // The methods run concurrently, on the goroutines of this node's callers and on those that serve forwarded calls. Only
-// the last three fields of router change after it was built, and they are safe for concurrent use.
+// the last fields of router change after it was built, and they are safe for concurrent use.
 
 // router makes one attempt at calls. It exists once the node is in a cluster.
 type router struct {
@@ -55,6 +55,7 @@ type router struct {
 	peers           Members
 	counters        counters
 	shapes          *forwardedShapes
+	scripts         core.ScriptCache // may be nil
 	hold            *waiterHold
 	electionTimeout time.Duration
 	// calls counts the calls in flight, and closing is done when the replica begins to close.
@@ -66,6 +67,10 @@ type router struct {
 	tags atomic.Uint64
 	// askedVoters has each question that suggestSuccessor is asking, or has asked within askAgainAfter.
 	askedVoters syncmap.Map
+	// termOfOlderLeader is the last term whose leader has refused MethodExecuteScripts.
+	//
+	// Mixed(v0.7.0): it saves a round trip for each script.
+	termOfOlderLeader atomic.Uint64
 }
 
 // route makes one attempt at calls of this node. It may answer only the first calls. changed is closed when there may

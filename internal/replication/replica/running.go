@@ -102,7 +102,7 @@ func (r *Replica) newRouter(members Members, group *raftgroup.Group, disk *disks
 	d, slow := r.data, &slowLog{log: r.config.Data.Log}
 	transfers := &transferReasons{group: group, machine: d.Machine}
 	paths := &router{
-		service: r.service, policy: &r.policy, port: r.port, group: group, peers: members, transfers: transfers,
+		service: r.service, policy: &r.policy, port: r.port, group: group, peers: members, transfers: transfers, scripts: scriptCacheOf(r.service),
 		counters: r.counters, shapes: r.shapes, calls: r.calls, closing: r.closing, hold: hold, electionTimeout: r.config.ElectionTimeout,
 		reader: &reader{group: group, machine: d.Machine, wal: d.WAL, clock: d.Clock, port: r.port, noLeader: members.noLeader, slow: slow, closing: r.closing.Done(), stopping: r.stopping.Done()},
 		proposer: &proposer{

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/syncmap"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/transport"
 	"github.com/quorate/quorate/internal/state/statemachine"
@@ -22,6 +23,7 @@ type server struct {
 	machine  *statemachine.Machine
 	counters counters
 	shapes   *forwardedShapes
+	scripts  core.ScriptCache // may be nil
 	// These are the fields and methods of the Replica with the same names.
 	calls             *inflight.Calls
 	decoded           *args.Budget
@@ -41,6 +43,7 @@ func (s *server) register(port *transport.Transport) {
 	port.Handle(transport.Calls, transport.MethodUpdateOnce, s.serveUpdateOnce)
 	port.Handle(transport.Calls, transport.MethodWait, s.serveWait)
 	port.Handle(transport.Calls, transport.MethodExecuteTraced, s.serveExecuteShaped)
+	port.Handle(transport.Calls, transport.MethodExecuteScripts, s.serveExecuteScripts)
 	port.Handle(transport.Calls, transport.MethodWaitTraced, s.serveWait)
 	port.Handle(transport.Calls, transport.MethodWithdraw, s.serveWithdraw)
 	port.Handle(transport.Calls, transport.MethodSettle, s.serveSettle)

@@ -48,6 +48,15 @@ func (r *Replica) View(ctx context.Context, fn func(view *quorate.View) error, o
 	return r.data.Machine.RunView(ctx, r.data.Clock.Reading().Time, actor, viewMax, fn)
 }
 
+// AwaitNewest waits until the state of this node reflects everything that was acknowledged before.
+func (r *Replica) AwaitNewest(ctx context.Context) error {
+	if !r.calls.Add() {
+		return inflight.Closing()
+	}
+	defer r.calls.Done()
+	return r.awaitFresh(ctx, 0)
+}
+
 // awaitFresh waits until the state of this node is not older than an age; 0 for a state that reflects
 // everything that was acknowledged before.
 func (r *Replica) awaitFresh(ctx context.Context, age time.Duration) error {

@@ -39,8 +39,9 @@ type Code uint8
 
 // The codes of errors.
 const (
-	CodeRefused Code = 1 // raft does not get the message
-	CodeNoSpace Code = 2 // the disk has no room for an append or a snapshot
+	CodeRefused  Code = 1 // raft does not get the message
+	CodeNoSpace  Code = 2 // the disk has no room for an append or a snapshot
+	CodeNoAnswer Code = 3 // the node serves MethodCensus, but cannot answer now
 )
 
 // CodedError is an error of a handler whose code reaches the caller.

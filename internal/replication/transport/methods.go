@@ -47,6 +47,7 @@ const (
 	MethodExecuteTraced   Method = 56 // MethodExecuteShaped whose calls may have traces
 	MethodWaitTraced      Method = 57 // the same for MethodWait
 	MethodKnowsCall       Method = 58
+	MethodExecuteScripts  Method = 72 // MethodExecuteTraced whose calls name their scripts
 )
 
 // The methods of the other parts of a replica.
@@ -81,5 +82,8 @@ const (
 	MethodInit          Method = 70
 )
 
-// MethodStatus is served by package node.
-const MethodStatus Method = 12
+// The methods of package node.
+const (
+	MethodStatus Method = 12
+	MethodCensus Method = 73
+)

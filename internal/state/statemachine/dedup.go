@@ -282,6 +282,10 @@ func (r *runner) fingerprint(call *quorate.Call) fingerprint {
 // They leave out each empty map or slice. Stored fingerprints have this form, so it cannot change.
 func (r *runner) hashedArgs(call *quorate.Call) [][]byte {
 	list := bridge.Raw(call).Args
+	if call.Name == args.TxnName {
+		// Whether a transaction repeats its scripts depends on the size limit of its node, which may differ for a retry.
+		list = args.WithoutRepeats(list, quorate.SizeLimitMax)
+	}
 	if !args.MayHaveEmptyCollections(list) {
 		return list
 	}

@@ -32,6 +32,8 @@ type Txn struct {
 type Call struct {
 	Name string
 	Args [][]byte
+	// repeats is 1 plus the position in Then of an earlier call with the same first argument, or 0: see txn_repeats.go.
+	repeats int
 }
 
 // Condition is a query and its expected result or error.
@@ -43,7 +45,7 @@ type Condition struct {
 
 // The arguments of a transaction, by position:
 //
-//	mode             "all" or "each"
+//	mode             "all", "each" or "repeats" (txn_repeats.go)
 //	number of conditions, number of calls in Then
 //	conditions       each a call, followed by = and JSON, or by ! and a code
 //	calls            those of Then, and then those of Else
@@ -71,6 +73,9 @@ func (t Txn) Encode() ([][]byte, error) {
 	if t.Each {
 		mode = modeEach
 	}
+	if slices.ContainsFunc(t.Then, Call.Repeats) {
+		mode = modeRepeats
+	}
 	args := [][]byte{[]byte(mode), decimal(len(t.If)), decimal(len(t.Then))}
 	for _, condition := range t.If {
 		expectation, err := condition.encodeExpectation()
@@ -88,6 +93,9 @@ func (t Txn) Encode() ([][]byte, error) {
 func decimal(n int) []byte { return strconv.AppendInt(nil, int64(n), 10) }
 
 func (c Call) append(args [][]byte) [][]byte {
+	if c.Repeats() {
+		return c.appendRepeating(args)
+	}
 	return append(append(args, []byte(c.Name), decimal(len(c.Args))), c.Args...)
 }
 
@@ -116,7 +124,7 @@ func DecodeTxn(args [][]byte) (Txn, error) {
 	t := Txn{}
 	switch mode := string(d.next()); mode {
 	case modeAll:
-	case modeEach:
+	case modeEach, modeRepeats:
 		t.Each = true
 	default:
 		return Txn{}, errorf("", "the mode of a transaction is %.40q, not %s or %s", mode, modeAll, modeEach)
@@ -126,11 +134,13 @@ func DecodeTxn(args [][]byte) (Txn, error) {
 		t.If = append(t.If, d.condition())
 	}
 	for len(d.args) > 0 && d.err == nil {
-		call := d.call()
-		if len(t.Then) < then {
-			t.Then = append(t.Then, call)
-		} else {
-			t.Else = append(t.Else, call)
+		switch {
+		case len(t.Then) == then:
+			t.Else = append(t.Else, d.call())
+		case HasRepeats(args):
+			t.Then = append(t.Then, d.callOrRepeat(t.Then))
+		default:
+			t.Then = append(t.Then, d.call())
 		}
 	}
 	if d.err == nil && len(t.Then) < then {
@@ -159,8 +169,9 @@ func (d *txnDecoder) next() []byte {
 }
 
 // count reads the number of elements that follow, which cannot exceed the number of arguments.
-func (d *txnDecoder) count() int {
-	arg := d.next()
+func (d *txnDecoder) count() int { return d.parseCount(d.next()) }
+
+func (d *txnDecoder) parseCount(arg []byte) int {
 	n, err := strconv.ParseUint(string(arg), 10, 32)
 	if (err != nil || n > uint64(len(d.args))) && d.err == nil {
 		d.err = errorf("", "a transaction has the invalid count %.40q, want at most %d", arg, len(d.args))
@@ -172,11 +183,16 @@ func (d *txnDecoder) count() int {
 }
 
 func (d *txnDecoder) call() Call {
-	call := Call{Name: string(d.next())}
-	if n := d.count(); n > 0 {
-		call.Args, d.args = d.args[:n:n], d.args[n:]
+	name := string(d.next())
+	return Call{Name: name, Args: d.take(d.count())}
+}
+
+// take returns the next n arguments, which must exist.
+func (d *txnDecoder) take(n int) (taken [][]byte) {
+	if n > 0 {
+		taken, d.args = d.args[:n:n], d.args[n:]
 	}
-	return call
+	return taken
 }
 
 func (d *txnDecoder) condition() Condition {
@@ -395,7 +411,7 @@ func (d *txnJSONDecoder) onlyCall(fields map[string]jsonwire.Value) (Call, error
 		if d.args += 2 + len(args); d.args > CountMax && err == nil { // see Call.append
 			err = errorf("", "the transaction has more than %d arguments and names", CountMax)
 		}
-		return Call{operation, args}, err
+		return Call{Name: operation, Args: args}, err
 	}
 	return Call{}, nil
 }
