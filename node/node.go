@@ -64,6 +64,7 @@ type Node struct {
 	backingUp    atomic.Bool
 	backupTimes  backupTimes
 	roundTrips   roundTrips
+	census       census
 	waiting      waitingTables
 	declarations declarations
 	feeds        *nodeinfo.Feeds
@@ -221,6 +222,7 @@ func (n *Node) open() error {
 	}
 	n.peers = peers.New(n.ctx, config, n.dir, n.replica, listener)
 	n.peers.Port.Handle(transport.Control, transport.MethodStatus, n.serveStatus)
+	n.peers.Port.Handle(transport.Calls, transport.MethodCensus, n.serveCensus)
 	n.replica.Serve(n.peers.Port)
 	n.peers.Port.Start()
 	return nil
