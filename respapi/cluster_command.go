@@ -23,7 +23,12 @@ func clusterCommands(config Config) map[string]*command {
 	if config.Address == "" {
 		return nil
 	}
-	done := func(c *conn, _ [][]byte) { c.replyOK() }
+	setReadOnly := func(readOnly bool) *command {
+		return &command{handler: func(c *conn, _ [][]byte) {
+			c.readOnly = readOnly
+			c.replyOK()
+		}}
+	}
 	return map[string]*command{
 		"CLUSTER": {subcommands: map[string]*command{
 			"INFO":    {handler: clusterInfo},
@@ -34,9 +39,9 @@ func clusterCommands(config Config) map[string]*command {
 			"SLOTS":   {handler: clusterSlots},
 			"HELP":    {handler: help},
 		}},
-		"ASKING":    {handler: done},
-		"READONLY":  {handler: done},
-		"READWRITE": {handler: done},
+		"ASKING":    {handler: func(c *conn, _ [][]byte) { c.replyOK() }},
+		"READONLY":  setReadOnly(true),
+		"READWRITE": setReadOnly(false),
 	}
 }
 

@@ -22,7 +22,7 @@ type Table struct {
 	// Messages returns a query for the messages after a Position, in their order. Its result is a list of
 	// lists: position, channel, text, and whether the channel is a shard channel. Without it there is no
 	// SUBSCRIBE. The commands PUBLISH and SPUBLISH of the table, which send messages, return the number of
-	// clients of this server that get them.
+	// clients that get them, on all nodes that answer.
 	Messages func(after []byte) quorate.Call
 	// Changes yields which keys were written after a revision, as quorate.Table.Watch does, until ctx ends. It
 	// yields as soon as the revision of the node has advanced, even if no key was written. Without it there is

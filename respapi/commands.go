@@ -39,6 +39,10 @@ type command struct {
 	// refused there; batched runs together with the calls before it; hidden is not listed by
 	// COMMAND.
 	noAuth, immediate, noMulti, batched, hidden bool
+	// takesScript is true if the first argument is the text of a script.
+	takesScript bool
+	// publishes is nil unless the command sends a message to the subscribers of this kind.
+	publishes *subscriptionKind
 }
 
 // validArity reports whether the command accepts this number of arguments, including its name.
@@ -84,6 +88,13 @@ func newCommands(config Config) map[string]*command {
 		}
 		if entry.Wait != nil || entry.Block != nil {
 			cmd.handler = func(c *conn, args [][]byte) { c.runBlocking(cmd, args) }
+		}
+		cmd.takesScript = (entry.Name == "EVAL" || entry.Name == "EVAL_RO") && bridge.Service(config.Service).Qualified("EVAL").RunsScripts()
+		switch entry.Name {
+		case "PUBLISH":
+			cmd.publishes = new(toChannel)
+		case "SPUBLISH":
+			cmd.publishes = new(toShard)
 		}
 		cmd.addSubcommands()
 		all[entry.Name] = cmd

@@ -52,6 +52,8 @@ type conn struct {
 	shapes *shape.Calls
 
 	away redirection
+	// readOnly is true after READONLY, with which a cluster client says that it takes this node for a replica.
+	readOnly bool
 
 	pipeline pipeline
 	out      output // shared

@@ -159,6 +159,7 @@ func reset(c *conn, _ [][]byte) {
 	c.setDatabase(0)
 	c.out.version = resp.RESP2
 	c.out.subscribed = false
+	c.readOnly = false
 	c.replyMode = replyMode{skip: c.replyMode.skip} // CLIENT REPLY SKIP before RESET still applies to it
 	c.info.setVersion(c.out.version)
 	c.info.setName("")

@@ -79,6 +79,8 @@ type pendingCall struct {
 	muted    bool
 	// tracked is true if the client may cache the reply.
 	tracked bool
+	// receivers is the reply to a command that publishes a message.
+	receivers int
 }
 
 // callBuffer is memory for pending calls. Connections share a pool, so an idle one needs none.
@@ -198,6 +200,9 @@ func (one *pendingCall) answer(reply quorate.Reply) resp.Value {
 	if !one.writes {
 		reply.Err = notApplied(reply.Err)
 	}
+	if one.cmd.publishes != nil && reply.Err == nil {
+		return resp.IntValue(int64(one.receivers))
+	}
 	// A Table expects only the arguments that it has accepted.
 	if one.cmd.operation != nil || one.cmd.table.Reply == nil || bridge.Raw(&one.call).Guessed {
 		return Answer(reply)
@@ -236,7 +241,9 @@ func (c *conn) runCalls() {
 		}
 	}
 	began := time.Now()
+	finishCount := c.server.countReceivers(p.calls)
 	replies := c.execute(calls)
+	c.awaitCount(finishCount)
 	took := time.Since(began) / time.Duration(len(p.calls))
 	before, next := c.out.total(), 0
 	for i := range p.calls {

@@ -108,7 +108,7 @@ func (c *conn) recallTransaction(ones []pendingCall, id quorate.CallID) (quorate
 			txn.Then = append(txn.Then, callargs.InTxn(one.call))
 		}
 	}
-	call, _ := callargs.TxnCall(txn) // only a condition can fail
+	call, _ := callargs.FittingTxnCall(c.server.config.Service, txn) // only a condition can fail
 	callargs.RefuseGuessed(&call, bridge.Raw(&call).Args, asRefusal(ones[first].refused))
 	reply, found := c.recall(call, id)
 	if found {

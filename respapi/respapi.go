@@ -70,8 +70,8 @@ type Config struct {
 	Service *quorate.Service
 	// Executor runs the calls. It validates arguments and deduplicates calls by id. A wrapper of a
 	// node should have the method Unwrap; see [quorate.Executor]. Without it clients cannot check
-	// that they are connected to the right cluster or learn the other nodes, and the server polls
-	// for blocked clients and subscribers.
+	// that they are connected to the right cluster or learn the other nodes, the server polls
+	// for blocked clients and subscribers, and PUBSUB and CLIENT LIST cover only this server.
 	Executor quorate.Executor
 	// Table holds the Redis commands of the service.
 	Table Table

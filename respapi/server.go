@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -70,6 +71,11 @@ type Server struct {
 	health      *healthMonitor
 	peers       *peers
 
+	// census is nil without a node. lists has an element for each question for a list that is under way.
+	census          nodeinfo.Census
+	lists           chan struct{}
+	primaryCommands *primaryCommands
+
 	mu        sync.Mutex // guards the fields below
 	lastID    uint64
 	conns     map[uint64]*conn
@@ -115,14 +121,21 @@ func New(config Config) *Server {
 	s.databases = multidb.DatabasesOf(s.config.Service)
 	s.invalidator = newInvalidator(s)
 	s.commands = newCommands(config)
-	s.countReceivers()
 	s.base, s.cancel = context.WithCancel(stats.WithSource(context.Background(), stats.Source{API: stats.RESP}))
 	s.drained, s.drain = context.WithCancel(s.base)
 	s.health, s.peers = newHealthMonitor(s), &peers{server: s}
 	s.limitsBeforeAuth = resp.LimitsBefore()
 	s.limitsAfterAuth = s.callLimits()
+	s.lists, s.primaryCommands = make(chan struct{}, listsMax), newPrimaryCommands()
+	if s.census = nodeinfo.JoinCensus(config.Executor, s.answerOther); s.census != nil {
+		s.lastID = mathrand.Uint64N(firstIDMax)
+	}
 	return s
 }
+
+// firstIDMax bounds the random id from which a server of a cluster numbers its clients. So an id from CLIENT LIST, or from before a
+// restart, does not name another client on another node. Ids stay exact in a double.
+const firstIDMax = 1 << 52
 
 // callLimits returns the limits for a client that has logged in.
 func (s *Server) callLimits() resp.Limits {

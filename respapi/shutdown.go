@@ -40,6 +40,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	defer context.AfterFunc(ctx, s.end)()
 	s.serving.Wait()
 	s.peers.dialer.Close()
+	if s.census != nil {
+		s.census.Leave()
+	}
 	if ctx.Err() != nil {
 		return fmt.Errorf("wait for Redis calls in progress: %w", context.Cause(ctx))
 	}

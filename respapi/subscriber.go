@@ -1,6 +1,7 @@
 package respapi
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"sync"
@@ -150,10 +151,8 @@ func subscribeCommands(config Config) map[string]*command {
 		"SHARDCHANNELS": {handler: func(c *conn, args [][]byte) { c.listChannels(toShard, args) }},
 		"NUMSUB":        {handler: func(c *conn, args [][]byte) { c.countSubscribers(toChannel, args) }},
 		"SHARDNUMSUB":   {handler: func(c *conn, args [][]byte) { c.countSubscribers(toShard, args) }},
-		"NUMPAT": {handler: func(c *conn, _ [][]byte) {
-			c.reply(resp.IntValue(int64(len(c.server.pubsub.names(toPattern)))))
-		}},
-		"HELP": {handler: help},
+		"NUMPAT":        {handler: countPatterns},
+		"HELP":          {handler: help},
 	}}}
 	for _, kind := range []subscriptionKind{toChannel, toPattern, toShard} {
 		word := strings.ToUpper(string(kind))
@@ -266,47 +265,65 @@ func (cmd *command) allowsSubscriber() bool {
 	return strings.HasSuffix(cmd.name, "subscribe") || cmd.name == "ping" || cmd.name == "quit" || cmd.name == "reset"
 }
 
-// countReceivers lets PUBLISH and SPUBLISH of the table return how many clients of this server get the
-// message.
-func (s *Server) countReceivers() {
-	for name, kind := range map[string]subscriptionKind{"PUBLISH": toChannel, "SPUBLISH": toShard} {
-		cmd := s.commands[name]
-		if cmd == nil || cmd.table == nil {
-			continue
-		}
-		counted := *cmd.table
-		counted.Reply = func(args [][]byte, reply quorate.Reply) Value {
-			if reply.Err != nil {
-				return ErrorReply(reply.Err)
-			}
-			return resp.IntValue(int64(s.pubsub.receivers(kind, string(args[0]))))
-		}
-		cmd.table = &counted
-	}
+// askNames returns the sorted names of a kind that have subscribers on any node. pattern is nil for all names.
+func (c *conn) askNames(args [][]byte, kind subscriptionKind, pattern []byte) ([][]byte, error) {
+	all, err := c.askCluster(args, question{Topic: aboutNames, Kind: kind, Pattern: pattern})
+	slices.SortFunc(all.Texts, bytes.Compare)
+	return slices.CompactFunc(all.Texts, bytes.Equal), err
 }
 
 // listChannels answers PUBSUB CHANNELS and PUBSUB SHARDCHANNELS.
 func (c *conn) listChannels(kind subscriptionKind, args [][]byte) {
-	if len(args) > 2 && len(args[2]) > channelPatternMax {
+	var pattern []byte
+	if len(args) > 2 {
+		pattern = append([]byte{}, args[2]...) // not nil, even if it is empty
+	}
+	if len(pattern) > channelPatternMax {
 		c.reply(ErrorReply(errLongChannel))
 		return
 	}
+	names, err := c.askNames(args, kind, pattern)
+	if err != nil {
+		c.reply(ErrorReply(err))
+		return
+	}
 	list := []resp.Value{}
-	for _, name := range c.server.pubsub.names(kind) {
-		if (len(args) < 3 || glob.Match(args[2], []byte(name))) && c.mayReceive(name) {
-			list = append(list, resp.BulkValue(name))
+	for _, name := range names {
+		if c.mayReceive(string(name)) {
+			list = append(list, bulk(name))
 		}
 	}
 	c.reply(resp.ArrayValue(list...))
 }
 
+// countPatterns answers PUBSUB NUMPAT.
+func countPatterns(c *conn, args [][]byte) {
+	patterns, err := c.askNames(args, toPattern, nil)
+	if err != nil {
+		c.reply(ErrorReply(err))
+		return
+	}
+	c.reply(resp.IntValue(int64(len(patterns))))
+}
+
 // countSubscribers answers PUBSUB NUMSUB and PUBSUB SHARDNUMSUB.
 func (c *conn) countSubscribers(kind subscriptionKind, args [][]byte) {
+	names := args[2:]
+	q := question{Topic: aboutSubscribers}
+	for _, name := range names {
+		// A name over the limit has no subscribers, and neither has that name cut to one byte over the limit.
+		q.Channels = append(q.Channels, askedChannel{kind, name[:min(len(name), ChannelBytesMax+1)]})
+	}
+	all, err := c.askCluster(args, q)
+	if err != nil {
+		c.reply(ErrorReply(err))
+		return
+	}
 	var list []resp.Value
-	for name := range slices.Values(args[2:]) {
+	for i, name := range names {
 		count := 0
 		if c.mayReceive(string(name)) {
-			count = c.server.pubsub.subscribers(subscription{kind, string(name)})
+			count = all.Counts[i]
 		}
 		list = append(list, bulk(name), resp.IntValue(int64(count)))
 	}

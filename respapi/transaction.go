@@ -1,7 +1,9 @@
 package respapi
 
 import (
+	"bytes"
 	"context"
+	"hash/maphash"
 	"slices"
 
 	"github.com/quorate/quorate"
@@ -11,6 +13,7 @@ import (
 	"github.com/quorate/quorate/internal/calls/callreply"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/types/args"
 )
 
 // Limits of one transaction, at the default size limit.
@@ -51,6 +54,8 @@ type queue struct {
 	broken bool // EXEC will refuse to run
 	// database is what conn.database will be after the queued SELECT commands.
 	database int
+	// scripts has the texts of the queued EVAL commands, by their hashes. Equal texts count once, and share their memory.
+	scripts map[uint64][]byte
 }
 
 // queued is one command of a queue.
@@ -141,6 +146,10 @@ func (c *conn) holdTransaction(size int, args ...[]byte) bool {
 func (c *conn) enqueue(cmd *command, args [][]byte) {
 	q := c.queue
 	q.args += len(args)
+	script, repeated := q.repeatedScript(cmd, args)
+	if repeated {
+		args = slices.Concat(args[:1], [][]byte{nil}, args[2:]) // it neither counts nor is copied
+	}
 	for _, arg := range args {
 		q.bytes += len(arg)
 	}
@@ -162,10 +171,40 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		q.database, _ = c.selection(args[1], q.database) // EXEC returns the error
 	}
 	if !q.broken {
-		q.calls = append(q.calls, queued{cmd, copyArgs(args), q.database})
+		kept := copyArgs(args)
+		if repeated {
+			kept[1] = script
+		} else if cmd.hasScript(args) {
+			q.addScript(kept[1])
+		}
+		q.calls = append(q.calls, queued{cmd, kept, q.database})
 	}
 	c.updateInfo()
 	c.replySimple("QUEUED")
+}
+
+// scriptSeed hashes the texts of queued scripts. After a collision, a text only counts again.
+var scriptSeed = maphash.MakeSeed()
+
+// hasScript reports whether the first argument after the name is a script that a transaction can repeat.
+func (cmd *command) hasScript(words [][]byte) bool {
+	return cmd.takesScript && len(words) > 1 && len(words[1]) <= args.RepeatedBytesMax
+}
+
+func (q *queue) addScript(text []byte) {
+	if q.scripts == nil {
+		q.scripts = make(map[uint64][]byte)
+	}
+	q.scripts[maphash.Bytes(scriptSeed, text)] = text
+}
+
+// repeatedScript returns the script of a command if an earlier command of the queue has the same text.
+func (q *queue) repeatedScript(cmd *command, args [][]byte) (text []byte, repeated bool) {
+	if !cmd.hasScript(args) {
+		return nil, false
+	}
+	text, found := q.scripts[maphash.Bytes(scriptSeed, args[1])]
+	return text, found && bytes.Equal(text, args[1])
 }
 
 // copyArgs copies arguments, which share memory with their whole pipeline. An empty argument stays
@@ -269,7 +308,9 @@ func (c *conn) exec(id quorate.CallID) {
 		return
 	}
 	ones, txn := c.server.transaction(q.calls, watched)
+	finishCount := c.server.countReceivers(ones)
 	result, revision, err := c.runTransaction(txn, id)
+	c.awaitCount(finishCount)
 	if id != "" && (len(txn.Then) == 0 || quorate.CodeOf(err) == quorate.CodeIDReused) {
 		// The first attempt may have had the commands that were left out now.
 		if reply, found := c.recallTransaction(ones, id); found {
@@ -343,7 +384,7 @@ func (c *conn) runTransaction(txn callargs.Txn, id quorate.CallID) (callargs.Txn
 	}
 	ctx, cancel := context.WithTimeout(c.server.health.calls(), c.server.config.Timeout)
 	defer cancel()
-	call, err := callargs.TxnCall(txn)
+	call, err := callargs.FittingTxnCall(c.server.config.Service, txn)
 	if err != nil {
 		return callargs.TxnResult{}, 0, err
 	}

@@ -129,20 +129,6 @@ var differences = []rule{
 		},
 	},
 	{
-		name: "each node lists its own clients", intended: true,
-		why:      "a node does not know the clients of other nodes",
-		commands: []string{"CLIENT LIST"},
-		same: func(_ call, redis, ours resp.Value) bool {
-			own, all := clients(ours.Text()), clients(redis.Text())
-			for _, line := range own {
-				if !slices.Contains(all, line) {
-					return false
-				}
-			}
-			return redis.Kind() == ours.Kind() && len(own) > 0
-		},
-	},
-	{
 		name: "HELLO names Quorate", intended: true,
 		why:      "the server says that it is quorate; everything else in the greeting is as in Redis",
 		commands: []string{"HELLO"},
