@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"crypto/sha1"
 	"errors"
 	"fmt"
 	"net"
@@ -65,6 +66,11 @@ const (
 		(redis.call('ZSCORE', KEYS[3], 'sum') or 0)`
 )
 
+var (
+	longScript    = "return 0 -- " + strings.Repeat("x", 120<<10)
+	longScriptSHA = fmt.Sprintf("%x", sha1.Sum([]byte(longScript)))
+)
+
 var _ = feature.Register(feature.Feature{Name: "redis", Class: feature.ClassWorkload, Run: func(a *feature.Actor) {
 	c := &RedisClient{Actor: a}
 	defer c.Disconnect()
@@ -74,6 +80,9 @@ var _ = feature.Register(feature.Feature{Name: "redis", Class: feature.ClassWork
 			c.Disconnect()
 		}
 		_ = c.compare() // it may fail during faults
+		if a.Random.IntN(4) == 0 {
+			c.countSubscriber()
+		}
 	}
 	a.AwaitRecovery()
 	a.Insist("read the collections", c.compare)
@@ -90,6 +99,12 @@ func (c *RedisClient) change() {
 	element := strconv.Itoa(number)
 	script := [][]string{{"ONCE", id, "EVAL", addScript, "3", list, hash, sorted, element}}
 	transaction := [][]string{{"MULTI"}, {"RPUSH", list, element}, {"HINCRBY", hash, "sum", element}, {"ZINCRBY", sorted, element, "sum"}, {"ONCE", id, "EXEC"}}
+	// The transaction is within the size limit only if the text counts once. Its first call leaves the text in the cache.
+	flow := [][]string{{"MULTI"}, {"EVAL", longScript, "0"}}
+	for range 1 + c.Plan.SizeLimit()/len(longScript) {
+		flow = append(flow, []string{"EVALSHA", longScriptSHA, "0"})
+	}
+	flow = append(flow, []string{"EVAL", addScript, "3", list, hash, sorted, element}, []string{"ONCE", id, "EXEC"})
 	switch c.Random.IntN(8) {
 	case 0: // more elements than fit in one row
 		many := slices.Repeat([]string{element}, number)
@@ -105,7 +120,7 @@ func (c *RedisClient) change() {
 			c.list = nil
 		}
 	default:
-		if c.apply(draw.Pick(c.Random, script, transaction)...) {
+		if c.apply(draw.Pick(c.Random, script, transaction, script, transaction, flow)...) {
 			c.list = append(c.list, element)
 			c.sum += number
 		}
@@ -135,6 +150,34 @@ func (c *RedisClient) compare() error {
 		collectionCheck.On(c.World, collectionState{reply.Text(), fmt.Sprintf("%s|%d|%d", strings.Join(c.list, " "), c.sum, c.sum)})
 	}
 	return err
+}
+
+// subscriberCount is the reply to PUBSUB NUMSUB for a channel with one subscriber.
+type subscriberCount struct{ Got int64 }
+
+var subscriberCheck = feature.NewCheck(feature.Check[subscriberCount]{
+	Name: "subscribers", Promise: 2, Rule: "a count of subscribers covers all nodes, or is an error",
+	Holds: func(e subscriberCount) bool { return e.Got == 1 }, Sound: subscriberCount{1}, Broken: subscriberCount{0},
+})
+
+// countSubscriber subscribes to a new channel on a random node, and counts its subscribers on the node of c. It gives up after any error.
+func (c *RedisClient) countSubscriber() {
+	subscriber, channel := &RedisClient{Actor: c.Actor}, string(c.NewID())
+	defer subscriber.Disconnect()
+	if _, err := subscriber.Call([]string{"SUBSCRIBE", channel}); err != nil {
+		return
+	}
+	count, err := c.Call([]string{"PUBSUB", "NUMSUB", channel})
+	if err != nil {
+		return
+	}
+	// The subscriber may have been disconnected, or be on a node outside the cluster. A later message proves that it is neither.
+	if _, err := c.Call([]string{"PUBLISH", channel, "hello"}); err != nil {
+		return
+	}
+	if message, err := subscriber.conn.replies.Read(); err == nil && len(message.List()) == 3 {
+		subscriberCheck.On(c.World, subscriberCount{count.List()[1].Int()})
+	}
 }
 
 // Call sends commands once. Its error has the outcome that docs/reference/redis.md gives for the reply.

@@ -45,7 +45,7 @@ func (w *World) SetUser(rules ...string) error {
 // CreateUser gives appUser its rights, its limit and its current password.
 func (w *World) CreateUser() {
 	_, password := w.Login()
-	rules := []string{"on", "resetpass", ">" + password, "+@all", "~*"}
+	rules := []string{"on", "resetpass", ">" + password, "+@all", "~*", "&*"}
 	if rate := plan.SettingOf[int](w.Plan, "rate-limit"); rate > 0 {
 		rules = append(rules, fmt.Sprintf("rate=%d/s", rate))
 	}
