@@ -19,9 +19,9 @@ const clusterSize = 3
 type cluster struct {
 	t     testing.TB
 	nodes []*procs.Child
-	// resp and http are the addresses of each node.
-	resp, http []string
-	web        *http.Client
+	// resp, http and peers are the addresses of each node.
+	resp, http, peers []string
+	web               *http.Client
 }
 
 // startCluster starts nodes, with additional flags, founds their cluster, and waits until all are ready.
@@ -48,7 +48,7 @@ func startClusterOf(t testing.TB, program string, advertise func(i int, peer str
 	for i, peer := range peers {
 		advertised = append(advertised, advertise(i, peer))
 	}
-	c := &cluster{t: t, resp: addrs[:clusterSize], http: addrs[clusterSize : 2*clusterSize], web: &http.Client{Timeout: testkit.Timeout}}
+	c := &cluster{t: t, resp: addrs[:clusterSize], http: addrs[clusterSize : 2*clusterSize], peers: advertised, web: &http.Client{Timeout: testkit.Timeout}}
 	t.Cleanup(c.web.CloseIdleConnections)
 	dir := t.TempDir()
 	for i := range clusterSize {
@@ -113,11 +113,11 @@ func servers(t *testing.T, test func(t *testing.T, addr string)) {
 }
 
 // startRedis runs a redis-server and returns its address.
-func startRedis(t testing.TB) string {
+func startRedis(t testing.TB, options ...string) string {
 	t.Helper()
 	path, err := exec.LookPath(*redisFlag)
 	if err != nil {
 		testkit.SkipMissing(t, "redis-server 7.0 is not installed (%v): install it, or add -redis=PATH", err)
 	}
-	return procs.StartRedisProgram(t, path)
+	return procs.StartRedisProgram(t, path, options...)
 }
