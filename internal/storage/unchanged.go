@@ -1,10 +1,6 @@
 package storage
 
-import (
-	"bytes"
-
-	"github.com/quorate/quorate/internal/types/index"
-)
+import "bytes"
 
 // Pruner returns a function that undoes the writes since the call of Pruner to each row that ends with the value and the expiry which
 // it had before. The log entry then has nothing that a watcher could take for a change of that row. The rules of Savepoint apply.
@@ -17,7 +13,7 @@ func (b *Batch) dropUnchanged(from savepoint) {
 	// A key that the batch had written before is in the entry anyway, so only the writes that are the first of their key count.
 	var unchanged map[string]bool
 	for _, u := range b.journal[from.writes:] {
-		if w := &b.all[u.slot]; u.first && Space(w.key[0]) == Data && !bytes.HasPrefix(w.key[1:], []byte(index.Prefix)) && b.restoresRow(w) {
+		if w := &b.all[u.slot]; u.first && isRow(w.key) && b.restoresRow(w) {
 			if unchanged == nil {
 				unchanged = make(map[string]bool)
 			}
@@ -44,6 +40,10 @@ func (b *Batch) dropUnchanged(from savepoint) {
 		again.whole = again.whole || w.whole
 	}
 }
+
+// isRow reports whether a key with its space belongs to a table. No watcher sees the keys that begin with a zero byte, and some are
+// written only to announce work.
+func isRow(key []byte) bool { return Space(key[0]) == Data && len(key) > 1 && key[1] != 0 }
 
 // restoresRow reports whether a write leaves its row as it was when the batch began, with the same expiry.
 func (b *Batch) restoresRow(w *write) bool {
