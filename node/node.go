@@ -289,7 +289,8 @@ func (n *Node) Update(ctx context.Context, fn func(tx *quorate.Tx) error) error 
 // View runs fn on a snapshot of the state, which reflects everything that was acknowledged before
 // the call. It works on every node, and does not block other calls: fn may take up to ten minutes,
 // for example to export the state, and its scans take turns on the processors with those of queries.
-// View returns the error of fn. Afterwards, each use of the view or its iterators panics.
+// View returns the error of fn. Afterwards, each use of the view or its iterators panics,
+// unless fn has given up at a deadline or because ctx has ended.
 //
 // If ctx ends, so does fn at its next use of a table, and errors.Is finds the error of ctx in the result. Without a
 // deadline in ctx, only the wait for the snapshot is limited to 5 s.

@@ -52,7 +52,7 @@ func TestView_Scans_TakeTurns(t *testing.T) {
 		}
 		time.Sleep(time.Millisecond)
 		began := time.Now()
-		if scan(func() {}); time.Since(began) > 20*time.Millisecond {
+		if scan(func() {}); time.Since(began) > 50*time.Millisecond {
 			t.Errorf("a scan beside waiting views has taken %v", time.Since(began))
 		}
 		close(released)

@@ -13,7 +13,7 @@ const (
 	// overdue is after how long a turn no longer counts. The code of a service may hang.
 	overdue = time.Second
 	// overdueBriefly is overdue for work that may wait for others at any time. It leaves a busy processor time to end the turn itself.
-	overdueBriefly = 4 * turnMax
+	overdueBriefly = 10 * turnMax
 	// restMin and restMax bound how long a processor rests. Timers are hardly more exact than restMin, and
 	// Go looks for messages long before restMax.
 	restMin = 20 * time.Microsecond

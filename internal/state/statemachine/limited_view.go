@@ -83,7 +83,7 @@ func (l *limitedView) nextQuery() bool {
 	return l.spent <= l.timeout && l.overtime.end.Load() == nil
 }
 
-// stepsPerCheck is how many accesses to the state pass between two looks at the clock.
+// stepsPerCheck is how many units of work pass between two looks at the clock.
 const stepsPerCheck = 64
 
 // valueUnit is how many bytes of a value are decoded with one unit of share.Work. The elements of a
@@ -99,10 +99,11 @@ func (l *limitedView) stepRows(rows, bytes int) {
 	if l.memory.count(rows, bytes) { // before the wait for a turn, during which the query keeps these rows
 		l.chargeRows(bytes)
 	}
-	if l.work.Count(max(rows, bytes/valueUnit)) {
+	units := max(rows, bytes/valueUnit)
+	if l.work.Count(units) {
 		l.queue(l.work.Resume)
 	}
-	if l.steps += rows; l.steps < stepsPerCheck {
+	if l.steps += units; l.steps < stepsPerCheck {
 		return
 	}
 	l.steps = 0
