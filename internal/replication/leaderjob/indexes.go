@@ -30,7 +30,7 @@ func (s *Set) indexJobs() (jobs []Job, changed <-chan struct{}) {
 			jobs = append(jobs, s.backfillJob(task.ID))
 		} else {
 			id := ID{Kind: KindOf(machine, task.ID), Name: task.Name, Scope: task.Table}
-			jobs = append(jobs, Job{ID: id, Step: s.newFiller(core.Fill{ID: task.ID}).step})
+			jobs = append(jobs, Job{ID: id, Step: s.newFiller(core.Fill{ID: task.ID}).step, Heavy: true})
 		}
 	}
 	for _, id := range bridge.Service(s.leader.Service).Info().Backfills {

@@ -43,8 +43,9 @@ func (m migrator) jobs() (jobs []Job, changed <-chan struct{}) {
 		}
 		f := m.set.newFiller(migrationOf(task))
 		jobs = append(jobs, Job{
-			ID:   ID{Kind: Migration, Name: task.Table},
-			Step: func(ctx context.Context) (Result, error) { return m.advance(ctx, f) },
+			ID:    ID{Kind: Migration, Name: task.Table},
+			Step:  func(ctx context.Context) (Result, error) { return m.advance(ctx, f) },
+			Heavy: true,
 		})
 	}
 	return jobs, changed
