@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
@@ -310,6 +311,86 @@ func TestIndexComparison_RolloutOfUnchangedIndexes_FailsNoCall(t *testing.T) {
 		}
 		if log := c.log.String(); strings.Contains(log, "does not match") || strings.Contains(log, "index is ready") {
 			t.Errorf("an index was filled again:\n%s", log)
+		}
+	})
+}
+
+// The verdict is no write, and must still wake a trigger. A watch needs no index, and continues meanwhile.
+func TestIndexComparison_TriggersAndWatches(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startMails(t, newMailRelease(strings.TrimSpace), 1)
+		defer c.close()
+		r := newMailRelease(strings.TrimSpace)
+		r.delay.Store(int64(8 * time.Millisecond)) // for 7 s
+		erase := quorate.Trigger("erase", func(tx *quorate.Tx) error {
+			if r.unique.Ready(tx) {
+				if id, _, found := r.unique.Get(tx, "Zoe@example.com"); found {
+					r.mails.Delete(tx, id)
+				}
+			}
+			return nil
+		})
+		c.stop(0)
+		c.startAs(0, quorate.Define("app", r.service, erase))
+		c.inc(0, "hits")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for changes, err := range r.mails.Watch(ctx, c.nodes[0], quorate.FromNow) {
+			if c.must(err); len(changes.Rows) > 0 {
+				break
+			}
+		}
+	})
+}
+
+func TestIndexComparison_UpdateOnAFollower_CatchesADuplicate(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startMails(t, newMailRelease(strings.TrimSpace), 3)
+		defer c.close()
+		r, follower := newMailRelease(strings.TrimSpace).slowly(), c.follower()
+		c.stop(follower)
+		c.startAs(follower, r.service)
+		c.must(c.nodes[follower].Update(t.Context(), func(tx *quorate.Tx) error {
+			if err := tx.Savepoint(func() error { r.mails.Put(tx, -1, "Zoe@example.com"); return nil }); err == nil {
+				return errors.New("the savepoint does not fail")
+			}
+			return nil
+		}))
+	})
+}
+
+// A row that cannot be decoded hides whether the totals match.
+func TestIndexComparison_TotalsWithAnUnreadableRow_AreNotTrusted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startMails(t, newMailRelease(strings.TrimSpace), 1)
+		defer c.close()
+		setRow := func(stored []byte) (old []byte) {
+			c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
+				state, _ := bridge.StateOf(tx)
+				for key, value := range state.Scan([]byte("mails\x00"), []byte("mails\x01")) {
+					old = value
+					state.Set(key, stored)
+					break
+				}
+				return nil
+			}))
+			return old
+		}
+		sound := setRow([]byte{0xff})
+		r := newMailRelease(strings.ToLower)
+		c.upgrade(0, r.service)
+		time.Sleep(10 * time.Second)
+		var total quorate.Total
+		if err := c.nodes[0].View(t.Context(), func(view *quorate.View) error { total = r.initials.Get(view, "z"); return nil }); err == nil && total.Count != 1 {
+			t.Errorf("the total is %v", total)
+		}
+		if items := fmt.Sprint(c.nodes[0].Status(t.Context()).Attention); !strings.Contains(items, `row 0 of table "mails" cannot be read`) {
+			t.Errorf("the items are %s", items)
+		}
+		setRow(sound)
+		time.Sleep(time.Minute)
+		if c.must(c.nodes[0].View(t.Context(), r.check)); !r.isReady(t.Context(), c.nodes[0]) {
+			t.Error("after the repair, the totals are not ready")
 		}
 	})
 }

@@ -39,9 +39,10 @@ type comparedIndex struct {
 	finding schema.Finding
 	guard   RowGuard
 	balance uint64
-	// added is true once a row is in the checksum. skipped is true once a row was left out, whose entries cannot be computed: it
+	// added is true once a row is in the checksum. skipped is the key of a row that was left out, or nil. Its entries cannot be computed: it
 	// cannot be decoded, which is no fault of the index, or has yet to be converted, and the rehearsal compares it.
-	added, skipped bool
+	added   bool
+	skipped []byte
 	// refused is true once a row was found that no ready index can hold.
 	refused bool
 }
@@ -75,6 +76,16 @@ func (c *Comparison) Done() bool { return len(c.passes) == 0 }
 
 // Finding returns the result for the index with a number, once the comparison is done. Its Count is 0 if the index matches.
 func (c *Comparison) Finding(i int) schema.Finding { return c.indexes[i].finding }
+
+// Obstacle returns why the comparison of the index with a number has found no difference, and yet proves nothing; or nil. Nothing tells
+// what a row that cannot be decoded has added to totals.
+func (c *Comparison) Obstacle(i int) error {
+	if x := c.indexes[i]; x.kind == totals && x.finding.Count == 0 && x.balance != 0 {
+		return Errorf(CodeFailed, "the totals %q cannot be compared with their rows, since %s cannot be read: replace or delete it",
+			x.Name, x.table.rowName(x.skipped))
+	}
+	return nil
+}
 
 // Hanging returns the index whose function has not returned from an abandoned step, if there is one. Any goroutine may call it.
 func (c *Comparison) Hanging() (id index.ID, hangs bool) {
@@ -136,7 +147,7 @@ func (c *Comparison) addRow(view *Handle, rowKey, stored []byte) {
 	isOlder := c.table.version > 1 && c.table.isOlder(stored)
 	for _, x := range c.indexes {
 		if isOlder && x.kind != totals { // totals count each row as converted: see totalsName
-			x.skipped = true
+			x.skipped = rowKey
 			continue
 		}
 		c.calling.Store(x)
@@ -148,7 +159,10 @@ func (c *Comparison) addRow(view *Handle, rowKey, stored []byte) {
 						row = c.table.decodeInPlace(view, rowKey, stored)
 					}
 				})
-				if x.skipped = x.skipped || err != nil; err != nil || isHidden {
+				if err != nil {
+					x.skipped = rowKey
+				}
+				if err != nil || isHidden {
 					return
 				}
 			}
@@ -209,9 +223,9 @@ func (x *comparedIndex) subtract(_ *Handle, key, value []byte) {
 
 // judge is called when the checksum of an index is complete. It adds the passes with lookups if they are needed.
 func (c *Comparison) judge(x *comparedIndex) {
-	differs := x.refused || x.balance != 0 && !x.skipped
+	differs := x.refused || x.balance != 0 && x.skipped == nil
 	// What is left may be the entries of the skipped rows. If all rows were skipped, there is nothing to compare.
-	undecided := x.balance != 0 && x.skipped && x.added
+	undecided := x.balance != 0 && x.skipped != nil && x.added
 	switch {
 	case x.kind == totals:
 		if differs && x.finding.Count == 0 {

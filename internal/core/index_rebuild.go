@@ -136,5 +136,5 @@ func (x *Index) checksOnFollower(view *Handle) bool {
 		return false
 	}
 	task, begun := x.Task(view.state)
-	return begun && task.Phase != index.Dropping
+	return begun && task.Phase != index.Dropping || x.ready(view) // the leader has a ready index, which only this node does not trust
 }

@@ -55,8 +55,14 @@ func readNote(o Options) []byte {
 	return note
 }
 
-// Note returns the note that the store had when it was opened, or nil. It reaches the next process only if it is saved again.
-func (s *Store) Note() []byte { return s.note }
+// Note returns the note that the store had when it was opened. It is nil if there was none, or if the state has changed since, as by a
+// recovery. It reaches the next process only if it is saved again.
+func (s *Store) Note() []byte {
+	if s.current.Load().end.writes > 0 {
+		return nil
+	}
+	return s.note
+}
 
 // SaveNote replaces the note. It must not be called concurrently with itself or with DeleteNote.
 func (s *Store) SaveNote(note []byte) error {

@@ -106,6 +106,7 @@ func (c *comparer) round(ctx context.Context) time.Duration {
 	switch {
 	case len(uncompared) > 0:
 		c.compare(ctx, view, uncompared, false)
+		c.wakeWaiters(ctx)
 	case began.Before(c.due):
 	case len(compared) > 0:
 		c.compare(ctx, view, compared, true)
@@ -117,6 +118,9 @@ func (c *comparer) round(ctx context.Context) time.Duration {
 
 	next := c.due
 	for _, x := range c.indexes {
+		if !x.IsReady(view) && !x.hangs() {
+			x.err = nil // a fill has its own job
+		}
 		err := errors.Join(x.err, c.refill(ctx, x))
 		if ctx.Err() == nil && !isTransient(err) {
 			c.Runner.Report(ID{Kind: Inspection, Name: x.Name, Scope: schema.IndexDiffers}, Progress{}, err)
@@ -132,6 +136,15 @@ func (c *comparer) round(ctx context.Context) time.Duration {
 		return 0
 	}
 	return time.Until(next)
+}
+
+// wakeWaiters makes a leader run the triggers and waiters that may sleep until an index is ready. A verdict writes nothing that would wake them.
+func (c *comparer) wakeWaiters(ctx context.Context) {
+	l := c.leader
+	if c.Runner.term() != 0 && (l.Machine.Room().Count() > 0 || l.Machine.TriggersHaveWork(l.Clock.Reading().Time)) {
+		for l.Batch.ProposeTime(ctx) != nil && c.Runner.term() != 0 && backoff.Sleep(ctx, retries.Min) {
+		}
+	}
 }
 
 // comparable returns the indexes that can be compared in a state: those without a verdict, and those that have one, which may be out of
@@ -191,9 +204,16 @@ func (c *comparer) compare(ctx context.Context, view *storage.View, indexes []*c
 		}
 	}
 	if !paced && time.Since(began) >= time.Second {
-		c.leader.Log.Info("indexes compared with their rows", "table", ids[0].Table, "count", len(ids), "duration", time.Since(began))
+		c.leader.Log.Info("indexes compared with their rows", "table", ids[0].Table, "count", len(ids), "took", time.Since(began))
 	}
 	for i, x := range indexes {
+		// An earlier verdict still holds. Without one, the index stays unused, since a fill would stop at the same row.
+		if obstacle := comparison.Obstacle(i); obstacle != nil && !paced {
+			x.err, x.retry = obstacle, time.Now().Add(max(rehearsalPauseMin, rehearsalPauseFactor*time.Since(began)))
+			continue
+		} else if obstacle != nil {
+			continue
+		}
 		x.err, x.failures = nil, 0
 		verdict := index.Matches
 		if comparison.Finding(i).Count > 0 {

@@ -45,11 +45,19 @@ func (r *Replica) Term() uint64 {
 // Ready returns nil if this node can serve: a call through it would succeed. Otherwise the error says what is
 // missing. It is the one definition that probes, status and the servers follow, and it does not block.
 func (r *Replica) Ready() error {
-	if err := r.serves(); err != nil {
+	if err := r.readyForWatches(); err != nil {
 		return err
 	}
 	if run, err := r.running(); err == nil && run.jobs.AwaitsComparison() {
 		return errors.New("the node is comparing its indexes with their rows, as each new build does once")
+	}
+	return nil
+}
+
+// readyForWatches is Ready without the wait for a comparison. A watch uses no index.
+func (r *Replica) readyForWatches() error {
+	if err := r.serves(); err != nil {
+		return err
 	}
 	return r.rehearsalReady()
 }

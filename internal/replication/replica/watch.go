@@ -23,7 +23,7 @@ func (r *Replica) newFeed(group *raftgroup.Group, reader *reader) *feed.Feed {
 		}
 		return r.awaitFresh(ctx, 0)
 	})
-	f.RequireHealth(r.Ready, r.config.ElectionTimeout)
+	f.RequireHealth(r.readyForWatches, r.config.ElectionTimeout)
 	return f
 }
 

@@ -170,6 +170,8 @@ type Machine struct {
 	// waitersOffset is a lower bound of the offsets from log time to the time of day with which waiters have gone to
 	// sleep. They sleep by log time, so they must run again if the time of day is set forward.
 	waitersOffset logtime.Offset
+	// waitersVerdicts is index.Trust.Verdicts at the last execution.
+	waitersVerdicts uint64
 	// waitersPassedOver is set if the calls of the last entry have left no room for the waiters that were ready.
 	waitersPassedOver bool
 }

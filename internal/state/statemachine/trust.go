@@ -43,7 +43,7 @@ type trustNote struct {
 func (m *Machine) Trust() *index.Trust { return m.scans.trust }
 
 // RequireTrust makes the machine use only the indexes that a program has compared: those that the note of the state names, and those
-// that get the verdict later. It must be called before the first merge, and only for a service with indexes.
+// that get the verdict later. The note counts only if nothing was merged before. The service must have indexes.
 func (m *Machine) RequireTrust(program uint64) {
 	m.note.program = program
 	service := bridge.Service(m.service)

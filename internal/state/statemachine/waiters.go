@@ -67,6 +67,9 @@ type servedWaiter struct {
 func (r *runner) beginWaiters() {
 	m, clock := r.machine, r.meta.Clock
 	continues := m.executed == position{r.stamp.Term, r.base.Revision} && time.Duration(clock.Offset-m.waitersOffset) <= offsetGainMax
+	if verdicts := m.Trust().Verdicts(); verdicts != m.waitersVerdicts { // an index may have become ready without a write
+		continues, m.waitersVerdicts = false, verdicts
+	}
 	if !continues || clock.Offset < m.waitersOffset {
 		m.waitersOffset = clock.Offset
 	}

@@ -40,6 +40,8 @@ type Trust struct {
 	// mu serializes the changes of standings, and guards changed, which may be nil.
 	mu      sync.Mutex
 	changed chan struct{}
+	// verdicts counts the changes of verdicts.
+	verdicts atomic.Uint64
 }
 
 // Reset forgets all verdicts, for a new state with a revision. From then on, only the given indexes can be trusted.
@@ -146,10 +148,14 @@ func (t *Trust) change(id ID, update func(*Standing)) bool {
 		t.standings.Store(&standings)
 	}
 	if after.Verdict != before.Verdict {
+		t.verdicts.Add(1)
 		t.notifyLocked()
 	}
 	return true
 }
+
+// Verdicts returns a number that grows whenever a verdict changes.
+func (t *Trust) Verdicts() uint64 { return t.verdicts.Load() }
 
 // Changed returns a channel that is closed at the next change of a verdict, or call of Notify.
 func (t *Trust) Changed() <-chan struct{} {
