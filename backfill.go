@@ -33,7 +33,7 @@ type Backfill struct{ impl *core.Backfill }
 //   - their transaction also wrote the backfill's table, even if it wrote an unrelated row;
 //   - they are in a table of package kv or lease, or their release was built with a version of Quorate before v0.7.0.
 func NewBackfill[K, V any](table Table[K, V], name string, fn func(tx *Tx, key K, row V) error) Backfill {
-	return Backfill{core.NewBackfill(table.impl, name, backfillFunc(fn))}
+	return Backfill{core.NewBackfill(table.impl, name, rowFunc(fn))}
 }
 
 func (b Backfill) corePart() core.Part { return b.impl }

@@ -69,8 +69,13 @@ func untypedBounds[K any](bounds []Bound[K]) []core.Bound {
 	return untyped
 }
 
+// indexFunc returns nil for nil.
+//
 //go:noinline
 func indexFunc[I, K, V any](key func(K, V) (I, bool)) func(row, into *core.Slot) bool {
+	if key == nil {
+		return nil
+	}
 	return func(row, into *core.Slot) (ok bool) {
 		*into.Key.(*I), ok = key(*row.Key.(*K), *row.Row.(*V))
 		return ok
@@ -93,6 +98,22 @@ func totalsFunc[G, K, V any](fn func(K, V) (G, int64, bool)) func(row, into *cor
 	}
 }
 
+// share is an amount that a row adds to a group.
+type share[G any] struct {
+	Group  G
+	Amount int64
+}
+
+//go:noinline
+func multiTotalsFunc[G, K, V any](fn func(K, V, func(G, int64))) func(row, into *core.Slot) bool {
+	return func(row, into *core.Slot) bool {
+		var shares []share[G] // not in the slot, which a late call of add must not reach
+		fn(*row.Key.(*K), *row.Row.(*V), func(group G, amount int64) { shares = append(shares, share[G]{group, amount}) })
+		*into.Row.(*[]share[G]) = shares
+		return true
+	}
+}
+
 // filterFunc returns nil for nil.
 //
 //go:noinline
@@ -110,10 +131,20 @@ func filterFunc[K, V any](keep func(K, V) bool) func(*core.Slot) bool {
 	}
 }
 
-// backfillFunc returns nil for nil.
+// checkFunc returns nil for nil.
 //
 //go:noinline
-func backfillFunc[K, V any](fn func(*Tx, K, V) error) func(*core.Handle, *core.Slot) error {
+func checkFunc[K, V any](fn func(K, V) error) func(*core.Slot) error {
+	if fn == nil {
+		return nil
+	}
+	return func(row *core.Slot) error { return fn(*row.Key.(*K), *row.Row.(*V)) }
+}
+
+// rowFunc returns nil for nil.
+//
+//go:noinline
+func rowFunc[K, V any](fn func(*Tx, K, V) error) func(*core.Handle, *core.Slot) error {
 	if fn == nil {
 		return nil
 	}

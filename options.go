@@ -63,7 +63,7 @@ func RevisionInto(revision *uint64) Option {
 }
 
 // OperationOf returns the name of the operation in a context from View.Context, or "". A function has the name "Update",
-// "View", "trigger NAME" or "on restore NAME".
+// "View", "trigger NAME", "schedule NAME" or "on restore NAME".
 func OperationOf(ctx context.Context) string {
 	call, _ := ctx.Value(core.CallKey{}).(core.CallInfo)
 	return call.Operation

@@ -39,6 +39,12 @@ func (t Table[K, V]) Put(tx *Tx, key K, row V) {
 	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Put, time.Time{})
 }
 
+// Insert is Put for a new row. It fails with CodeConflict if the key exists. Like any error of a table, that ends the
+// transaction, unless Tx.Savepoint surrounds the call.
+func (t Table[K, V]) Insert(tx *Tx, key K, row V) {
+	t.impl.Write(tx.handle(), withRow(t.impl, key, row), core.Insert, time.Time{})
+}
+
 // PutWithExpiry stores a row that is deleted when View.Now reaches expiry. With the zero time it
 // never expires, which is how to make a row permanent. While View.ClockAhead is positive, an expiry
 // that is not derived from View.Now, View.ClockAhead or Expiry fails with CodeInvalid, since the row

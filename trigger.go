@@ -5,7 +5,7 @@ import "github.com/quorate/quorate/internal/core"
 // Trigger returns a part of a service whose function the leader runs as a transaction, without a caller: once when it
 // becomes leader, and again whenever a row or range that the last run read changes, even if that run made the change. To
 // also run at a given time, the function returns BlockedUntil with a nil error. That commits the writes of the run, which
-// then wake the trigger only if they add a key to a range that it has read.
+// then wake the trigger only if they add a key to a range that it has read. For rows that become due, use Schedule.
 //
 // A trigger has full rights, is subject to the limits of a command, and usually runs in the log entry of the
 // write that wakes it. It must not write when it has nothing to do. One that keeps waking itself has a backlog:

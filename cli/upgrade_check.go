@@ -20,8 +20,9 @@ func (p *program) upgradeCheckCommand() *cobra.Command {
 		Short: "Rehearse this release on a backup",
 		Long: `Check that this release can run on the data in a backup, and try its migrations and
 backfills on all rows. The command fails if serve would refuse the data, if one of those fails
-for a row, if the function of an index fails or has changed, or if a unique index has
-duplicates. It names the table and the rows. It contacts no node, and does not change the backup.
+for a row, if the function of an index fails or has changed, if a unique index has
+duplicates, or if a check refuses a row. It names the table and the rows. It contacts no node,
+and does not change the backup.
 
 A table with rows that this release omits is only reported, since its rows are kept.
 

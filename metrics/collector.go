@@ -3,11 +3,15 @@ package metrics
 import (
 	"context"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorate/quorate/internal/base/inner"
+	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/stats"
 	"github.com/quorate/quorate/internal/sys/platform"
 	"github.com/quorate/quorate/node"
@@ -41,6 +45,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	s.damage(status)
 	s.checks(status, platform.Of(c.Node).Now(), inner.Of(c.Node).VerifyOverdueAfter(), c.waits)
 	s.jobs(status.Jobs, counts.JobFailures)
+	s.backlogs(status, bridge.Extensions[core.Backlog](c.Node.Service()))
 	s.gauge("indexes_not_ready", "Table indexes that are pending, being filled or being deleted.", float64(len(status.Indexes)))
 	s.gauge("backfills_incomplete", "Backfills that are pending, running or have failed rows.", float64(len(status.Backfills)))
 	s.gauge("migrations_unfinished", "Tables with a pending or running migration.", float64(len(status.Migrations)))
@@ -93,6 +98,24 @@ func (s scrape) jobs(jobs []node.JobStatus, failures map[string]uint64) {
 		s.gauge("jobs_progress", "Rows, runs or steps that the leader's unfinished jobs have completed in their current phase.", done[kind], "kind", kind)
 		s.gauge("jobs_size", "Rows that the leader's unfinished indexes, backfills and migrations have to process in their current phase.", total[kind], "kind", kind)
 		s.counter("job_failures_total", "Failed attempts of background jobs while this node was the leader.", count, "kind", kind)
+	}
+}
+
+// backlogs has a series for each schedule and outbox of the service, also while it is idle.
+func (s scrape) backlogs(status node.Status, declared []core.Backlog) {
+	for _, backlog := range declared {
+		var job node.JobStatus
+		if i := slices.IndexFunc(status.Jobs, func(j node.JobStatus) bool { return j.Kind == backlog.Kind && j.Name == backlog.Name }); i >= 0 {
+			job = status.Jobs[i]
+		}
+		age := 0.0
+		if job.Failed > 0 {
+			age = max(status.Time.Sub(job.FailingSince).Seconds(), 0)
+		}
+		labels := []string{"kind", backlog.Kind, "name", strings.ToValidUTF8(backlog.Name, "\uFFFD")}
+		s.gauge("backlog_rows", "Messages in an outbox, or due rows of a schedule.", float64(job.Backlog), labels...)
+		s.gauge("backlog_failed_rows", "Messages or rows of the backlog whose last attempt has failed.", float64(job.Failed), labels...)
+		s.gauge("backlog_oldest_failure_seconds", "Time for which the oldest of those has been failing under this leader.", age, labels...)
 	}
 }
 

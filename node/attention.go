@@ -119,13 +119,15 @@ func (s *Status) since(t time.Time) time.Duration { return s.Time.Add(s.ClockOff
 // withheld replaces an error in a redacted status.
 const withheld = "only a user with +@admin sees this error"
 
-// redacted returns the status for a user who is no administrator. It lacks the errors of jobs and migrations, Finding.Rows
+// redacted returns the status for a user who is no administrator. It lacks the errors of jobs and migrations, JobStatus.FailedKey,
+// Finding.Rows
 // and the causes of damage, which may quote keys and rows, BackupStatus.Location, and the errors of backups, which may name the
 // location and the account. An error is replaced by a text that is not empty, so that monitors without rights still see a failure.
 func (s Status) redacted() Status {
 	s.Jobs, s.Migrations, s.Members = slices.Clone(s.Jobs), slices.Clone(s.Migrations), slices.Clone(s.Members)
 	for i := range s.Jobs {
 		withhold(&s.Jobs[i].Error)
+		s.Jobs[i].FailedKey = ""
 	}
 	for i := range s.Migrations {
 		withhold(&s.Migrations[i].Error)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/cluster/peerinfo"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // The rules of concernRules for the work of the cluster: jobs, migrations, upgrades and backups.
@@ -23,10 +24,14 @@ func jobsFailing(s *Status) (all []Concern) {
 		if job.Error == "" || isRehearsal && slices.ContainsFunc(s.Migrations, MigrationStatus.isBlocked) {
 			continue
 		}
+		next := "The leader keeps retrying. If the code is wrong, deploy a corrected release. If the error names a row, repair that row. " + repairRow + "."
+		if job.Kind == core.OutboxKind && job.Failed > 0 {
+			next = "The leader keeps retrying, and delivers the messages with other keys. Check the receiver. To drop a message, run `quorate rows delete TABLE KEY`."
+		}
 		all = append(all, Concern{
 			Cause:  fmt.Sprintf("job %s has been failing since %s", strings.TrimSpace(job.Kind+" "+job.Name), toSeconds(job.FailingSince)),
 			Detail: job.Error,
-			Next:   "The leader keeps retrying. If the code is wrong, deploy a corrected release. If the error names a row, repair that row. " + repairRow + ".",
+			Next:   next,
 		})
 	}
 	return all

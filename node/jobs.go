@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/replication/replica"
 )
 
 // JobStatus describes a background job of the leader that has work or is failing.
 type JobStatus struct {
-	// Kind is "backfill", "collection", "expiry", "index", "inspection", "migration", "totals" or "trigger".
+	// Kind is "backfill", "collection", "expiry", "index", "inspection", "migration", "outbox", "schedule", "totals" or "trigger".
 	Kind string `json:"kind"`
-	// Name is the index, totals, backfill, table or trigger; empty for a job that serves its whole kind.
+	// Name is the index, totals, backfill, table, outbox, schedule or trigger; empty for a job that serves its whole kind.
 	Name string `json:"name,omitempty"`
 	// Phase says what the job does, and Done how many rows, runs or steps that phase has completed.
 	Phase string `json:"phase,omitempty"`
@@ -24,11 +25,26 @@ type JobStatus struct {
 	Error        string    `json:"error,omitempty"`
 	Failures     int       `json:"failures,omitempty"`
 	FailingSince time.Time `json:"failing_since,omitzero"`
+
+	// Backlog is the number of messages in an outbox, or of the due rows of a schedule, of which a million are counted. It may
+	// be a few seconds old. Failed of them wait for a retry, and Error names up to ten.
+	Backlog uint64 `json:"backlog,omitempty"`
+	Failed  uint64 `json:"failed,omitempty"`
+	// FailedTable and FailedKey name the oldest of those failures, which Failures and FailingSince describe. FailedKey is JSON, as
+	// package rows takes it. It is empty if it has over 256 bytes, or if the user is no administrator.
+	FailedTable string `json:"failed_table,omitempty"`
+	FailedKey   string `json:"failed_key,omitempty"`
 }
 
 // jobErrorRunesMax bounds JobStatus.Error, which the service chooses and the members exchange every second. All errors
 // together get twice as much, because a status must fit a frame of 64 KiB even if JSON escapes each rune with six bytes.
 const jobErrorRunesMax = 2000
+
+// failedKeyBytesMax bounds JobStatus.FailedKey, for the same reason.
+const failedKeyBytesMax = 256
+
+// ReportOutbox implements nodeinfo.OutboxReporter.
+func (n innerNode) ReportOutbox(report nodeinfo.OutboxReport) { n.replica.ReportOutbox(report) }
 
 func ownJobs(r *replica.Replica) (all []JobStatus) {
 	jobs, failing := r.Jobs(), 0
@@ -42,6 +58,13 @@ func ownJobs(r *replica.Replica) (all []JobStatus) {
 		if job.Err != nil {
 			s.Error = fmt.Sprintf("%.*s", min(jobErrorRunesMax, 2*jobErrorRunesMax/failing+1), cmp.Or(job.Err.Error(), "an error without a message"))
 			s.Failures, s.FailingSince = job.Failures, job.FailingSince.UTC()
+		}
+		s.Backlog, s.Failed = job.Backlog, job.Failed.Count
+		if s.Failed > 0 {
+			s.FailedTable = job.Failed.Table
+			if key := job.Failed.Named[0].Key; len(key) <= failedKeyBytesMax {
+				s.FailedKey = key
+			}
 		}
 		all = append(all, s)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -33,14 +34,17 @@ type Local struct {
 	lock chan struct{}
 	// mistakes writes to the test's log.
 	mistakes *slog.Logger
+	// continuing is true for the schedules that wait only for the next instant. The lock guards it.
+	continuing map[string]bool
 }
 
 // NewLocal returns a DB that runs a service on a state in memory, without a disk or other nodes.
 // Calls are executed one at a time, as a leader does. Call ids, expiry, transactions, waiting,
-// triggers and watches work as on a node. Mistakes such as a panic or the late use of a Tx appear in the test's log.
+// triggers, schedules and watches work as on a node. Mistakes such as a panic or the late use of a Tx appear in the test's log.
 // Follower shows what differs on other nodes.
 //
-// Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it. The duration of quorate.Wait is
+// Its clock starts at midnight of 2000-01-01 UTC and only Advance moves it, except that a schedule takes a nanosecond
+// for each further part of its work. The duration of quorate.Wait is
 // measured on the caller's clock, like the deadline of its context, and does not follow this clock.
 func NewLocal(t testing.TB, service *quorate.Service) *Local {
 	t.Helper()
@@ -52,10 +56,10 @@ func NewLocal(t testing.TB, service *quorate.Service) *Local {
 // emptyLocal returns a Local that has had no entry.
 func emptyLocal(t testing.TB, service *quorate.Service) *Local {
 	t.Helper()
-	c := &Local{t: t, service: service, lock: make(chan struct{}, 1), mistakes: errorLog(t)}
+	c := &Local{t: t, service: service, lock: make(chan struct{}, 1), mistakes: errorLog(t), continuing: make(map[string]bool)}
 	c.machine = statemachine.New(statemachine.Config{
 		Service: service, Store: openStore(t), Limits: statemachine.DefaultLimits, Log: c.mistakes, Triggers: true,
-		OnTrigger: logTriggerFailures(c.mistakes),
+		OnTrigger: c.onTrigger(),
 	})
 	c.feed = feed.New(c.machine, &c.log, share.BudgetOf(0), func(context.Context, time.Duration) error { return nil })
 	t.Cleanup(func() {
@@ -73,12 +77,16 @@ func (c *Local) begin() {
 	c.Advance(1)                                 // log time begins at 1
 }
 
-// logTriggerFailures returns a statemachine.Config.OnTrigger that logs the first of each series of failed runs.
-func logTriggerFailures(log *slog.Logger) func(statemachine.TriggerRun) (pauseMin, pauseMax time.Duration) {
+// onTrigger returns a statemachine.Config.OnTrigger that logs the first of each series of failed runs.
+func (c *Local) onTrigger() func(statemachine.TriggerRun) (pauseMin, pauseMax time.Duration) {
 	failing := make(map[string]bool)
 	return func(run statemachine.TriggerRun) (pauseMin, pauseMax time.Duration) {
+		if run.Schedule != nil {
+			run.Err = cmp.Or(run.Err, run.Schedule.Failed.Err())
+			c.continuing[run.Name] = run.Schedule.Backlog || run.Schedule.Blames
+		}
 		if run.Err != nil && !failing[run.Name] {
-			log.Error("trigger has failed", "trigger", run.Name, "error", run.Err)
+			c.mistakes.Error("trigger has failed", "trigger", run.Name, "error", run.Err)
 		}
 		failing[run.Name] = run.Err != nil
 		return 0, 0
@@ -186,8 +194,15 @@ func (c *Local) execute(later time.Duration, calls ...quorate.Call) []quorate.Re
 func (c *Local) executeLocked(later time.Duration, calls ...quorate.Call) []quorate.Reply {
 	replies := c.executeEntry(later, calls)
 	c.runFills()
-	for due := c.machine.Room().Due(); due != 0 && due <= c.machine.Meta().Clock.Time && !c.t.Failed(); due = c.machine.Room().Due() {
-		c.executeEntry(0, nil)
+	for !c.t.Failed() {
+		if due := c.machine.Room().Due(); due != 0 && due <= c.machine.Meta().Clock.Time {
+			c.executeEntry(0, nil)
+		} else if slices.Contains(slices.Collect(maps.Values(c.continuing)), true) {
+			clear(c.continuing)
+			c.executeEntry(time.Nanosecond, nil)
+		} else {
+			break
+		}
 	}
 	return replies
 }
@@ -301,7 +316,7 @@ func (c *Local) View(ctx context.Context, fn func(view *quorate.View) error, opt
 var _ quorate.DB = (*Local)(nil)
 
 // Advance moves the clock forward by d, deletes the rows that expire by then, and runs the calls that wait for that time.
-// If the service has triggers, the clock stops at each expiry on its way, and at each time that was passed to
+// If the service has triggers or schedules, the clock stops at each expiry on its way, at each due row, and at each time that was passed to
 // BlockedUntil. Time in which nothing is due costs nothing, even while a session of package lease is open.
 func (c *Local) Advance(d time.Duration) {
 	now := func() logtime.Time { return c.machine.Meta().Clock.Time }

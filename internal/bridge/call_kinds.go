@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Waits reports whether some calls are one that waits while its operation is blocked. Such a call is always alone.
@@ -33,6 +34,14 @@ func TriggerName(call *quorate.Call) string {
 		return op.Info().Trigger
 	}
 	return ""
+}
+
+// ScheduleOf returns the memory of the schedule that a call from Triggers runs, and nil for any other call.
+func ScheduleOf(call *quorate.Call) *core.ScheduleMemory {
+	if op := Call(call).Op; op != nil {
+		return op.Info().Schedule
+	}
+	return nil
 }
 
 // IsWatch reports whether some calls are the step of a watch, which is always alone.

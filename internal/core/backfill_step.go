@@ -115,7 +115,7 @@ func (b *Backfill) call(tx *Handle, rowKey, stored []byte) error {
 
 // describeFailure returns the text of an error for an operator. For a panic, that is its value without the stack.
 func describeFailure(err error) string {
-	text := err.Error()
+	text := fmt.Sprint(err) // the method Error of a nil pointer may panic
 	if e, _ := Hooks.ErrorOf(err); e.Code == CodePanicked && e.Cause != nil {
 		value, _, _ := strings.Cut(e.Cause.Error(), "\n")
 		text = "panic: " + value

@@ -66,6 +66,7 @@ type Handle struct {
 	searchedEntries int
 	attached        *attachedRef // see NoteAttached
 	sleep           *Blocked     // see Sleep
+	scheduled       *scheduleRun // nil unless the transaction is the run of a schedule
 	writer          *writer      // nil if the code of the service makes the writes
 }
 

@@ -334,11 +334,15 @@ func ReplayIndexed(tx *Handle, replay func(admit func(key []byte) bool) error) e
 	gate := newReplayGate(tx)
 	restores, wroteRows := false, false
 	declared := make(map[string]bool)
+	var checked []writtenRow
 	err := replay(func(key []byte) bool {
 		name, _, _ := bytes.Cut(key, []byte{0})
 		table := tx.service.tables[string(name)]
 		wroteRows = wroteRows || len(name) > 0
 		tx.noteReplayedOwner(key)
+		if table != nil && table.checks != nil {
+			checked = append(checked, writtenRow{table, bytes.Clone(key)})
+		}
 		switch indexed := table != nil && table.indexes != nil; {
 		case seen[string(key)]:
 		case string(key) == index.RestoresDuplicatesKey:
@@ -360,6 +364,7 @@ func ReplayIndexed(tx *Handle, replay func(admit func(key []byte) bool) error) e
 	if err != nil {
 		return err
 	}
+	tx.checkReplayed(checked)
 	if restores { // the other node has checked which keys its rows may share
 		for _, row := range rows {
 			row.mayShare = anyKey

@@ -44,6 +44,8 @@ func Inspections(s *Service, allRows bool) (all []Inspection) {
 				within.end = successor(within.start)
 			}
 			all = append(all, Inspection{Finding: schema.Finding{Kind: schema.InvalidRows, Table: name}, table: t, rest: within})
+		} else if t.checks != nil && allRows {
+			all = append(all, Inspection{Finding: schema.Finding{Kind: schema.RefusedRows, Table: name}, table: t, rest: prefixRange(t.prefix)})
 		}
 	}
 	return all
@@ -111,8 +113,11 @@ type restrictedRow interface {
 	CheckWrite(key []byte) error
 }
 
-// checkWritable returns why the operations of a built-in table would not write a row, or nil.
+// checkWritable returns why the operations of a built-in table would not write a row, or why a check refuses it, or nil.
 func (t *Table) checkWritable(view *Handle, rowKey, stored []byte) (refusal error) {
+	if t.checks != nil {
+		return t.refusal(view, rowKey, stored)
+	}
 	err := view.attempt(func() {
 		row := t.decode(view, rowKey, stored)
 		defer row.Release()

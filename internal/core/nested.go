@@ -89,7 +89,7 @@ func (h *Handle) openNested(operation string) *Handle {
 	inner.outer, inner.writable, inner.at.Operation = outer, h.writable, operation
 	inner.err, inner.replay, inner.depth, inner.rand = h.err, h.replay, h.depth, h.rand
 	inner.resultBytes, inner.writtenBytes, inner.squasher.at = h.resultBytes, h.writtenBytes, h.writtenBytes
-	inner.attached = h.attached
+	inner.attached, inner.scheduled = h.attached, h.scheduled
 	return inner
 }
 

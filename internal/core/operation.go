@@ -264,4 +264,6 @@ type OperationInfo struct {
 	Trigger string
 	// Scripts is nil unless its first argument is a script.
 	Scripts ScriptCache
+	// Schedule is nil unless that trigger is a schedule.
+	Schedule *ScheduleMemory
 }

@@ -50,25 +50,33 @@ type Trigger struct {
 	Run  func(*Handle) (values.Value, error)
 	// Upkeep is as for Operation.MarkUpkeep.
 	Upkeep bool
+	// schedule takes the place of Run in the trigger of a schedule.
+	schedule *Schedule
 }
 
 func (t *Trigger) addTo(s *Service) error {
-	if t.Name == "" || t.Run == nil {
+	if t.Name == "" || t.Run == nil && t.schedule == nil {
 		return errors.New("quorate.Trigger needs a name and a function")
 	}
 	if other := s.triggers[t.Name]; other != nil && other != t {
-		return fmt.Errorf("two triggers are called %q: rename one%s", t.Name, s.owners(other, t, func(in *Service) any { return in.triggers[t.Name] }))
+		return fmt.Errorf("two triggers or schedules are called %q: rename one%s", t.Name, s.owners(other, t, func(in *Service) any { return in.triggers[t.Name] }))
 	}
 	s.triggers[t.Name] = t
 	return nil
 }
 
-// Triggers returns a command for each trigger of the service.
+// Triggers returns a command for each trigger of the service. The command of a schedule has a new ScheduleMemory.
 func (s *Service) Triggers() (commands []*Operation) {
 	for _, name := range slices.Sorted(maps.Keys(s.triggers)) {
-		op := Function(s, "trigger "+name, s.triggers[name].run)
-		op.upkeep = s.triggers[name].Upkeep
-		op.info.Trigger = name
+		t, kind := s.triggers[name], "trigger"
+		var memory *ScheduleMemory
+		if t.schedule != nil {
+			memory = &ScheduleMemory{schedule: t.schedule, waiting: make(map[uint64]waitingRow)}
+			t, kind = &Trigger{Run: memory.runOnce}, ScheduleKind
+		}
+		op := Function(s, kind+" "+name, t.run)
+		op.upkeep = t.Upkeep
+		op.info.Trigger, op.info.Schedule = name, memory
 		commands = append(commands, op)
 	}
 	return commands

@@ -26,6 +26,7 @@ type Service struct {
 	indexes    map[string]*Index
 	backfills  map[string]*Backfill
 	triggers   map[string]*Trigger
+	checks     map[string]*Check
 	extensions []*Extension
 	included   []*Service // the services among its parts, for the errors of Define
 	info       ServiceInfo
@@ -85,7 +86,7 @@ func newService(name string) *Service {
 	s := &Service{
 		name: name, byName: make(map[string]*Operation), byType: make(map[reflect.Type]*Operation), tables: make(map[string]*Table),
 		indexes: make(map[string]*Index), retired: make(map[string]*route), chains: make(map[string]*chain),
-		backfills: make(map[string]*Backfill), triggers: make(map[string]*Trigger),
+		backfills: make(map[string]*Backfill), triggers: make(map[string]*Trigger), checks: make(map[string]*Check),
 	}
 	s.shapes = sync.OnceValue(s.describeCalls)
 	s.inDatabases = sync.OnceValue(s.copyForDatabases)
@@ -113,7 +114,7 @@ func (s *Service) define(parts []Part) error {
 	s.operations = slices.DeleteFunc(s.operations, isWatch)
 	s.callable, s.operations = len(s.operations), append(s.operations, watches...)
 	for _, table := range s.tables {
-		if err := cmp.Or(table.checkIndexesListed(s), table.checkDefaults()); err != nil {
+		if err := cmp.Or(table.checkRulesListed(s), table.checkIndexesListed(s), table.checkDefaults()); err != nil {
 			return err
 		}
 	}
@@ -185,6 +186,9 @@ func (s *Service) addTo(outer *Service) error {
 	}
 	for _, t := range s.triggers {
 		parts = append(parts, t)
+	}
+	for _, c := range s.checks {
+		parts = append(parts, c)
 	}
 	for _, e := range s.extensions {
 		parts = append(parts, e)

@@ -218,9 +218,12 @@ func (h *Handle) delete(key []byte) {
 	h.writable.Delete(key)
 }
 
-// checkWrite ends the transaction if a write is over a limit.
+// checkWrite precedes each write, and ends the transaction if that is over a limit.
 func (h *Handle) checkWrite(key, value []byte) {
 	h.writtenBytes += len(key) + len(value)
+	if h.scheduled != nil {
+		h.scheduled.noteWrite(key, value)
+	}
 	if len(value) > RowBytesMax {
 		h.checkRowSize(fmt.Sprintf("a row of %d bytes is", len(value)), len(value))
 	}

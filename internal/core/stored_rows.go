@@ -115,6 +115,9 @@ func storeRow(tx *Handle, row Row, restored bool, shared []string) {
 	t, retired := tx.repairedTable(row, toWrite)
 	tx.repairs = true
 	tx.repairTable(t)
+	if row.Stored != nil {
+		t.enforceChecks(tx, row.Key, row.Stored)
+	}
 	switch c := tx.chainOf(t); {
 	case row.Stored == nil:
 		tx.deleteRow(t, row.Key)

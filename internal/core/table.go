@@ -49,6 +49,9 @@ type Table struct {
 	indirect func(*Handle, acl.Ranges) []string
 	// indexes is all that NewIndex has made of the table.
 	indexes []*Index
+	// checks and schedules are all that NewCheck and NewSchedule have made of it.
+	checks    []*Check
+	schedules []*Schedule
 }
 
 // All tables share one ordered space of keys. Each key begins with the name of its table and a zero

@@ -14,7 +14,8 @@ import (
 //     caller may not read.
 //  4. It reads or writes the state. Each row that the call's code gets to see is passed to noteInput: see inputs.go. Each write
 //     lies between beforeWrite and afterWrite, which move the row if a migration needs that, and update the indexes.
-//     beforeStore and beforeDelete end the row's attachment to a session: see attachments.go.
+//     beforeStore and beforeDelete end the row's attachment to a session: see attachments.go. The checks of the table
+//     see each row that is stored: see check.go.
 //
 // No method returns an error. A failure panics, and so ends the transaction or query: see failure.go.
 
@@ -61,6 +62,7 @@ const (
 	PutWithExpiry                  // keeps the attachment, and the fields that only a newer release knows
 	Overwrite                      // keeps nothing
 	Replace                        // keeps the attachment, those fields and the expiry
+	Insert                         // is Put, but refuses any row
 )
 
 // Write stores the row in a slot under the key in that slot. A zero expiry means never. Put and Replace ignore the expiry.
@@ -71,24 +73,41 @@ func (t *Table) Write(tx *Handle, s *Slot, mode WriteMode, expiry time.Time) {
 	}
 	rowKey := t.open(tx).stateKey(tx, s, toWrite)
 	expiry = tx.toWall(expiry)
+	if mode == Insert {
+		t.checkAbsent(tx, rowKey)
+		mode = Put
+	}
 	old := tx.beforeWrite(t, rowKey)
 	tx.beforeStore(t, rowKey, mode)
 	switch mode {
 	case Put:
-		tx.put(t, rowKey, t.takeRow(tx, rowKey, s))
+		tx.put(t, rowKey, t.takeChecked(tx, rowKey, rowKey, s))
 	case PutWithExpiry:
-		tx.setWithExpiry(rowKey, t.takeRow(tx, rowKey, s), expiry)
+		tx.setWithExpiry(rowKey, t.takeChecked(tx, rowKey, rowKey, s), expiry)
 	case Overwrite:
 		// The new row is unrelated to the stored rows, so it must be logged whole, and not as a patch of a row that the
 		// command has read. Hiding the large inputs during this write ensures that: see noteOutput.
-		inputs := tx.large
+		stored, inputs := t.takeChecked(tx, rowKey, nil, s), tx.large
 		tx.large = nil
-		tx.setWithExpiry(rowKey, t.takeRow(tx, nil, s), expiry)
+		tx.setWithExpiry(rowKey, stored, expiry)
 		tx.large = inputs
 	case Replace:
-		tx.replace(rowKey, t.takeRow(tx, rowKey, s))
+		tx.replace(rowKey, t.takeChecked(tx, rowKey, rowKey, s))
 	}
 	tx.afterWrite(old)
+}
+
+// checkAbsent ends the transaction if a row exists, even in the old table of a Move or Rename.
+func (t *Table) checkAbsent(tx *Handle, rowKey []byte) {
+	_, found := tx.get(rowKey)
+	if !found && tx.migrates {
+		oldKey, _ := tx.unmoved(t, rowKey)
+		found = oldKey != nil
+	}
+	if found { // the message omits the key, which may be a secret such as a token
+		tx.fail(Errorf(CodeConflict, "table %q has a row with this key already", t.name))
+	}
+	tx.noteInput(rowKey, nil)
 }
 
 // put stores a row without an expiry, and fails if that would remove the expiry of the existing row.
@@ -134,7 +153,7 @@ func (t *Table) Add(tx *Handle, s *Slot, n int64) int64 {
 		tx.fail(Errorf(CodeOverflow, "counter %.64s of %s is %d: adding %d does not fit 64 bits", fmt.Sprint(s.key.Interface()), t.name, *counter, n))
 	}
 	*counter = sum
-	tx.replace(rowKey, t.takeRow(tx, rowKey, s))
+	tx.replace(rowKey, t.takeChecked(tx, rowKey, rowKey, s))
 	tx.afterWrite(old)
 	return sum
 }
@@ -264,6 +283,7 @@ func (t *Table) ReplaceEncoded(tx *Handle, key, row []byte) {
 	tx.checkEncoded(t, rowKey, toWrite)
 	old := tx.beforeWrite(t, rowKey)
 	tx.beforeStore(t, rowKey, Replace)
+	t.enforceChecks(tx, rowKey, row)
 	tx.replace(rowKey, row)
 	tx.afterWrite(old)
 }

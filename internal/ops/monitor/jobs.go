@@ -13,8 +13,18 @@ import (
 func DescribeJobs(jobs []node.JobStatus) (lines []string) {
 	for _, job := range jobs {
 		line := strings.TrimSpace(job.Kind + " " + job.Name)
+		var details []string
 		if job.Phase != "" {
-			line += fmt.Sprintf(" (%s)", DescribeProgress(job.Phase, job.Done, job.Total))
+			details = append(details, DescribeProgress(job.Phase, job.Done, job.Total))
+		}
+		if job.Backlog > 0 {
+			details = append(details, fmt.Sprintf("backlog %d", job.Backlog))
+		}
+		if job.Failed > 0 {
+			details = append(details, fmt.Sprintf("%d failed", job.Failed))
+		}
+		if details != nil {
+			line += " (" + strings.Join(details, ", ") + ")"
 		}
 		lines = append(lines, line)
 	}

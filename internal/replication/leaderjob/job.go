@@ -1,4 +1,5 @@
-// Package leaderjob runs the background jobs of a leader: indexes, backfills, migrations, inspections, collection, expiry and triggers.
+// Package leaderjob runs the background jobs of a leader: indexes, backfills, migrations, inspections, collection, expiry, triggers
+// and schedules.
 //
 // It keeps three rules. A job runs only during a term that this node leads. A job that fails or hangs delays no other
 // job. While callers are active, the paced jobs together work at most half of the time, unless one would never end.
@@ -17,6 +18,8 @@ package leaderjob
 import (
 	"context"
 	"time"
+
+	"github.com/quorate/quorate/internal/core"
 )
 
 // Kind is a class of jobs. Its values appear in the status and in metrics.
@@ -30,16 +33,18 @@ const (
 	Index      Kind = "index"
 	Inspection Kind = "inspection"
 	Migration  Kind = "migration"
+	Outbox     Kind = core.OutboxKind
+	Schedule   Kind = core.ScheduleKind
 	Totals     Kind = "totals"
 	Trigger    Kind = "trigger"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Backfill, Collection, Expiry, Index, Inspection, Migration, Totals, Trigger}
+	return []Kind{Backfill, Collection, Expiry, Index, Inspection, Migration, Outbox, Schedule, Totals, Trigger}
 }
 
-// ID identifies a job. Name is its index, totals, backfill, table or trigger, and empty for a job that serves its whole kind.
+// ID identifies a job. Name is its index, totals, backfill, table, trigger, schedule or outbox, and empty for a job that serves its whole kind.
 type ID struct {
 	Kind Kind
 	Name string

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/base/sorting"
+	"github.com/quorate/quorate/internal/core"
 )
 
 // logInterval is how often the log repeats the progress of a job, or an error that has not changed.
@@ -19,6 +20,9 @@ type Status struct {
 	Err          error
 	Failures     int
 	FailingSince time.Time
+	// Backlog and Failed are zero except for a schedule or an outbox. If rows have failed, Failures and FailingSince describe the first.
+	Backlog uint64
+	Failed  core.FailedRows
 }
 
 // record is the status of a job, and when it was last logged or its phase began.
@@ -46,10 +50,14 @@ func (r *Runner) Jobs() (jobs []Status) {
 	for _, c := range r.records {
 		jobs = append(jobs, c.Status)
 	}
+	sortJobs(jobs)
+	return jobs
+}
+
+func sortJobs(jobs []Status) {
 	sorting.Stable(jobs, func(a, b Status) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Scope, b.Scope))
 	})
-	return jobs
 }
 
 // Failures returns how many steps of a kind have failed, in all terms.
@@ -68,11 +76,7 @@ func (r *Runner) Report(id ID, progress Progress, err error) (failures int) {
 	if !r.leads() || idle && r.records[id] == nil {
 		return 0
 	}
-	c := r.records[id]
-	if c == nil {
-		c = &record{Status: Status{ID: id}}
-		r.records[id] = c
-	}
+	c := r.recordOf(id)
 	if idle {
 		delete(r.records, id)
 	}
@@ -83,6 +87,42 @@ func (r *Runner) Report(id ID, progress Progress, err error) (failures int) {
 		c.succeed(r.config.Log, progress)
 	}
 	return c.Failures
+}
+
+// forget removes a job that has stopped, whether or not it was failing.
+func (r *Runner) forget(id ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.records, id)
+}
+
+// recordOf returns the record of a job, which it adds if necessary. The caller holds mu.
+func (r *Runner) recordOf(id ID) *record {
+	if r.records[id] == nil {
+		r.records[id] = &record{Status: Status{ID: id}}
+	}
+	return r.records[id]
+}
+
+// ReportRows is Report for a schedule or an outbox, which continues although some rows have failed.
+func (r *Runner) ReportRows(id ID, progress Progress, failed core.FailedRows) {
+	if failed.Count == 0 {
+		r.Report(id, progress, nil)
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.leads() {
+		return
+	}
+	r.failures[id.Kind] += failed.Attempts
+	c, first := r.recordOf(id), failed.Named[0]
+	isLogged := c.Err == nil || failed.Attempts > 0 && time.Since(c.logged) >= logInterval
+	c.Status = Status{ID: id, Progress: progress, Err: failed.Err(), Failures: first.Failures, FailingSince: first.Since, Failed: failed}
+	if isLogged {
+		c.logged = time.Now()
+		c.logFailure(r.config.Log.With("job", c.String(), "count", c.Failures, "error", c.Err))
+	}
 }
 
 func (c *record) fail(log *slog.Logger, progress Progress, err error) {
@@ -119,7 +159,7 @@ func (c *record) succeed(log *slog.Logger, progress Progress) {
 	switch {
 	case progress.Phase != c.Phase:
 		c.logged = time.Now()
-	case progress.Done != c.Done && time.Since(c.logged) >= logInterval:
+	case progress.Done != c.Done && c.Kind != Outbox && time.Since(c.logged) >= logInterval: // an outbox never finishes
 		c.logged = time.Now()
 		log.Info("job is not finished", "job", c.String(), "phase", progress.Phase, "count", progress.Done)
 	}

@@ -27,7 +27,7 @@ type restored struct {
 
 // RehearseRestored rehearses all unfinished migrations on a restored state, with the time limit that calls will have
 // in the cluster, and returns the number of rows. It then fills the indexes, and fails if one cannot be filled, differs
-// from its rows or has duplicates. It logs the other findings as InspectRestored does. The state must be discarded afterwards.
+// from its rows or has duplicates, or if a check refuses a row. It logs the other findings as InspectRestored does. The state must be discarded afterwards.
 func RehearseRestored(ctx context.Context, data *localdata.Data, log *slog.Logger, callTimeout time.Duration) (rows uint64, err error) {
 	r := restored{data.Machine.Reader(callTimeout), data.Service()}
 	defer r.machine.Guard().Close()
@@ -52,6 +52,9 @@ func RehearseRestored(ctx context.Context, data *localdata.Data, log *slog.Logge
 		case f.Kind == schema.DuplicateKeys:
 			failures = append(failures, fmt.Errorf("rows of table %q have the same key in the unique index %q, so Get would fail for them: "+
 				"change or delete one of each pair; surplus rows: %d (%s)", f.Table, f.Index, f.Count, f.Rows))
+		case f.Kind == schema.RefusedRows:
+			failures = append(failures, fmt.Errorf("a check refuses stored rows of table %q, so a write that does not correct or delete them would fail: "+
+				"correct the rows or the check; refused rows: %d (%s)", f.Table, f.Count, f.Rows))
 		default:
 			logFinding(log, f)
 		}
@@ -78,8 +81,8 @@ func InspectRestored(data *localdata.Data, log *slog.Logger) (duplicates uint64)
 }
 
 // inspect makes all inspections. Without fill it leaves the indexes that are not ready to the cluster, and also the comparison of
-// indexes with their rows: that would prolong an outage, and the first leader repeats it. It reports each inspection that has
-// found rows or has failed.
+// indexes with their rows: that would prolong an outage, and the first leader repeats it. It then applies no checks either.
+// It reports each inspection that has found rows or has failed.
 func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Finding, error)) error {
 	service := bridge.Service(r.service)
 	for _, id := range service.Info().Indexes {
@@ -96,6 +99,12 @@ func (r restored) inspect(ctx context.Context, fill bool, report func(schema.Fin
 	}
 	for _, n := range core.Inspections(service, true) {
 		var err error
+		if n.Kind == schema.RefusedRows {
+			if !fill {
+				continue
+			}
+			err = r.finish(ctx, nil, r.movesTo(n.Table))
+		}
 		for ready, more := true, true; ready && more && err == nil && ctx.Err() == nil; {
 			ready, more, err = r.machine.Inspect(&n)
 		}
@@ -128,9 +137,14 @@ func (r restored) compare(ctx context.Context, id index.ID) (schema.Finding, err
 
 // fill makes an index ready, with the rows that migrations move to its table.
 func (r restored) fill(ctx context.Context, id index.ID) error {
-	return r.finish(ctx, []index.ID{id}, func(task schema.Task) bool {
-		return task.Phase == schema.Moving && r.machine.Release().Destination(task.Table) == id.Table
-	})
+	return r.finish(ctx, []index.ID{id}, r.movesTo(id.Table))
+}
+
+// movesTo selects the migrations that move rows to a table.
+func (r restored) movesTo(table string) func(schema.Task) bool {
+	return func(task schema.Task) bool {
+		return task.Phase == schema.Moving && r.machine.Release().Destination(task.Table) == table
+	}
 }
 
 // finish begins all migrations, and then fills some indexes and finishes the selected migrations.

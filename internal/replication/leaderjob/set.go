@@ -50,6 +50,8 @@ type Set struct {
 	leader *Leader
 	// findings has the results of the inspections.
 	findings findings
+	// waiting has the backlogs of the schedules and outboxes.
+	waiting waitingRows
 	// backlogs belongs to the execution of entries.
 	backlogs  Backlogs
 	rehearsed atomic.Bool
@@ -88,7 +90,7 @@ func (s *Set) Run(ctx context.Context) {
 	for _, c := range s.newComparers() {
 		anyRole.Go(func() { c.run(ctx) })
 	}
-	s.Runner.Run(ctx, l.expiryJobs, l.wakeJobs, l.auditJobs, s.indexJobs, migrator{l, s, h}.jobs, s.inspectionJobs)
+	s.Runner.Run(ctx, l.expiryJobs, l.wakeJobs, l.auditJobs, s.indexJobs, migrator{l, s, h}.jobs, s.inspectionJobs, s.countJobs)
 }
 
 // Rehearsed reports whether the readiness of the node no longer waits for its first rehearsal.

@@ -39,13 +39,31 @@ func (s *Set) TriggerRan(run statemachine.TriggerRun) (pauseMin, pauseMax time.D
 		CommitTime: s.leader.CommitTime(),
 	})
 	id := ID{Kind: Trigger, Name: run.Name}
-	if index.Awaited(run.Err) { // the index or migration has a job of its own
+	switch {
+	case run.Schedule != nil:
+		s.reportSchedule(run, progress)
+	case index.Awaited(run.Err): // the index or migration has a job of its own
 		s.Runner.Report(id, Progress{Phase: "waiting"}, nil)
-	} else {
+	default:
 		s.Runner.Report(id, progress, run.Err)
 	}
 	if run.Name == extension.SessionTrigger || run.Name == extension.CollectorTrigger {
 		return 0, 0
 	}
 	return pause.Min, pause.Max
+}
+
+// reportSchedule reports the run of a schedule. progress is that of its trigger.
+func (s *Set) reportSchedule(run statemachine.TriggerRun, progress Progress) {
+	id := ID{Kind: Schedule, Name: run.Name}
+	if run.Schedule.Waits {
+		progress = Progress{Phase: "waiting"}
+	} else if progress.Phase != "" {
+		progress.Done = run.Schedule.Done
+	}
+	if run.Err != nil {
+		s.Runner.Report(id, progress, run.Err)
+		return
+	}
+	s.Runner.ReportRows(id, progress, run.Schedule.Failed)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quorate/quorate/internal/bridge"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/leaderjob"
 	"github.com/quorate/quorate/internal/replication/raftgroup"
@@ -202,9 +203,16 @@ func (r *Replica) runningJobs() (*leaderjob.Set, error) {
 // Jobs returns the jobs that have work or are failing; none unless this node leads.
 func (r *Replica) Jobs() []leaderjob.Status {
 	if run, err := r.running(); err == nil {
-		return run.jobs.Runner.Jobs()
+		return run.jobs.Jobs()
 	}
 	return nil
+}
+
+// ReportOutbox implements nodeinfo.OutboxReporter.
+func (r *Replica) ReportOutbox(report nodeinfo.OutboxReport) {
+	if run, err := r.running(); err == nil {
+		run.jobs.ReportOutbox(report)
+	}
 }
 
 // Findings returns what the inspections of this node have found in the latest term that it has led.

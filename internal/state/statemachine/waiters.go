@@ -55,6 +55,8 @@ type waiterRun struct {
 	// blocked is set if the operation has returned quorate.Blocked, and readCaller if it has asked for its caller.
 	blocked    *core.Blocked
 	readCaller bool
+	// schedule is set after the run of a schedule.
+	schedule *core.ScheduleReport
 }
 
 // servedWaiter is a waiter whose reply holds if its entry is merged.
@@ -143,7 +145,12 @@ func (r *runner) answerWaiter(reply quorate.Reply) {
 	if wrote || !run.IsTrigger {
 		r.replies = append(r.replies, quorate.Reply{})
 	}
+	if memory := bridge.ScheduleOf(&run.Call); memory != nil {
+		run.schedule = new(memory.End(reply.Err))
+	}
 	switch {
+	case run.schedule != nil && run.schedule.Blames: // the other rows continue in the next entry
+		room.Block(run.Waiter, waiting.Run{WakeAt: r.meta.Clock.Time + 1})
 	case run.blocked != nil:
 		room.Block(run.Waiter, waiting.Run{Reads: run.state.ranges(), ReadCaller: run.readCaller, WakeAt: r.logTimeOf(run.blocked.Until)})
 	case run.IsTrigger && reply.Err == nil:
@@ -194,19 +201,21 @@ type TriggerRun struct {
 	Err error
 	// Again is true if the run has changed what it read, and WithCalls if its entry has calls.
 	Again, WithCalls bool
+	// Schedule is nil unless the trigger is a schedule. Err then is nil if only rows have failed.
+	Schedule *core.ScheduleReport
 }
 
 // reportTrigger passes a run to Config.OnTrigger, and pauses the trigger as that demands.
 func (r *runner) reportTrigger(run *waiterRun, err error) {
 	if run.blocked != nil && len(run.state.written) > 0 {
 		err = errWritesUndone
-	} else if run.blocked != nil {
+	} else if run.blocked != nil || run.schedule != nil && run.schedule.Blames {
 		err = nil
 	}
 	room, now := r.machine.room, r.meta.Clock.Time
 	pauseMin, pauseMax := r.machine.onTrigger(TriggerRun{
 		Name: bridge.TriggerName(&run.Call), Took: time.Since(run.began), Err: err,
-		Again: room.IsReady(run.Waiter), WithCalls: r.taken > 0,
+		Again: room.IsReady(run.Waiter) || run.schedule != nil && run.schedule.Backlog, WithCalls: r.taken > 0, Schedule: run.schedule,
 	})
 	if pauseMax > 0 {
 		room.Pause(run.Waiter, now.Add(pauseMin), now.Add(pauseMax))
@@ -251,12 +260,13 @@ func (m *Machine) answerWaiters(served []servedWaiter, err error) {
 // TriggersHaveWork reports whether a trigger would write, fail or name a time on the current state. If none would,
 // a new leader needs no entry for them: they run in its first one, and nothing changes until then.
 //
-// A trigger that does not return within the time limit has work: an entry can abandon it.
+// A trigger that does not return within the time limit has work: an entry can abandon it. So has a schedule, whose rows
+// only an entry may try.
 func (m *Machine) TriggersHaveWork(clock logtime.Time) bool {
 	view := m.View()
 	defer view.Release()
 	return slices.ContainsFunc(bridge.Triggers(m.service), func(call quorate.Call) bool {
-		return m.shapesOf(view).refusal() != nil || m.hasWork(view, clock, &call)
+		return m.shapesOf(view).refusal() != nil || bridge.ScheduleOf(&call) != nil || m.hasWork(view, clock, &call)
 	})
 }
 

@@ -20,11 +20,12 @@ func (r *Room) IsReady(trigger *Waiter) bool {
 	return trigger.line.position != asleep
 }
 
-// Pause delays a trigger that is ready, whatever is written meanwhile. It runs in the first entry whose log time is at
+// Pause delays a trigger that has work, whatever is written meanwhile. It runs in the first entry whose log time is at
 // least from, but the room needs no entry for it before due.
 func (r *Room) Pause(trigger *Waiter, from, due logtime.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.wake(trigger.line) // a schedule may sleep until the next instant
 	heap.Remove(&r.ready, trigger.line.position)
 	r.paused = append(r.paused, pausedLine{trigger.line, from, due})
 }

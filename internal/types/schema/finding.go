@@ -1,10 +1,12 @@
 package schema
 
-// The kinds of findings. A cluster reports no IndexDiffers, since it fills such an index again.
+// The kinds of findings. A cluster reports no IndexDiffers, since it fills such an index again. Only the rehearsal
+// of a release looks for RefusedRows.
 const (
 	DuplicateKeys = "duplicate_keys"
 	IndexDiffers  = "index_differs"
 	InvalidRows   = "invalid_rows"
+	RefusedRows   = "refused_rows"
 	TableOmitted  = "table_omitted"
 )
 
