@@ -33,6 +33,20 @@ func NewTotals[G, K, V any](table Table[K, V], name string, fn func(K, V) (group
 	return Totals[G]{impl: core.NewTotals(table.impl, name, reflect.TypeFor[G](), reflect.TypeFor[Total](), totalsFunc(fn))}
 }
 
+// NewMultiTotals is like NewTotals, but a row has amounts in any number of groups. The function calls add for each, before it returns:
+//
+//	var revenue = quorate.NewMultiTotals(orders, "revenue", func(_ int64, o Order, add func(item string, cents int64)) {
+//		for _, line := range o.Lines {
+//			add(line.Item, line.Cents)
+//		}
+//	})
+//
+// A row that repeats a group counts once in it, with the sum of those amounts. A write fails with CodeOverflow if that sum does not
+// fit an int64, and with CodeTooLarge if it gives a row more than 1,000 different groups.
+func NewMultiTotals[G, K, V any](table Table[K, V], name string, fn func(key K, row V, add func(group G, amount int64))) Totals[G] {
+	return Totals[G]{impl: core.NewMultiTotals(table.impl, name, reflect.TypeFor[[]share[G]](), reflect.TypeFor[Total](), multiTotalsFunc(fn))}
+}
+
 func (t Totals[G]) corePart() core.Part { return t.impl }
 
 // Get returns the total of a group, which is zero if the group has no rows. It fails with CodeOverflow while the sum does not fit

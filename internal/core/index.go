@@ -25,6 +25,8 @@ type Index struct {
 	keyType  reflect.Type
 	prefix   string // of its entries
 	readyKey []byte
+	// severalGroups is true for the totals of NewMultiTotals. They are stored like any totals.
+	severalGroups bool
 	// predecessor is the old index of a ReplaceIndex, or nil.
 	predecessor *Index
 	// declaration counts the indexes with the same ID that this process has declared before.
@@ -42,7 +44,7 @@ type indexKind uint8
 const (
 	oneKey      indexKind = iota // the Key of the slot is the key
 	severalKeys                  // its Row is a slice of keys
-	totals                       // its Key is the group, and its Row the amount
+	totals                       // its Key is the group, and its Row the amount; but see NewMultiTotals
 )
 
 // NewIndex adds an index with one key for each row to a table, which may be nil. It panics if that is not possible.

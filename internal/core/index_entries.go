@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"runtime/debug"
 	"slices"
+
+	"github.com/quorate/quorate/internal/types/index"
 )
 
 // This file runs the function of an index, and turns its result into the entries of a row.
@@ -20,7 +22,7 @@ var errTooManyKeys = errors.New("too many keys")
 
 // entryList is the entries of one row in one index, sorted and distinct.
 //
-// Totals store no entries, but a row that they count has one in memory: the key of its group in the state, and its amount in
+// Totals store no entries, but a row has one in memory for each of its groups: the key of the group in the state, and its amount in
 // amountBytes. So writes, scans and migrations compare and sort the rows of every kind alike.
 type entryList [][]byte
 
@@ -39,24 +41,35 @@ func splitAmount(entry []byte) (groupKey []byte, amount int64) {
 
 // keyCount returns how many keys the function of the index has left in a slot, and keyAt returns one of them.
 func (x *Index) keyCount(result *Slot) int {
-	if x.kind == severalKeys {
+	if x.kind == severalKeys || x.severalGroups {
 		return result.row.Len()
 	}
 	return 1
 }
 
 func (x *Index) keyAt(result *Slot, i int) reflect.Value {
-	if x.kind == severalKeys {
+	switch {
+	case x.kind == severalKeys:
 		return result.row.Index(i)
+	case x.severalGroups:
+		return result.row.Index(i).Field(0)
 	}
 	return result.key
+}
+
+// amountAt returns the amount that belongs to keyAt in totals.
+func (x *Index) amountAt(result *Slot, i int) int64 {
+	if x.severalGroups {
+		return result.row.Index(i).Field(1).Int()
+	}
+	return *result.Row.(*int64)
 }
 
 // encodeEntry returns the entry for one of the keys in a result. It is valid until the next use of the slot.
 func (x *Index) encodeEntry(result *Slot, i int, rowKey []byte) []byte {
 	result.buf = x.key.Append(append(result.buf[:0], x.prefix...), x.keyAt(result, i))
 	if x.kind == totals {
-		result.buf = binary.BigEndian.AppendUint64(result.buf, uint64(*result.Row.(*int64)))
+		result.buf = binary.BigEndian.AppendUint64(result.buf, uint64(x.amountAt(result, i)))
 	} else {
 		result.buf = append(result.buf, rowKey[len(x.table.prefix):]...)
 	}
@@ -89,15 +102,54 @@ func (x *Index) encodeEntries(view *Handle, rowKey []byte, result *Slot, list en
 		list = append(list, append(view.alloc(len(entry)), entry...))
 		// A row with a million keys is refused after the first few thousand.
 		if isLast := i == count-1; isLast && i > 0 || len(list) > 2*IndexKeysMax {
-			slices.SortFunc(list, bytes.Compare)
-			list = slices.CompactFunc(list, bytes.Equal)
-			if len(list) > IndexKeysMax {
-				return nil, WithCause(Errorf(CodeTooLarge, "%s has more than %d different keys in index %q: give it fewer, or store them in rows of their own",
-					x.table.rowName(rowKey), IndexKeysMax, x.Name), errTooManyKeys)
+			var err error
+			if list, err = x.distinct(rowKey, list); err != nil {
+				return nil, err
 			}
 		}
 	}
 	return list, nil
+}
+
+// distinct sorts the entries of a row, and joins those with the same key.
+func (x *Index) distinct(rowKey []byte, list entryList) (entryList, error) {
+	slices.SortFunc(list, bytes.Compare)
+	what, fits := "keys in index", true
+	if x.kind == totals {
+		what = "groups in the totals"
+		list, fits = joinAmounts(list)
+	} else {
+		list = slices.CompactFunc(list, bytes.Equal)
+	}
+	switch {
+	case !fits:
+		return nil, Errorf(CodeOverflow, "the amounts of %s in one group of the totals %q do not fit 64 bits together", x.table.rowName(rowKey), x.Name)
+	case len(list) > IndexKeysMax:
+		return nil, WithCause(Errorf(CodeTooLarge, "%s has more than %d different %s %q: give it fewer, or store them in rows of their own",
+			x.table.rowName(rowKey), IndexKeysMax, what, x.Name), errTooManyKeys)
+	}
+	return list, nil
+}
+
+// joinAmounts replaces the sorted entries of each group by one with their sum, in place. It reports whether all sums fit.
+func joinAmounts(list entryList) (joined entryList, fits bool) {
+	joined = list[:0]
+	for len(list) > 0 {
+		first := list[0]
+		groupKey, _ := splitAmount(first)
+		var group index.Group
+		for ; len(list) > 0 && bytes.HasPrefix(list[0], groupKey); list = list[1:] { // no key of a group begins with another
+			_, amount := splitAmount(list[0])
+			group.Add(amount)
+		}
+		sum, fits := group.Sum()
+		if !fits {
+			return nil, false
+		}
+		binary.BigEndian.PutUint64(first[len(groupKey):], uint64(sum))
+		joined = append(joined, first)
+	}
+	return joined, true
 }
 
 func (x *Index) keyTooLong(rowKey, entry []byte) error {

@@ -21,6 +21,15 @@ func NewTotals(table *Table, name string, groupType, totalType reflect.Type, gro
 	return x
 }
 
+// NewMultiTotals is NewTotals for rows with several groups. sharesOf sets the Row of a slot to a slice of structs, each with a
+// group and an amount. sharesType is the type of that slice.
+func NewMultiTotals(table *Table, name string, sharesType, totalType reflect.Type, sharesOf func(row, into *Slot) bool) *Index {
+	groupType := sharesType.Elem().Field(0).Type
+	x := newIndex(totals, table, name, groupType, sharesType, sharesOf)
+	x.severalGroups, x.keyPairs = true, newSlotPool(groupType, totalType)
+	return x
+}
+
 // totalsName returns the name under which totals are stored. A rehearsal can prove that a Migrate keeps each entry of an index,
 // but groups do not tell what each row has added. So each version of a table has totals of its own, which only ever count
 // rows as that version has them.

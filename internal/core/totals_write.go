@@ -2,43 +2,59 @@ package core
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/quorate/quorate/internal/types/index"
 )
 
 // The groups of totals count exactly the rows that the totals cover: all rows once they are ready, and before that the rows that
-// the fill has passed or will never reach. A write to a covered row moves it from its old group to its new one. A write to any other
+// the fill has passed or will never reach. A write to a covered row moves it from its old groups to its new ones. A write to any other
 // row leaves the groups alone, and the fill counts the row as it finds it.
 //
 // No code runs when a row expires, so a group never counts a row that has an expiry. Such a row is refused, or else
 // keeps the totals from being ready: see indexedRow.mayKeep.
 
-// regroup moves a row from the group of its old entries to that of its new entries. Each list has at most one.
+// regroup moves a row from the groups of its old entries to those of its new entries. It writes each group that changes once.
 func (x *Index) regroup(tx *Handle, rowKey []byte, old, now entryList) {
-	unchanged := len(old) == len(now) && (len(old) == 0 || bytes.Equal(old[0], now[0]))
-	if unchanged || !x.covers(tx, rowKey) {
+	if slices.EqualFunc(old, now, bytes.Equal) || !x.covers(tx, rowKey) {
 		return
 	}
-	var groupKey []byte
-	var group index.Group
-	if len(old) > 0 {
-		var amount int64
-		groupKey, amount = splitAmount(old[0])
-		group = x.loadGroup(tx, groupKey)
-		if !group.Remove(amount) { // another function has counted the row
+	for len(old)+len(now) > 0 {
+		groupKey := firstGroup(old, now)
+		before, was := old.take(groupKey)
+		after, is := now.take(groupKey)
+		if was && is && before == after {
+			continue
+		}
+		group := x.loadGroup(tx, groupKey)
+		if was && !group.Remove(before) { // another function has counted the row
 			tx.invalidate(x.ID)
 			return
 		}
-	}
-	if len(now) > 0 {
-		newKey, amount := splitAmount(now[0])
-		if !bytes.Equal(newKey, groupKey) {
-			x.storeGroup(tx, groupKey, group)
-			groupKey, group = newKey, x.loadGroup(tx, newKey)
+		if is {
+			group.Add(after)
 		}
-		group.Add(amount)
+		x.storeGroup(tx, groupKey, group)
 	}
-	x.storeGroup(tx, groupKey, group)
+}
+
+// firstGroup returns the lowest key of a group in two lists, of which one may be empty.
+func firstGroup(a, b entryList) []byte {
+	if len(a) == 0 || len(b) > 0 && bytes.Compare(b[0], a[0]) < 0 {
+		a = b
+	}
+	groupKey, _ := splitAmount(a[0])
+	return groupKey
+}
+
+// take removes the first entry if it belongs to a group, and returns its amount.
+func (l *entryList) take(groupKey []byte) (amount int64, found bool) {
+	if len(*l) == 0 || !bytes.HasPrefix((*l)[0], groupKey) {
+		return 0, false
+	}
+	_, amount = splitAmount((*l)[0])
+	*l = (*l)[1:]
+	return amount, true
 }
 
 // loadGroup reads a group for a write. The call has not asked for it, so other writes to the group must not repeat the call.
@@ -51,14 +67,12 @@ func (x *Index) loadGroup(tx *Handle, groupKey []byte) index.Group {
 	return group
 }
 
-// storeGroup stores a group, or deletes it if it has no rows. It does nothing without a key.
+// storeGroup stores a group, or deletes it if it has no rows.
 func (x *Index) storeGroup(tx *Handle, groupKey []byte, group index.Group) {
-	switch {
-	case groupKey == nil:
-	case group.Count == 0:
+	if group.Count == 0 {
 		tx.checkWrite(groupKey, nil)
 		tx.derivedState().Delete(groupKey)
-	default:
+	} else {
 		stored := group.Append(tx.alloc(index.GroupBytes))
 		tx.checkWrite(groupKey, stored)
 		tx.derivedState().Replace(groupKey, stored) // Set would look for an expiry
@@ -84,7 +98,7 @@ func (x *Index) countsExpiring(own entryList, expires bool) bool {
 // newExpiryError refuses a write. Its message omits the key of the row, which may be a secret such as a token.
 func (x *Index) newExpiryError() error {
 	return Errorf(CodeInvalid, "a row of table %q cannot expire while the totals %q count it, since they would not notice its end: "+
-		"delete the row with a trigger instead, or let the function of the totals return false for such rows", x.Table, x.Name)
+		"delete the row with quorate.Schedule instead, or let the function of the totals return false for such rows", x.Table, x.Name)
 }
 
 // storedExpiryError stops a fill.
