@@ -60,6 +60,20 @@ func (o Operation) Doc() string { return (*core.Operation)(&o).Doc() }
 // Writes reports whether the operation is a command.
 func (o Operation) Writes() bool { return (*core.Operation)(&o).Writes() }
 
+// RemovedField returns a part of a service that accepts a break: the struct T has lost the field with this name in JSON, and the
+// operations that return T keep their names.
+//
+//	quorate.RemovedField[Order]("ship_to")
+//
+// A caller in Go whose result still has the field is refused with CodeInvalid, and its call has no effect. Callers over HTTP and the Redis
+// protocol do not tell which fields they read, and get the result without it. So upgrade all callers first. quoratetest.CheckSchema
+// accepts the removal, and records it in its file. Keep the declaration for as long as an old caller may exist.
+//
+// If T is also the row of a table, that table needs Migrate.
+func RemovedField[T any](name string) Part {
+	return part{core.RemovedField{In: reflect.TypeFor[T](), Name: name}}
+}
+
 // Blocked returns the error with which a command or query reports that it cannot proceed yet:
 //
 //	return Job{}, quorate.Blocked(ErrEmpty)

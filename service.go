@@ -8,8 +8,8 @@ type Service core.Service
 func (s *Service) core() *core.Service { return (*core.Service)(s) }
 func (s *Service) corePart() core.Part { return s.core() }
 
-// Part is a Table, Counters, an Index, a Backfill, an Operation, a *Service, or the result of SizeLimit, ProgramVersion, Trigger,
-// OnRestore, Move, Rename or Drop.
+// Part is a Table, Counters, an Index, a Backfill, an Operation, a *Service, or the result of SizeLimit, ProgramVersion, Check,
+// Schedule, Trigger, OnRestore, Move, Rename, Drop or RemovedField. So is an Outbox of package outbox.
 type Part interface{ corePart() core.Part }
 
 // part is a Part that has no other methods.

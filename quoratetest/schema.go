@@ -35,6 +35,7 @@ const schemaVariable = "QUORATETEST_SCHEMA"
 // Some of these changes would not stop a node: a field of the arguments or of a result that is removed, hidden or
 // renamed in JSON, new marshaling methods that change their JSON type or their numeric form, and a row that loses its
 // last fields. Those fields would remain stored, so no later release could reuse their positions.
+// To remove a field from a result on purpose, declare quorate.RemovedField.
 //
 // After a legal change the file is outdated. That is a failure too, because the next change must be
 // compared with the current schema. The message names each renamed or retyped field: check that it still

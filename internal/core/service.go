@@ -42,6 +42,8 @@ type Service struct {
 	chains  map[string]*chain
 	// migrates is true if there is a chain, and dropsRows if a table has Table.dropsRows.
 	migrates, dropsRows bool
+	// removedFields has what quorate.RemovedField declares.
+	removedFields []RemovedField
 	// referrers has the tables whose keys or rows can contain a RowRef.
 	referrers []*Table
 	// attachments is nil unless the service includes package lease.
@@ -118,7 +120,7 @@ func (s *Service) define(parts []Part) error {
 			return err
 		}
 	}
-	if err := s.checkTypes(); err != nil {
+	if err := cmp.Or(s.checkTypes(), s.checkRemovedFields()); err != nil {
 		return err
 	}
 	for i := range s.operations {
@@ -189,6 +191,9 @@ func (s *Service) addTo(outer *Service) error {
 	}
 	for _, c := range s.checks {
 		parts = append(parts, c)
+	}
+	for _, f := range s.removedFields {
+		parts = append(parts, f)
 	}
 	for _, e := range s.extensions {
 		parts = append(parts, e)

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/quorate/quorate/internal/types/args"
@@ -47,20 +46,13 @@ func (s *Service) Schema() *shape.Schema {
 	}
 	for _, op := range s.Operations() {
 		if op.name != args.TxnName {
-			declared.Operations[op.name] = shape.Operation{Arguments: shape.Arguments(op.kind), Result: resultShape(op.result)}
+			declared.Operations[op.name] = shape.Operation{Arguments: shape.Arguments(op.kind), Result: s.resultShape(op.result)}
 		}
 	}
 	return declared
 }
 
 var indexKindShapes = [...]string{oneKey: "", severalKeys: shape.MultiIndex, totals: shape.Totals}
-
-func resultShape(t reflect.Type) *shape.Type {
-	if t == nil {
-		return nil
-	}
-	return shape.Result(t)
-}
 
 // Arguments are encoded by position, so a call from another release is executed only if the shapes of both
 // releases agree on its operation.

@@ -152,7 +152,9 @@ func compareCalls(sent, own Operation) error {
 	if sent.Result == nil || own.Result == nil {
 		return nil
 	}
-	if err := compareResults(inCall, "", sent.Result, own.Result); err != nil {
+	if err := compareResults(inCall, "", sent.Result, own.Result); errors.Is(err, errRemoved) {
+		return fmt.Errorf("in its result, %.400v: upgrade the caller", err)
+	} else if err != nil {
 		return fmt.Errorf("in its result, %.400v: restore the field, or give the changed operation a new name", err)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package shape
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -33,10 +34,19 @@ func (s *Schema) Changes(release *Schema) []error {
 			continue
 		}
 		if err := compareResults(inSchema, "", old, own); err != nil {
-			changes = append(changes, fmt.Errorf("operation %s: in its result, %w: restore the field or its name in JSON, or give the operation a new name", name, err))
+			changes = append(changes, fmt.Errorf("operation %s: in its result, %w: restore the field or its name in JSON, or give the operation a new name%s", name, err, removalAdvice(err)))
 		}
 	}
 	return changes
+}
+
+// removalAdvice continues the advice for an error of compareResults.
+func removalAdvice(err error) string {
+	gone, ok := errors.AsType[*goneField](err)
+	if !ok || gone.in == nil || gone.in.Name() == "" {
+		return ""
+	}
+	return fmt.Sprintf("; to accept the break, list quorate.RemovedField[%s](%q) in Define", gone.in.Name(), gone.name)
 }
 
 // LeftOut describes a table that a release does not mention.

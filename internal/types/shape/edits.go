@@ -137,7 +137,7 @@ func (d differ) types(path string, old, own *Type) {
 		d.types(path, old.target(), own.target())
 	case old.Kind != own.Kind:
 	case old.Kind == Struct:
-		d.fields(path, old.Fields, own.Fields)
+		d.fields(path, d.withoutRemoved(path, old, own), own.Fields)
 	case old.Kind == Adapted:
 		d.types(path, old.Elem, own.Elem)
 	case old.Kind == Map:
@@ -185,6 +185,23 @@ func (t *Type) jsonForm() string {
 // breaksJSON reports whether callers notice another jsonForm.
 func (d differ) breaksJSON(old, own string) bool {
 	return !d.opaque && old != own && (d.place == result || d.place == arguments)
+}
+
+// withoutRemoved returns the old fields of a struct that were not removed on purpose. No new field takes over from the others.
+func (d differ) withoutRemoved(path string, old, own *Type) (kept []Field) {
+	for _, f := range old.Fields {
+		if slices.Contains(own.Removed, f.JSON) {
+			d.note(subject(join(path, f.Name)) + " was removed, so Go callers that have it are refused, and JSON lacks it")
+		} else {
+			kept = append(kept, f)
+		}
+	}
+	for _, name := range old.Removed {
+		if !slices.Contains(own.Removed, name) {
+			d.note(fmt.Sprintf("%q is no longer declared as removed, so a Go caller that still has that field is not refused", name))
+		}
+	}
+	return kept
 }
 
 func (d differ) fields(path string, old, own []Field) {

@@ -56,6 +56,8 @@ type Type struct {
 	Constants map[string]int64 `json:"constants,omitempty"`
 	TypeSource
 	Fields []Field `json:"fields,omitempty"`
+	// Removed occurs only in a result. It has the sorted names in JSON that quorate.RemovedField declares for a struct.
+	Removed []string `json:"removed,omitempty"`
 
 	source reflect.Type // for WithSource; nil in a decoded shape
 	// unchecked is set by Merge for a date whose record lacks CheckedDate.
