@@ -26,7 +26,7 @@ var layers = [][]string{
 	{"internal/state"},
 	{"internal/replication"},
 	{"internal/cluster"},
-	{"auth", "lease", "node"},
+	{"auth", "lease", "node", "outbox"},
 	{"rows"},
 	{"backup", "client", "httpapi", "kv", "metrics", "migrate", "respapi"},
 	{"internal/ops", "internal/test/memnet", "kv/redis"},
@@ -110,7 +110,7 @@ func checkCommandLine(files []file) (broken []string) {
 }
 
 // executorOnly is the packages that work with any quorate.Executor.
-var executorOnly = []string{"auth", "client", "httpapi", "kv", "lease", "respapi", "rows", "internal/ops/dump", "internal/ops/loadgen"}
+var executorOnly = []string{"auth", "client", "httpapi", "kv", "lease", "outbox", "respapi", "rows", "internal/ops/dump", "internal/ops/loadgen"}
 
 // partsOfNode is the packages that they must not import, although these are in lower layers.
 var partsOfNode = []string{"internal/storage", "internal/state", "internal/replication", "internal/cluster", "node"}
