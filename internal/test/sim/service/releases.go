@@ -59,7 +59,10 @@ type Release struct {
 	ByDigit quorate.Index[int64, string, LedgerRow]
 	Sums    quorate.Totals[int64]
 	Crates  Crates
-	Service *quorate.Service
+	Alarms  quorate.Table[string, Alarm]
+	// RingsLeft has the next two rings of each alarm in group 0, the two after those in group 1, and so on. It needs HasRules.
+	RingsLeft quorate.Totals[int64]
+	Service   *quorate.Service
 }
 
 // relocation declares a Rename or Move to the newest version of a table, whose amounts have an offset. It also returns the old
@@ -202,7 +205,7 @@ func (r *Release) define(features []quorate.Part) {
 	for _, added := range r.Added {
 		parts = append(parts, added.operation)
 	}
-	parts = slices.Concat(parts, r.scoreParts(), features)
+	parts = slices.Concat(parts, r.scoreParts(), r.ruleParts(), features)
 	parts = append(parts, bridge.Extend(core.Extension{Name: "release", Value: r}))
 	r.Service = quorate.Define(Newer.Name(), parts...)
 }
