@@ -8,6 +8,7 @@
 //	postgres             transactions, scans, indexes and totals of a user's service, beside PostgreSQL
 //	lists                the command rows list, beside the \copy of psql
 //	chores               work on a whole table, beside PostgreSQL: new indexes and totals, backfills, triggers and rows restore
+//	backlogs             schedules and the outbox, beside a trigger and PostgreSQL
 //	counter              the same small service on four systems, for docs/when.md and the scenario footprint; its first build
 //	internal/program     command line, data directory and exit of the programs
 //	internal/cluster     starts and stops the nodes of each system
@@ -16,6 +17,7 @@
 //	internal/shop        the service of commands on both systems, with a load that verifies the state
 //	internal/registry    the service of reads on both systems, with their clients
 //	internal/orders      the service of postgres, lists and chores on both systems, with their clients
+//	internal/backlog     the service of backlogs
 //	internal/fill        stores many keys fast
 //	internal/loop        closed-loop load generator
 //	internal/redisbench  runs redis-benchmark and parses its output

@@ -57,6 +57,11 @@ func Releases(ctx context.Context, dir string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, member.QuorateReleases)
 }
 
+// Backlog starts three processes that serve package backlog on Quorate. main must call member.Main first.
+func Backlog(ctx context.Context, dir string) (*Cluster, error) {
+	return Conditions{}.members(ctx, dir, member.QuorateBacklog)
+}
+
 // members starts copies of this program that run members of a system.
 func (under Conditions) members(ctx context.Context, dir, system string) (*Cluster, error) {
 	self, err := os.Executable()
@@ -79,7 +84,7 @@ func (under Conditions) members(ctx context.Context, dir, system string) (*Clust
 	servesOrders := system == member.QuorateOrders || system == member.QuorateReleases
 	for i, n := range c.Nodes {
 		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: peers}
-		if system == "etcd" || system == member.QuorateRegistry || servesOrders {
+		if system == "etcd" || system == member.QuorateBacklog || system == member.QuorateRegistry || servesOrders {
 			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
 		}
 		if servesOrders {

@@ -29,7 +29,7 @@ const eventsFile = 3
 
 // Config is the configuration of a member.
 type Config struct {
-	// System is "etcd", "dragonboat", "quorate", QuorateShop, DragonboatShop, QuorateRegistry, QuorateOrders or QuorateReleases.
+	// System is "etcd", "dragonboat", "quorate", QuorateShop, DragonboatShop, QuorateBacklog, QuorateRegistry, QuorateOrders or QuorateReleases.
 	System string
 	// Dir is the data directory. It exists, and is empty at the first start.
 	Dir string
@@ -40,7 +40,7 @@ type Config struct {
 	// Listen is the address on which etcd listens for its peers. It differs from that in Peers
 	// behind a link with a delay.
 	Listen string `json:",omitempty"`
-	// Client is the address for the Go clients of etcd, QuorateRegistry, QuorateOrders or QuorateReleases.
+	// Client is the address for the Go clients of etcd, QuorateBacklog, QuorateRegistry, QuorateOrders or QuorateReleases.
 	Client string `json:",omitempty"`
 	// HTTP is the address of the HTTP API of QuorateOrders or QuorateReleases.
 	HTTP string `json:",omitempty"`
@@ -105,6 +105,7 @@ func systems() map[string]func(Config) (member, error) {
 		DragonboatShop:  openDragonboatShop,
 		QuorateRegistry: openQuorateRegistry,
 		QuorateOrders:   openQuorateOrders,
+		QuorateBacklog:  openQuorateBacklog,
 		QuorateReleases: openQuorateRelease,
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/bench/internal/backlog"
 	"github.com/quorate/quorate/bench/internal/orders"
 	"github.com/quorate/quorate/bench/internal/registry"
 	"github.com/quorate/quorate/node"
@@ -19,6 +20,8 @@ const (
 	QuorateRegistry = "quorate registry"
 	// QuorateOrders serves package orders.
 	QuorateOrders = "quorate orders"
+	// QuorateBacklog serves package backlog.
+	QuorateBacklog = "quorate backlog"
 	// QuorateReleases serves the orders.Release that its environment names. After a restart, it sends Event.Ready as soon as
 	// it knows a leader, because background work begins then.
 	QuorateReleases = "quorate releases"
@@ -40,12 +43,17 @@ func openQuorateRelease(c Config) (member, error) {
 	return openServer(orders.ReleaseService(), c, awaitLeader)
 }
 
-func openServer(service *quorate.Service, c Config, await func(context.Context, *node.Node, Config) error) (member, error) {
+func openQuorateBacklog(c Config) (member, error) {
+	return openServer(backlog.Service, c, awaitCluster, backlog.Deliver)
+}
+
+func openServer(service *quorate.Service, c Config, await func(context.Context, *node.Node, Config) error, tasks ...server.Task) (member, error) {
 	s, err := server.New(service, server.Config{
-		Node: node.Config{Dir: c.Dir, Peer: c.Peers[c.ID], Join: c.Peers},
-		RESP: c.Client,
-		HTTP: c.HTTP,
-		Log:  slog.New(slog.DiscardHandler),
+		Node:  node.Config{Dir: c.Dir, Peer: c.Peers[c.ID], Join: c.Peers},
+		RESP:  c.Client,
+		HTTP:  c.HTTP,
+		Tasks: tasks,
+		Log:   slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return nil, err
