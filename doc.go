@@ -26,26 +26,28 @@
 //   - To declare an operation: [Write] for a [Command] and [Read] for a [Query], listed in [Define]. It fails with [Errorf],
 //     and returns [Blocked] if its caller may [Wait].
 //   - To store data: a [Table] from [NewTable], [NewCounters] for counters, [NewIndex] or [NewMultiIndex] to find rows by
-//     other keys, and [NewTotals] for their counts and sums. Their
+//     other keys, and [NewTotals] or [NewMultiTotals] for their counts and sums. Their
 //     methods take the [Tx] of a command; those that only read take a [View] as well. [PageOf] lists either in pages.
 //   - To call: [Do] for a command, and [Ask] for a query. Add [Once] if you will retry the command yourself, and [Stale] if an
 //     older answer will do. [Service.Call] and [Executor] are for batches and for servers of your own.
 //   - To use one operation inside another: [DoIn] and [AskIn]. [Tx.Savepoint] lets any other code fail alone.
 //   - To run a function without declaring it: Update or View of a [DB], and [UpdateOnce] to retry safely. They need a node or a
 //     server in this process. Prefer a command for rows that many callers change.
+//   - To refuse rows: [Table.Insert] for a key that exists, and a [Check] for any rule about one row.
+//   - To act at a later time: a [Schedule]. To act outside the cluster, as by sending mail: package outbox.
 //   - To react to changes: [Table.Watch] follows a table, and the function [Watch] allows that to clients. A [Trigger] runs on
 //     the leader, and can write.
 //   - To change a table in a later release: [Migrate] for the type of its rows, [Move] for its key, [Rename] for its name, and
 //     [Drop] to delete it. [TryMigrate] and [TryMove] are for a conversion that can fail. [NewBackfill] fills a new field or
-//     table instead, without a pause and with a way back.
+//     table instead, without a pause and with a way back. [RemovedField] lets a field leave a result.
 //   - To inspect an error: errors.Is or [CodeOf], and [OutcomeUnknown] before you repeat a command without Once.
 //   - To run the service: package cli makes a whole program, package server runs a node with its APIs in your own program,
 //     and package quoratetest tests it.
 //
 // # Storing a row
 //
-// Use [Table.Put] unless the row expires, or is unrelated to the row that it replaces. Each method stores the row whether or
-// not its key exists:
+// Use [Table.Put] unless the row expires, or is unrelated to the row that it replaces. [Table.Insert] refuses a key that
+// exists. The other methods store the row in either case:
 //
 //	                     expiry     attachment to a session, and fields that only a newer release knows
 //	Put                  refused    kept

@@ -159,12 +159,12 @@ func TestOwnCode_OnThreeProcesses(t *testing.T) {
 	}
 	deliver := func(through int, to string) {
 		t.Helper()
-		awaitMatch(t, `^`+to+`/\d+\n$`, func() (string, error) {
+		awaitMatch(t, `^[A-Z2-7]+\n$`, func() (string, error) {
 			fmt.Fprintln(conns[through], to, "hello")
 			conns[through].Flush()
 			return conns[through].ReadString('\n')
 		})
-		awaitMatch(t, `delivered `+to+`/\d+: hello`, func() (string, error) {
+		awaitMatch(t, `delivered \w+ to `+to+`: hello`, func() (string, error) {
 			return c.nodes[0].Output() + c.nodes[1].Output() + c.nodes[2].Output(), nil
 		})
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/examples/expiry"
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/lease"
 )
@@ -48,10 +47,12 @@ var (
 	events  = quorate.NewTable[eventKey, Event]("events")
 	numbers = quorate.NewCounters[string]("numbers")
 
-	byExpiry, expire = expiry.Trigger(keys, "keys.expires", func(k Key) time.Time { return k.Expires }, func(tx *quorate.Tx, r Ref, _ Key) error {
-		remove(tx, r, "expired")
-		return nil
-	})
+	expire = quorate.Schedule(keys, "keys.expires",
+		func(_ Ref, k Key) (time.Time, bool) { return k.Expires, !k.Expires.IsZero() },
+		func(tx *quorate.Tx, r Ref, _ Key) error {
+			remove(tx, r, "expired")
+			return nil
+		})
 
 	errNoKey   = quorate.Errorf(quorate.CodeNotFound, "no such key")
 	errLimited = quorate.Errorf("rate_limited", "the key was used %d times in this minute", usesPerMinute)
@@ -179,7 +180,7 @@ func (t Trail) Read(view *quorate.View) (quorate.Page[eventKey, Event], error) {
 	return quorate.PageOf(view, events.Backward, t.After, 20, quorate.PrefixFields(eventKey{Tenant: t.Tenant}, 1))
 }
 
-var service = quorate.Define("apikeys", kv.Service, lease.Service, keys, byID, byOwner, byExpiry, count, events, numbers, expire,
+var service = quorate.Define("apikeys", kv.Service, lease.Service, keys, byID, byOwner, count, events, numbers, expire,
 	quorate.Write[Create]("KEYS.CREATE", "Add an API key."),
 	quorate.Write[Revoke]("KEYS.REVOKE", "Delete an API key."),
 	quorate.Write[Use]("KEYS.USE", "Find an API key, and count its use."),

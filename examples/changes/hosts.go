@@ -1,4 +1,4 @@
-// Package changes has the recipes of docs/build/changes.md. Each other file is release 2 of one change to the table in this file.
+// Package changes has the recipes of docs/build/steps.md. Except for split_field.go, each other file is release 2 of one change to the table in this file.
 // The tests add the later releases, and roll them all out and back.
 package changes
 

@@ -45,7 +45,10 @@ func TestGuide_Listings(t *testing.T) { doctest.CheckListings(t, root, guide) }
 func TestReadme_Listings(t *testing.T) { doctest.CheckListings(t, root, root+"/README.md") }
 
 func TestManual_Listings(t *testing.T) {
-	for _, page := range []string{"build/testing.md", "build/changes.md", "build/embedding.md", "build/protocols.md", "releases/stored-data.md"} {
+	for _, page := range []string{
+		"build/testing.md", "build/changes.md", "build/new-field.md", "build/split-field.md", "build/split-table.md", "build/change-key.md",
+		"build/migrations.md", "build/embedding.md", "build/protocols.md", "releases/stored-data.md",
+	} {
 		doctest.CheckListings(t, root, root+"/docs/"+page)
 	}
 }

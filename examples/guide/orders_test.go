@@ -2,7 +2,7 @@
 
 package main
 
-// The listings of tables.md, operations.md and changes.md in docs/build.
+// The listings of tables.md, operations.md and migrations.md in docs/build.
 
 import (
 	"slices"

@@ -53,7 +53,7 @@ func TestGuide_Transcripts(t *testing.T) {
 	for _, r := range releases {
 		files = append(files, r.file)
 	}
-	doctest.RunPages(t, service.Name(), []string{guide, root + "/docs/build/changes.md"}, files...)
+	doctest.RunPages(t, service.Name(), []string{guide, root + "/docs/build/migrations.md"}, files...)
 }
 
 func TestGuide_EachReleaseMayFollowTheLast(t *testing.T) {

@@ -1,4 +1,4 @@
-// Package queue is the service of docs/tutorial.md after the migration of docs/build/changes.md.
+// Package queue is the service of docs/tutorial.md after the migration of docs/build/migrations.md.
 package queue
 
 import (

@@ -14,24 +14,20 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cli"
-	"github.com/quorate/quorate/examples/outbox"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/outbox"
 	"github.com/quorate/quorate/server"
 )
 
-// Send puts a message into the outbox, and returns its key.
+// Send puts a message into the outbox, and returns its id.
 type Send struct{ To, Body string }
 
-var sent = quorate.NewCounters[string]("sent")
+var messages = outbox.New[string]("outbox")
 
 // Apply implements quorate.Command.
-func (s Send) Apply(tx *quorate.Tx) (string, error) {
-	key := fmt.Sprint(s.To, "/", sent.Add(tx, s.To, 1))
-	outbox.Pending.Put(tx, key, outbox.Message(s))
-	return key, nil
-}
+func (s Send) Apply(tx *quorate.Tx) (string, error) { return messages.Send(tx, s.To, s.Body), nil }
 
-var service = quorate.Define("outbox", outbox.Pending, sent, quorate.Write[Send]("SEND", "Send a message."))
+var service = quorate.Define("outbox", messages, quorate.Write[Send]("SEND", "Send a message."))
 
 func main() {
 	cli.Main(service,
@@ -41,11 +37,9 @@ func main() {
 
 // relay prints each message, on the leader.
 func relay(ctx context.Context, n *node.Node) error {
-	return retry(ctx, func() error {
-		return outbox.Relay(ctx, n, func(_ context.Context, key string, m outbox.Message) error {
-			_, err := fmt.Printf("delivered %s: %s\n", key, m.Body)
-			return err
-		})
+	return messages.Deliver(ctx, n, func(_ context.Context, m outbox.Message[string]) error {
+		_, err := fmt.Printf("delivered %s to %s: %s\n", m.ID, m.Key, m.Body)
+		return err
 	})
 }
 
@@ -78,7 +72,7 @@ func serveLines(ctx context.Context, listener net.Listener, n *node.Node) error 
 	})
 }
 
-// answer sends a message for each line "TO BODY", and replies with its key. When ctx is done, it stops reading, but
+// answer sends a message for each line "TO BODY", and replies with its id. When ctx is done, it stops reading, but
 // still replies to the lines that it has already read.
 func answer(ctx context.Context, conn net.Conn, n *node.Node) {
 	defer conn.Close()

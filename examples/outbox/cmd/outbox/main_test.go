@@ -9,13 +9,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
-	"github.com/quorate/quorate/examples/outbox"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/quoratetest"
 )
@@ -54,21 +53,18 @@ func TestFunctions_Retry(t *testing.T) {
 		}
 		conn := port.Dial(t)
 		fmt.Fprintln(conn, "bob hello")
-		if key, err := bufio.NewReader(conn).ReadString('\n'); key != "bob/1\n" {
-			t.Errorf("got %q, %v", key, err)
+		if id, err := bufio.NewReader(conn).ReadString('\n'); err != nil || strings.HasPrefix(id, "error") {
+			t.Errorf("got %q, %v", id, err)
 		}
 		if _, err := auth.New(n, auth.Config{}).Command(ctx, "SETUSER", "ann", "on", "nopass", "~*", "+@all"); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(3 * time.Second)
-		err := n.View(ctx, func(view *quorate.View) error {
-			if _, pending := outbox.Pending.Get(view, "bob/1"); pending {
-				return errors.New("the message was not delivered")
-			}
-			return nil
-		})
+		if left, err := messages.Take(ctx, n); err != nil || len(left) > 0 {
+			t.Errorf("not delivered: %v, %v", left, err)
+		}
 		stop()
-		if err := errors.Join(err, <-ended, <-ended); err != nil {
+		if err := errors.Join(<-ended, <-ended); err != nil {
 			t.Error(err)
 		}
 	})

@@ -62,7 +62,7 @@ func (d *Deployment) ChangesSince(number int64) (changes []service.Change) {
 	return changes
 }
 
-// hasWrongRelease reports whether a node was refused for a reason that docs/build/changes.md gives: a migration of the next
+// hasWrongRelease reports whether a node was refused for a reason that docs/build/migrations.md gives: a migration of the next
 // release has begun, or a declaration is missing. The machine then gets the other release of the rollout.
 func (l *Process) hasWrongRelease(err error) bool {
 	w := l.Machine.World
