@@ -104,8 +104,13 @@ type share[G any] struct {
 	Amount int64
 }
 
+// multiTotalsFunc returns nil for nil.
+//
 //go:noinline
 func multiTotalsFunc[G, K, V any](fn func(K, V, func(G, int64))) func(row, into *core.Slot) bool {
+	if fn == nil {
+		return nil
+	}
 	return func(row, into *core.Slot) bool {
 		var shares []share[G] // not in the slot, which a late call of add must not reach
 		fn(*row.Key.(*K), *row.Row.(*V), func(group G, amount int64) { shares = append(shares, share[G]{group, amount}) })

@@ -38,7 +38,7 @@ type settings struct {
 	timeout     time.Duration
 }
 
-// Concurrency sets how many messages are sent at a time, from 1 to 1,024. The default is 16. Retries take at most half of that.
+// Concurrency sets how many messages are sent at a time, from 1 to 1,024. The default is 16. Retries take at most half of that, or one.
 func Concurrency(n int) Option { return func(s *settings) { s.concurrency = n } }
 
 // Timeout sets after how long the context of an attempt ends. The default is 30 s.
@@ -48,6 +48,8 @@ const (
 	// attemptsMax and attemptBytesMax bound the messages that are read and not deleted yet. One transaction deletes them in a few milliseconds.
 	attemptsMax     = 1024
 	attemptBytesMax = 16 << 20
+	// hangPause is how long after the end of its context a sender counts as hanging.
+	hangPause = time.Second
 	// errorPause follows an error of the cluster.
 	errorPause = 250 * time.Millisecond
 )
@@ -76,6 +78,7 @@ func (q *queue) deliver(ctx context.Context, n Node, send sender, options []Opti
 		d := &delivery{
 			queue: q, settings: s, node: n, send: send, lanes: newLanes(),
 			changes: make(chan []core.ChangedKey), unsent: make(chan *attempt, attemptsMax), finished: make(chan *attempt, attemptsMax),
+			hanging: make(chan *attempt, attemptsMax),
 		}
 		d.run(ctx)
 		return ctx.Err()
@@ -93,8 +96,11 @@ type delivery struct {
 	node Node
 	send sender
 	// changes has the pages of the watch. unsent leads to the senders, and finished back. Neither is ever full.
-	changes          chan []core.ChangedKey
-	unsent, finished chan *attempt
+	// hanging has the attempts whose senders have been replaced. They may finish later.
+	changes                   chan []core.ChangedKey
+	unsent, finished, hanging chan *attempt
+	// running counts the watch and the senders, but no sender that hangs.
+	running sync.WaitGroup
 
 	lanes *lanes
 	// attempts counts the attempts until they have failed or their deletion is committed, and bytes is their size.
@@ -113,15 +119,17 @@ type attempt struct {
 	isRetry   bool
 	// dropped is set once the watch has shown that the message is deleted.
 	dropped atomic.Bool
+	// settled is set by whoever first finds that the function has returned, or that it hangs.
+	settled atomic.Bool
 }
 
 func (d *delivery) run(ctx context.Context) {
-	var running sync.WaitGroup
-	defer running.Wait()
+	defer d.running.Wait()
 	defer d.report(nodeinfo.OutboxReport{Ended: true})
-	running.Go(func() { d.watch(ctx) })
+	d.running.Go(func() { d.watch(ctx) })
+	d.running.Add(d.concurrency)
 	for range d.concurrency {
-		running.Go(func() { d.sendAll(ctx) })
+		go d.sendAll(ctx)
 	}
 	for ctx.Err() == nil {
 		d.collect()
@@ -183,6 +191,8 @@ func (d *delivery) await(ctx context.Context) {
 		d.lanes.noteChanges(keys)
 	case a := <-d.finished:
 		d.finish(a)
+	case a := <-d.hanging:
+		d.noteHanging(a)
 	case <-retry:
 	case <-ctx.Done():
 	}
@@ -197,6 +207,9 @@ func (d *delivery) collect() {
 	}
 	for range len(d.finished) {
 		d.finish(<-d.finished)
+	}
+	for range len(d.hanging) {
+		d.noteHanging(<-d.hanging)
 	}
 }
 
@@ -236,9 +249,7 @@ func (d *delivery) dispatch(ctx context.Context) error {
 			d.begin(a)
 			continue
 		}
-		if a.isRetry {
-			d.retries--
-		}
+		d.endRetry(a)
 		if i < count {
 			d.lanes.remove(a.lane) // the View is newer than each change so far, and the watch will show any later one
 		} else {
@@ -273,30 +284,68 @@ func (d *delivery) begin(a *attempt) {
 	d.unsent <- a
 }
 
-// sendAll is the loop of a sender.
+// sendAll is the loop of a sender. A sender that is replaced leaves its count in d.running to its successor.
 func (d *delivery) sendAll(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case a := <-d.unsent:
-			if a.Err == nil && !a.dropped.Load() {
-				a.Err = d.sendOne(ctx, a.Row)
-			}
+			isReplaced := a.Err == nil && !a.dropped.Load() && d.sendOne(ctx, a)
 			a.Row.Release()
 			d.finished <- a
+			if isReplaced {
+				return
+			}
 		case <-ctx.Done():
 		}
 	}
+	d.running.Done()
 }
 
-func (d *delivery) sendOne(ctx context.Context, row *core.Slot) (err error) {
+// sendOne sets the error of an attempt. Go cannot stop a function that ignores its context, so another goroutine then takes the place
+// of this sender. sendOne reports whether that has happened.
+func (d *delivery) sendOne(term context.Context, a *attempt) (isReplaced bool) {
+	ctx, cancel := context.WithTimeout(term, d.timeout)
+	defer cancel()
+	replace := func() {
+		if a.settled.CompareAndSwap(false, true) {
+			select {
+			case d.hanging <- a:
+			case <-term.Done():
+			}
+			d.sendAll(term)
+		}
+	}
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(hangPause, replace) })
+	a.Err = d.call(ctx, a.Row)
+	stop()
+	return !a.settled.CompareAndSwap(false, true)
+}
+
+var errHangs = errors.New("the function has not returned after its timeout: it must end with its context")
+
+// noteHanging names an attempt in the status. Its lane stays taken, since the message may still arrive.
+func (d *delivery) noteHanging(a *attempt) {
+	if a.lane.attempt != a { // it has ended meanwhile
+		return
+	}
+	d.endRetry(a)
+	d.lanes.noteFailure(a, errHangs)
+}
+
+func (d *delivery) endRetry(a *attempt) {
+	if a.isRetry {
+		a.isRetry = false
+		d.retries--
+	}
+}
+
+func (d *delivery) call(ctx context.Context, row *core.Slot) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)
 			usercode.Of(d.node).Log().Error("operation panicked", "operation", "outbox "+d.name, "panic", fmt.Sprintf("%v\n%s", p, debug.Stack()))
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, d.timeout)
-	defer cancel()
 	if err := ctx.Err(); err != nil { // the term has ended while the message was waiting
 		return err
 	}
@@ -305,9 +354,7 @@ func (d *delivery) sendOne(ctx context.Context, row *core.Slot) (err error) {
 
 // finish takes an attempt back from its sender.
 func (d *delivery) finish(a *attempt) {
-	if a.isRetry {
-		d.retries--
-	}
+	d.endRetry(a)
 	switch {
 	case a.dropped.Load(): // an operator may have restored the message since, so it must not be deleted
 		d.end(a)

@@ -129,17 +129,21 @@ func (s *lanes) remove(l *lane) {
 
 // fail ends an attempt that has failed.
 func (s *lanes) fail(a *attempt) {
+	s.noteFailure(a, a.Err)
+	a.lane.attempt = nil
+	s.putBack(a.lane)
+}
+
+func (s *lanes) noteFailure(a *attempt, err error) {
 	l, now := a.lane, time.Now()
 	if l.failure == nil {
-		l.failure = &failure{at: a.at, Since: now}
+		l.failure = &failure{at: a.at, Since: now, inRetries: -1}
 		l.failure.inFailed = s.failed.PushBack(l.failure)
 	}
 	f := l.failure
 	f.Failures++
-	f.Error, f.retryAt = core.RowError(a.Err), now.Add(core.RowRetries.After(f.Failures))
-	l.attempt = nil
+	f.Error, f.retryAt = core.RowError(err), now.Add(core.RowRetries.After(f.Failures))
 	s.failedAttempts++
-	s.putBack(l)
 }
 
 func (s *lanes) clearFailure(l *lane) {

@@ -42,7 +42,7 @@ type part = quorate.Part
 
 // Message is a message that is being delivered.
 type Message[M any] struct {
-	// ID is random, and the same in each attempt, also after a failover or a restore. Pass it on as an idempotency key.
+	// ID is random, and the same in each attempt, also after a failover or the restore of the message. Pass it on as an idempotency key.
 	ID  string
 	Key string
 	// Queued is about the Tx.Now of Send. Within a key, it rises with each message that is still waiting.
@@ -83,7 +83,8 @@ func (o Outbox[M]) Send(tx *quorate.Tx, key string, body M) (id string) {
 // If send returns an error or panics, the message is retried after a pause that grows from 1 s to 30 s, and immediately by a new
 // leader. The status names it meanwhile. To give a message up, return nil.
 //
-// Send is called on several goroutines, and must return when its context ends: see Concurrency and Timeout.
+// Send is called on several goroutines, and must return when its context ends: see Concurrency and Timeout. A call that
+// does not return is named in the status, holds up its key, and no longer counts toward the concurrency. Deliver does not wait for it.
 func (o Outbox[M]) Deliver(ctx context.Context, n Node, send func(ctx context.Context, m Message[M]) error, options ...Option) error {
 	if send == nil {
 		return o.queue.deliver(ctx, n, nil, options)

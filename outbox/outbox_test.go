@@ -243,6 +243,40 @@ func TestDeliver_AFailureHoldsUpOnlyItsKey(t *testing.T) {
 	})
 }
 
+func TestDeliver_AFunctionThatIgnoresItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, release := newOffice(t), make(chan struct{})
+		o.deliver(o.All(), func(_ context.Context, m message) error {
+			if m.Key == "ann" {
+				<-release
+			}
+			return nil
+		}, outbox.Concurrency(1), outbox.Timeout(time.Second))
+		send(t, o, "ann", 1, 2)
+		send(t, o, "bob", 1)
+		time.Sleep(3 * time.Second)
+		o.want("bob", 1)
+		if job := o.job(); job.Failed != 1 || !strings.Contains(job.Error, "has not returned") {
+			t.Errorf("the job is %+v", job)
+		}
+		first := o.Leader()
+		for _, n := range []*quoratetest.Node{o.Follower(), first} {
+			if err := n.Node().MakeLeader(t.Context(), n.Node().Status(t.Context()).ID); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(3 * time.Second)
+		}
+		send(t, o, "bob", 2)
+		time.Sleep(time.Second)
+		o.want("bob", 1, 2)
+		close(release)
+		time.Sleep(time.Second)
+		if job := o.job(); job.Failed != 0 || job.Done != 3 && job.Name != "" {
+			t.Errorf("the job is %+v", job)
+		}
+	})
+}
+
 func TestDeliver_Concurrency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, keys := newOffice(t), testkit.Size(3000, 300_000)
@@ -300,7 +334,8 @@ func TestDeliver_AnUndecodableMessage(t *testing.T) {
 			return nil
 		})
 		synctest.Wait()
-		if !slices.Equal(keys, []string{"b"}) || len(status.Jobs) != 1 || !strings.Contains(status.Jobs[0].FailedKey, `"a"`) {
+		namesIt := func(job node.JobStatus) bool { return strings.Contains(job.FailedKey, `"a"`) }
+		if !slices.Equal(keys, []string{"b"}) || !slices.ContainsFunc(status.Jobs, namesIt) {
 			t.Errorf("delivered %v, with the jobs %+v", keys, status.Jobs)
 		}
 	})

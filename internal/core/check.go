@@ -75,6 +75,37 @@ func (t *Table) checkRulesListed(s *Service) error {
 	return nil
 }
 
+// checkRulesCarried returns an error if a table that a migration replaces has a check or a schedule whose name the service lacks. That
+// rule would otherwise end silently.
+func (s *Service) checkRulesCarried() error {
+	var replaced []*Table
+	for _, t := range s.tables {
+		replaced = append(replaced, t.previous)
+	}
+	for _, r := range s.retired {
+		if r.to != nil {
+			replaced = append(replaced, r.from)
+		}
+	}
+	for _, old := range replaced {
+		for ; old != nil; old = old.previous {
+			for _, c := range old.checks {
+				if s.checks[c.name] == nil {
+					return fmt.Errorf(ruleOfOldTable, "check", c.name, old.name)
+				}
+			}
+			for _, schedule := range old.schedules {
+				if s.triggers[schedule.name] == nil {
+					return fmt.Errorf(ruleOfOldTable, ScheduleKind, schedule.name, old.name)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+const ruleOfOldTable = "%s %q belongs to the old form of table %q, which a migration replaces: declare it on the new table instead"
+
 // takeChecked is takeRow for a row that is about to be stored under rowKey. It keeps the unknown fields of the row under keptKey,
 // which may be nil.
 func (t *Table) takeChecked(tx *Handle, rowKey, keptKey []byte, s *Slot) []byte {

@@ -103,6 +103,9 @@ func (x *Index) addTo(s *Service) error {
 	if x == nil {
 		return errors.New(zeroIndex)
 	}
+	if x.keyOf == nil {
+		return fmt.Errorf("index %q: a function is nil", x.Name)
+	}
 	if other, ok := s.indexes[x.Name]; ok && other != x {
 		return fmt.Errorf("two indexes are called %q: rename one, or use one variable for both%s", x.Name,
 			s.owners(other, x, func(in *Service) any { return in.indexes[x.Name] }))

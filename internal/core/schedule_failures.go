@@ -17,7 +17,8 @@ import (
 //
 // A pass goes from the first entry to the first that is not due, and usually is one run. A run that has done enough before that abandons
 // its pass, so that the next run finds rows that have got an earlier time meanwhile. But that would take quadratic time if many rows fail.
-// So a pass that has met more than restartSkipsMax of them continues in the next run.
+// So a pass that has met more than restartSkipsMax of them continues in the next run, until it has run more rows than it
+// would have to skip again.
 
 const (
 	restartSkipsMax = 1000
@@ -34,6 +35,8 @@ type ScheduleMemory struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
+	// guard is for the next run, and may be nil.
+	guard RowGuard
 	// run is the run that may change them, or nil. term, now and date are its term, its log time and its Tx.Now.
 	term uint64
 	run  *scheduleRun
@@ -80,6 +83,8 @@ type schedulePass struct {
 	// resume is where the next run continues, or nil if it begins a new pass. isResumed is set once that has happened.
 	resume    []byte
 	isResumed bool
+	// done counts the rows that have run.
+	done int
 	// met counts the waiting rows so far. retryAt is the earliest of their times, or 0, and named has the first that have failed.
 	met     int
 	retryAt logtime.Time
@@ -100,6 +105,13 @@ type ScheduleReport struct {
 
 func hashOf(entry []byte) uint64 { return maphash.Bytes(entrySeed, entry) }
 
+// SetGuard sets the guard of the next run. It may be nil.
+func (m *ScheduleMemory) SetGuard(guard RowGuard) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.guard = guard
+}
+
 // begin begins a run, and returns its first key.
 func (m *ScheduleMemory) begin(r *scheduleRun) (from []byte) {
 	m.mu.Lock()
@@ -108,7 +120,8 @@ func (m *ScheduleMemory) begin(r *scheduleRun) (from []byte) {
 		m.term, m.pass.resume, m.report = term, nil, ScheduleReport{}
 	}
 	m.run, m.now, m.date = r, r.tx.at.Time, r.now
-	r.blamed, m.blamed = m.blamed, nil
+	r.guard, r.blamed = orUnguarded(m.guard), m.blamed
+	m.guard, m.blamed = nil, nil
 	if !m.report.Backlog {
 		m.report.Done = 0
 	}
@@ -176,6 +189,7 @@ func (m *ScheduleMemory) meet(hash uint64, w waitingRow, rowKey []byte) {
 // succeed notes that a row has run. continued is nil unless the row has got the current time, and is then its new entry.
 func (m *ScheduleMemory) succeed(row dueRow, continued []byte) {
 	m.report.Done++
+	m.pass.done++
 	m.forget(hashOf(row.entry))
 	if continued != nil { // at this instant, its function could not give it another new time
 		m.postpone(continued)
@@ -198,6 +212,9 @@ func (m *ScheduleMemory) fail(row dueRow, err error, returned *atomic.Bool) (nam
 	}
 	// A round of all retries takes m.cost. A quick row need not wait for a slow one, so it counts as if all rows were like itself.
 	round := min(m.cost+w.took, w.took*time.Duration(m.failed+1))
+	if returned != nil && w.failures == 1 { // the row may only have been running while a disk stalled
+		round = 0
+	}
 	w.retryAt = m.now.Add(max(RowRetries.After(w.failures), retryShare*round))
 	if m.failed > NamedRowsMax { // many rows share their passes
 		w.retryAt += logtime.Time(schedulePoll) - w.retryAt%logtime.Time(schedulePoll)
@@ -219,7 +236,7 @@ func (m *ScheduleMemory) forget(hash uint64) {
 func (m *ScheduleMemory) interrupt(r *scheduleRun) {
 	m.update(r, func() {
 		m.report.Backlog = true
-		if m.pass.met > restartSkipsMax {
+		if m.pass.met > max(restartSkipsMax, m.pass.done) {
 			m.pass.resume = r.from
 		}
 	})

@@ -31,11 +31,16 @@ const (
 
 var errStillDue = errors.New("the row is still due at the same time: the function of a schedule must delete it, or give it a new time")
 
+// errNotDue is the result for a fetched entry that is gone. An earlier function has deleted its row or given it another time, or the
+// write of the entry was undone.
+var errNotDue = errors.New("the row is no longer due")
+
 // scheduleRun is one run. Only its own goroutine uses it.
 type scheduleRun struct {
 	*Schedule
 	memory *ScheduleMemory
 	tx     *Handle
+	guard  RowGuard
 	// entries is the state that records what wakes the trigger. Meanwhile tx has the state that does not.
 	entries ReadState
 	// now is Tx.Now, and began the real time. The entries with the time now have the prefix atNow, and the due ones are before dueEnd.
@@ -61,6 +66,7 @@ func (m *ScheduleMemory) runOnce(tx *Handle) (values.Value, error) {
 	r.atNow = r.entriesAt(r.now)
 	r.dueEnd = prefixEnd(r.atNow)
 	r.from = m.begin(r)
+	defer r.guard.End()
 	ready := false
 	tx.use(func() {
 		ready = r.isReady(tx) // recorded, so that the end of a fill wakes the trigger
@@ -187,7 +193,7 @@ func (r *scheduleRun) visit(entry KeyValue) error {
 		case err == nil:
 			r.done++
 			r.memory.succeed(row, r.continued)
-		case index.Awaited(err):
+		case err == errNotDue, index.Awaited(err): // neither has written anything
 		case err == errStillDue && bytes.HasPrefix(entry.Key, r.atNow):
 			// The function may have given the row the time Tx.Now, which it had already. The next instant tells.
 			r.memory.postpone(entry.Key)
@@ -204,18 +210,24 @@ func (r *scheduleRun) visit(entry KeyValue) error {
 // runRow calls the function for r.rowKey, and fails unless that has removed the entry.
 func (r *scheduleRun) runRow(entry []byte) error {
 	tx, x := r.tx, r.index
-	var row *Slot
+	var (
+		row    *Slot
+		stored []byte
+		err    error
+	)
 	tx.use(func() {
-		stored, _ := tx.get(r.rowKey)
+		stored, _ = tx.get(r.rowKey)
 		if row = x.withEntry(tx, entry, r.rowKey, stored, nil); row == nil && r.isStored(entry) {
 			tx.failDiffers(x, r.rowKey)
 		}
 	})
-	if row == nil { // the function of an earlier row has deleted this one, or has given it another time
-		return nil
+	if row == nil {
+		return errNotDue
 	}
 	defer row.Release()
-	err := r.call(tx, row, entry)
+	if refusal := r.guard.Visit(r.rowKey, stored, func() { err = r.call(tx, row, entry) }); refusal != nil {
+		return refusal
+	}
 	tx.use(func() {
 		if err == nil && r.isStored(entry) {
 			err = errStillDue

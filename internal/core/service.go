@@ -120,7 +120,7 @@ func (s *Service) define(parts []Part) error {
 			return err
 		}
 	}
-	if err := cmp.Or(s.checkTypes(), s.checkRemovedFields()); err != nil {
+	if err := cmp.Or(s.checkTypes(), s.checkRemovedFields(), s.checkRulesCarried()); err != nil {
 		return err
 	}
 	for i := range s.operations {

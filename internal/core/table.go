@@ -112,6 +112,9 @@ func (t *Table) addTo(s *Service) error {
 	case other == nil || other == t || other.database != 0:
 	case t.database != 0:
 		return nil
+	case other.atVersion(t.version) == t, t.atVersion(other.version) == other:
+		return fmt.Errorf("two tables are called %q, and quorate.Migrate replaces one by the other: list only the new table, "+
+			"and declare the indexes, checks and schedules on it", t.name)
 	default:
 		return fmt.Errorf("two tables are called %q, and would share their rows: rename one, or use one variable for both%s", t.name,
 			s.owners(other, t, func(in *Service) any { return in.tables[t.name] }))

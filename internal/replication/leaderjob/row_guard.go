@@ -68,6 +68,12 @@ func (c *crashLog) comparisonGuards() func(index.ID) core.RowGuard {
 	}
 }
 
+// scheduleGuard returns the guard for one run of a schedule. An entry cannot wait for the marks of other voters, so a row may end two
+// processes of each node.
+func (c *crashLog) scheduleGuard(operation string) core.RowGuard {
+	return &rowGuard{work: xxhash.Sum64String(operation), crashes: c, slot: new(noSlot)}
+}
+
 // Visit implements core.RowGuard.
 func (g *rowGuard) Visit(rowKey, stored []byte, visit func()) error {
 	m := markOf(g.work, rowKey, stored)

@@ -74,6 +74,7 @@ func NewSet(l *Leader) *Set {
 		disk := platform.Platform{FS: l.Scratch.FS}
 		s.crashes = openCrashLog(disk, disk.FS.PathDir(l.Scratch.Dir), platform.ProgramHash(service.ProgramVersion()), l.Log)
 		s.startMarks = s.crashes.encode()
+		l.Machine.GuardSchedules(s.crashes.scheduleGuard)
 	}
 	return s
 }

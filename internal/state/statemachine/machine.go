@@ -49,6 +49,7 @@ import (
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/extension"
 	"github.com/quorate/quorate/internal/calls/usercode"
+	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/state/admission"
 	"github.com/quorate/quorate/internal/state/waiting"
 	"github.com/quorate/quorate/internal/storage"
@@ -84,7 +85,9 @@ type Machine struct {
 	tolerate    func(Mismatch) bool
 	overwritten func(key []byte, index uint64)
 	onTrigger   func(TriggerRun) (pauseMin, pauseMax time.Duration)
-	levelRecord LevelRecord
+	// scheduleGuard is nil until GuardSchedules.
+	scheduleGuard atomic.Pointer[func(operation string) core.RowGuard]
+	levelRecord   LevelRecord
 	// levelMin is the level to which this node raises its cluster when it begins to lead.
 	levelMin int
 	// release has the shapes of the service: the properties of its types on which their encoding depends.

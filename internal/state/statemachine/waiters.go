@@ -41,6 +41,11 @@ const (
 // Room returns the waiters of the machine. They run only in executions, which the caller must bring about: see Room.Due.
 func (m *Machine) Room() *waiting.Room { return m.room }
 
+// GuardSchedules sets the function that returns the guard for one run of the operation of a schedule.
+func (m *Machine) GuardSchedules(guardOf func(operation string) core.RowGuard) {
+	m.scheduleGuard.Store(&guardOf)
+}
+
 // position is the state that an execution leaves.
 type position struct{ term, revision uint64 }
 
@@ -116,6 +121,9 @@ func (r *runner) executeWaiters() {
 		r.waiter = &waiterRun{Waiter: w, last: last, state: &accessRecorder{State: r.guard}}
 		if w.IsTrigger {
 			r.waiter.began = time.Now()
+		}
+		if memory, guardOf := bridge.ScheduleOf(&w.Call), r.machine.scheduleGuard.Load(); memory != nil && guardOf != nil {
+			memory.SetGuard((*guardOf)(w.Call.Name))
 		}
 		r.admission.Join(&w.Call, r.users, r.stamp.Term)
 		reply := r.execute(&w.Call)

@@ -225,5 +225,9 @@ func TestCheck_Declarations(t *testing.T) {
 	wantUndefined(t, "two checks", quorate.Check(twice, "c", accept), quorate.Check(twice, "c", accept))
 	check := quorate.Check(unlisted, "c", accept)
 	wantUndefined(t, `check "c" of table "numbers" is not part`, unlisted)
+	migrated := quorate.Migrate(unlisted, func(_, row int) int { return row })
+	wantUndefined(t, `check "c" belongs to the old form`, migrated)
+	wantUndefined(t, "declare the indexes, checks and schedules on it", migrated, check)
+	wantUndefined(t, `check "c" belongs to the old form`, quorate.Rename(unlisted, quorate.NewTable[int, int]("renamed")))
 	quorate.Define("outer", quorate.Define("inner", check))
 }

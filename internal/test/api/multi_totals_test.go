@@ -122,6 +122,7 @@ func TestMultiTotals_Releases(t *testing.T) {
 func TestMultiTotals_Limits(t *testing.T) {
 	b := newBilling("bills")
 	db := quoratetest.NewLocal(t, quorate.Define("billing", b.revenue))
+	wantUndefined(t, "a function is nil", quorate.NewMultiTotals[int](quorate.NewTable[int, int]("numbers"), "t", nil))
 	many := func(lines, items int) (bill []billLine) {
 		for i := range lines {
 			bill = append(bill, billLine{fmt.Sprint(i % items), 1})

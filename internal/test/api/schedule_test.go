@@ -3,8 +3,10 @@ package api_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -293,6 +295,63 @@ func TestSchedule_WorkInParts(t *testing.T) {
 	a.wantRung(db, 1, 0, 0, 0, 0)
 }
 
+// The entries that failed functions have written are no work of the run, which must still wake for its retries and for later rows.
+func TestSchedule_UndoneEntries(t *testing.T) {
+	a := newAlarmClock(t, func(a *alarmClock, tx *quorate.Tx, key int, _ time.Time) error {
+		if key == 200 {
+			return nil
+		}
+		a.alarms.Put(tx, key, tx.Now())
+		return errors.New("no luck")
+	})
+	db := quoratetest.NewLocal(t, a.service)
+	a.set(db, 200, 201, time.Second/2)
+	a.set(db, 0, 200, -time.Second)
+	db.Advance(time.Second)
+	a.wantRung(db, 200)
+}
+
+// A copy of the data directory from during a function is what a process leaves that the function ends.
+func TestSchedule_RowThatEndsTheProcess(t *testing.T) {
+	testkit.Long(t)
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	var starts atomic.Int64
+	copied := make(chan error, 10)
+	a := newAlarmClock(t, func(_ *alarmClock, _ *quorate.Tx, key int, _ time.Time) error {
+		if start := starts.Load(); key == 0 && start < 2 && len(copied) == 0 {
+			copied <- os.CopyFS(dirs[start+1], os.DirFS(dirs[start]))
+		}
+		return nil
+	})
+	for i, dir := range dirs {
+		starts.Store(int64(i))
+		n, err := node.Start(a.service, node.Config{Dir: dir, Alone: true, Peer: "127.0.0.1:0", CallTimeout: time.Minute, Log: slog.New(slog.DiscardHandler)})
+		if err == nil {
+			err = n.Ready(testkit.Context(t))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			a.set(n, 0, 2, time.Second)
+		}
+		testkit.WaitFor(t, "the second row has run", func() error {
+			if !slices.Contains(a.rung(n), 1) {
+				return errors.New("not yet")
+			}
+			return nil
+		})
+		if i < 2 {
+			err = <-copied
+		} else if jobs := fmt.Sprint(n.Status(t.Context()).Jobs); !strings.Contains(jobs, "ended twice") || len(a.rung(n)) != 1 {
+			err = fmt.Errorf("the rows %v have run, and the jobs are %s", a.rung(n), jobs)
+		}
+		if err := errors.Join(err, n.Close(testkit.Context(t))); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestSchedule_RowThatStaysDueHasNoEffect(t *testing.T) {
 	a := newAlarmClock(t, func(a *alarmClock, tx *quorate.Tx, key int, due time.Time) error {
 		a.alarms.Put(tx, key, due)
@@ -370,4 +429,7 @@ func TestSchedule_Declarations(t *testing.T) {
 	wantUndefined(t, "two indexes", quorate.NewIndex(indexed, "s", due), quorate.Schedule(indexed, "s", due, run))
 	quorate.Schedule(unlisted, "s", due, run)
 	wantUndefined(t, `schedule "s" of table "numbers" is not part`, unlisted)
+	migrated := quorate.Migrate(unlisted, func(_, row int) int { return row })
+	wantUndefined(t, `schedule "s" belongs to the old form`, migrated)
+	quorate.Define("carried", quorate.Schedule(migrated, "s", due, run))
 }
