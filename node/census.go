@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/base/backoff"
@@ -24,17 +25,23 @@ import (
 const (
 	// censusBytesMax bounds the answers of one member. It is less than a message between nodes holds.
 	censusBytesMax = 24 << 20
-	// censusPingPause separates the pings to a silent member.
-	censusPingPause = 100 * time.Millisecond
+	// responsiveTimeout bounds how long AskResponsive waits for a member.
+	responsiveTimeout = time.Second
+	// censusProbePause separates the questions to a silent member.
+	censusProbePause = 100 * time.Millisecond
 )
 
 // census has the servers of a node. The zero value is ready for use.
 type census struct {
 	// servers is a set of *censusServer.
 	servers syncmap.Map
-	// silent is the set of each transport.NodeID that has missed a question, and has answered no ping since.
+	// silent is the set of each transport.NodeID that has missed a question of AskResponsive, and has answered none in time since.
 	silent syncmap.Map
+	// probe is the newest question of AskResponsive. It is not nil if a member is silent.
+	probe atomic.Pointer[json.RawMessage]
 }
+
+var errNoAnswer = errors.New("does not answer: start it, or remove it from the cluster")
 
 // censusServer is the nodeinfo.Census of one server.
 type censusServer struct {
@@ -54,7 +61,7 @@ func (s *censusServer) Leave() { s.node.census.servers.Delete(s) }
 func (s *censusServer) Ask(ctx context.Context, question json.RawMessage) ([]json.RawMessage, error) {
 	n := s.node
 	known := n.otherMembers()
-	answers, err := s.askAll(ctx, known, question)
+	answers, err := s.askAll(ctx, known, question, nil)
 	if err != nil || len(known) == 0 {
 		return answers, err
 	}
@@ -64,23 +71,26 @@ func (s *censusServer) Ask(ctx context.Context, question json.RawMessage) ([]jso
 		return answers, errors.New("this node cannot confirm who the members are")
 	}
 	added := slices.DeleteFunc(n.otherMembers(), func(m raftgroup.Member) bool { return hasMember(known, m.ID) })
-	more, err := n.askMembers(ctx, added, question)
+	more, err := n.askMembers(ctx, added, question, nil)
 	return append(answers, more...), err
 }
 
 func (s *censusServer) AskResponsive(ctx context.Context, question json.RawMessage) []json.RawMessage {
+	ctx, cancel := context.WithTimeout(ctx, responsiveTimeout)
+	defer cancel()
+	s.node.census.probe.Store(&question)
 	responsive := slices.DeleteFunc(s.node.otherMembers(), func(m raftgroup.Member) bool {
 		_, silent := s.node.census.silent.Load(m.ID)
 		return silent
 	})
-	answers, _ := s.askAll(ctx, responsive, question) // the caller takes what it gets
+	answers, _ := s.askAll(ctx, responsive, question, s.node.noteSilent) // the caller takes what it gets
 	return answers
 }
 
 // askAll asks the other servers of this node, and some members.
-func (s *censusServer) askAll(ctx context.Context, members []raftgroup.Member, question json.RawMessage) ([]json.RawMessage, error) {
-	remote, err := s.node.askMembers(ctx, members, question)
-	local, localErr := s.node.askOwnServers(ctx, question, s)
+func (s *censusServer) askAll(ctx context.Context, members []raftgroup.Member, question json.RawMessage, missed func(transport.NodeID)) ([]json.RawMessage, error) {
+	local, localErr := s.node.askOwnServers(ctx, question, s) // first, because a silent member uses up the time
+	remote, err := s.node.askMembers(ctx, members, question, missed)
 	if err == nil {
 		err = localErr
 	}
@@ -96,13 +106,19 @@ func hasMember(members []raftgroup.Member, id transport.NodeID) bool {
 	return slices.ContainsFunc(members, func(m raftgroup.Member) bool { return m.ID == id })
 }
 
-// askMembers asks members concurrently. The error is that of the first member that has failed.
-func (n *Node) askMembers(ctx context.Context, members []raftgroup.Member, question json.RawMessage) ([]json.RawMessage, error) {
+// askMembers asks members concurrently. The error is that of the first member that has failed. It calls missed, which may
+// be nil, for each member that does not answer.
+func (n *Node) askMembers(ctx context.Context, members []raftgroup.Member, question json.RawMessage, missed func(transport.NodeID)) ([]json.RawMessage, error) {
 	answers := make([][]json.RawMessage, len(members))
 	errs := make([]error, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
-		asking.Go(func() { answers[i], errs[i] = n.askMember(ctx, m.Member, question) })
+		asking.Go(func() {
+			answers[i], errs[i] = n.askMember(ctx, m.Member, question)
+			if missed != nil && errors.Is(errs[i], errNoAnswer) {
+				missed(m.ID)
+			}
+		})
 	}
 	asking.Wait()
 	for i, err := range errs {
@@ -123,8 +139,7 @@ func (n *Node) askMember(ctx context.Context, member transport.Member, question 
 	case refused: // Mixed(v0.7.0): that release does not serve the method
 		return nil, errors.New("runs an older release: upgrade it")
 	case err != nil:
-		n.noteSilent(member.ID)
-		return nil, errors.New("does not answer: start it, or remove it from the cluster")
+		return nil, errNoAnswer
 	}
 	if err := json.Unmarshal(reply, &answers); err != nil {
 		return nil, fmt.Errorf("has sent an invalid answer: %w", err)
@@ -132,7 +147,8 @@ func (n *Node) askMember(ctx context.Context, member transport.Member, question 
 	return answers, nil
 }
 
-// noteSilent keeps a member in census.silent until it answers a ping or is removed.
+// noteSilent keeps a member in census.silent until it answers a question in time or is removed. A ping would prove too little:
+// a member with many patterns answers it immediately, and would delay the next question again.
 func (n *Node) noteSilent(id transport.NodeID) {
 	if _, known := n.census.silent.LoadOrStore(id, true); known {
 		return
@@ -145,10 +161,13 @@ func (n *Node) noteSilent(id transport.NodeID) {
 			if i < 0 {
 				return
 			}
-			if _, err := n.peers.Port.Call(ctx, members[i].Member, transport.Control, transport.MethodPing, nil); err == nil {
+			// The probe waits beyond the timeout, so that a slow member works on only one probe at a time.
+			began := time.Now()
+			_, err := n.askMember(ctx, members[i].Member, *n.census.probe.Load())
+			if !errors.Is(err, errNoAnswer) && time.Since(began) < responsiveTimeout {
 				return
 			}
-			backoff.Sleep(ctx, censusPingPause)
+			backoff.Sleep(ctx, censusProbePause)
 		}
 	})
 }

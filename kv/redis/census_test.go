@@ -1,12 +1,17 @@
 package redis_test
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/quorate/quorate/internal/base/backoff"
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/quoratetest"
 )
@@ -96,8 +101,8 @@ func TestCounts_MemberThatDoesNotAnswer_IsNamed(t *testing.T) {
 			for range 10 {
 				c.want("PUBLISH "+channel+" hello", ":1")
 			}
-			if took := time.Since(began); took >= time.Second {
-				t.Errorf("messages waited %v for a member that is known to be silent", took)
+			if took := time.Since(began); took >= 2*time.Second {
+				t.Errorf("messages waited %v for a silent member, which is more than once", took)
 			}
 
 			cluster.Heal()
@@ -106,6 +111,33 @@ func TestCounts_MemberThatDoesNotAnswer_IsNamed(t *testing.T) {
 			c.want("PUBSUB NUMSUB "+channel, channel+" :2")
 			c.want("PUBLISH "+channel+" hello", ":2")
 		}
+	})
+}
+
+// The member answers pings immediately.
+func TestPublish_WaitsOnceForASlowMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := quoratetest.NewCluster(t, redis.Service, 3)
+		var isQuick atomic.Bool
+		nodeinfo.JoinCensus(cluster.Follower().Node(), func(ctx context.Context, _ json.RawMessage) (json.RawMessage, error) {
+			if !isQuick.Load() {
+				backoff.Sleep(ctx, 1500*time.Millisecond)
+			}
+			return json.RawMessage(`{"counts":[1]}`), nil
+		})
+		c := dial(t, cluster.Leader().Node())
+		c.want("PUBLISH news hello", ":0")
+		for range 10 {
+			time.Sleep(700 * time.Millisecond) // virtual
+			began := time.Now()
+			c.want("PUBLISH news hello", ":0")
+			if took := time.Since(began); took >= time.Second {
+				t.Fatalf("another message waited %v", took)
+			}
+		}
+		isQuick.Store(true)
+		time.Sleep(2 * time.Second)
+		c.want("PUBLISH news hello", ":1")
 	})
 }
 

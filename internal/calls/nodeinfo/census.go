@@ -13,8 +13,9 @@ type Census interface {
 	// Ask returns the answers of the other servers, on this node and on all other members. If a member does not answer, Ask
 	// returns the remaining answers and an error, whose text any user may see.
 	Ask(ctx context.Context, question json.RawMessage) ([]json.RawMessage, error)
-	// AskResponsive is Ask for a caller that cannot report an error. It does not wait for a member that has been silent since an
-	// earlier question, and does not confirm that this node knows all members.
+	// AskResponsive is Ask for a caller that cannot report an error. It waits at most a second, and leaves out a member that
+	// has missed an earlier question until that member answers in time. It does not confirm that this node knows all members.
+	// The question may be repeated, so it must change nothing.
 	AskResponsive(ctx context.Context, question json.RawMessage) []json.RawMessage
 	// Leave ends the questions to this server.
 	Leave()
