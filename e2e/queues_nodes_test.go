@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -121,22 +122,47 @@ func TestQueues_ThousandJobs(t *testing.T) {
 	})
 }
 
-// ioredis forgets a primary that has restarted, and then asks only the nodes that it takes for replicas.
+// ioredis forgets a primary that has restarted, and then asks only the nodes that it takes for replicas. They refuse and disconnect
+// it, so it finds its primary again.
 func TestQueues_FetchSockets_AfterARestart(t *testing.T) {
 	c := startCluster(t)
-	count := converse(t, nodesApp(t, "recount", "ioredis-cluster", c.resp...))
+	count := converse(t, nodesApp(t, "recount", "ioredis", c.resp...))
 	if got := count("at first"); got != "2" {
 		t.Fatalf("%s sockets", got)
 	}
 	c.nodes[0].MustKill()
 	c.leader()
-	if got := count("meanwhile"); got != "error" {
-		t.Errorf("%s sockets while a member is down", got)
+	if got := count("meanwhile"); !strings.Contains(got, "does not answer") {
+		t.Errorf("while a member is down: %s", got)
 	}
 	c.nodes[0].MustStart()
 	c.waitReady(0)
-	if got := count("again"); got != "2" {
-		t.Errorf("%s sockets after the restart", got)
+	refused := false
+	waitFor(t, testkit.Timeout, "the client counts again", func() error {
+		got := count("again")
+		if strings.Contains(got, "Error") {
+			refused = refused || strings.Contains(got, "ask the primary")
+			return errors.New(got)
+		}
+		if got != "2" {
+			t.Errorf("%s sockets after the restart", got)
+		}
+		return nil
+	})
+	if !refused {
+		t.Error("the client has never asked without its primary")
+	}
+}
+
+// The manual tells programs to handle this rejection.
+func TestQueues_Acknowledgements_WhileAMemberIsDown(t *testing.T) {
+	c := startCluster(t)
+	ask := converse(t, nodesApp(t, "recount", "ioredis", c.resp...))
+	ask("at first")
+	c.nodes[2].MustKill()
+	c.leader()
+	if got := ask("acknowledge"); !strings.Contains(got, "ERR the reply must cover the clients of all nodes") {
+		t.Errorf("the unhandled rejection is %s", got)
 	}
 }
 

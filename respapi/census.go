@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"github.com/quorate/quorate/internal/text/glob"
 )
@@ -29,6 +28,8 @@ const (
 	aboutNames       topic = "names"       // Texts has the names of a Kind that match the Pattern
 	aboutClients     topic = "clients"     // Texts has the lines of the Clients
 	aboutKill        topic = "kill"        // closes the Clients; Counts has their number
+	aboutServers     topic = "servers"     // Counts has the number of servers
+	aboutCounted     topic = "counted"     // reports that a primary has answered the Command; the answer is empty
 )
 
 // question is what a server asks the other servers.
@@ -39,7 +40,7 @@ type question struct {
 	// Pattern is nil for all names.
 	Pattern []byte       `json:"pattern,omitzero"`
 	Clients clientFilter `json:"clients,omitzero"`
-	// Command is not 0 if the client may send the same command to the other nodes too: see census_replicas.go.
+	// Command is a commandHash: see census_replicas.go.
 	Command uint64 `json:"command,omitzero"`
 }
 
@@ -75,7 +76,7 @@ func (s *Server) answerOther(ctx context.Context, encoded json.RawMessage) (json
 	if err := json.Unmarshal(encoded, &q); err != nil {
 		return nil, err
 	}
-	if q.Command != 0 {
+	if q.Topic == aboutCounted {
 		s.primaryCommands.note(q.Command)
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
@@ -109,6 +110,9 @@ func (s *Server) answer(ctx context.Context, q question) (a answer, err error) {
 		a.Texts = s.clientLines(q.Clients)
 	case aboutKill:
 		return answer{Counts: []int{s.kill(ctx, nil, q.Clients)}}, nil
+	case aboutServers:
+		a.Counts = []int{1}
+	case aboutCounted: // only the other servers note it, in answerOther
 	default:
 		return a, fmt.Errorf("its release does not know the question %.32q", q.Topic)
 	}
@@ -128,15 +132,8 @@ func (s *Server) askOthers(ctx context.Context, q question, own *answer) error {
 	return err
 }
 
-// askCluster returns the answer of all servers to a question that changes nothing. args is the command of the client. After an
-// error, the answer is incomplete.
-func (c *conn) askCluster(args [][]byte, q question) (all answer, err error) {
-	if c.mayAddUpNodes() && q.Clients.IDs == nil { // a list of ids asks for those clients, and is no part of a sum
-		q.Command = c.commandHash(args)
-		if c.readOnly && c.awaitPrimary(q.Command) {
-			return answer{Counts: make([]int, len(q.Channels))}, nil
-		}
-	}
+// askCluster returns the answer of all servers. After an error, the answer is incomplete.
+func (c *conn) askCluster(q question) (all answer, err error) {
 	ctx, cancel := context.WithTimeout(c.server.base, c.server.config.Timeout)
 	defer cancel()
 	c.out.whileExecuting(func() { all, err = c.server.askAll(ctx, q) })
@@ -166,9 +163,6 @@ func (s *Server) askAll(ctx context.Context, q question) (answer, error) {
 	err = s.askOthers(ctx, q, &all)
 	return all, err
 }
-
-// receiversTimeout bounds how long PUBLISH waits for a member. Later commands do not wait for that member until it answers again.
-const receiversTimeout = time.Second
 
 // countReceivers begins to count the receivers of the messages that calls publish, while the calls run. The caller must pass
 // finish to awaitCount. It sets pendingCall.receivers, and is nil if no call publishes.
@@ -215,10 +209,8 @@ func (c *conn) awaitCount(finish func()) {
 func (s *Server) receivers(q question) []int {
 	all, _ := s.answer(s.base, q) // it fails only if the server closes its connections
 	if s.census != nil {
-		ctx, cancel := context.WithTimeout(s.base, receiversTimeout)
-		defer cancel()
-		encoded, _ := json.Marshal(q)                     // it has only plain types
-		_ = all.add(s.census.AskResponsive(ctx, encoded)) // the messages are sent in any case
+		encoded, _ := json.Marshal(q)                        // it has only plain types
+		_ = all.add(s.census.AskResponsive(s.base, encoded)) // the messages are sent in any case
 	}
 	return all.Counts
 }

@@ -4,78 +4,78 @@ import (
 	"context"
 	"hash/fnv"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/quorate/quorate/internal/resp"
 )
 
-// The cluster clients of Redis see one primary, and take the other nodes for its replicas (cluster_command.go). Most send a
-// command such as PUBSUB NUMSUB to one node, or to all primaries, so the count of the cluster is right for them.
+// The cluster clients of Redis see one primary, and take the other nodes for its replicas (cluster_command.go). With the Cluster
+// of ioredis, the adapters of Socket.IO send PUBSUB NUMSUB or SHARDNUMSUB to all nodes at once, and add up the replies. The
+// connection to the primary looks like that of a client with one address, and must get the count of the cluster. So the connections
+// to replicas, on which the client has sent READONLY, must get 0.
 //
-// But with the Cluster of ioredis, the adapters of Socket.IO and BullMQ send the command to all nodes at once, and add up the
-// replies. Its connection to the primary looks like that of a client with one address, and must get the count of the cluster.
-// So its connections to replicas, on which it has sent READONLY, get a count of 0 or an empty list.
+// That is right only if the client has got the count from its primary. So a node that has counted for a connection without
+// READONLY tells the other nodes, and each such report allows one reply of 0 to the same command of the same user. Without a report,
+// a replica refuses the command. It cannot count instead, because the primary may only be late.
 //
-// That is right only if the client has asked its primary too. ioredis forgets a node whose connection has ended, and asks for
-// the nodes again only after a redirection, which a node that serves never sends. After a restart of its primary, the sum would
-// be 0 permanently. So a replica waits for evidence: the question that the primary asks for the same command. Each such question
-// allows one reply of 0. Without evidence, the replica acts as the primary, and its own question is the evidence for the other
-// replicas. Each node waits for a different time, so that only one does.
-//
-// Nothing identifies a client across nodes, so two cases remain. If its primary gets the command seconds after the replicas, the
-// sum is too high, and Socket.IO ends with a timeout. And a client without a primary can take the evidence of another client that
-// has just sent the same command to a primary alone.
+// Nothing identifies a client across nodes, so a client that asks only replicas can take the report about another client.
 
-const (
-	// primaryWait is how much earlier or later than its primary a replica may get a command.
-	primaryWait = 2 * time.Second
-	// replicaStagger separates the times at which the replicas stop waiting. A question must travel between them in this time.
-	replicaStagger = 500 * time.Millisecond
-)
+// primaryWait is how much earlier or later than the report of its primary a replica may get a command.
+const primaryWait = 2 * time.Second
 
-// addsUpNodes has the names, in CLIENT SETINFO, of ioredis and its fork. Before version 5.8 it sends no name.
-var addsUpNodes = []string{"ioredis", "iovalkey", ""}
+var errAskPrimary = errorf("after READONLY, subscribers are counted only together with the primary: " +
+	"ask the primary, or send READWRITE; with ioredis, set slotsRefreshInterval")
 
-// mayAddUpNodes reports whether the client may be the Cluster of ioredis. Other libraries send READONLY on connections
-// that they ask alone.
-func (c *conn) mayAddUpNodes() bool {
-	library, _, _ := strings.Cut(c.info.libraryName(), "(") // a framework may add its own name in parentheses
-	return slices.Contains(addsUpNodes, library)
+// askSubscribers returns the counts for the reply to PUBSUB NUMSUB or SHARDNUMSUB. args is the command of the client.
+func (c *conn) askSubscribers(args [][]byte, q question) ([]int, error) {
+	command := c.commandHash(args)
+	if c.readOnly {
+		// While a member does not answer, the primary cannot count either. The client then gets the same error from all
+		// nodes, and keeps its connections, which it needs to find another primary.
+		servers, err := c.askCluster(question{Topic: aboutServers})
+		if err != nil {
+			return nil, err
+		}
+		if servers.Counts[0] > 1 { // a single server is the primary of every client
+			return make([]int, len(q.Channels)), c.awaitPrimary(command)
+		}
+	}
+	all, err := c.askCluster(q)
+	if err != nil {
+		return nil, err
+	}
+	_, _ = c.askCluster(question{Topic: aboutCounted, Command: command}) // a replica that misses the report refuses the command
+	return all.Counts, nil
 }
 
-// commandHash identifies a command of the client's user on every node. It is never 0.
+// commandHash identifies a command of the client's user on every node.
 func (c *conn) commandHash(args [][]byte) uint64 {
 	hash := fnv.New64a()
 	_, _ = hash.Write(resp.AppendCall(nil, c.info.user(), args...)) // it never fails
-	return max(hash.Sum64(), 1)
+	return hash.Sum64()
 }
 
-// awaitPrimary reports whether another node has received the same command, and has asked this server for its part.
-func (c *conn) awaitPrimary(command uint64) (asked bool) {
-	s := c.server
-	others := s.otherAddrs()
-	if len(others) == 0 {
-		return false
-	}
-	wait := primaryWait
-	for _, addr := range others {
-		if addr < s.config.Address {
-			wait += replicaStagger
-		}
-	}
-	ctx, cancel := context.WithTimeout(s.base, wait)
+// awaitPrimary waits until another node reports that it has answered a command with the count of the cluster.
+func (c *conn) awaitPrimary(command uint64) error {
+	ctx, cancel := context.WithTimeout(c.server.base, primaryWait)
 	defer cancel()
-	c.out.whileExecuting(func() { asked = s.primaryCommands.take(ctx, command) })
-	return asked
+	var reported bool
+	c.out.whileExecuting(func() { reported = c.server.primaryCommands.take(ctx, command) })
+	if reported {
+		return nil
+	}
+	// ioredis forgets a node whose connection has ended, so after a restart of its primary it would ask only replicas
+	// permanently. Once its last connection has ended, it begins again with its startup nodes.
+	c.closing = true
+	return errAskPrimary
 }
 
 // primaryCommandsMax bounds the commands that a server remembers, which take about 100 bytes each. A further command is not
-// noted, so a replica counts too.
+// noted, so it is refused after READONLY.
 const primaryCommandsMax = 64 << 10
 
-// primaryCommands pairs the commands that other nodes have received as primaries with the commands that this node receives as a
+// primaryCommands pairs the commands that other nodes have answered as primaries with the commands that this node receives as a
 // replica. Either may come first.
 type primaryCommands struct {
 	mu sync.Mutex // guards the fields below
@@ -95,7 +95,7 @@ func newPrimaryCommands() *primaryCommands {
 func (p *primaryCommands) note(command uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// A client asks all nodes at once, so the newest waiter is of the client whose primary asks now. An older one may have no primary.
+	// A client asks all nodes at once, so the newest waiter is of the client whose primary reports now. An older one may have no primary.
 	if waiters := p.waiting[command]; len(waiters) > 0 {
 		newest := waiters[len(waiters)-1]
 		p.removeWaiter(command, newest)

@@ -59,7 +59,7 @@ func clientList(c *conn, args [][]byte) {
 		c.reply(ErrorReply(err))
 		return
 	}
-	all, err := c.askCluster(args, question{Topic: aboutClients, Clients: which})
+	all, err := c.askCluster(question{Topic: aboutClients, Clients: which})
 	if err != nil && !which.isExhausted(len(all.Texts)) {
 		c.reply(ErrorReply(err))
 		return

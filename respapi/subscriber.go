@@ -266,8 +266,8 @@ func (cmd *command) allowsSubscriber() bool {
 }
 
 // askNames returns the sorted names of a kind that have subscribers on any node. pattern is nil for all names.
-func (c *conn) askNames(args [][]byte, kind subscriptionKind, pattern []byte) ([][]byte, error) {
-	all, err := c.askCluster(args, question{Topic: aboutNames, Kind: kind, Pattern: pattern})
+func (c *conn) askNames(kind subscriptionKind, pattern []byte) ([][]byte, error) {
+	all, err := c.askCluster(question{Topic: aboutNames, Kind: kind, Pattern: pattern})
 	slices.SortFunc(all.Texts, bytes.Compare)
 	return slices.CompactFunc(all.Texts, bytes.Equal), err
 }
@@ -282,7 +282,7 @@ func (c *conn) listChannels(kind subscriptionKind, args [][]byte) {
 		c.reply(ErrorReply(errLongChannel))
 		return
 	}
-	names, err := c.askNames(args, kind, pattern)
+	names, err := c.askNames(kind, pattern)
 	if err != nil {
 		c.reply(ErrorReply(err))
 		return
@@ -297,8 +297,8 @@ func (c *conn) listChannels(kind subscriptionKind, args [][]byte) {
 }
 
 // countPatterns answers PUBSUB NUMPAT.
-func countPatterns(c *conn, args [][]byte) {
-	patterns, err := c.askNames(args, toPattern, nil)
+func countPatterns(c *conn, _ [][]byte) {
+	patterns, err := c.askNames(toPattern, nil)
 	if err != nil {
 		c.reply(ErrorReply(err))
 		return
@@ -314,7 +314,7 @@ func (c *conn) countSubscribers(kind subscriptionKind, args [][]byte) {
 		// A name over the limit has no subscribers, and neither has that name cut to one byte over the limit.
 		q.Channels = append(q.Channels, askedChannel{kind, name[:min(len(name), ChannelBytesMax+1)]})
 	}
-	all, err := c.askCluster(args, q)
+	counts, err := c.askSubscribers(args, q)
 	if err != nil {
 		c.reply(ErrorReply(err))
 		return
@@ -323,7 +323,7 @@ func (c *conn) countSubscribers(kind subscriptionKind, args [][]byte) {
 	for i, name := range names {
 		count := 0
 		if c.mayReceive(string(name)) {
-			count = all.Counts[i]
+			count = counts[i]
 		}
 		list = append(list, bulk(name), resp.IntValue(int64(count)))
 	}

@@ -4,15 +4,17 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha1"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/quorate/quorate/internal/calls/nodeinfo"
 	"github.com/quorate/quorate/internal/redis/lua"
 	"github.com/quorate/quorate/internal/resp"
 	"github.com/quorate/quorate/kv/redis"
@@ -72,50 +74,90 @@ func TestRedis_ScriptTravelsOnlyIfTheLeaderLacksIt(t *testing.T) {
 	})
 }
 
+// numSub returns the count of a channel, or the text of the error.
+func numSub(on member, subcommand, channel string) string {
+	reply := on.redis("PUBSUB", subcommand, channel)
+	if len(reply.List()) != 2 {
+		return reply.Text()
+	}
+	return fmt.Sprint(reply.List()[1].Int())
+}
+
 func TestRedis_CountsAfterReadOnly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		primary, replica := startThree(t, redis.Service, func(*server.Config) {})
-		replica.redis("HELLO", "3")
-		replica.redis("SUBSCRIBE", "news")
-		replica.redis("SSUBSCRIBE", "shard")
-		replica.redis("READONLY")
-		want := func(on member, want int64) {
-			t.Helper()
-			if got := on.redis("PUBSUB", "NUMSUB", "news"); len(got.List()) != 2 || got.List()[1].Int() != want {
-				t.Fatalf("got %v %q, want %d", got.List(), got.Text(), want)
+	for _, subcommand := range []string{"NUMSUB", "SHARDNUMSUB"} {
+		synctest.Test(t, func(t *testing.T) {
+			primary, replica := startThree(t, redis.Service, func(*server.Config) {})
+			replica.redis("HELLO", "3")
+			replica.redis("SUBSCRIBE", "news")
+			replica.redis("SSUBSCRIBE", "news")
+			replica.redis("READONLY")
+			want := func(on member, want string) {
+				t.Helper()
+				if got := numSub(on, subcommand, "news"); got != want {
+					t.Errorf("%s: got %q, want %q", subcommand, got, want)
+				}
 			}
-		}
 
-		replica.redis("CLIENT", "SETINFO", "LIB-NAME", "go-redis(,go1.27)") // it asks one node
-		want(replica, 1)
+			want(primary, "1")
+			want(replica, "0")
+			time.AfterFunc(time.Second, func() { want(primary, "1") })
+			want(replica, "0")
+			time.Sleep(time.Second)
 
-		replica.redis("CLIENT", "SETINFO", "LIB-NAME", "ioredis(app)") // it adds up all nodes, in any order
-		want(primary, 1)
-		want(replica, 0)
-		time.AfterFunc(time.Second, func() { primary.redis("PUBSUB", "NUMSUB", "news") })
-		want(replica, 0)
-		time.Sleep(time.Second)
-		if all, part := primary.redis("CLIENT", "LIST"), replica.redis("CLIENT", "LIST"); !strings.Contains(all.Text(), "ioredis") || part.Text() != "" {
-			t.Errorf("the primary lists %q, and the replica %q", all.Text(), part.Text())
-		}
+			// No library adds up the other replies.
+			if list := replica.redis("CLIENT", "LIST").Text(); strings.Count(list, "\n") < 2 {
+				t.Errorf("the replica lists the clients %q", list)
+			}
+			if names := replica.redis("PUBSUB", "CHANNELS").List(); len(names) != 1 {
+				t.Errorf("the replica lists the channels %v", names)
+			}
+			replica.redis("READWRITE")
+			want(replica, "1")
+		})
+	}
+}
 
-		replica.redis("READWRITE")
-		want(replica, 1)
-
-		replica.redis("READONLY")
-		want(primary, 1)
-		time.Sleep(time.Minute) // that was another client
-		want(replica, 1)
-
-		primary.redis("READONLY") // the client has lost its primary, and asks two replicas
-		var sum atomic.Int64
-		var asking sync.WaitGroup
-		for _, m := range []member{primary, replica} {
-			asking.Go(func() { sum.Add(m.redis("PUBSUB", "SHARDNUMSUB", "shard").List()[1].Int()) })
-		}
-		asking.Wait()
-		if sum.Load() != 1 {
-			t.Errorf("the replicas count %d subscribers together", sum.Load())
-		}
-	})
+func TestRedis_CountsAfterReadOnly_NeedThePrimary(t *testing.T) {
+	for name, before := range map[string]func(t *testing.T, primary, replica member){
+		"nobody has asked": func(*testing.T, member, member) {},
+		"another channel":  func(_ *testing.T, primary, _ member) { numSub(primary, "NUMSUB", "other") },
+		"another command":  func(_ *testing.T, primary, _ member) { numSub(primary, "SHARDNUMSUB", "news") },
+		"another user": func(t *testing.T, primary, _ member) {
+			primary.redis("ACL", "SETUSER", "ann", "on", ">a-long-password", "+@pubsub", "&*")
+			primary.redis("AUTH", "ann", "a-long-password")
+			if got := numSub(primary, "NUMSUB", "news"); got != "0" {
+				t.Errorf("ann counts %q", got)
+			}
+		},
+		"long ago": func(_ *testing.T, primary, _ member) {
+			numSub(primary, "NUMSUB", "news")
+			time.Sleep(time.Minute)
+		},
+		"the report is used up": func(_ *testing.T, primary, replica member) {
+			numSub(primary, "NUMSUB", "news")
+			numSub(replica, "NUMSUB", "news")
+		},
+		"another replica has asked": func(_ *testing.T, primary, _ member) {
+			primary.redis("READONLY")
+			numSub(primary, "NUMSUB", "news")
+		},
+		"the primary has failed to count": func(_ *testing.T, primary, _ member) {
+			failing := nodeinfo.JoinCensus(primary.node, func(context.Context, json.RawMessage) (json.RawMessage, error) {
+				return nil, errors.New("it fails")
+			})
+			numSub(primary, "NUMSUB", "news")
+			failing.Leave()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				primary, replica := startThree(t, redis.Service, func(*server.Config) {})
+				replica.redis("READONLY")
+				before(t, primary, replica)
+				if got := numSub(replica, "NUMSUB", "news"); !strings.Contains(got, "ask the primary") {
+					t.Errorf("got %q", got)
+				}
+			})
+		})
+	}
 }

@@ -89,14 +89,26 @@ async function sockets() {
   }
 }
 
-// Counts the sockets of two servers for each line of input. Only the client that counts depends on the first node.
+// Counts the sockets of two servers for each line of input, through a Cluster of ioredis with the default options. Only that client
+// depends on the first node. After the line "acknowledge", it prints the unhandled rejection of a broadcast instead.
 async function recount() {
   const [first, second] = addresses;
-  const server = await startServer(createAdapter(await connect(first), await connect(second, "ioredis")));
-  await startServer(createAdapter(await connect(second, "ioredis"), await connect(second, "ioredis")));
+  const client = new Cluster([hostAndPort(first)]).on("error", ignore);
+  await once(client, "ready");
+  const server = await startServer(createAdapter(client, await connect(second)));
+  await startServer(createAdapter(await connect(second), await connect(second)));
   await awaitCount(2, () => server.sockets.adapter.serverCount());
   for await (const line of createInterface({ input: process.stdin })) {
-    console.log(line, await countSockets(server).catch(() => "error"));
+    if (line === "acknowledge") {
+      server.timeout(1000).emit("hello", ignore);
+      console.log(line, String(await new Promise((resolve) => process.once("unhandledRejection", resolve))));
+      continue;
+    }
+    // While ioredis reconnects, it has no nodes, and the adapter takes the sum of no replies.
+    while (client.status !== "ready") {
+      await setTimeout(10);
+    }
+    console.log(line, await countSockets(server).catch(String));
   }
 }
 
