@@ -132,9 +132,7 @@ func TestQueues_FetchSockets_AfterARestart(t *testing.T) {
 	}
 	c.nodes[0].MustKill()
 	c.leader()
-	if got := count("meanwhile"); !strings.Contains(got, "does not answer") {
-		t.Errorf("while a member is down: %s", got)
-	}
+	awaitMemberError(t, count, "meanwhile")
 	c.nodes[0].MustStart()
 	c.waitReady(0)
 	refused := false
@@ -161,9 +159,24 @@ func TestQueues_Acknowledgements_WhileAMemberIsDown(t *testing.T) {
 	ask("at first")
 	c.nodes[2].MustKill()
 	c.leader()
-	if got := ask("acknowledge"); !strings.Contains(got, "ERR the reply must cover the clients of all nodes") {
-		t.Errorf("the unhandled rejection is %s", got)
-	}
+	awaitMemberError(t, ask, "acknowledge")
+}
+
+// awaitMemberError repeats a line until its error names a member that is down. Other errors may come first, because ioredis
+// also asks a killed node until it has noticed the end of that connection.
+func awaitMemberError(t *testing.T, ask func(string) string, line string) {
+	t.Helper()
+	waitFor(t, testkit.Timeout, "the error names the member", func() error {
+		got := ask(line)
+		if !strings.Contains(got, "Error") {
+			t.Fatalf("while a member is down: %s", got)
+		}
+		if !strings.Contains(got, "does not answer") {
+			t.Log(got)
+			return errors.New(got)
+		}
+		return nil
+	})
 }
 
 // countingProxy returns an address whose connections lead to a target. It adds their bytes to total.

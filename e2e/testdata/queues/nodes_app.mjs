@@ -100,6 +100,7 @@ async function recount() {
   await awaitCount(2, () => server.sockets.adapter.serverCount());
   for await (const line of createInterface({ input: process.stdin })) {
     if (line === "acknowledge") {
+      process.on("unhandledRejection", ignore);
       server.timeout(1000).emit("hello", ignore);
       console.log(line, String(await new Promise((resolve) => process.once("unhandledRejection", resolve))));
       continue;
