@@ -164,15 +164,18 @@ func (u innerUsers) Administer(ctx context.Context, action string) error {
 	return u.change(ctx, func(core.State, *acl.List) (string, error) { return action, nil })
 }
 
-// RecordRows is Administer for a transaction that changes rows. It returns an error unless the user of ctx has +@admin in tx,
-// and adds the action to the audit trail there. Call LogAction after the commit.
+// CheckAdminIn returns an error unless the user of ctx has +@admin in a transaction. Call it before many writes, which it would sort.
+func (innerUsers) CheckAdminIn(ctx context.Context, tx *quorate.Tx) error {
+	state, _ := bridge.StateOf(tx)
+	return checkAdmin(ctx, acl.Load(state))
+}
+
+// RecordRows adds an action that changes rows to the audit trail, in its transaction. Call CheckAdminIn before, and LogAction after
+// the commit.
 //
 // The transactions of a run have one event: each passes the name of the run, and the number that the one before has returned.
 func (u innerUsers) RecordRows(ctx context.Context, tx *quorate.Tx, action, run string, earlier uint64) (number uint64, err error) {
 	state, _ := bridge.StateOf(tx)
-	if err := checkAdmin(ctx, acl.Load(state)); err != nil {
-		return 0, err
-	}
 	if run != "" && earlier != 0 { // the number is from a client, and must not keep a change out of the trail
 		var event storedEvent
 		text, _ := state.Get(eventKey(rowsPrefix, earlier))

@@ -151,6 +151,9 @@ type batchTx struct {
 var errWithheld = errors.New("the writes are withheld")
 
 func (b *batch) run(ctx context.Context, tx *quorate.Tx) (done outcome, err error) {
+	if err := inner.Of(b.users).CheckAdminIn(ctx, tx); err != nil {
+		return done, err
+	}
 	t := &batchTx{b, tx, make([]effect, len(b.items)), make([]bulk.Result, len(b.items))}
 	if err := t.findEffects(); err != nil {
 		return done, err

@@ -283,6 +283,9 @@ func (e *Editor) change(ctx context.Context, id quorate.CallID, verb string, key
 	}
 	action := verb + " " + e.name(at)
 	previous, err := quorate.UpdateOnce(ctx, e.db, id, func(tx *quorate.Tx) ([]byte, error) {
+		if err := inner.Of(e.users).CheckAdminIn(ctx, tx); err != nil {
+			return nil, err
+		}
 		if _, err := inner.Of(e.users).RecordRows(ctx, tx, action, "", 0); err != nil {
 			return nil, err
 		}
