@@ -238,6 +238,21 @@ func TestApply_UndoHasWhatTheChangeHasReplaced(t *testing.T) {
 	})
 }
 
+// A line finds its key taken in the plan, and free in the commit.
+func TestApply_NoLineTakesEffectWithoutItsUndo(t *testing.T) {
+	onEachRole(t, shop, func(f fixture) {
+		stock(f, f.cluster, 1002)
+		db := hookedDB{f.cluster, on(2, func() error {
+			f.update(func(tx *quorate.Tx) { items.Delete(tx, 1001) })
+			return nil
+		}), never}
+		changes := `{"op":"patch","table":"items","key":1000,"row":{"position":1001}}` + linesOf(1000, newPrice)
+		applied, err := rows.New(db, nil).Apply(f.Context(), "", strings.NewReader(changes), rows.ApplyOptions{Undo: filepath.Join(f.TempDir(), "undo")})
+		f.must(err)
+		f.contains(f.apply(f.read(applied.Undo), rows.ApplyOptions{}), "Applied:1001 ")
+	})
+}
+
 func TestApply_BesideBusyWritersAndKills_LosesNoWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		count := testkit.Size(3100, 100_000)

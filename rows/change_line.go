@@ -188,6 +188,9 @@ func (e *Editor) rowJSON(row core.Row) []byte {
 // keyLine returns the beginning of the line of a patch or a delete.
 func (e *Editor) keyLine(op string, row core.Row) []byte {
 	line := jsonwire.AppendQuoted(fmt.Appendf(nil, `{"op":%q,"table":`, op), row.Table)
+	if table := core.LayoutOf(e.service(), row.Table); table.Raw {
+		return rowjson.Untyped{}.AppendKey(line, row.Key[len(table.Prefix):], rowjson.ForInput)
+	}
 	return fmt.Appendf(line, `,"key":%s`, rowtool.ShowKey(e.service(), row.Table, row.Key))
 }
 

@@ -26,7 +26,8 @@ import (
 func TestFrozen_DoesNothingByItself(t *testing.T) {
 	holds := quorate.NewTable[string, time.Time]("holds")
 	var acted atomic.Int64
-	service := quorate.Define("app", holds,
+	byTime := quorate.NewIndex(holds, "by-time", func(_ string, until time.Time) (time.Time, bool) { return until, true })
+	service := quorate.Define("app", holds, byTime,
 		quorate.OnRestore("note", func(*quorate.Tx) error { acted.Add(1); return nil }),
 		quorate.Trigger("expire", func(tx *quorate.Tx) error {
 			until, held := holds.Get(tx, "seat")
@@ -52,6 +53,9 @@ func TestFrozen_DoesNothingByItself(t *testing.T) {
 	})
 	read := func(db quorate.DB) (text string) {
 		err := db.View(testkit.Context(t), func(view *quorate.View) error {
+			if byTime.Count(view) != len(slices.Collect(holds.Keys(view))) {
+				return errors.New("the index differs")
+			}
 			text = fmt.Sprint(slices.Collect(holds.Keys(view)), view.Now().Sub(made).Round(time.Second), acted.Load())
 			return nil
 		})

@@ -82,7 +82,10 @@ func (b *batch) try(lines []Line, attempt int) ([]Result, error) {
 		return nil, err
 	}
 	for i := range lines {
-		lines[i].Guard = planned[i].Guard
+		// Any other line has no undo on disk. Without a guard it is planned again, should it be possible by now.
+		if lines[i].Guard = (Guard{}); planned[i].Verdict.IsStored() {
+			lines[i].Guard = planned[i].Guard
+		}
 	}
 	results, err := b.ask(Commit, lines, attempt)
 	if quorate.OutcomeUnknown(err) {
