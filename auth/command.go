@@ -159,7 +159,7 @@ func (u *Users) setUser(ctx context.Context, name string, typed []string) error 
 		if err != nil {
 			return "", invalid("%v", err)
 		}
-		state.Set(acl.Key(name), []byte(user.Rules()))
+		state.Set(acl.Key(name), []byte(user.StoredRules()))
 		note := ""
 		if !slices.Equal(current.Hashes, user.Hashes) {
 			note = " (passwords changed)"

@@ -22,6 +22,8 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/auth"
+	"github.com/quorate/quorate/internal/acl"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/test/seeds"
 	"github.com/quorate/quorate/internal/test/testkit"
 	"github.com/quorate/quorate/kv/redis"
@@ -472,22 +474,24 @@ func TestReader_SeesRowsButNoHiddenField(t *testing.T) {
 	accounts := quorate.NewTable[string, account]("accounts")
 	bySecret := quorate.NewIndex(accounts, "secret", func(_ string, a account) (string, bool) { return a.Secret, true })
 	perSecret := quorate.NewTotals(accounts, "secrets", func(_ string, a account) (string, int64, bool) { return a.Secret, 0, true })
-	onEachRole(t, quorate.Define("bank", accounts, quorate.NewIndex(accounts, "mail", byMail), bySecret, perSecret, items, byPosition), func(f fixture) {
+	onEachRole(t, quorate.Define("bank", accounts, bySecret, perSecret, items, byPosition), func(f fixture) {
 		f.update(func(tx *quorate.Tx) { accounts.Put(tx, "ann", account{"a@x", 3, "hunter2"}) })
 		users := auth.New(f.node().Node(), auth.Config{})
 		for _, rules := range []string{"support on nopass ~table(accounts) +@rows", "app on nopass ~* +@all -@admin"} {
 			f.must(errorOf(users.Command(f.Context(), strings.Fields("SETUSER "+rules)...)))
 		}
+		f.update(func(tx *quorate.Tx) { // v0.7.0 knows only these categories, and disables a user with another
+			stored, _ := bridge.Handle(&tx.View).State().Get(acl.Key("support"))
+			if !regexp.MustCompile(`( [+-](@all|[a-z0-9._-]+)){2}$`).Match(stored) {
+				f.Errorf("the user is stored as %s", stored)
+			}
+		})
 		support, ann := auth.As(f.Context(), "support"), keyOf("accounts", `"ann"`)
 		const line = `{"table":"accounts","key":"ann","row":{"mail":"a@x","balance":3}}`
 		got, err := f.editor().Get(support, ann)
 		f.contains(fmt.Sprintf("%s %v", got, err), line+" <nil>")
-		for query, want := range map[string]string{
-			`{"table":"accounts"}`: line + "\n", `{"table":"accounts","index":"mail"}`: line + "\n", `{"table":"accounts","index":"secret","from":"h"}`: "",
-		} {
-			if got := f.listAs(support, query); got != want {
-				f.Errorf("%s lists %s", query, got)
-			}
+		if got := f.listAs(support, `{"table":"accounts"}`); got != line+"\n" {
+			f.Errorf("the list is %s", got)
 		}
 		var script strings.Builder
 		f.must(f.editor().SQL(support, &script))
@@ -497,6 +501,7 @@ func TestReader_SeesRowsButNoHiddenField(t *testing.T) {
 		}
 		for _, refusal := range []any{
 			f.listAs(support, `{"table":"accounts","totals":"secrets"}`), f.listAs(support, `{"table":"items"}`),
+			f.listAs(support, `{"table":"accounts","index":"secret"}`),
 			f.listAs(auth.As(f.Context(), "app"), `{"table":"accounts"}`), quorate.CodeOf(f.editor().SQL(support, io.Discard, "items")),
 			quorate.CodeOf(errorOf(f.editor().Delete(support, "", ann))), quorate.CodeOf(errorOf(users.Command(support, "SETUSER", "support", "+@write"))),
 			quorate.CodeOf(errorOf(f.editor().Restore(support, "", strings.NewReader(line), rows.RestoreOptions{DryRun: io.Discard}))),

@@ -58,7 +58,7 @@ const (
 // List writes the selected rows to w, each as the line that Get returns and a line feed, and returns their number. All are from one
 // state, which has every write that was acknowledged before the call. Rows that the user may not read are left out, and a table
 // without any readable part is an error. Rows have the newest version of their table, unless their migration fails.
-// For a user without +@admin, an index finds no row by a hidden field.
+// The indexes and totals of a table with hidden fields need +@admin.
 //
 // The list is complete only if the error is nil. It fails when the node begins to stop, after nine minutes, or when a Write
 // takes a minute. The snapshot is then released, even while w blocks. Each Write has whole lines.

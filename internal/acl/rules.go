@@ -138,7 +138,25 @@ func (u *User) applyWord(word string) error {
 	return nil
 }
 
+// storedRows stands for the category Rows in the state. A release before that category would take a user with its rule for disabled,
+// but takes this for an operation that nobody calls.
+const storedRows = "-.rows."
+
+// StoredRules returns Rules as the state has them.
+func (u *User) StoredRules() string {
+	rules := strings.Split(u.Rules(), " ")
+	for i, rule := range rules {
+		if rule == "+"+string(Rows) || rule == "-"+string(Rows) {
+			rules[i] = rule[:1] + storedRows
+		}
+	}
+	return strings.Join(rules, " ")
+}
+
 func (u *User) addOperation(rule string) error {
+	if rule[1:] == storedRows {
+		rule = rule[:1] + string(Rows)
+	}
 	switch {
 	case !validOperation.MatchString(rule):
 		return errUnknownRule

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"iter"
 	"time"
-
-	"github.com/quorate/quorate/internal/types/gotype"
 )
 
 // This file scans stored rows for the tools of operators. A StoredScan reads what an operation would read, with the same rights, and
@@ -30,8 +28,6 @@ type StoredScan struct {
 	backward            bool
 	// converts is false if the table has no older version, or if its migration would hang as its rehearsal has.
 	converts bool
-	// ignoresHidden is set by IgnoreHidden, if the rows have hidden fields.
-	ignoresHidden bool
 }
 
 // MayList reports whether the user of a view may read any row of a table.
@@ -62,12 +58,11 @@ func NewStoredScan(view *Handle, table *Layout, x *IndexLayout, backward bool) (
 	return r, nil
 }
 
-// IgnoreHidden keeps the scan from revealing hidden fields through the keys of an index, whose function may read them. The scan
-// then leaves out a row that would not have its key without those fields. Nothing tells that of totals, so it refuses them.
-func (r *StoredScan) IgnoreHidden() error {
-	r.ignoresHidden = r.table.hasHiddenRows()
-	if r.ignoresHidden && r.index != nil && r.index.kind == totals {
-		return Errorf(CodeForbidden, "the totals of table %q may be computed from its hidden fields, so they need +@admin", r.table.name)
+// CheckVisible returns an error if the scan could reveal hidden fields. The function of an index or of totals may read them, and
+// then even the absence of a row tells.
+func (r *StoredScan) CheckVisible() error {
+	if r.index != nil && r.table.hasHiddenRows() {
+		return Errorf(CodeForbidden, "the indexes and totals of table %q may be computed from its hidden fields, so they need +@admin: use rows sql", r.table.name)
 	}
 	return nil
 }
@@ -132,9 +127,6 @@ func (r *StoredScan) indexedRows(visit func(entry, rowKey, stored []byte) bool) 
 		keys, tableKey := x.decodeEntry(r.view, entry)
 		keys.Release()
 		rowKey := append([]byte(r.table.prefix), tableKey...)
-		if r.ignoresHidden && !r.hasVisibleEntry(rowKey, row, entry) {
-			return true
-		}
 		// The stored bytes may hold more than the decoded row.
 		stored, found := r.view.get(rowKey)
 		if !found {
@@ -143,15 +135,6 @@ func (r *StoredScan) indexedRows(visit func(entry, rowKey, stored []byte) bool) 
 		return visit(entry, rowKey, stored)
 	})
 	x.visitRows(l, r.remaining, r.backward, x.newRepeats(r.selected, r.remaining, r.backward))
-}
-
-// hasVisibleEntry reports whether a row has an entry also without its hidden fields, which it clears.
-func (r *StoredScan) hasVisibleEntry(rowKey []byte, row *Slot, entry []byte) bool {
-	if gotype.ClearHidden(row.row) != nil {
-		return false
-	}
-	entries, _ := r.index.entries(r.view, rowKey, row, nil) // a function that fails without those fields gives none
-	return entries.has(entry)
 }
 
 // Groups is Rows for totals. The position of a group is its key.

@@ -25,8 +25,7 @@ type Listing struct {
 	Cursor []byte
 	// Show returns the line of a row as ShowRow does. If it is nil, the lines are for display, and omit what the types hide.
 	Show func(core.Row) []byte
-	// Visible is for a user who must not learn hidden fields. The lines are then those of ShowVisible, and an index finds no row by
-	// such a field.
+	// Visible is for a user who must not learn hidden fields. The lines are then those of ShowVisible.
 	Visible bool
 }
 
@@ -50,7 +49,7 @@ func ListRows(view *core.Handle, l Listing, yield func(position, line []byte) bo
 		return err
 	}
 	if l.Visible {
-		if err := cmp.Or(t.checkVisible(), scan.IgnoreHidden()); err != nil {
+		if err := cmp.Or(t.checkVisible(), scan.CheckVisible()); err != nil {
 			return err
 		}
 	}
