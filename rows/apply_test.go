@@ -424,8 +424,10 @@ func TestRestore_RefusesGapsButThoseOfAnOlderRelease(t *testing.T) {
 		line := func(key int, row string) string {
 			return fmt.Sprintf(`{"table":"orders","key":%d,"row":%s}`+"\n", key, row)
 		}
-		const whole = `{"parts":null,"cents":1,"ended":null,"credit":1}`
+		const whole = `{"parts":[{"name":"","unit":""}],"cents":1,"ended":null,"credit":1}`
 		for row, want := range map[string]string{
+			`{"parts":[{"name":""}],"cents":1,"ended":null,"credit":1}`: `line 2: field "unit" is missing`,
+			`{"parts":[{}],"cents":1,"ended":null,"credit":1}`:          `"row.parts[0].name" is missing`,
 			`null`: `"row" is null`,
 			`{"parts":[],"cents":null,"ended":null,"credit":1}`:                     `"row.cents" is null`,
 			`{"parts":[{"name":null,"unit":""}],"cents":1,"ended":null,"credit":1}`: `"row.parts[0].name" is null`,

@@ -111,12 +111,12 @@ func (e *Editor) checkRow(line *bulk.Line, result *bulk.Result) (core.Row, error
 		*result = bulk.Result{Verdict: bulk.Skipped}
 		return core.Row{}, nil
 	}
-	if gaps.Struct != nil { // the row is from its JSON
-		version, _ := codec.SplitVersion(row.Stored)
-		result.Type, result.Lacks = row.Table+"\x00"+strconv.Itoa(version), gaps.Last
-	}
-	if gaps.Any != "" {
-		result.Reason = fmt.Sprintf("rows of table %q lack the field %q, as in the export of an older release, so it is zero", row.Table, gaps.Any)
+	version, _ := codec.SplitVersion(row.Stored)
+	for _, form := range gaps.Forms[min(1, len(gaps.Forms)):] { // the first is that of the line, which has only the row
+		result.Forms = append(result.Forms, bulk.Form{Type: row.Table + " " + strconv.Itoa(version) + " " + form.Type.String(), Lacks: form.Lacks})
+		if form.Lacks != "" && result.Reason == "" {
+			result.Reason = fmt.Sprintf("rows of table %q lack the field %q, as in the export of an older release, so it is zero", row.Table, form.Lacks)
+		}
 	}
 	if result.Group = groupOf(e.db.Service(), row); result.Group == 0 {
 		_, err = openRecord(e.db.Service(), row, nil)

@@ -83,11 +83,11 @@ type checker struct {
 	rows, uniqueKeys repeats
 	// undoes is Result.Undoes of all lines so far, or "" if they differ.
 	undoes string
-	// forms has the first line of each Result.Type.
+	// forms has the first line of each Form.Type.
 	forms map[string]form
 }
 
-// form is a line, and its Result.Lacks.
+// form is a line, and its Form.Lacks.
 type form struct {
 	number int64
 	lacks  string
@@ -206,19 +206,19 @@ func (c *checker) note(number int64, result *Result) error {
 	for _, key := range result.Wants {
 		err = cmp.Or(err, c.uniqueKeys.add(key, by))
 	}
-	return cmp.Or(err, c.checkForm(number, result))
+	for _, given := range result.Forms {
+		err = cmp.Or(err, c.checkForm(number, given))
+	}
+	return err
 }
 
 // checkForm refuses a line that lacks a field which another line of its table has. The export of an older release lacks the fields
 // that were appended since, but in all of its lines.
-func (c *checker) checkForm(number int64, result *Result) error {
-	if result.Type == "" {
-		return nil
-	}
-	own := form{number, result.Lacks}
-	first, seen := c.forms[result.Type]
+func (c *checker) checkForm(number int64, given Form) error {
+	own := form{number, given.Lacks}
+	first, seen := c.forms[given.Type]
 	if !seen {
-		c.forms[result.Type] = own
+		c.forms[given.Type] = own
 	}
 	if !seen || first.lacks == own.lacks {
 		return nil

@@ -94,8 +94,8 @@ type Result struct {
 	Data []byte
 	// Row identifies the row, after Check.
 	Row Digest
-	// Type names the table and version of a restored row. Lacks is "", or the first of the last fields that its line omits.
-	Type, Lacks string
+	// Forms describes the structs in a restored row, after Check.
+	Forms []Form
 	// Wants has the keys that the row gets in unique indexes, after Check of a restore and for Taken. Has is those that it gives up.
 	Wants, Has []Digest
 	// Group is the number that the parts of a large collection share with their row, after Check.
@@ -107,6 +107,9 @@ type Result struct {
 	Name, Reason  string
 	Before, After []byte
 }
+
+// Form is an args.Form. Its Type also names the table and the version.
+type Form struct{ Type, Lacks string }
 
 // Verdict says what becomes of a line.
 type Verdict uint8

@@ -117,11 +117,6 @@ func (t *typed) ParseRow(raw json.RawMessage, origin args.Origin) ([]byte, error
 }
 
 func (t *typed) ParseComplete(raw json.RawMessage, origin args.Origin, gaps *args.Gaps) ([]byte, error) {
-	if gaps != nil {
-		if gaps.Struct = t.rowType; t.rowType.Kind() == reflect.Pointer {
-			gaps.Struct = t.rowType.Elem()
-		}
-	}
 	value := reflect.New(t.rowType).Elem()
 	var err error
 	if row, ok := value.Addr().Interface().(core.TextRow); ok && raw[0] == '{' {

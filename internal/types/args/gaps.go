@@ -13,10 +13,14 @@ import (
 // Gaps makes ReadStored refuse null for a field that has no such value, and a missing field that an export would have. Only the
 // last fields of a struct may be missing: an older release of the service lacks those that were appended since.
 type Gaps struct {
-	// Struct is the type for which Last is set.
-	Struct reflect.Type
-	// Last names the first of the last fields of Struct that are missing, and Any such a field at any depth. Both may be "".
-	Last, Any string
+	// Forms has each type of struct that was read.
+	Forms []Form
+}
+
+// Form says how much of a struct some JSON has. Lacks names the first of the last fields that are missing, or is "".
+type Form struct {
+	Type  reflect.Type
+	Lacks string
 }
 
 var (
@@ -38,12 +42,14 @@ func (g *Gaps) check(given *members) error {
 			lacking = cmp.Or(lacking, f.name)
 		}
 	}
-	if lacking != "" && !slices.ContainsFunc(given.fields, func(member jsonwire.Value) bool { return member.Raw != nil }) && c.typ == g.Struct {
-		return AtPath(lacking, errOmitted) // an edit has emptied the row
+	if lacking != "" && !slices.ContainsFunc(given.fields, func(member jsonwire.Value) bool { return member.Raw != nil }) {
+		return AtPath(lacking, errOmitted) // an edit has emptied the struct
 	}
-	g.Any = cmp.Or(g.Any, lacking)
-	if c.typ == g.Struct {
-		g.Last = lacking
+	switch i := slices.IndexFunc(g.Forms, func(f Form) bool { return f.Type == c.typ }); {
+	case i < 0:
+		g.Forms = append(g.Forms, Form{c.typ, lacking})
+	case g.Forms[i].Lacks != lacking: // one release has written all structs of a type
+		return AtPath(cmp.Or(lacking, g.Forms[i].Lacks), errors.New("is missing in one of the objects of its type, and would become zero"))
 	}
 	return nil
 }
