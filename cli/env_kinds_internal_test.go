@@ -51,7 +51,7 @@ var flagsWithoutVariable = map[string]string{
 	"rows patch":        "expires if if-line version",
 	"rows put":          "expires if if-absent if-line overwrite version",
 	"rows restore":      "dry-run key overwrite table undo",
-	"rows apply":        "dry-run no-undo undo",
+	"rows apply":        "dry-run no-undo partial undo",
 	"rows sql":          "accept-suspect backup history temp-dir until",
 	"serve":             "restore-accept-suspect restore-history restore-until",
 	"service install":   "account service-name",

@@ -93,7 +93,7 @@ func TestMistakes_AreRefusedBeforeAnyCall(t *testing.T) {
 		"lock x --try true -- job": "put the whole command after --",
 		"ORDERS_RESTORE_UNTIL=3 restore b --data-dir d":     "unset it, and use --until",
 		"ORDERS_RESTORE_HISTORY=3 config check --restore b": "unset it, and use --restore-history",
-		"rows tables --addr a":                              "the commands of rows are: delete, get, list",
+		"rows count --addr a":                               "the commands of rows are: apply, delete, get, list",
 		"rows list":                                         "The tables are: ",
 		"put k v --until 2030-01-01":                        "give a time with a zone",
 		"get help":                                          kv.Get{Key: "help"},

@@ -37,11 +37,12 @@ one each line counts alone; if the command is interrupted, repeat it. The comman
 each line that it has not applied, and the exit code is then 6.
 
 The undo of each change is on disk before the change takes effect. To undo a file, apply
-its undo, which leaves alone what has changed again.`,
+its undo, whose conditions protect what has changed again.`,
 		Example: "  " + p.Name + " rows apply prices.jsonl --dry-run\n  " + p.Name + " rows apply prices.jsonl --undo undo.jsonl",
 	}
 	f := p.newBulkFlags(cmd, "show what each line would do, and change nothing",
-		"file for the undo (default: undo-DIGEST.jsonl in the current directory, named after the lines)")
+		"file for the undo (default: undo-DIGEST.jsonl in the current directory, named after the lines and the cluster)")
+	partial := cmd.Flags().Bool("partial", false, "apply the lines that can be applied, also of a file that would be atomic")
 	noUndo := cmd.Flags().Bool("no-undo", false, "write no undo, and make changes that could not be undone")
 	cmd.RunE = func(cmd *cobra.Command, words []string) error {
 		options, err := f.options(cmd)
@@ -51,8 +52,9 @@ its undo, which leaves alone what has changed again.`,
 		case *noUndo && options.Undo != nil:
 			return failure.Usage("--undo and --no-undo exclude each other")
 		case !*noUndo && options.Undo == nil:
-			options.Undo = func(digest string) string { return "undo-" + digest + ".jsonl" }
+			options.Undo, options.NumberedUndo = func(digest string) string { return "undo-" + digest + ".jsonl" }, true
 		}
+		options.Partial = *partial
 		file, err := p.openInput(cmd, words)
 		if err != nil {
 			return err
@@ -75,6 +77,8 @@ func printOutcome(out, log io.Writer, o repair.Outcome, dryRun, asJSON bool) (er
 	case !dryRun && o.Reason == "":
 	case asJSON:
 		err = json.NewEncoder(out).Encode(o)
+	case o.Unchanged && o.Reason != "":
+		fmt.Fprintf(log, "line %d changes nothing, and %s\n", o.Line, screen.Escape(o.Reason))
 	case !dryRun:
 		fmt.Fprintf(log, "line %d is not applied: %s\n", o.Line, screen.Escape(o.Reason))
 	case o.Reason != "":
@@ -102,7 +106,7 @@ func (p *program) reportApplied(f *bulkFlags, a repair.Applied) (err error) {
 	case err != nil:
 		return failure.OfOutput(err)
 	case a.NotApplied > 0:
-		return conflict("some lines cannot be applied: correct or remove them, and repeat the command")
+		return conflict("some lines cannot be applied: correct them and repeat the command; --partial applies the other lines of an atomic file")
 	case a.Applied+a.Unchanged == 0:
 		return failure.New("nothing was applied: the input has no lines")
 	}

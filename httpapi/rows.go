@@ -156,16 +156,13 @@ func (s *Server) restoreRows(w http.ResponseWriter, r rowsRequest) (any, error) 
 	if !options.Overwrite && r.URL.RawQuery != "" && r.URL.RawQuery != "overwrite=false" {
 		return nil, quorate.Errorf(quorate.CodeInvalid, "the only parameter of %s is overwrite, true or false", restorePath)
 	}
-	if !r.memory.Grow(restoreMemoryBytes) {
+	if !r.memory.Grow(bulk.BytesMax) { // the lines of one transaction, whatever the size of the body
 		return nil, callreply.ErrNoMemory
 	}
 	ctx, done := s.untilClosing(w, r)
 	defer done()
 	return s.config.Rows.Restore(ctx, r.id, restoreBody{r.Request}, options)
 }
-
-// restoreMemoryBytes is what a restore is charged, whatever its size: about the lines of one transaction.
-const restoreMemoryBytes = bulk.BytesMax
 
 // restoreBody gives the errors of a body their codes.
 type restoreBody struct{ request *http.Request }

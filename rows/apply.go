@@ -13,10 +13,12 @@ import (
 type ApplyOptions struct {
 	// DryRun only reports what each line would do.
 	DryRun bool
-	// Undo is the path of a file that gets the undo of each change, before that takes effect. Apply takes that file, and then leaves
-	// alone what has changed since. A run that is repeated with the same lines continues the file; any other file that exists is
-	// refused. Without a path, no undo is kept.
+	// Undo is the path of a file that gets the undo of each change, before that takes effect. Apply takes that file, whose conditions
+	// protect what has changed since. A run that is repeated after an interruption continues the file, and skips the lines that it shows
+	// to be applied. Apply adds to no other file that exists. Without a path, no undo is kept.
 	Undo string
+	// Partial applies the lines that can be applied, also of a file that would be atomic.
+	Partial bool
 	// Report, which may be nil, is called for each line that is not applied, and in a dry run for every line.
 	Report func(Outcome)
 }
@@ -25,7 +27,7 @@ type ApplyOptions struct {
 type Outcome struct {
 	Line int64 `json:"line"`
 	// Applied means that the line changes its row, and Unchanged that the row is as the line would leave it. Otherwise Reason says why
-	// the line is not applied.
+	// the line is not applied. Without an undo, an unchanged line has a Reason too if its condition does not hold.
 	Applied   bool   `json:"applied"`
 	Unchanged bool   `json:"unchanged,omitempty"`
 	Reason    string `json:"reason,omitempty"`
@@ -55,9 +57,9 @@ type Applied struct {
 // atomic: if one line cannot be applied, none is. A larger file takes several transactions, and each line counts alone. That a line is
 // not applied is no error, so check Applied.NotApplied.
 //
-// If the error has an unknown outcome, repeat the call: a line whose row is as the line would leave it counts as unchanged.
+// If the error has an unknown outcome, repeat the call: the lines that are applied already count as unchanged.
 func (e *Editor) Apply(ctx context.Context, id quorate.CallID, changes io.Reader, options ApplyOptions) (Applied, error) {
-	run := bulk.Options{ID: string(id), DryRun: options.DryRun, Undo: undoAt(options.Undo)}
+	run := bulk.Options{ID: string(id), DryRun: options.DryRun, Partial: options.Partial, Undo: undoAt(options.Undo)}
 	run.Report = func(number int64, result *bulk.Result) error {
 		if outcome := Outcome(result.Outcome(number)); options.Report != nil && (options.DryRun || outcome.Reason != "") {
 			options.Report(outcome)

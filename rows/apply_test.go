@@ -231,7 +231,7 @@ func TestApply_UndoHasWhatTheChangeHasReplaced(t *testing.T) {
 			if _, err := rows.New(db, nil).Apply(f.Context(), "", strings.NewReader(changes), undo); isKilled {
 				f.contains(err, "killed")
 				f.must(os.WriteFile(undo.Undo, []byte(f.read(undo.Undo)+`{"op":"pa`), 0o600))
-				f.contains(f.apply(changes, undo), "Applied:2")
+				f.must(errorOf(rows.New(hookedDB{f.cluster, never, never}, nil).Apply(f.Context(), "", strings.NewReader(changes), undo)))
 			}
 			f.contains(f.items(), "map[0:{110 0 0  } 1:{110 0 1  }]")
 			f.contains(f.apply(f.read(undo.Undo), rows.ApplyOptions{}), "Applied:2 Unchanged:0 NotApplied:0")
@@ -255,6 +255,26 @@ func TestApply_NoLineTakesEffectWithoutItsUndo(t *testing.T) {
 	})
 }
 
+func TestApply_UndoIsTheRecordOfOneRun(t *testing.T) {
+	onEachRole(t, shop, func(f fixture) {
+		stock(f, f.cluster, 2001)
+		changes, undo := linesOf(2001, `{"op":"patch","table":"items","key":%d,"row":{"cents":110,"stock":1}}`), rows.ApplyOptions{Undo: filepath.Join(f.TempDir(), "undo")}
+		killed := rows.New(hookedDB{f.cluster, never, on(4, func() error { return errKilled })}, nil)
+		f.contains(errorOf(killed.Apply(f.Context(), "", strings.NewReader(changes), undo)), "killed")
+		f.update(func(tx *quorate.Tx) { items.Put(tx, 0, item{Cents: 110, Stock: 2}) })
+		again := rows.New(hookedDB{f.cluster, never, never}, nil)
+		f.contains(fmt.Sprint(again.Apply(f.Context(), "", strings.NewReader(changes), undo)), "{1 2000 0 ")
+		f.contains(f.items()[0], "{110 2 0")
+		f.contains(errorOf(again.Apply(f.Context(), "", strings.NewReader(changes), undo)), "the undo of a finished run")
+		f.contains(f.apply(changes, undo), "in this cluster") // this editor knows the id of the cluster, and the others did not
+
+		// Another writer has made the row as the line would.
+		f.contains(f.apply(fmt.Sprintf(newPrice, 1), rows.ApplyOptions{Undo: undo.Undo + "2"}), "Applied:0 Unchanged:0 NotApplied:1")
+		f.contains(f.apply(fmt.Sprintf(newPrice, 1), rows.ApplyOptions{}), "does not hold")
+		f.contains(f.apply(`{"op":"delete","table":"items","key":1} {"op":"delete","table":"items","key":2,"if":{"cents":7}}`, rows.ApplyOptions{Partial: true}), "Applied:1 Unchanged:0 NotApplied:1")
+	})
+}
+
 func TestApply_BesideBusyWritersAndKills_LosesNoWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		count := testkit.Size(3100, 100_000)
@@ -271,12 +291,16 @@ func TestApply_BesideBusyWritersAndKills_LosesNoWrite(t *testing.T) {
 				writers.Go(func() {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 					defer cancel()
-					_, err := quorate.UpdateOnce(ctx, c, call, func(tx *quorate.Tx) (bool, error) {
+					sell := func(tx *quorate.Tx) (bool, error) {
 						row, _ := items.Get(tx, id)
 						row.Stock++
 						items.Put(tx, id, row)
 						return true, nil
-					})
+					}
+					_, err := quorate.UpdateOnce(ctx, c, call, sell)
+					if err != nil { // its node was killed
+						_, err = quorate.UpdateOnce(ctx, c, call, sell)
+					}
 					if sold[id].Add(1); err != nil {
 						t.Error(err)
 					}

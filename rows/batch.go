@@ -72,7 +72,7 @@ func (e *Editor) runBatch(ctx context.Context, id quorate.CallID, request *bulk.
 	}
 	for i := range min(len(done.Answer.Results), len(b.items)) {
 		result := &done.Answer.Results[i]
-		if b.request.Preview || result.Verdict != bulk.Applied && result.Verdict != bulk.Unchanged {
+		if b.request.Preview || result.Reason != "" || result.Verdict != bulk.Applied && result.Verdict != bulk.Unchanged {
 			result.Name = e.name(b.items[i].at)
 		}
 		if result.Verdict == bulk.Withheld {
@@ -190,7 +190,7 @@ func (t *batchTx) findEffects() error {
 		if *f, err = t.effectOf(&t.tx.View, it); err != nil { // the row has changed since the check
 			f.verdict, f.reason = bulk.Conflict, err.Error()
 		}
-		result.Verdict, result.Reason = f.verdict, f.reason
+		result.Verdict, result.Reason = f.verdict, cmp.Or(f.reason, f.unmet)
 		if t.request.Phase == bulk.Plan {
 			t.describe(it, f, result)
 		} else if t.request.Undoes != "" && f.verdict == bulk.Applied && !f.matches(it.guard) {
@@ -220,7 +220,7 @@ func (t *batchTx) describe(it *item, f *effect, result *bulk.Result) {
 			result.Verdict, result.Reason = bulk.Conflict, fmt.Sprintf("the change of %s %v", t.name(it.at), err)
 			return
 		}
-		result.Data, result.Guard = append(line, bulk.UndoMark(t.request.Undoes)...), f.guard()
+		result.Data, result.Guard = line, f.guard()
 	}
 	switch {
 	case !t.request.Preview:
@@ -307,7 +307,7 @@ func (t *batchTx) store(i int, released map[string]bool) error {
 	switch err := h.Isolate(func() error { return t.write(it, row, shared) }); {
 	case err == nil:
 		result.Verdict, result.Reason = bulk.Applied, ""
-	case endsBatch(err, len(t.items)):
+	case endsBatch(err, len(t.items)), len(it.parts) > 0 && quorate.CodeOf(err) == quorate.CodeFailed: // a new leader has discarded them
 		return quorate.Errorf(quorate.CodeOf(err), "%s: %w", t.name(row), err)
 	case core.IsTaken(t.service(), row, err):
 		result.Verdict, result.Reason = bulk.Taken, fmt.Sprintf("%s: %v", t.name(row), err)
@@ -330,7 +330,7 @@ func (t *batchTx) store(i int, released map[string]bool) error {
 // endsBatch reports whether the error of a write is about more than its line: the cluster, the user, or the size of the transaction.
 func endsBatch(err error, lines int) bool {
 	switch quorate.CodeOf(err) {
-	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeForbidden, quorate.CodeTooSlow, quorate.CodeFailed:
+	case quorate.CodeUnavailable, quorate.CodeOverloaded, quorate.CodeForbidden, quorate.CodeTooSlow:
 		return true
 	case quorate.CodeTooLarge:
 		return lines > 1

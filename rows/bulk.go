@@ -39,9 +39,14 @@ func (e innerEditor) Answer(ctx context.Context, id string, request *bulk.Reques
 	case request.Phase != bulk.Check:
 		return nil, quorate.Errorf(quorate.CodeInvalid, "phase %d of a batch of rows is not known: use the release of the node", request.Phase)
 	case request.Restore:
-		return e.checkRows(ctx, request.Lines)
+		answer, err = e.checkRows(ctx, request.Lines)
+	default:
+		answer, err = e.checkChanges(ctx, request.Lines)
 	}
-	return e.checkChanges(ctx, request.Lines)
+	if node, ok := e.db.(interface{ Cluster() string }); ok && err == nil {
+		answer.Cluster = node.Cluster()
+	}
+	return answer, err
 }
 
 // checkedRow is the bulk.Result.Data of a restored row, so that its JSON is read only once.

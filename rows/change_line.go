@@ -34,7 +34,7 @@ type changeLine struct {
 	stored storedForm
 	// parts has the stored key and the stored row of each part of a large collection.
 	parts [][2][]byte
-	// undoes is set in a line of an undo, to the digest of the file that it undoes.
+	// undoes is the mark of a line in an undo.
 	undoes string
 }
 

@@ -77,7 +77,7 @@ func (b *batch) try(lines []Line, attempt int) ([]Result, error) {
 	if err != nil || !slices.ContainsFunc(planned, func(r Result) bool { return r.Verdict.IsStored() }) {
 		return planned, err
 	}
-	saved, err := b.undo.save(planned)
+	saved, err := b.undo.save(lines, planned)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,9 @@ func (b *batch) try(lines []Line, attempt int) ([]Result, error) {
 	}
 	for i, at := range saved {
 		if err != nil || !results[i].Verdict.IsStored() {
-			b.undo.erase(at)
+			if errErase := b.undo.erase(at); errErase != nil { // a further step would make the line look applied
+				return nil, &quorate.Error{Code: quorate.CodeFailed, OutcomeUnknown: true, Message: errErase.Error()}
+			}
 		}
 	}
 	return results, err

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/text/textfile"
@@ -19,8 +20,10 @@ const repeatsMax = 1 << 20
 
 // checkedFile is the lines to apply, which are in a spool. Each has an ordinal, which counts them from 0.
 type checkedFile struct {
-	// digest names the content of the input, however it is encoded and wherever it is saved.
+	// digest names the content of the input, however it is encoded and wherever it is saved, and the cluster. So the undo of a trial
+	// on a copy is never mixed into that of production.
 	digest  string
+	isUndo  bool
 	batches []extent
 	// lines is the number of lines that each yields.
 	lines int64
@@ -43,7 +46,7 @@ func (f *checkedFile) each(spool *Spool, visit func([]Line) error) error {
 		}
 		kept := lines[:0]
 		for _, line := range lines {
-			line.Shared = f.shared[ordinal]
+			line.Ordinal, line.Shared = ordinal, f.shared[ordinal]
 			if group := f.collections[ordinal]; group != 0 {
 				line.HasParts = true
 				if line.Parts, err = f.partsOf(spool, group); err == nil {
@@ -81,8 +84,8 @@ func (f *checkedFile) partsOf(spool *Spool, group uint64) (parts [][]byte, err e
 type checker struct {
 	*run
 	rows, uniqueKeys repeats
-	// undoes is Result.Undoes of all lines so far, or "" if they differ.
-	undoes string
+	// undoes is the digest in Result.Undoes of all lines so far, or "" if they differ. cluster is Answer.Cluster.
+	undoes, cluster string
 	// forms has the first line of each Form.Type.
 	forms map[string]form
 }
@@ -106,6 +109,7 @@ func (r *run) check(input io.Reader) error {
 	if err := cmp.Or(c.rows.each(c.repeatedRow), c.uniqueKeys.each(c.repeatedKey)); err != nil {
 		return err
 	}
+	r.file.isUndo = c.undoes != ""
 	if len(r.file.collections) == 0 {
 		return nil
 	}
@@ -125,8 +129,10 @@ func (c *checker) readAll(jobs *pipeline, input io.Reader) error {
 			lines, size = make([]Line, 0, len(lines)), 0
 		}
 		if err == io.EOF {
+			err := jobs.drain(nil)
+			digest.Write([]byte(c.cluster))
 			c.file.digest = hex.EncodeToString(digest.Sum(nil)[:6])
-			return nil
+			return err
 		}
 		if coded, ok := errors.AsType[*quorate.Error](err); ok {
 			return coded
@@ -146,6 +152,7 @@ func (c *checker) startCheck(jobs *pipeline, lines []Line) error {
 			if err != nil {
 				return err
 			}
+			c.cluster = answer.Cluster
 			return c.keep(lines, answer.Results)
 		}
 	})
@@ -191,9 +198,9 @@ func (c *checker) keep(lines []Line, results []Result) error {
 func (c *checker) note(number int64, result *Result) error {
 	by := mention{c.file.lines, number}
 	c.file.lines++
-	if by.ordinal == 0 {
-		c.undoes = result.Undoes
-	} else if result.Undoes != c.undoes {
+	if undoes, _, _ := strings.Cut(result.Undoes, "/"); by.ordinal == 0 {
+		c.undoes = undoes
+	} else if undoes != c.undoes {
 		c.undoes = ""
 	}
 	if result.Reason != "" && !slices.Contains(c.summary.warnings, result.Reason) {

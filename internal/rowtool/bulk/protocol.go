@@ -60,6 +60,8 @@ type Request struct {
 type Line struct {
 	// Number counts from 1. Several objects on one line have the same number.
 	Number int64
+	// Ordinal counts the checked lines from 0.
+	Ordinal int64
 	// Data is the text of the line, until Check has replaced it by Result.Data.
 	Data []byte
 	// Guard is that of the plan, in a Commit with an undo.
@@ -83,6 +85,8 @@ type Answer struct {
 	Results []Result
 	// Event is for the next Request, if a Commit has applied a line.
 	Event uint64
+	// Cluster is the id of the cluster, after Check. It may be empty.
+	Cluster string
 	// Remote is true if a Commit ran on a follower, where it loses against busy writers.
 	Remote bool
 }
@@ -90,7 +94,7 @@ type Answer struct {
 // Result is what a node has found out about a line, or done with it.
 type Result struct {
 	Verdict Verdict
-	// Data is the checked line after Check. After Plan it is the undo, or the change in the preview of a restore.
+	// Data is the checked line after Check. After Plan it is the undo without its closing brace, or the change in the preview of a restore.
 	Data []byte
 	// Row identifies the row, after Check.
 	Row Digest

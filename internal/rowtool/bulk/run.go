@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/core"
@@ -31,6 +32,10 @@ type Options struct {
 	DryRun             bool
 	// Undo returns the path of the undo of a file with a digest. Without it, the run has no undo.
 	Undo func(digest string) string
+	// NumberedUndo means that a number may be added to that path, if it has the undo of a finished run.
+	NumberedUndo bool
+	// Partial lets each line count alone, also in a file that fits one transaction.
+	Partial bool
 	// Unit is what errors call a line, if not "line".
 	Unit string
 	// Report gets the final result of each line. Its error ends the run.
@@ -70,7 +75,7 @@ func Run(ctx context.Context, send Send, input io.Reader, options Options) (_ Su
 	}
 	r.name = fmt.Sprintf("%x", DigestOf([]byte(cmp.Or(r.ID, rand.Text())+r.file.digest)))
 	if r.Undo != nil && !r.DryRun {
-		if r.undo, err = openUndo(r.Undo(r.file.digest), r.file.digest); err != nil {
+		if r.undo, err = openUndo(r.Undo(r.file.digest), r.file.digest, r.NumberedUndo); err != nil {
 			return Summary{}, err
 		}
 	}
@@ -78,7 +83,7 @@ func Run(ctx context.Context, send Send, input io.Reader, options Options) (_ Su
 		err = r.swaps.each(&r.spool, func(lines []Line) error { return r.start(new(pipeline), 1, lines, false) })
 	}
 	if r.undo != nil {
-		r.summary.Undo = r.undo.close()
+		r.summary.Undo = r.undo.close(err == nil)
 	}
 	if stored := r.summary.stored(); err != nil && stored > 0 && !r.DryRun {
 		partial := quorate.Errorf(quorate.CodeOf(err), "%d rows were stored before this error: %w", stored, err)
@@ -101,15 +106,23 @@ func (r *run) applyAll() (err error) {
 			depth = 1
 		}
 		r.sent += int64(len(lines))
+		if r.undo != nil && !r.isAtomic() { // an interrupted run has applied these, and others may have written their rows since
+			count := len(lines)
+			lines = slices.DeleteFunc(lines, func(line Line) bool { return r.undo.applied.has(line.Ordinal) })
+			r.summary.counts[Unchanged] += count - len(lines)
+			r.done += int64(count - len(lines))
+		}
 		return r.start(&jobs, depth, lines, maySwap)
 	})
 }
+
+func (r *run) isAtomic() bool { return !r.Restore && !r.Partial && len(r.file.batches) == 1 }
 
 // start settles a batch. With maySwap, the lines that find a unique key taken wait for the second pass.
 func (r *run) start(jobs *pipeline, depth int, lines []Line, maySwap bool) error {
 	r.batches++
 	b := &batch{ctx: r.ctx, send: r.send, undo: r.undo, number: r.batches, request: Request{
-		Restore: r.Restore, Overwrite: r.Overwrite, Atomic: !r.Restore && len(r.file.batches) == 1, Preview: r.DryRun,
+		Restore: r.Restore, Overwrite: r.Overwrite, Atomic: r.isAtomic(), Preview: r.DryRun,
 		Run: r.name, Event: r.event, Later: r.file.lines - r.sent,
 	}}
 	if r.Undo != nil {
@@ -135,6 +148,15 @@ func (r *run) start(jobs *pipeline, depth int, lines []Line, maySwap bool) error
 func (r *run) finish(line *Line, result *Result, maySwap bool) error {
 	if result.Verdict == Taken && maySwap && len(r.swaps.waiting) < swapsMax {
 		return r.swaps.add(&r.spool, line, result)
+	}
+	// The row is as the line wants, but its condition does not hold. Only the undo tells whether an earlier run has done that,
+	// or another writer. Without one, the reason stays as a warning.
+	switch isUnmet := result.Verdict == Unchanged && result.Reason != ""; {
+	case !isUnmet:
+	case r.file.isUndo, r.undo != nil && r.undo.tried.has(line.Ordinal):
+		result.Reason = ""
+	case r.undo != nil:
+		result.Verdict = Conflict
 	}
 	r.done++
 	return r.report(line.Number, result)
