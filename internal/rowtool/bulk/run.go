@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// LinesMax and BytesMax bound the lines of one transaction, unless it has only one. It then takes about a tenth of the
-	// time limit of a call.
+	// LinesMax bounds the lines of one transaction, which then takes about a tenth of the time limit of a call.
 	LinesMax = 1000
+	// BytesMax bounds their text, unless there is only one.
 	BytesMax = 2 << 20
 	// LineBytesMax bounds a line: a row takes up to six times its size with escapes.
 	LineBytesMax = 8 * core.SizeLimitMax
