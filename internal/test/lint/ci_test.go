@@ -33,7 +33,7 @@ func newMachine(t *testing.T) machine {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range strings.Fields("go redis-server redis-cli curl node nginx gcc shellcheck jq sqlite3") {
+	for _, name := range strings.Fields("go redis-server redis-cli curl node nginx gcc shellcheck jq sqlite3 pg_ctlcluster") {
 		m.install(t, name, "")
 	}
 	if err := os.CopyFS(filepath.Join(m.repository, ".ci"), os.DirFS(filepath.Join(root, ".ci"))); err != nil {
