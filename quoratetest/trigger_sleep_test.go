@@ -173,3 +173,9 @@ func TestTrigger_ThatHasNotDoneItsWork_IsUndoneAndReported(t *testing.T) {
 		})
 	}
 }
+
+// Due is a key that sorts by time.
+type Due struct {
+	At time.Time
+	ID int64
+}
