@@ -23,12 +23,13 @@ import (
 	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/metrics"
 	"github.com/quorate/quorate/node"
+	"github.com/quorate/quorate/outbox"
 )
 
-// service is kv.Service with a trigger, which fails while faults says so.
+// service is kv.Service with an outbox and a trigger, which fails while faults says so.
 var (
 	faults  = quorate.NewTable[string, bool]("faults")
-	service = quorate.Define(kv.Service.Name(), kv.Service, faults, quorate.Trigger("reaper", func(tx *quorate.Tx) error {
+	service = quorate.Define(kv.Service.Name(), kv.Service, faults, outbox.New[string]("mail"), quorate.Trigger("reaper", func(tx *quorate.Tx) error {
 		if broken, _ := faults.Get(tx, "reaper"); broken {
 			return errors.New("cannot reap")
 		}
