@@ -14,7 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/test/sim/service"
 )
 
-// setAlarm inserts an alarm. Its result is true if the release has the check.
+// setAlarm inserts an alarm.
 type setAlarm struct {
 	Name  string
 	After time.Duration
@@ -22,11 +22,18 @@ type setAlarm struct {
 	Fault service.AlarmFault
 }
 
-func (c setAlarm) Apply(tx *quorate.Tx) (bool, error) {
+// alarmResult says whether an alarm was stored, and whether the release has the check. A refusal is no error of the command, because
+// feature.Settle would repeat that forever after an unknown outcome.
+type alarmResult struct{ Stored, Checked bool }
+
+func (c setAlarm) Apply(tx *quorate.Tx) (alarmResult, error) {
 	release := service.ReleaseOf(&tx.View)
-	service.AlarmRings.Insert(tx, c.Name, service.Rings{Wanted: c.Times})
-	release.Alarms.Put(tx, c.Name, service.Alarm{At: tx.Now().Add(c.After), Times: c.Times, Fault: c.Fault})
-	return release.HasRules(), nil
+	err := tx.Savepoint(func() error {
+		service.AlarmRings.Insert(tx, c.Name, service.Rings{Wanted: c.Times})
+		release.Alarms.Put(tx, c.Name, service.Alarm{At: tx.Now().Add(c.After), Times: c.Times, Fault: c.Fault})
+		return nil
+	})
+	return alarmResult{err == nil, release.HasRules()}, nil
 }
 
 // alarmAccount is an alarm in one state: whether it must be known, its rings so far, and those that its row still has.
@@ -63,9 +70,9 @@ var _ = feature.Register(feature.Feature{
 			if previous != "" && a.Random.IntN(10) == 0 {
 				alarm.Name = previous
 			}
-			if checked, err := commandOrUpdate(a, alarm); err == nil {
+			if result, err := commandOrUpdate(a, alarm); err == nil && result.Stored {
 				a.Activate()
-				rulesCheck.On(a.World, storedAlarm{checked, alarm.Times == 0, acknowledged[alarm.Name]})
+				rulesCheck.On(a.World, storedAlarm{result.Checked, alarm.Times == 0, acknowledged[alarm.Name]})
 				acknowledged[alarm.Name], previous = true, alarm.Name
 			}
 			checkRingsLeft(a)
