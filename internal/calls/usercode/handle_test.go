@@ -84,8 +84,10 @@ func TestUpdateAndView_LateUse_Panics(t *testing.T) {
 					"Put": func() { counts.Put(tx, "late", 1) }, "Get": func() { counts.Get(view, "first") }, "Count": func() { byCount.Count(inner) },
 					"Range": func() { _ = maps.Collect(rows) }, "Range of an index": func() { _ = maps.Collect(indexed) },
 				} {
-					if !refusesLateUse(use) || !refusesLateUse(use) {
-						t.Errorf("%T, after %v: a late %s does not panic", db, result, name)
+					for _, attempt := range []string{"first", "second"} {
+						if !refusesLateUse(use) {
+							t.Errorf("%T, after %v: the %s late %s does not panic", db, result, attempt, name)
+						}
 					}
 				}
 			}
