@@ -150,7 +150,7 @@ func (x *Index) ScanRows(view *Handle, bounds []Bound, backward bool) Scan {
 	}
 	within, pager := x.open(view).beginScan(view, bounds, backward)
 	selected := x.selectedRange(view, bounds, backward)
-	run := func(l *loop) { x.visitRows(l, within, backward, x.newRepeats(selected, within, backward)) }
+	run := func(l *loop) { x.visitRows(l, within, backward, x.newRepeats(view, selected, within, backward)) }
 	return x.guardCursor(Scan{view, pager, run}, bounds)
 }
 

@@ -27,7 +27,7 @@ func (x *Index) ScanKeys(view *Handle, bounds []Bound) Scan {
 func (x *Index) Count(view *Handle, bounds []Bound) (count int) {
 	view.use(func() {
 		within := x.open(view).entryRange(view, bounds, false)
-		if r := x.newRepeats(x.selectedRange(view, bounds, false), within, false); r != nil {
+		if r := x.newRepeats(view, x.selectedRange(view, bounds, false), within, false); r != nil {
 			count = x.countRows(view, r)
 			return
 		}

@@ -14,6 +14,9 @@ const (
 	// row is decoded at each of its entries.
 	metBytesMax = 32 << 20
 	metRowBytes = 64
+	// fewKeysMax is the number of keys up to which a query decodes a row at each entry instead. That is still linear, and a long
+	// list of such rows holds no memory.
+	fewKeysMax = 3
 )
 
 // repeats finds the entries of one run of a scan whose rows it must not yield again. A nil pointer finds none.
@@ -21,6 +24,8 @@ type repeats struct {
 	// selected is the range of the bounds. remaining is the part of it that follows a cursor, and that the scan reads.
 	selected, remaining keyRange
 	backward            bool
+	// mayChange is set in a transaction, whose loop can give a row further entries.
+	mayChange bool
 	// met has the keys of rows with further entries in remaining, and metBytes is its size. isFull is true once one did not fit.
 	met      map[string]struct{}
 	metBytes int
@@ -28,11 +33,11 @@ type repeats struct {
 }
 
 // newRepeats returns nil if a scan can meet no row twice.
-func (x *Index) newRepeats(selected, remaining keyRange, backward bool) *repeats {
+func (x *Index) newRepeats(view *Handle, selected, remaining keyRange, backward bool) *repeats {
 	if x.kind != severalKeys || selected.start == nil {
 		return nil
 	}
-	return &repeats{selected: selected, remaining: remaining, backward: backward, met: make(map[string]struct{})}
+	return &repeats{selected: selected, remaining: remaining, backward: backward, mayChange: view.writable != nil, met: make(map[string]struct{})}
 }
 
 // selectedRange returns the entries that the bounds select, wherever the scan resumes. It returns the zero range if no row can have two.
@@ -65,8 +70,9 @@ func (r *repeats) remember(rowKey []byte) {
 func (x *Index) match(rowKey []byte, row *Slot, entry []byte, r *repeats) (found, isFirst bool) {
 	defer func() { _ = recover() }() // a row for which the function panics has no entry
 	result := x.results.Get().(*Slot)
-	isFirst, comesAgain := true, false
+	isFirst, comesAgain, remembers := true, false, false
 	if x.keyOf(row, result) {
+		remembers = r != nil && (r.mayChange || x.keyCount(result) > fewKeysMax)
 		for i := 0; i < x.keyCount(result) && (r != nil || !found); i++ {
 			other := x.encodeEntry(result, i, rowKey)
 			switch order := bytes.Compare(other, entry); {
@@ -75,14 +81,14 @@ func (x *Index) match(rowKey []byte, row *Slot, entry []byte, r *repeats) (found
 			case r == nil || !r.selected.contains(other):
 			case order > 0 != r.backward:
 				comesAgain = true
-			case r.isFull || !r.remaining.contains(other):
+			case !remembers || r.isFull || !r.remaining.contains(other):
 				// An earlier entry within remaining would have been remembered, unless the loop has only now added it.
 				isFirst = false
 			}
 		}
 	}
 	result.Release()
-	if found && comesAgain {
+	if found && comesAgain && remembers {
 		r.remember(rowKey)
 	}
 	return found, isFirst
@@ -104,7 +110,7 @@ func (x *Index) countRows(view *Handle, r *repeats) (count int) {
 		if !r.isFull {
 			return len(r.met)
 		}
-		r = x.newRepeats(r.selected, r.remaining, false)
+		r = x.newRepeats(view, r.selected, r.remaining, false)
 	}
 	l := view.internalLoop(func(*Slot) bool {
 		count++

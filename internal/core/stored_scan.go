@@ -134,7 +134,7 @@ func (r *StoredScan) indexedRows(visit func(entry, rowKey, stored []byte) bool) 
 		}
 		return visit(entry, rowKey, stored)
 	})
-	x.visitRows(l, r.remaining, r.backward, x.newRepeats(r.selected, r.remaining, r.backward))
+	x.visitRows(l, r.remaining, r.backward, x.newRepeats(r.view, r.selected, r.remaining, r.backward))
 }
 
 // Groups is Rows for totals. The position of a group is its key.
