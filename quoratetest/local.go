@@ -194,17 +194,20 @@ func (c *Local) execute(later time.Duration, calls ...quorate.Call) []quorate.Re
 func (c *Local) executeLocked(later time.Duration, calls ...quorate.Call) []quorate.Reply {
 	replies := c.executeEntry(later, calls)
 	c.runFills()
-	for !c.t.Failed() {
-		if due := c.machine.Room().Due(); due != 0 && due <= c.machine.Meta().Clock.Time {
+	for {
+		due := c.machine.Room().Due()
+		isDue := due != 0 && due <= c.machine.Meta().Clock.Time
+		continues := slices.Contains(slices.Collect(maps.Values(c.continuing)), true)
+		switch {
+		case !isDue && !continues, c.t.Failed():
+			return replies
+		case isDue:
 			c.executeEntry(0, nil)
-		} else if slices.Contains(slices.Collect(maps.Values(c.continuing)), true) {
+		default:
 			clear(c.continuing)
 			c.executeEntry(time.Nanosecond, nil)
-		} else {
-			break
 		}
 	}
-	return replies
 }
 
 // runFills makes the steps of the indexes and backfills until each is finished, or cannot continue. Only the rows of a backup,
