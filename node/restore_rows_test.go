@@ -188,7 +188,7 @@ func TestRestore_Rows_Refused(t *testing.T) {
 		{`{"table":"by owner","key":"bob","row":null,"expires":1830000000}`, `field "expires" is the number 1830000000, not a time`},
 		{`{"table":"by owner","key":"bob","row":null,"expires":"1970-01-22T04:20:00Z"}`, "looks like seconds"},
 		{`{"table":"by owner","key":"bob","row":null,"expires":"2030-01-01T00:00:00"}`, "has no time zone"},
-		{`{"key":"bob","value":1}`, "this is the output of export"},
+		{`{"key":"bob","value":1}`, "the output of export is for import"},
 		{`{"key":"bob","row":null}`, "a line needs table, key and row"},
 		{`{"revision":5}`, "must come before all rows"},
 	} {
