@@ -26,9 +26,7 @@ import (
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/rowtool"
 	"github.com/quorate/quorate/internal/test/inmem"
-	"github.com/quorate/quorate/internal/test/sim/service"
 	"github.com/quorate/quorate/internal/test/testkit"
-	"github.com/quorate/quorate/kv/redis"
 	"github.com/quorate/quorate/respapi"
 	"github.com/quorate/quorate/values"
 )
