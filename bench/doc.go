@@ -6,6 +6,7 @@
 //	commands             three commands of a user's service: their serial time, and their rates beside dragonboat
 //	reads                lists, counts and watches of a user's service, beside etcd
 //	postgres             transactions, scans, indexes and totals of a user's service, beside PostgreSQL
+//	webapp               a web application with Quorate inside, beside the same application on PostgreSQL
 //	lists                the command rows list, beside the \copy of psql
 //	chores               work on a whole table, beside PostgreSQL: new indexes and totals, backfills, triggers and rows restore
 //	backlogs             schedules and the outbox, beside a trigger and PostgreSQL
@@ -17,6 +18,7 @@
 //	internal/shop        the service of commands on both systems, with a load that verifies the state
 //	internal/registry    the service of reads on both systems, with their clients
 //	internal/orders      the service of postgres, lists and chores on both systems, with their clients
+//	internal/webshop     the application of webapp on both systems
 //	internal/backlog     the service of backlogs
 //	internal/fill        stores many keys fast
 //	internal/loop        closed-loop load generator

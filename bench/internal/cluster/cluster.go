@@ -41,6 +41,8 @@ type Node struct {
 	Dir string
 	// RESP, HTTP and Client are the addresses of its servers, or empty. Client is for the clients of Etcd, Registry, Orders and Postgres.
 	RESP, HTTP, Client string
+	// Web is the address of the application of QuorateWebshop or PostgresWebshop.
+	Web string
 
 	syncDelay atomic.Int64 // a time.Duration
 	member    *pipes       // only if the node is a copy of this program

@@ -62,8 +62,23 @@ func Backlog(ctx context.Context, dir string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, member.QuorateBacklog)
 }
 
+// QuorateWebshop starts three instances of package webshop with a node in each. main must call member.Main first.
+func QuorateWebshop(ctx context.Context, dir string) (*Cluster, error) {
+	return Conditions{}.members(ctx, dir, member.QuorateWebshop)
+}
+
+// PostgresWebshop starts three instances of package webshop that call the database at a URL. main must call member.Main first.
+func PostgresWebshop(ctx context.Context, dir, database string) (*Cluster, error) {
+	return Conditions{}.membersLike(ctx, dir, member.Config{System: member.PostgresWebshop, Database: database})
+}
+
 // members starts copies of this program that run members of a system.
 func (under Conditions) members(ctx context.Context, dir, system string) (*Cluster, error) {
+	return under.membersLike(ctx, dir, member.Config{System: system})
+}
+
+// membersLike is like members. It completes a configuration with the directory and the addresses of each member.
+func (under Conditions) membersLike(ctx context.Context, dir string, common member.Config) (*Cluster, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find the executable of this program: %w", err)
@@ -73,22 +88,27 @@ func (under Conditions) members(ctx context.Context, dir, system string) (*Clust
 		return nil, err
 	}
 	c.conditions = under
-	addrs, err := FreeAddrs(4 * Size)
+	addrs, err := FreeAddrs(5 * Size)
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	peers, err := c.link(addrs[:Size], addrs[3*Size:])
+	peers, err := c.link(addrs[:Size], addrs[3*Size:4*Size])
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	servesOrders := system == member.QuorateOrders || system == member.QuorateReleases
+	system := common.System
+	hasAPI := system == member.QuorateOrders || system == member.QuorateReleases || system == member.QuorateWebshop
 	for i, n := range c.Nodes {
-		config := member.Config{System: system, Dir: n.Dir, ID: i, Peers: peers}
-		if system == "etcd" || system == member.QuorateBacklog || system == member.QuorateRegistry || servesOrders {
+		config := common
+		config.Dir, config.ID, config.Peers = n.Dir, i, peers
+		if system == "etcd" || system == member.QuorateBacklog || system == member.QuorateRegistry || hasAPI {
 			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
 		}
-		if servesOrders {
+		if hasAPI {
 			n.HTTP, config.HTTP = addrs[2*Size+i], addrs[2*Size+i]
+		}
+		if system == member.QuorateWebshop || system == member.PostgresWebshop {
+			n.Web, config.Web = addrs[4*Size+i], addrs[4*Size+i]
 		}
 		n.Process = c.newProcess(i, self, member.Args(config)...)
 		n.member = new(pipes)

@@ -29,7 +29,7 @@ const eventsFile = 3
 
 // Config is the configuration of a member.
 type Config struct {
-	// System is "etcd", "dragonboat", "quorate", QuorateShop, DragonboatShop, QuorateBacklog, QuorateRegistry, QuorateOrders or QuorateReleases.
+	// System is "etcd", "dragonboat", "quorate", or a constant of this package, such as QuorateShop.
 	System string
 	// Dir is the data directory. It exists, and is empty at the first start.
 	Dir string
@@ -40,10 +40,14 @@ type Config struct {
 	// Listen is the address on which etcd listens for its peers. It differs from that in Peers
 	// behind a link with a delay.
 	Listen string `json:",omitempty"`
-	// Client is the address for the Go clients of etcd, QuorateBacklog, QuorateRegistry, QuorateOrders or QuorateReleases.
+	// Client is the address for the Go clients of etcd, QuorateBacklog, QuorateRegistry, QuorateOrders, QuorateReleases or QuorateWebshop.
 	Client string `json:",omitempty"`
-	// HTTP is the address of the HTTP API of QuorateOrders or QuorateReleases.
+	// HTTP is the address of the HTTP API of QuorateOrders, QuorateReleases or QuorateWebshop.
 	HTTP string `json:",omitempty"`
+	// Web is the address of the application of QuorateWebshop or PostgresWebshop.
+	Web string `json:",omitempty"`
+	// Database is the URL of the primary for PostgresWebshop.
+	Database string `json:",omitempty"`
 }
 
 // Request is a request to a member. One field is set.
@@ -107,6 +111,8 @@ func systems() map[string]func(Config) (member, error) {
 		QuorateOrders:   openQuorateOrders,
 		QuorateBacklog:  openQuorateBacklog,
 		QuorateReleases: openQuorateRelease,
+		QuorateWebshop:  openQuorateWebshop,
+		PostgresWebshop: openPostgresWebshop,
 	}
 }
 

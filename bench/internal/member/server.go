@@ -34,27 +34,27 @@ type serverMember struct {
 }
 
 func openQuorateRegistry(c Config) (member, error) {
-	return openServer(registry.Service, c, awaitCluster)
+	return openServer(registry.Service, c, awaitCluster, server.Config{})
 }
 
-func openQuorateOrders(c Config) (member, error) { return openServer(orders.Service, c, awaitCluster) }
+func openQuorateOrders(c Config) (member, error) {
+	return openServer(orders.Service, c, awaitCluster, server.Config{})
+}
 
 func openQuorateRelease(c Config) (member, error) {
-	return openServer(orders.ReleaseService(), c, awaitLeader)
+	return openServer(orders.ReleaseService(), c, awaitLeader, server.Config{})
 }
 
 func openQuorateBacklog(c Config) (member, error) {
-	return openServer(backlog.Service, c, awaitCluster, backlog.Deliver)
+	return openServer(backlog.Service, c, awaitCluster, server.Config{Tasks: []server.Task{backlog.Deliver}})
 }
 
-func openServer(service *quorate.Service, c Config, await func(context.Context, *node.Node, Config) error, tasks ...server.Task) (member, error) {
-	s, err := server.New(service, server.Config{
-		Node:  node.Config{Dir: c.Dir, Peer: c.Peers[c.ID], Join: c.Peers},
-		RESP:  c.Client,
-		HTTP:  c.HTTP,
-		Tasks: tasks,
-		Log:   slog.New(slog.DiscardHandler),
-	})
+// openServer runs a node with the tasks and listeners of config.
+func openServer(service *quorate.Service, c Config, await func(context.Context, *node.Node, Config) error, config server.Config) (member, error) {
+	config.Node = node.Config{Dir: c.Dir, Peer: c.Peers[c.ID], Join: c.Peers}
+	config.RESP, config.HTTP = c.Client, c.HTTP
+	config.Log = slog.New(slog.DiscardHandler)
+	s, err := server.New(service, config)
 	if err != nil {
 		return nil, err
 	}
