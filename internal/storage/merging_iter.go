@@ -50,12 +50,13 @@ type mergingIter struct {
 	pebblePaused bool
 	pebbleSeek   []byte
 	err          error
-	// steps is the work so far, in keys that were visited; pebbleSteps is the part inside Pebble.
-	steps, pebbleSteps int64
+	// steps is the work so far, in keys that were visited, including deleted ones. passed counts the keys of the running call of next.
+	steps, passed int64
 	// ahead is the next hole; nil if there is none.
 	ahead *hole
-	// holes, which may be nil, direction and keysOnly are set before open. With keysOnly, value is valid only after loadValue.
+	// holes and progress, which may be nil, direction and keysOnly are set before open. With keysOnly, value is valid only after loadValue.
 	holes     *holeTree
+	progress  Progress
 	direction direction
 	keysOnly  bool
 	valid     bool // the iterator is at a key, and there was no error
@@ -104,11 +105,29 @@ func (m *mergingIter) open(memtables []*flushable, r reader, sequence uint64, lo
 			}
 		}
 	}
+	m.options.SkipPoint = m.countPebbleStep
 	if m.iterator, m.err = r.newIter(&m.options); m.err != nil {
 		return
 	}
 	m.pebblePaused, m.pebbleSeek = true, m.start()
 	m.next()
+}
+
+// keysPerProgress is the number of deleted keys in a row after which a scan reports its progress. Each may take a read from the disk.
+const keysPerProgress = 32
+
+// countPebbleStep skips no key. Pebble calls it for each key, also for the deleted ones, of which one move can pass millions.
+func (m *mergingIter) countPebbleStep([]byte) (skip bool) {
+	m.countStep()
+	return false
+}
+
+func (m *mergingIter) countStep() {
+	m.steps++
+	m.passed++
+	if m.passed%keysPerProgress == 0 && m.progress != nil {
+		m.progress.NoteRead()
+	}
 }
 
 // start returns the bound at which the iterator begins.
@@ -121,7 +140,7 @@ func (m *mergingIter) start() []byte {
 
 // next moves to the next key that has a value.
 func (m *mergingIter) next() {
-	m.valid = false
+	m.valid, m.passed = false, 0
 	for !m.valid && m.err == nil {
 		if m.pebblePaused {
 			m.resumePebble()
@@ -186,7 +205,7 @@ func (m *mergingIter) nextKey() {
 	// The key and the value need no copy: a record of a memtable never changes, and Pebble only pauses here. It moves
 	// when the next key is asked for.
 	m.fullKey = m.levels[0].key
-	m.steps++
+	m.countStep()
 	found := false
 	for len(m.levels) > 0 && bytes.Equal(m.levels[0].key, m.fullKey) {
 		if !found {
@@ -258,9 +277,6 @@ func (m *mergingIter) resumePebble() {
 	case pebble.IterExhausted:
 		m.err = m.iterator.Error()
 	}
-	steps := m.iterator.steps(m.direction)
-	m.steps += steps - m.pebbleSteps
-	m.pebbleSteps = steps
 }
 
 // precedesAll reports whether a key is visited before all levels and before the next hole.
@@ -271,7 +287,6 @@ func (m *mergingIter) precedesAll(key []byte) bool {
 // takeFromPebble is nextKey for a key that only Pebble has, as most keys are. It needs no heap.
 func (m *mergingIter) takeFromPebble(key []byte) {
 	m.fullKey, m.key = key, key[1:]
-	m.steps++
 	m.pebblePaused = true
 	m.readPebble()
 }

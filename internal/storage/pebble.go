@@ -42,8 +42,6 @@ type iterator interface {
 	PrevWithLimit(limit []byte) pebble.IterValidityState
 	Key() []byte
 	ValueAndErr() ([]byte, error)
-	// steps returns how many keys the iterator has visited, including deleted ones.
-	steps(direction) int64
 	Error() error
 	Close() error
 }
@@ -71,7 +69,6 @@ type blockCache interface {
 type (
 	dbAdapter       struct{ *pebble.DB }
 	snapshotAdapter struct{ *pebble.Snapshot }
-	iteratorAdapter struct{ *pebble.Iterator }
 )
 
 func (d dbAdapter) newSnapshot() reader           { return snapshotAdapter{d.NewSnapshot()} }
@@ -90,13 +87,5 @@ func adaptIterator(it *pebble.Iterator, err error) (iterator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return iteratorAdapter{it}, nil
-}
-
-func (it iteratorAdapter) steps(d direction) int64 {
-	// This runs for each key of a scan. Each call of Stats copies all statistics, and a variable would copy them again.
-	if d == descending {
-		return int64(it.Stats().ReverseStepCount[pebble.InternalIterCall])
-	}
-	return int64(it.Stats().ForwardStepCount[pebble.InternalIterCall])
+	return it, nil
 }

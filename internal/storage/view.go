@@ -30,7 +30,14 @@ type View struct {
 	lookups    atomic.Int64
 	idleSeeker atomic.Pointer[seeker]
 	ahead      *ReadAhead // may be nil
+	progress   Progress   // may be nil
 }
+
+// Progress learns that a scan advances, although it may yield nothing for a long time because it passes deleted keys.
+type Progress interface{ NoteRead() }
+
+// ReportProgress makes the later scans of the view report to p, on their own goroutine.
+func (v *View) ReportProgress(p Progress) { v.progress = p }
 
 // View returns a view of the current state.
 func (s *Store) View() *View {
@@ -216,7 +223,7 @@ type keyValue struct {
 
 func (v *View) scan(space Space, start, end []byte, d direction) *viewIter {
 	lower, upper := bounds(space, start, end)
-	return &viewIter{view: v, lower: lower, upper: upper, iter: mergingIter{direction: d}}
+	return &viewIter{view: v, lower: lower, upper: upper, iter: mergingIter{direction: d, progress: v.progress}}
 }
 
 // next returns the next key and its value.

@@ -73,7 +73,7 @@ func (m *Machine) Inspect(n *core.Inspection) (ready, more bool, err error) {
 
 // Compare makes one step of a comparison, as a query. All steps must get the same state. An error ends the comparison.
 func (m *Machine) Compare(c *core.Comparison, state *storage.View) error {
-	replies, _ := m.read(Asker{}, state, []quorate.Call{bridge.LocalCall(c.Query(bridge.Service(m.service)))}, 0)
+	replies, _ := m.read(passAsker, state, []quorate.Call{bridge.LocalCall(c.Query(bridge.Service(m.service)))}, 0)
 	if closed := state.Err(); closed != nil { // as when a snapshot has replaced the state, which then looks empty
 		return quorate.Errorf(quorate.CodeUnavailable, "the state was closed during the read: %v", closed)
 	}

@@ -15,7 +15,7 @@ import (
 // A query blocks no other call, so it may run longer than the time limit of a call. That is overtime. Every slice of queries gets the
 // time limit, whatever becomes of its caller. From then on it continues only while all of these hold:
 //
-//   - The running query reads a row within each time limit. Otherwise the guard abandons it, as it does a command.
+//   - The running query reads a row within each time limit, or passes deleted rows. Otherwise the guard abandons it, as it does a command.
 //   - The caller still waits, and neither the node nor the caller's server is stopping.
 //   - QueryTimeMax has not passed.
 //
@@ -34,6 +34,10 @@ type Asker struct {
 	// Stopping is closed when the node begins to stop. It may be nil.
 	Stopping <-chan struct{}
 }
+
+// passAsker asks for the steps of a node's own pass over a table. A step needs overtime only to pass many deleted rows, which must
+// not count as a function that hangs.
+var passAsker = Asker{Context: context.Background()}
 
 // overtime decides whether a slice of queries continues. One goroutine calls Check: the goroutine of the asker.
 type overtime struct {

@@ -109,6 +109,7 @@ func (q *queries) supervise() {
 	if overtime := &q.state.overtime; overtime.Context != nil {
 		overtime.Check(time.Now())
 		q.state.run.Extension = overtime
+		q.state.ReportProgress(q.state.run)
 	}
 	if err := q.machine.guard.Supervise(q.state.run, q.answerAll, nil); err != nil {
 		q.state.memory.release()

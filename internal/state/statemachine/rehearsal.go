@@ -135,7 +135,8 @@ func (r *Rehearsal) execute(step *core.RehearsalStep) error {
 		step.Guard = r.Guard()
 	}
 	call := bridge.LocalCall(step.Query(bridge.Service(r.machine.service)))
-	err := r.machine.Read([]quorate.Call{call}, 0)[0].Err
+	replies, _ := r.machine.ReadFor(passAsker, []quorate.Call{call}, 0)
+	err := replies[0].Err
 	if err == nil && step.Refusal != nil {
 		r.Failure.Hung = true // so that a repair of the row does not call the function
 		r.fail(step.Current(), step.Refusal.Error())
