@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// Two kinds of compaction follow deletions, and no write waits for either. Pebble compacts a table that is dense with tombstones
-// as soon as it is flushed, and the node reclaims the space of deleted data. Rows that are deleted in order have their
-// entries all over an index, so each such compaction rewrites the whole index, mostly entries that are about to be deleted too.
-// For a bulk deletion, that work would grow with the square of the table's size. So both are postponed during a burst of
-// deletions, and one compaction then serves many flushes.
+// Deletions cause compactions: Pebble compacts level 0 after a few flushes, and a table that is dense with tombstones immediately, and
+// the node reclaims the space of deleted data. Rows that are deleted in order have their entries all over an index, so each such
+// compaction rewrites the whole index, mostly entries that are about to be deleted too. For a bulk deletion, that work would grow with
+// the square of the table's size. So compactions are postponed during a burst of deletions, and one then serves many flushes.
 
 const (
 	// A burst lasts while each burstDeletes deletions take less than burstGapMax: 8,000 a second.
@@ -55,5 +54,8 @@ func (b *deletionBurst) postpones() bool {
 	return time.Since(b.continued) < burstGapMax && time.Since(b.began)%burstPeriod < postponeMax
 }
 
-// postponesCompactions is false during a Reclaim, whose compaction would wait behind a postponed one.
-func (s *Store) postponesCompactions() bool { return s.reclaims.Load() == 0 && s.burst.postpones() }
+// postponesCompactions is false during a Reclaim, whose compaction would wait behind a postponed one. It is also false once level 0
+// has a backlog, so that no write ever waits for a postponed compaction.
+func (s *Store) postponesCompactions() bool {
+	return s.reclaims.Load() == 0 && !s.l0Backlog.Load() && s.burst.postpones()
+}

@@ -84,3 +84,26 @@ func TestStore_BurstOfDeletions_IsCompactedAfterwards(t *testing.T) {
 		})
 	}
 }
+
+// A burst postpones the compactions of level 0 too, but never until writes have to wait.
+func TestStore_BurstOfDeletions_StopsNoWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Open(Options{FS: vfs.NewMem(), Dir: "state", Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		deepest := int32(0)
+		for range 2 * l0StopWritesSublevels {
+			s.burst.add(burstDeletes)
+			if err := errors.Join(s.SetMeta(Meta{Index: s.Meta().Index + 1}), s.Flush()); err != nil {
+				t.Fatal(err)
+			}
+			deepest = max(deepest, s.db.Metrics().Levels[0].Sublevels)
+			time.Sleep(2 * pollInterval)
+		}
+		if deepest != l0BacklogSublevels {
+			t.Errorf("level 0 had up to %d sublevels, want %d", deepest, l0BacklogSublevels)
+		}
+	})
+}

@@ -7,20 +7,19 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// pollInterval is how often the scheduler asks what is waiting while it postpones a compaction. Pebble does not tell it when
-// another one becomes due.
+// pollInterval is how often the scheduler asks whether a postponed compaction may start.
 const pollInterval = 100 * time.Millisecond
 
 // delayedScheduler runs one compaction at a time, but none while pebble.Open runs. If Open flushes, starts
 // a compaction and then fails, it frees the caches that the compaction uses, which then panics on a
 // goroutine of its own: a disk that breaks at that moment would end the process.
 //
-// It also postpones the compactions that Pebble calls optional: see deletion_burst.go.
+// It also postpones compactions: see deletion_burst.go.
 //
 // Unlike Pebble's scheduler it has no goroutine, which a failed Open would leak.
 type delayedScheduler struct {
 	db pebble.DBForCompaction
-	// postpones reports whether optional compactions must wait.
+	// postpones reports whether compactions must wait.
 	postpones func() bool
 	// granting counts the calls of db that are running.
 	granting sync.WaitGroup
@@ -67,17 +66,16 @@ func (g *delayedScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	}
 	g.busy = true
 	if g.postpones() {
-		// Only db knows whether the compaction is optional, and db cannot be asked during its own call.
-		g.askAfter(0)
+		g.pollLater()
 		return false, nil
 	}
 	return true, g
 }
 
-// askAfter looks for a waiting compaction later. The caller holds mu, and the scheduler is busy.
-func (g *delayedScheduler) askAfter(delay time.Duration) {
+// pollLater looks for a waiting compaction later. The caller holds mu, and the scheduler is busy.
+func (g *delayedScheduler) pollLater() {
 	if !g.unregistered {
-		g.poll = time.AfterFunc(delay, g.Done)
+		g.poll = time.AfterFunc(pollInterval, g.Done)
 	}
 }
 
@@ -105,11 +103,11 @@ func (g *delayedScheduler) beginGrant(first bool) bool {
 // grant starts or postpones a waiting compaction, and reports whether there was one.
 func (g *delayedScheduler) grant() bool {
 	defer g.granting.Done()
-	waiting, compaction := g.db.GetWaitingCompaction()
-	if waiting && compaction.Optional && g.postpones() { // Pebble offers an optional compaction only if no other is due
+	waiting, _ := g.db.GetWaitingCompaction()
+	if waiting && g.postpones() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.askAfter(pollInterval)
+		g.pollLater()
 		return true
 	}
 	return waiting && g.db.Schedule(g)

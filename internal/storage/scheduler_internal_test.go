@@ -44,15 +44,12 @@ func TestDelayedScheduler_NoCompactionDuringOpen(t *testing.T) {
 }
 
 // offering is a database that always has a waiting compaction.
-type offering struct {
-	optional atomic.Bool
-	started  atomic.Int32
-}
+type offering struct{ started atomic.Int32 }
 
 func (*offering) GetAllowedWithoutPermission() int { return 1 }
 
 func (o *offering) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
-	return true, pebble.WaitingCompaction{Optional: o.optional.Load()}
+	return true, pebble.WaitingCompaction{}
 }
 
 func (o *offering) Schedule(pebble.CompactionGrantHandle) bool {
@@ -60,7 +57,7 @@ func (o *offering) Schedule(pebble.CompactionGrantHandle) bool {
 	return true
 }
 
-func TestDelayedScheduler_PostponesOnlyOptionalCompactions(t *testing.T) {
+func TestDelayedScheduler_Postpones(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var postpones atomic.Bool
 		db, g := new(offering), newDelayedScheduler(postpones.Load)
@@ -75,18 +72,17 @@ func TestDelayedScheduler_PostponesOnlyOptionalCompactions(t *testing.T) {
 			}
 		}
 		postpones.Store(true)
-		db.optional.Store(true)
 		if ok, _ := g.TrySchedule(); ok {
-			t.Fatal("a compaction of an unknown kind was allowed")
+			t.Fatal("a compaction was allowed during a burst")
 		}
 		expect("during a burst", 0)
-		db.optional.Store(false)
-		expect("when another compaction is due", 1)
-		db.optional.Store(true)
-		g.Done()
-		expect("after that compaction", 1)
 		postpones.Store(false)
-		expect("after the burst", 2)
+		expect("after the burst", 1)
+		postpones.Store(true)
+		g.Done()
+		expect("during the next burst", 1)
+		postpones.Store(false)
+		expect("after the next burst", 2)
 
 		postpones.Store(true)
 		g.Done()
