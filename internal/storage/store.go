@@ -436,6 +436,7 @@ func pebbleOptions(o Options, s *Store, cache *pebble.Cache) *pebble.Options {
 			DataCorruption: func(info pebble.DataCorruptionInfo) { s.Distrust(corruptionError(info)) },
 		},
 	}
+	options.Experimental.SpanPolicyFunc = s.regionOf
 	for i := range options.Levels {
 		options.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 		// Pebble begins with tables of 2 MiB, which keys in ascending order keep through all levels. A read is several times

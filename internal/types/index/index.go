@@ -51,6 +51,9 @@ const (
 	RestoresDuplicatesKey = Prefix + "d"
 )
 
+// EntriesEnd returns the key after the entries of all indexes.
+func EntriesEnd() []byte { return end(entryPrefix) }
+
 // Reader is the part of an core.ReadState that this package needs.
 type Reader interface {
 	Get(key []byte) (value []byte, found bool)
