@@ -91,6 +91,7 @@ func TestOvertime_PassingDeletedRowsIsReading(t *testing.T) {
 				must(t, r.apply(t, callOf("SHIP"))[0].Err)
 				r.config.Timeout = time.Second
 				r.cool(t, 20*time.Millisecond)
+				defer time.Sleep(time.Minute) // lets an abandoned read end, before Close waits for its lock
 
 				began := time.Now()
 				read(t, r.machine)
