@@ -8,6 +8,7 @@ package jsonwire
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -149,7 +150,7 @@ func AppendIfText(dst []byte, text string) (_ []byte, isText bool) {
 	copied := 0 // dst has the text before this offset
 	for i := 0; i < len(text); {
 		if isPlain[text[i]] {
-			i++
+			i += plainBytes(text[i:])
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(text[i:])
@@ -165,6 +166,26 @@ func AppendIfText(dst []byte, text string) (_ []byte, isText bool) {
 	}
 	dst = append(dst, text[copied:]...)
 	return append(dst, '"'), true
+}
+
+// plainBytes returns how many bytes at the start of a text are plain: see isPlain.
+func plainBytes(text string) int {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	rest := text
+	for ; len(rest) >= 8; rest = rest[8:] {
+		// In each of the four terms, the first byte that it looks for gets its high bit. No byte borrows from the next unless it is one
+		// of those, so a word of plain bytes gets none.
+		word := binary.LittleEndian.Uint64([]byte(rest[:8]))
+		control, quote, backslash := word-ones*' ', (word^ones*'"')-ones, (word^ones*'\\')-ones
+		if (word|control|quote|backslash)&highBits != 0 {
+			break
+		}
+	}
+	count := len(text) - len(rest)
+	for count < len(text) && isPlain[text[count]] {
+		count++
+	}
+	return count
 }
 
 func appendEscape(dst []byte, r rune) []byte {

@@ -206,11 +206,23 @@ func TestParseObject_Memory_DoesNotGrowWithTheText(t *testing.T) {
 func TestAppendIfText_WritesAsEncodingJSON(t *testing.T) {
 	r := seeds.Random(t)
 	pieces := []string{"a", "/", "<&>", `"`, `\`, "é", "😀", "\u2028", "\u2029", "\uFFFD", "\xff", "\xe2\x80", `{"base64":"`, "/w==", `"}`}
+	var texts []string
 	for range testkit.Size(5_000, 200_000) {
 		var text string
 		for range r.IntN(5) {
 			text += []string{pieces[r.IntN(len(pieces))], string(rune(r.IntN(utf8.RuneSelf)))}[r.IntN(4)/3]
 		}
+		texts = append(texts, text)
+	}
+	// Plain bytes are checked eight at a time, so each byte also stands at each position among bytes next to those with an escape.
+	for c := range 256 {
+		for position := range 19 {
+			text := []byte(" !#[]~\x7f !#[]~\x7f !#[]")
+			text[position] = byte(c)
+			texts = append(texts, string(text))
+		}
+	}
+	for _, text := range texts {
 		standard := func(text string) string {
 			var written strings.Builder
 			encoder := json.NewEncoder(&written)
