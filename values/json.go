@@ -122,18 +122,25 @@ func (c *cursor) appendJSONList(dst []byte, count int, element *plan, flush func
 }
 
 func (c *cursor) appendJSONMap(dst []byte, count int, p *plan, flush func([]byte) ([]byte, error)) (_ []byte, err error) {
+	var fields []fieldPlan
+	if p = p.stored(); p != nil {
+		fields = p.fields
+	}
 	dst = append(dst, '{')
 	for i := 0; i+1 < count; i += 2 {
-		name := c.nextName()
-		if c.hides(name, count-i-1) {
-			c.skip(c.next())
-			break
+		var part *plan
+		if position := i / 2; position < len(fields) && c.cutName(&fields[position]) {
+			// Most names are those of a struct, in its order. They need no decoding and no escaping.
+			dst, part = append(dst, fields[position].jsonPrefix...), fields[position].plan
+		} else {
+			name := c.nextName()
+			if c.hides(name, count-i-1) {
+				c.skip(c.next())
+				break
+			}
+			dst, part = appendMemberPrefix(dst, position, name.text()), p.part(position, name.text())
 		}
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = jsonwire.AppendName(dst, name.text())
-		if dst, err = c.appendJSON(append(dst, ':'), c.next(), p.part(i/2, name.text()), flush); err == nil && flush != nil {
+		if dst, err = c.appendJSON(dst, c.next(), part, flush); err == nil && flush != nil {
 			dst, err = flush(dst)
 		}
 		if err != nil {
@@ -141,6 +148,14 @@ func (c *cursor) appendJSONMap(dst []byte, count int, p *plan, flush func([]byte
 		}
 	}
 	return append(dst, '}'), nil
+}
+
+// appendMemberPrefix appends what precedes the value of the member at a position of an object.
+func appendMemberPrefix(dst []byte, position int, name string) []byte {
+	if position > 0 {
+		dst = append(dst, ',')
+	}
+	return append(jsonwire.AppendName(dst, name), ':')
 }
 
 // appendText appends bytes as a string if they are UTF-8, or if wantsText is true, and otherwise in base64.

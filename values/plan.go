@@ -39,6 +39,8 @@ type fieldPlan struct {
 	name  string
 	// encodedName is the name as an element.
 	encodedName string
+	// jsonPrefix is what precedes the value in JSON, if the field has the same position there.
+	jsonPrefix string
 	// quoted is the option string. omits is nil unless the plan is of Show, and the field has omitempty or omitzero.
 	quoted bool
 	omits  func(reflect.Value) bool
@@ -119,6 +121,7 @@ func (m planner) fields(fields []jsonwire.Field) []fieldPlan {
 	for i, f := range fields {
 		name := append(appendHead(nil, KindBytes, len(f.JSON)), f.JSON...)
 		plans[i] = fieldPlan{plan: m.plan(f.Type), index: f.Index, name: f.JSON, encodedName: string(name)}
+		plans[i].jsonPrefix = string(appendMemberPrefix(nil, i, f.JSON))
 		plans[i].quoted = !m.exported && gotype.WritesQuoted(f)
 		if m.shown && !m.exported {
 			plans[i].omits = gotype.Omitter(f)
@@ -127,13 +130,18 @@ func (m planner) fields(fields []jsonwire.Field) []fieldPlan {
 	return plans
 }
 
-// part returns the plan of the element at a position of a list or map that has the plan p, and with a name if it is a map. Both
-// plans may be nil.
-func (p *plan) part(position int, name string) *plan {
+// stored returns the plan of what a pointer points to or an adapter stores, at any depth, and otherwise p, which may be nil.
+func (p *plan) stored() *plan {
 	for p != nil && (p.class == gotype.Pointer || p.class == gotype.Adapted) {
 		p = p.element
 	}
-	switch {
+	return p
+}
+
+// part returns the plan of the element at a position of a list or map that has the plan p, and with a name if it is a map. Both
+// plans may be nil.
+func (p *plan) part(position int, name string) *plan {
+	switch p = p.stored(); {
 	case p == nil:
 		return nil
 	case p.class != gotype.Struct:

@@ -262,6 +262,27 @@ func TestHasNames_OtherFields(t *testing.T) {
 	}
 }
 
+// The result of another release may have other fields than the type with which it is marked.
+func TestAppendJSON_OtherFields(t *testing.T) {
+	type own struct{ A, B string }
+	type withHidden struct {
+		A      string
+		Hidden int `json:"-" quorate:"store"`
+	}
+	for want, sent := range map[string]any{
+		`{"a":"1","b":"2"}`:         own{"1", "2"},
+		`{"a":"h"}`:                 withHidden{"h", 3},
+		`{"b":"1","a":"2"}`:         struct{ B, A string }{"1", "2"},
+		`{"aa":"1","b":"2"}`:        struct{ Aa, B string }{"1", "2"},
+		`{"a":"1"}`:                 struct{ A string }{"1"},
+		`{"a":"1","b":"2","c":"3"}`: struct{ A, B, C string }{"1", "2", "3"},
+	} {
+		if got := must(must(packed.Of(sent)).As(reflect.TypeFor[*own]()).MarshalJSON()); string(got) != want {
+			t.Errorf("%+v is written as %s, want %s", sent, got, want)
+		}
+	}
+}
+
 func TestIntoKnown_UnknownName_Fails(t *testing.T) {
 	for _, sent := range []any{[]struct{ A, C int }{{}}, []values.Value{values.Map(values.Bytes("c"), values.Int(1))}} {
 		if packed.IntoKnown(must(packed.Of(sent)), new([]struct{ A, B int })) {
@@ -291,7 +312,7 @@ func BenchmarkPage(b *testing.B) {
 	}{
 		{"size", func() { packed.Sizer(reflect.TypeFor[page]())(reflect.ValueOf(result)) }},
 		{"encode", func() { must(packed.Of(result)) }},
-		{"JSON", func() { text = must(v.AppendJSON(text[:0])) }},
+		{"JSON", func() { text = must(v.As(reflect.TypeFor[page]()).AppendJSON(text[:0])) }},
 		{"receive", func() { must(entry.ReadReply(wire)) }},
 		{"decode", func() { must(0, v.Into(new(page))) }},
 	} {
