@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -56,6 +57,63 @@ func BenchmarkHandle(b *testing.B) {
 			b.ReportMetric(median(loads[1].rates), "declared/s")
 			b.ReportMetric(median(ratios), "ratio")
 		})
+	}
+}
+
+// BenchmarkHandle_WithoutCall measures what a declared route does before and after its call, which costs nothing here.
+func BenchmarkHandle_WithoutCall(b *testing.B) {
+	for _, c := range []struct{ name, method, target, body string }{
+		{"path", http.MethodGet, "/shelves/7", ""},
+		{"parameters", http.MethodGet, "/shelves/7?tags=steel&tags=new&within=1m&limit=50", ""},
+		{"body", http.MethodPost, "/signatures", `{"text":"a bolt of 8 mm","org":"acme","place":{"folder":"orders","rights":{}}}`},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			mux := routesWithoutCalls()
+			r, w := httptest.NewRequest(c.method, c.target, nil), discardingWriter{make(http.Header), b}
+			b.ReportAllocs()
+			for b.Loop() {
+				if c.body != "" {
+					r.Body, r.ContentLength = io.NopCloser(strings.NewReader(c.body)), int64(len(c.body))
+				}
+				mux.ServeHTTP(w, r)
+			}
+		})
+	}
+}
+
+// routesWithoutCalls returns routes whose calls succeed immediately.
+func routesWithoutCalls() *http.ServeMux {
+	mux, routes := newRoutes(idleExecutor{})
+	httpapi.Handle(routes, "GET /shelves/{shelf}", func(_ *http.Request, f *Find) (string, error) {
+		f.Tenant = "acme"
+		return "ann", nil
+	}, "Tenant")
+	httpapi.Handle(routes, "POST /signatures", asAnn[Sign])
+	return mux
+}
+
+type idleExecutor struct{}
+
+func (idleExecutor) Service() *quorate.Service { return signing }
+
+func (idleExecutor) Execute(_ context.Context, calls []quorate.Call) []quorate.Reply {
+	return make([]quorate.Reply, len(calls))
+}
+
+// discardingWriter is a ResponseWriter that takes deadlines, and only the status 200.
+type discardingWriter struct {
+	header http.Header
+	t      testing.TB
+}
+
+func (w discardingWriter) Header() http.Header            { return w.header }
+func (discardingWriter) Write(p []byte) (int, error)      { return len(p), nil }
+func (discardingWriter) SetReadDeadline(time.Time) error  { return nil }
+func (discardingWriter) SetWriteDeadline(time.Time) error { return nil }
+
+func (w discardingWriter) WriteHeader(status int) {
+	if status != http.StatusOK {
+		w.t.Fatalf("got the status %d", status)
 	}
 }
 

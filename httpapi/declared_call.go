@@ -20,7 +20,7 @@ import (
 
 // This file has what a declared route adds to the built-in route of an operation, which is in execute.go:
 //
-//  1. The caller's JSON lacks some fields, and may come from query parameters (object).
+//  1. The caller's JSON lacks some fields, and may come from query parameters (input).
 //  2. The path and the application's function complete the arguments, and the function names the caller (complete).
 //
 // The function runs last, so nothing in the request can replace what it sets.
@@ -108,23 +108,16 @@ func (d *declaredCall) serve(w http.ResponseWriter, r *http.Request) {
 	if (d.needsBody || r.ContentLength != 0) && s.refuseForm(w, r) {
 		return
 	}
-	s.execute(w, r, endpoint{name: d.op.Name(), op: d.op, declared: d})
+	e := endpoint{name: d.op.Name(), op: d.op, declared: d}
+	if !d.at.hasBody() {
+		e.parameters, e.settings = splitQuery(r.URL)
+	}
+	s.execute(w, r, e)
 }
 
-// settingsIn returns an address without the query parameters that are arguments.
-func (d *declaredCall) settingsIn(address *url.URL) *url.URL {
-	if d.at.hasBody() || address.RawQuery == "" {
-		return address
-	}
-	given, err := url.ParseQuery(address.RawQuery)
-	if err != nil {
-		return address // readStale refuses it
-	}
-	return &url.URL{RawQuery: url.Values{staleParameter: given[staleParameter]}.Encode()}
-}
-
-// object returns the JSON object with the caller's arguments, without those that repeat the path. It may change body.
-func (d *declaredCall) object(r *http.Request, call *quorate.Call, body []byte) ([]byte, error) {
+// input returns the text with the caller's arguments, which is a JSON object or the query string. It removes the arguments that
+// repeat the path from body and from parameters.
+func (d *declaredCall) input(r *http.Request, call *quorate.Call, body []byte, parameters url.Values) ([]byte, error) {
 	switch {
 	case len(body) == 0 && r.ContentLength > 0 && d.takesBody():
 		return nil, errBodyTaken // with defaults in place of its fields, the call would do something else
@@ -135,31 +128,16 @@ func (d *declaredCall) object(r *http.Request, call *quorate.Call, body []byte) 
 	case len(body) > 0:
 		return nil, quorate.Errorf(quorate.CodeInvalid, "this route takes no body with %s: send the arguments as query parameters", d.at.method)
 	}
-	given := r.URL.Query()
-	delete(given, staleParameter)
-	for i, name := range d.pathNames {
-		for _, word := range given[name] {
-			if err := d.checkRepeated(r, call, i, []byte(word)); err != nil {
-				return nil, err
-			}
-		}
-		delete(given, name)
-	}
-	return d.codec.JSONOfParameters(given), nil
+	return []byte("?" + r.URL.RawQuery), d.dropRepeatedParameters(r, call, parameters)
 }
 
 // read begins the command or query of a request with the arguments in its JSON, or in its query parameters.
-func (d *declaredCall) read(r *http.Request, object []byte) (draft args.Draft, err error) {
+func (d *declaredCall) read(input []byte, parameters url.Values) (draft args.Draft, err error) {
 	if d.at.hasBody() {
-		draft, err = d.codec.Read(d.op.Name(), object)
-		return draft, core.ArgsError(err)
+		draft, err = d.codec.Read(d.op.Name(), input)
+	} else {
+		draft, err = d.codec.ReadParameters(d.op.Name(), parameters)
 	}
-	given := r.URL.Query()
-	delete(given, staleParameter)
-	for _, name := range d.pathNames {
-		delete(given, name) // object has compared it with the path
-	}
-	draft, err = d.codec.ReadParameters(d.op.Name(), given)
 	return draft, core.ArgsError(err)
 }
 
@@ -171,11 +149,11 @@ var errShortSharedKey = quorate.Errorf(quorate.CodeInvalid, "this route names no
 	"a random value of at least %d bytes: send a UUID, or let the function of httpapi.Handle return a caller", idHeader, sharedKeyBytesMin)
 
 // complete gives a call its remaining arguments, its caller and its id. invalid is why the request is refused so far, or nil if
-// draft has its JSON. object is nil unless it has been read. Like readArgs, it sets the refusal of a call that may be a retry.
+// draft has its JSON. input is nil unless it has been read. Like readArgs, it sets the refusal of a call that may be a retry.
 //
 // It returns the command or query, which is valid unless there is an error.
-func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *quorate.Call, draft args.Draft, object []byte, invalid error) (args.Draft, error) {
-	if object != nil && r.ContentLength != 0 {
+func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, e endpoint, call *quorate.Call, draft args.Draft, input []byte, invalid error) (args.Draft, error) {
+	if input != nil && r.ContentLength != 0 {
 		// A handler in front of this one may have read the body, so that the server has not ended the deadline for it.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	}
@@ -188,7 +166,7 @@ func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *qu
 	}
 	raw.Refusal, raw.Guessed = nil, false // without the right id, there must be no lookup
 	if invalid != nil {
-		draft = d.codec.Salvage(object)
+		draft = d.codec.Salvage(e.asJSON(input))
 	}
 	invalid = cmp.Or(invalid, d.addPath(r, call, draft))
 
@@ -232,8 +210,8 @@ func (d *declaredCall) complete(w http.ResponseWriter, r *http.Request, call *qu
 		// A function that refuses may return a name that the request has only claimed. Without a guess, the lookup cannot
 		// return that caller's reply, and only makes the outcome unknown.
 		guess, ok := args.NoGuess(), true
-		if object != nil && isAccepted {
-			guess, ok = draft.Guess(object)
+		if input != nil && isAccepted {
+			guess, ok = draft.Guess(e.asJSON(input))
 		}
 		if ok {
 			callargs.RefuseGuessed(call, guess, refusal)

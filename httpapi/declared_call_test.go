@@ -347,6 +347,27 @@ func TestHandle_RefusedRequestGetsNoCachedReply(t *testing.T) {
 	}
 }
 
+// Query parameters become JSON only for a refused request. Its function and the lookup of its retry depend on that JSON.
+func TestHandle_RefusedQueryParameters(t *testing.T) {
+	mux, routes := newRoutes(quoratetest.NewLocal(t, signing))
+	var seen string
+	var refusal error
+	httpapi.Handle(routes, "DELETE /items", func(_ *http.Request, r *Restock) (string, error) {
+		seen = r.Item
+		return "ann", refusal
+	})
+	wantAnswer(t, mux, "DELETE /items?item=a&amount=2", 200, `{"value":2,`, "Idempotency-Key: 1")
+	// A release with another name for the field may have accepted this request.
+	wantAnswer(t, mux, "DELETE /items?article=a&amount=2", 400, `"outcome":"unknown"`, "Idempotency-Key: 1")
+
+	wantAnswer(t, mux, "DELETE /items?item=b&z=1&count=2&y=1", 400, `"field":"count"`)
+	if seen != "b" {
+		t.Errorf("the function of an invalid request got the item %q, want b", seen)
+	}
+	refusal = quorate.Errorf(quorate.CodeForbidden, "not today")
+	wantAnswer(t, mux, "DELETE /items?item=a&amount=2", 403, `"outcome":"unknown"`, "Idempotency-Key: 1")
+}
+
 // callRecorder keeps the last call.
 type callRecorder struct {
 	quorate.Executor

@@ -40,13 +40,16 @@ const timeoutHeader = "Quorate-Timeout"
 // staleParameter has the age of the state that a query tolerates.
 const staleParameter = "stale"
 
-// endpoint is what a route calls.
+// endpoint is what a route calls for one request.
 type endpoint struct {
 	// name is that of the operation, with its database. op is nil if the service has no operation with that name.
 	name string
 	op   *quorate.Operation
 	// declared is nil for a built-in route.
 	declared *declaredCall
+	// parameters and settings are the results of splitQuery for a declared route without a body, and otherwise nil.
+	parameters url.Values
+	settings   *url.URL
 }
 
 // executeNamed runs the operation that the path names in any case.
@@ -177,51 +180,51 @@ func (s *Server) checkOvertime() error {
 func (s *Server) readCall(w http.ResponseWriter, r *http.Request, e endpoint, call *quorate.Call, invalid error) (args.Draft, error) {
 	buffer := s.buffer()
 	defer s.release(buffer)
-	var object []byte
+	var input []byte
 	var draft args.Draft
 	if invalid == nil {
-		object, invalid = s.readObject(r, e, call, buffer)
+		input, invalid = s.readInput(r, e, call, buffer)
 	}
 	if invalid == nil {
-		draft, invalid = s.readArgs(r, e, call, object)
+		draft, invalid = s.readArgs(r, e, call, input)
 	}
 	if e.declared == nil {
 		return draft, invalid
 	}
-	return e.declared.complete(w, r, call, draft, object, invalid)
+	return e.declared.complete(w, r, e, call, draft, input, invalid)
 }
 
-// readObject returns the JSON of the arguments of a request, or nil with an error. After an error, it sets the refusal of a call
-// that may be a retry.
-func (s *Server) readObject(r *http.Request, e endpoint, call *quorate.Call, buffer *bytes.Buffer) ([]byte, error) {
-	object, err := readBody(buffer, r, bodyLimit(s.config.Service), bridge.Raw(call).Memory)
+// readInput returns the text with the arguments of a request, or nil with an error. The text is a JSON object, or the query string of
+// a declared route without a body. After an error, it sets the refusal of a call that may be a retry.
+func (s *Server) readInput(r *http.Request, e endpoint, call *quorate.Call, buffer *bytes.Buffer) ([]byte, error) {
+	input, err := readBody(buffer, r, bodyLimit(s.config.Service), bridge.Raw(call).Memory)
 	if call.ID != "" && mayHaveBeenRead(err) {
 		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	}
 	if err == nil && e.declared != nil {
-		object, err = e.declared.object(r, call, object)
+		input, err = e.declared.input(r, call, input, e.parameters)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return object, nil
+	return input, nil
 }
 
-// readArgs sets the arguments of a call to those in a JSON object, or for a declared route begins a draft with them. After an error,
+// readArgs sets the arguments of a call to those in its input, or for a declared route begins a draft with them. After an error,
 // it sets the refusal of a call that may be a retry.
-func (s *Server) readArgs(r *http.Request, e endpoint, call *quorate.Call, object []byte) (draft args.Draft, err error) {
+func (s *Server) readArgs(r *http.Request, e endpoint, call *quorate.Call, input []byte) (draft args.Draft, err error) {
 	switch {
 	case e.op == nil:
 		err = s.noRoute(r)
 	case e.declared != nil:
-		draft, err = usercode.FromJSON(s.guard, e.op, call, object, func(object []byte) (args.Draft, error) { return e.declared.read(r, object) })
+		draft, err = usercode.FromJSON(s.guard, e.op, call, input, func(input []byte) (args.Draft, error) { return e.declared.read(input, e.parameters) })
 	default:
-		bridge.Raw(call).Args, err = s.guard.ArgsFromJSON(e.op, call, object)
+		bridge.Raw(call).Args, err = s.guard.ArgsFromJSON(e.op, call, input)
 	}
 	if quorate.CodeOf(err) == quorate.CodeTooSlow && call.ID != "" { // a guess would run the same unmarshaler
 		callargs.RefuseGuessed(call, args.NoGuess(), err)
 	} else if err != nil && call.ID != "" {
-		callargs.RefuseJSON(call, e.op, object, err)
+		callargs.RefuseJSON(call, e.op, e.asJSON(input), err)
 	}
 	return draft, err
 }
@@ -235,12 +238,8 @@ func (s *Server) readSettings(r *http.Request, e endpoint, call *quorate.Call) (
 	if e.op == nil || e.op.Writes() {
 		call.ID = id // repeating a query has no effect
 	}
-	address := r.URL
-	if e.declared != nil {
-		address = e.declared.settingsIn(address)
-	}
 	if e.op != nil {
-		if call.StaleMax, err = readStale(address, e.op); err != nil {
+		if call.StaleMax, err = readStale(cmp.Or(e.settings, r.URL), e.op); err != nil {
 			return 0, 0, err
 		}
 	}

@@ -3,7 +3,6 @@ package args
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 
@@ -45,10 +44,15 @@ func (c *StructCodec) CheckParameters(taken string) error {
 
 // ReadParameters begins a draft with query parameters, whose words it reads as FromText does. CheckParameters has accepted the codec.
 func (p *Partial) ReadParameters(operation string, parameters map[string][]string) (d Draft, err error) {
-	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+	var unknown []string
+	for name := range parameters {
 		if at, known := p.positions[name]; !known || p.fields[at].hidden {
-			return Draft{}, errorf(name, "field %.64q is not known: %s takes %s", name, operation, p.Usage())
+			unknown = append(unknown, name)
 		}
+	}
+	if len(unknown) > 0 {
+		name := slices.Min(unknown) // the same request gets the same message
+		return Draft{}, errorf(name, "field %.64q is not known: %s takes %s", name, operation, p.Usage())
 	}
 	d = p.newDraft()
 	for _, i := range p.shown {
