@@ -17,7 +17,7 @@ import (
 // otherwise fails with quorate.CodeConflict. The zero Condition always holds.
 type Condition struct {
 	// If has the form of a patch, and holds if the row has the values that it names. Other fields may change meanwhile.
-	// null expects that a map lacks a key, or that a pointer, a list or a map is empty.
+	// null expects that a map lacks a key, that a pointer, a list or a map is empty, or that JSON omits a field as empty.
 	If json.RawMessage `json:"if,omitempty"`
 	// IfLine is a line of Get. It holds if the whole row is unchanged, with what JSON does not show and with its expiry.
 	IfLine json.RawMessage `json:"if_line,omitempty"`

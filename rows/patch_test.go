@@ -145,6 +145,35 @@ func TestCondition_OfEachChange(t *testing.T) {
 	})
 }
 
+func TestCondition_Null_ExpectsAnOmittedField(t *testing.T) {
+	type limits struct {
+		Burst int `json:"burst,omitempty"`
+	}
+	type tenant struct {
+		Remark string    `json:"remark,omitempty"`
+		Quoted int64     `json:"quoted,omitempty,string"`
+		Ended  time.Time `json:"ended,omitzero"`
+		Spare  limits    `json:"spare,omitzero"`
+		Limits limits
+	}
+	tenants := quorate.NewTable[string, tenant]("tenants")
+	onEachRole(t, quorate.Define("billing", tenants), func(f fixture) {
+		acme := keyOf("tenants", `"acme"`)
+		f.update(func(tx *quorate.Tx) { tenants.Put(tx, "acme", tenant{}) })
+		for patch, condition := range map[string]string{
+			`{"remark":"vip"}`:                 `{"remark":null}`,
+			`{"quoted":"7"}`:                   `{"quoted":null}`,
+			`{"ended":"2030-01-01T00:00:00Z"}`: `{"ended":null}`,
+			`{"spare":{"burst":1}}`:            `{"spare":null}`,
+			`{"limits":{"burst":2}}`:           `{"limits":{"burst":null}}`,
+		} {
+			f.must(errorOf(f.patch(acme, patch, condition)))
+			f.failsWith(errorOf(f.patch(acme, patch, condition)), quorate.CodeConflict, "now has "+patch)
+		}
+		f.failsWith(errorOf(f.patch(acme, `{"remark":null}`, "")), quorate.CodeInvalid, "is null")
+	})
+}
+
 func TestPatch_AfterARollback_KeepsTheFieldsOfTheNewerRelease(t *testing.T) {
 	type job struct{ Tenant string }
 	type newerJob struct {

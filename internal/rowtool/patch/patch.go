@@ -26,7 +26,8 @@ import (
 // A type that reads its own JSON is patched through that JSON: see methods.go.
 //
 // A condition has the form of a patch, and holds if that patch would change nothing. So the two cannot disagree about
-// what a name or a value means. The exception is an empty object, which would always hold: it expects a value that is shown so.
+// what a name or a value means. There are two exceptions, with which an operator can expect what JSON has shown. An empty object,
+// which would always hold, expects a value that is shown so. For a field with omitempty or omitzero, null expects that JSON omits it.
 
 // Difference describes what a patch has changed. Before and After are nil if that is nothing.
 type Difference struct {
@@ -128,6 +129,13 @@ func (p *patcher) mergeFields(v reflect.Value, raw json.RawMessage) (Difference,
 			return Difference{}, args.AtPath(name, fmt.Errorf("is not known: the object takes %s", c.Usage()))
 		}
 		f := &shown[at]
+		if p.compares && (f.OmitEmpty || f.OmitZero) && isNull(given[name]) {
+			// Without members, a marshaler has failed, and the absence of the field would prove nothing.
+			if members := membersOf(shownJSON(v)); members != nil {
+				all.add(name, Difference{Before: CompareJSON(members[name], null), After: null})
+				continue
+			}
+		}
 		d, err := p.mergeField(f, v.FieldByIndex(f.Index), given[name])
 		if err != nil {
 			return Difference{}, args.AtPath(name, err)
