@@ -78,7 +78,7 @@ func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (res
 	if found.Stored == nil {
 		return result, e.notFound(at)
 	}
-	result.Previous, _ = e.show(found)
+	result.Previous = e.showInReply(found)
 	patched, difference, err := e.applyPatch(found, change)
 	if err != nil {
 		return result, invalid(e.name(at), err)
@@ -90,7 +90,7 @@ func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (res
 	if err := e.store(tx, row); err != nil {
 		return result, err
 	}
-	result.Current, _ = e.show(core.FindRow(view, row))
+	result.Current = e.showInReply(core.FindRow(view, row))
 	sameContent := rowtool.SameContent(e.service(), found, patched)
 	result.Unchanged = sameContent && found.Expiry.Equal(patched.Expiry)
 	// After a conversion the row has another type, in which the previous values mean nothing.
@@ -126,7 +126,8 @@ func (e *Editor) applyPatch(row core.Row, change Change) (_ core.Row, difference
 	return row, difference, nil
 }
 
-// undoOf returns the Undo from patched to found. current is the line of the patched row.
+// undoOf returns the Undo from patched to found. current is the line of the patched row. There is no Undo if it would need that
+// line, and the line is not shown.
 func undoOf(key Key, found, patched core.Row, difference patch.Difference, current json.RawMessage) *Undo {
 	sameExpiry := found.Expiry.Equal(patched.Expiry)
 	undo := &Undo{key, Change{Row: difference.Before, Condition: Condition{If: difference.After}}}
@@ -140,6 +141,9 @@ func undoOf(key Key, found, patched core.Row, difference patch.Difference, curre
 		}
 	}
 	if difference.Loose || !sameExpiry { // no condition on fields would notice each later change
+		if string(current) == notShown {
+			return nil
+		}
 		undo.Condition = Condition{IfLine: current}
 	}
 	return undo

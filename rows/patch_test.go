@@ -223,11 +223,22 @@ func TestPatch_OfAKey(t *testing.T) {
 
 func TestPatch_OfALargeRow_ReturnsOnlyItsUndo(t *testing.T) {
 	accounts := quorate.NewTable[string, account]("accounts")
-	onEachRole(t, quorate.Define("bank", accounts), func(f fixture) {
-		f.update(func(tx *quorate.Tx) { accounts.Put(tx, "ann", account{Mail: strings.Repeat("x", 300<<10)}) })
-		patched, err := f.patch(keyOf("accounts", `"ann"`), `{"balance":1}`, "")
-		f.must(err)
-		f.contains(string(patched.Previous), "is not shown")
-		f.must(f.undo(patched))
+	onEachRole(t, quorate.Define("bank", accounts, quorate.SizeLimit(quorate.SizeLimitMax)), func(f fixture) {
+		ann := keyOf("accounts", `"ann"`)
+		for _, size := range []int{300 << 10, 1100 << 10} {
+			f.update(func(tx *quorate.Tx) {
+				accounts.PutWithExpiry(tx, "ann", account{Mail: strings.Repeat("x", size)}, time.Time{})
+			})
+			patched, err := f.patch(ann, `{"balance":1}`, "")
+			f.must(err)
+			f.contains(string(patched.Previous), "is not shown")
+			f.must(f.undo(patched))
+
+			patched, err = f.editor().Patch(f.Context(), "", ann, rows.Change{Expires: "2040-01-01T00:00:00Z"})
+			f.must(err)
+			if patched.Undo != nil {
+				f.Fatalf("an undo that needs the whole line has the condition %.100s", patched.Undo.IfLine)
+			}
+		}
 	})
 }

@@ -130,6 +130,17 @@ func (e *Editor) show(found core.Row) (line []byte, partial bool) {
 	return line, partial
 }
 
+// showInReply is show for the reply to a change. It does not convert a row whose line the reply would omit: for a few megabytes,
+// that takes much of the time that a transaction has.
+func (e *Editor) showInReply(found core.Row) []byte {
+	const storedPerJSON = 4 // a float is stored in 8 bytes, and takes at least 2 in a list
+	if len(found.Stored) > storedPerJSON*previousBytesMax {
+		return []byte(notShown)
+	}
+	line, _ := e.show(found)
+	return line
+}
+
 // Put creates or replaces a row, and refuses one that omits a field: Patch changes a part of a row. It returns what Get
 // would have returned before: nil if there was no row, and only a note if its line is over 256 KiB. After a failed rehearsal,
 // each failed row can be replaced in its old version.
@@ -267,8 +278,7 @@ func (e *Editor) DeleteIf(ctx context.Context, id quorate.CallID, key Key, condi
 		if found.Stored == nil {
 			return nil, e.notFound(at)
 		}
-		line, _ := e.show(found)
-		return line, core.StoreRow(bridge.Handle(&tx.View), at)
+		return e.showInReply(found), core.StoreRow(bridge.Handle(&tx.View), at)
 	})
 }
 
