@@ -117,6 +117,23 @@ func (u innerUsers) CheckReader(ctx context.Context) (isAdmin bool, err error) {
 	return false, nil
 }
 
+// TableRights reports whether the user of ctx may read, and may also change, at least one row of a table with the tools for rows.
+// It is for display, and does not replace the checks of a request.
+func (u innerUsers) TableRights(ctx context.Context, table string) (mayRead, mayChange bool) {
+	isAdmin, err := u.CheckReader(ctx)
+	if err != nil {
+		return false, false
+	}
+	user := u.list().LoggedIn(acl.OriginOf(ctx).Login)
+	if user == nil { // the node's own process
+		return isAdmin, isAdmin
+	}
+	start, end := []byte(table+"\x00"), []byte(table+"\x01") // the keys of the table in the state
+	mayRead = len(user.Readable.Within(start, end)) > 0
+	mayWrite := len(user.Writable.Within(start, end)) > 0 && user.May(string(acl.Write), acl.Write)
+	return mayRead, mayRead && mayWrite && isAdmin
+}
+
 // ViewRows runs fn in a view of the node, if CheckReader allows it. Other views need +@read, but this one does not: +@rows is a
 // right of its own. The rules for keys and tables apply all the same.
 func (u innerUsers) ViewRows(ctx context.Context, run func(context.Context, func(*quorate.View) error, ...quorate.Option) error, fn func(view *quorate.View, isAdmin bool) error) error {

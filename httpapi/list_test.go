@@ -169,19 +169,26 @@ func TestTables_PagesJoinToTheList(t *testing.T) {
 	})
 }
 
-func TestTables_Details_AreForAdministrators(t *testing.T) {
+func TestTables_FollowTheRightsOfTheUser(t *testing.T) {
+	const details = `"details":{"parcels":{"row_fields":["labels","note"],"indexes":[{"name":"by-label","multi":true}],"totals":[{"name":"sizes"}]}}`
 	withDepot(t, func(d depot) {
-		wantDetails := func(details string) {
+		for _, c := range []struct{ rules, want string }{
+			{"~* +@all", details},
+			{"~* +@all -@admin", `"unreadable":["parcels"],"details":{"parcels":{}}`},
+			{"~* +@all -@admin +@rows", `"read_only":["parcels"],` + details},
+			{"~* +@all -@write", `"read_only":["parcels"],` + details},
+			{"%R~table(parcels) +@all", `"read_only":["parcels"],` + details},
+			{"~table(parcels) +@rows", `"read_only":["parcels"],` + details},
+			{"+@rows", `"unreadable":["parcels"],` + details},
+		} {
+			if _, err := d.users.Command(d.Context(), strings.Fields("SETUSER default reset on nopass "+c.rules)...); err != nil {
+				d.Fatal(err)
+			}
 			w := httptest.NewRecorder()
 			d.server.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/v1/tables", nil))
-			if want := `{"tables":["parcels"],"details":{"parcels":` + details + "}}\n"; w.Body.String() != want {
-				d.Errorf("got %swant %s", w.Body, want)
+			if want := `{"tables":["parcels"],` + c.want + "}\n"; w.Body.String() != want {
+				d.Errorf("with %s, got %swant %s", c.rules, w.Body, want)
 			}
 		}
-		wantDetails(`{"row_fields":["labels","note"],"indexes":[{"name":"by-label","multi":true}],"totals":[{"name":"sizes"}]}`)
-		if _, err := d.users.Command(d.Context(), "SETUSER", "default", "-@admin"); err != nil {
-			d.Fatal(err)
-		}
-		wantDetails(`{}`)
 	})
 }

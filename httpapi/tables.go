@@ -39,6 +39,16 @@ type rowPage struct {
 	RowFields []string `json:"row_fields,omitempty"`
 }
 
+// tableList is the response of GET /v1/tables.
+type tableList struct {
+	Tables  []string `json:"tables"`
+	BuiltIn []string `json:"built_in,omitempty"`
+	// The user may read no row of the Unreadable tables, and change no row of the ReadOnly tables.
+	Unreadable []string                        `json:"unreadable,omitempty"`
+	ReadOnly   []string                        `json:"read_only,omitempty"`
+	Details    map[string]rowtool.TableDetails `json:"details"`
+}
+
 // tables serves GET /v1/tables.
 func (s *Server) tables(w http.ResponseWriter, r *http.Request) {
 	service := bridge.Service(s.config.Service)
@@ -48,11 +58,16 @@ func (s *Server) tables(w http.ResponseWriter, r *http.Request) {
 			details[name] = rowtool.TableDetails{}
 		}
 	}
-	sendJSON(w, struct {
-		Tables  []string                        `json:"tables"`
-		BuiltIn []string                        `json:"built_in,omitempty"`
-		Details map[string]rowtool.TableDetails `json:"details"`
-	}{core.RowTables(service), core.BuiltInTables(service), details})
+	list := tableList{Tables: core.RowTables(service), BuiltIn: core.BuiltInTables(service), Details: details}
+	for _, name := range list.Tables {
+		switch mayRead, mayChange := inner.Of(s.users).TableRights(r.Context(), name); {
+		case !mayRead:
+			list.Unreadable = append(list.Unreadable, name)
+		case !mayChange:
+			list.ReadOnly = append(list.ReadOnly, name)
+		}
+	}
+	sendJSON(w, list)
 }
 
 // rows serves GET /v1/tables/{name}. It needs +@admin or +@rows: a service may show its callers less than its rows.
