@@ -16,7 +16,7 @@ func TestDashboard_Billing(t *testing.T) {
 	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 3)
 	billing := procs.MustBuild(t, "..", "./web/testdata/billing")
 	startInFolder(t, billing, "dev", "--name", "n1", "--http", addrs[0], "--resp", addrs[1], "--peer", addrs[2])
-	for _, file := range []string{"writes", "keys", "rows", "usability"} {
+	for _, file := range []string{"writes", "keys", "rows", "edits", "results", "usability"} {
 		t.Run(file, func(t *testing.T) { browse(t, browser, file, addrs[0], filepath.Dir(billing)) })
 	}
 }

@@ -6,6 +6,7 @@ const assert = require('node:assert/strict');
 const fs = require('node:fs');
 const { chromium } = require('playwright-core');
 const { billing } = require('./cases.js');
+const { rights } = require('./rights.js');
 const { tables } = require('./tables.js');
 const { healthy, logIn, number, pictures, press, says, shell, timeout, until } = require('./kit.js');
 const { trouble } = require('./trouble.js');
@@ -25,7 +26,7 @@ async function measure(page) {
   });
   console.log(`first paint after ${Math.round(figures.paint)} ms, ${figures.sent} bytes sent, ${figures.decoded} decoded`);
   // Compression must not hide the growth of what a browser has to parse.
-  assert.ok(figures.sent > 50e3 && figures.sent < 110e3 && figures.decoded < 210e3);
+  assert.ok(figures.sent > 50e3 && figures.sent < 130e3 && figures.decoded < 250e3);
 }
 
 async function demo(page) {
@@ -280,7 +281,7 @@ async function checkCases(browser) {
 
 (async () => {
   const browser = await chromium.launch({ executablePath: process.env.BROWSER, args: ['--disable-gpu'] });
-  const run = { demo, cluster, observers, service, tables: (page) => tables(page, address), trouble: (page) => trouble(page, address, ...args) }[scenario];
+  const run = { demo, cluster, observers, service, rights: (page) => rights(page, address, ...args), tables: (page) => tables(page, address), trouble: (page) => trouble(page, address, ...args) }[scenario];
   // The scenarios provoke answers such as 401 and 409, which the console lists too.
   const isProvoked = (line) => /status of (401|403|409|503|504)/.test(line.text()) || line.location().url.endsWith('/usage?key=many');
   await (run ? check(browser, scenario, isProvoked, (page) => run(page, ...args)) : checkCases(browser));

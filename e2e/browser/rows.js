@@ -116,8 +116,8 @@ module.exports = {
     await assert.rejects(t.paste(dialog), { status: 6 });
     assert.equal((await t.row('tenants', 'acme')).credit, 999);
     await press(dialog, 'Reload');
-    await until(async () => assert.equal(await dialog.getByLabel('credit').inputValue(), '999'));
-    await saved(dialog, { credit: '5000' });
+    await says(dialog, /Now stored: 999/);
+    await saved(dialog, {});
   },
 
   async 'a correction with bad input changes nothing'(t) {
@@ -185,7 +185,7 @@ module.exports = {
     await t.paste(dialog);
     assert.deepEqual(await lineOf(t, 'profiles', 'ann'), before);
     await press(dialog, 'Reload');
-    await until(async () => assert.equal(await dialog.locator('.command:visible').count(), 0));
+    await dialog.getByRole('button', { name: 'Discard edits' }).waitFor({ state: 'hidden' }); // the row has what was typed
     await deleted(t.page, dialog);
     await t.raw('v1/rows/restore', Buffer.from(await dialog.locator('pre').innerText()));
     assert.deepEqual(await lineOf(t, 'profiles', 'ann'), before);
@@ -236,7 +236,7 @@ module.exports = {
     await t.paste(dialog);
     assert.equal((await t.row('profiles', key)).text, 'pasted');
     await press(dialog, 'Reload');
-    await until(async () => assert.equal(await dialog.locator('.command:visible').count(), 0));
+    await dialog.getByRole('button', { name: 'Discard edits' }).waitFor({ state: 'hidden' }); // the row has what was typed
     await deleted(page, dialog);
     assert.equal(await t.row('profiles', key), undefined);
     assert.equal((await t.row('profiles', 'ann')).text, 'lower');

@@ -53,7 +53,7 @@ async function tables(page, address) {
   await shows(firstRow, ['9223372036854775806', '18446744073709551614']);
   await goTo('many');
   await says(page.getByRole('alert'), /not a key of table usage: .*integer/);
-  await shows(firstRow.first(), ['9223372036854775806']);
+  assert.ok(await firstRow.first().isHidden());
   await pictures(page, 'data-error');
 
   await open('states');

@@ -4,8 +4,11 @@
 import { stringify } from './api.js';
 import { isObject } from './value.js';
 
+/** @type {(object: Record<string, unknown>, name: string) => unknown} */
+export const ownMember = (object, name) => (Object.hasOwn(object, name) ? object[name] : undefined);
+
 /** @type {(object: Record<string, unknown>, name: string) => unknown} null stands for a missing member, in a patch and in a condition */
-const memberOf = (object, name) => (Object.hasOwn(object, name) ? object[name] ?? null : null);
+const memberOf = (object, name) => ownMember(object, name) ?? null;
 
 /** @type {(a: Record<string, unknown>, b: Record<string, unknown>) => string[]} */
 const namesOf = (a, b) => [...new Set([...Object.keys(a), ...Object.keys(b)])];
@@ -27,10 +30,14 @@ export function difference(before, after) {
 }
 
 /**
- * addsMember reports whether an edit gives a value to a member that the row did not show, at any depth.
+ * rebase repeats an edit on a newer value. The parts that the edit has not changed, at every depth, are those of the newer value.
  * @param {unknown} before
- * @param {unknown} after
- * @returns {boolean}
+ * @param {unknown} edited
+ * @param {unknown} newer
+ * @returns {unknown}
  */
-export const addsMember = (before, after) => isObject(before) && isObject(after) &&
-  Object.keys(after).some((name) => !Object.hasOwn(before, name) || addsMember(before[name], after[name]));
+export function rebase(before, edited, newer) {
+  if (!isObject(before) || !isObject(edited) || !isObject(newer)) return stringify(before) === stringify(edited) ? newer : edited;
+  const members = namesOf(edited, newer).map((name) => [name, rebase(ownMember(before, name), ownMember(edited, name), ownMember(newer, name))]);
+  return Object.fromEntries(members.filter(([, value]) => value !== undefined));
+}

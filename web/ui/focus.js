@@ -11,8 +11,14 @@ export function focusCard(element, options) {
   element.focus(options);
 }
 
+/**
+ * reveal scrolls no further than it takes to see an element. On a phone, the result of an action is often below the screen.
+ * @param {Element} element
+ */
+export const reveal = (element) => element.scrollIntoView({ block: 'nearest' });
+
 /** @param {Element} element */
-const canHaveFocus = (element) => element.isConnected && !element.closest('[hidden]') && !element.matches(':disabled');
+const canHaveFocus = (element) => element.isConnected && !element.closest('[hidden], [inert]') && !element.matches(':disabled');
 
 /** rescueFocus moves the focus to the enclosing card or dialog whenever its control is removed, hidden or disabled. */
 export function rescueFocus() {
@@ -36,5 +42,5 @@ export function rescueFocus() {
     if (!path.length || canHaveFocus(path[0])) return;
     const card = path.find((element) => element.matches('.card, main') && canHaveFocus(element));
     if (card) focusCard(card, { preventScroll: true });
-  }).observe(document.body, { subtree: true, childList: true, attributeFilter: ['hidden', 'disabled'] });
+  }).observe(document.body, { subtree: true, childList: true, attributeFilter: ['hidden', 'inert', 'disabled'] });
 }

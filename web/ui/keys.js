@@ -3,9 +3,11 @@
 
 import { ask, stringify, text } from './api.js';
 import { operationCommand } from './command.js';
-import { card, commandBox, duration, fill, h, table, typedText, write } from './dom.js';
+import { commandBox, duration, fill, h, table, typedText, write } from './dom.js';
 import { spelled } from './invisible.js';
-import { countElements, keyEditor } from './key.js';
+import { kept } from './kept.js';
+import { countElements } from './key.js';
+import { keyCard } from './key_card.js';
 import { loader } from './loader.js';
 import { pager } from './pager.js';
 import { oneLine } from './value.js';
@@ -59,14 +61,20 @@ function keyRow(key, open) {
   return { element: h('tr', {}, h('td', { class: 'value' }, name), type, h('td', { class: 'value wide' }, value, problem), expires), update };
 }
 
-export function keysPage() {
+/** @param {URLSearchParams} parameters those of the address */
+export function keysPage(parameters) {
   const prefix = h('input', { ...typedText, type: 'search', name: 'prefix', placeholder: 'Prefix of the keys', 'aria-label': 'Prefix' });
+  prefix.value = parameters.get('prefix') ?? '';
   const [body, typed] = [h('tbody'), commandBox()];
+  const content = h('div', { class: 'folding' }, table(['Key', 'Type', 'Value', 'Expires in'], body));
+  const editor = kept('keys', keyCard);
   /** @type {ReturnType<typeof keyRow>[]} */
   let rows = [];
 
   const pages = pager({
+    content,
     query: () => prefix.value,
+    address: (searched) => (searched ? `#keys?${new URLSearchParams({ prefix: searched })}` : '#keys'),
     /** @type {(searched: string, after: unknown) => Promise<{ keys: unknown[], next: unknown, more: boolean }>} */
     read: (searched, after) => {
       const args = { prefix: searched || undefined, after, limit: pageKeys };
@@ -80,14 +88,16 @@ export function keysPage() {
       return page.more ? page.next : undefined;
     },
   });
-  const editor = keyEditor(pages.refresh);
+  editor.onWrite(pages.refresh);
 
-  pages.search();
+  pages.refresh();
   return {
     element: h('div', { class: 'split' },
-      card('Keys',
+      h('section', { class: 'card' },
+        // In a narrow window, the editor is below the list.
+        h('div', { class: 'row' }, h('h2', {}, 'Keys'), h('button', { class: 'quiet', onclick: () => editor.open() }, 'New key')),
         h('form', { class: 'row', role: 'search', onsubmit: pages.search }, prefix, h('button', {}, 'Search')),
-        h('div', { class: 'folding' }, table(['Key', 'Type', 'Value', 'Expires in'], body)), pages.error, pages.buttons, typed.element),
+        content, pages.error, typed.element, pages.buttons),
       editor.element),
     update: (/** @type {{ health: string }} */ state) => [pages, editor, ...rows].forEach((part) => part.update(state)),
   };

@@ -5,14 +5,15 @@ import { isTemporary } from './api.js';
 import { write } from './dom.js';
 
 /**
- * loader shows only the result of the latest load. If that fails, report gets the error and the page keeps its content.
+ * loader shows only the result of the latest load. If that fails, report gets the error.
  * update must be called with each state of the cluster, and repeats a load that an outage has failed.
  * @template Wanted, Result
  * @param {HTMLElement} report
  * @param {(wanted: Wanted) => Promise<Result>} read
  * @param {(result: Result, wanted: Wanted) => void} show
+ * @param {() => void} [failed] removes what an earlier load has shown, or marks it as old
  */
-export function loader(report, read, show) {
+export function loader(report, read, show, failed) {
   let loads = 0;
   /** @type {(() => void) | undefined} */
   let retry;
@@ -36,6 +37,7 @@ export function loader(report, read, show) {
     } catch (/** @type {any} */ error) {
       if (mine !== loads) return;
       write(report, error.message);
+      failed?.();
       if (isTemporary(error)) retry = () => load(wanted);
     }
     report.classList.remove('waiting');

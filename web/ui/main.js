@@ -8,6 +8,7 @@ import { dataPage } from './data.js';
 import { fill, h, write } from './dom.js';
 import { rescueFocus } from './focus.js';
 import { escapeInvisible } from './invisible.js';
+import { forgetKept } from './kept.js';
 import { locksPage } from './locks.js';
 import { operationsPage } from './operations.js';
 import { ignoreDoublePresses } from './submit.js';
@@ -28,14 +29,15 @@ function closePage() {
 }
 
 function showPage() {
-  const [name, detail] = location.hash.slice(1).split('/');
+  const [path, ...search] = location.hash.slice(1).split('?');
+  const [name, detail] = path.split('/');
   const pages = { cluster: clusterPage, data: dataPage, keys: dataPage, tables: dataPage, operations: operationsPage };
   if (hasLocks(catalog)) pages.locks = locksPage;
   locksLink.hidden = !pages.locks;
   const shown = Object.hasOwn(pages, name) ? name : 'cluster';
   for (const link of document.querySelectorAll('header nav a')) link.ariaCurrent = pages[link.hash.slice(1)] === pages[shown] ? 'page' : null;
   closePage();
-  page = pages[shown]({ state, catalog, tables, name, detail });
+  page = pages[shown]({ state, catalog, tables, name, detail, parameters: new URLSearchParams(search.join('?')) });
   fill(container, page.element);
   if (detail) page.enter?.();
   page.update?.(state);
@@ -94,6 +96,7 @@ async function askForLogin(error) {
   container.hidden = alarm.hidden = advice.hidden = true;
   // The next user may have other rights.
   closePage();
+  forgetKept();
   page = undefined;
   fill(container);
   login.elements.user.focus();

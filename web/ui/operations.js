@@ -5,10 +5,15 @@ import { operationCommand, unitOf } from './command.js';
 import { confirmAction } from './confirm.js';
 import { destructiveName } from './destructive.js';
 import { card, commandBox, errorLine, fill, h, typedText } from './dom.js';
-import { isTimeUnit, parseDuration } from './duration.js';
+import { durationHint, goDuration, isTimeUnit, parseDuration } from './duration.js';
+import { reveal } from './focus.js';
+import { kept } from './kept.js';
 import { menuPage } from './menu.js';
 import { submit, submitting } from './submit.js';
-import { valueBox } from './value.js';
+import { oneLine, valueBox } from './value.js';
+
+// captionChars bounds the arguments that are repeated above a result.
+const captionChars = 200;
 
 // typesOf returns the JSON types that a schema allows. Bytes in base64 are not typed into a form.
 function typesOf(schema) {
@@ -40,7 +45,10 @@ function field(name, schema, required, unit) {
   const kind = types.has('array') || types.has('object') || !types.size ? 'JSON' : [...types].join(' or ');
   const placeholder = schema.default == null ? '' : text(schema.default);
   const isDuration = isTimeUnit(unit) && (kind === 'integer' || kind === 'number');
-  const expected = isDuration ? `a duration such as 1h30m, or a number of ${unit}` : (formatOf(schema) ?? kind) + (unit ? ` in ${unit}` : '');
+  const isGoDuration = formatOf(schema) === 'duration';
+  let expected = (formatOf(schema) ?? kind) + (unit ? ` in ${unit}` : '');
+  if (isDuration) expected = `${durationHint}, or a number of ${unit}`;
+  if (isGoDuration) expected = durationHint;
   let input;
   if (kind === 'boolean') {
     input = h('select', { name }, (required ? ['false', 'true'] : ['', 'true', 'false']).map((choice) => h('option', {}, choice)));
@@ -50,6 +58,7 @@ function field(name, schema, required, unit) {
   }
   function read() {
     if (input.value === '' && !required) return undefined;
+    if (isGoDuration) return goDuration(input.value);
     if (kind !== 'JSON' && types.has('string')) return types.has('integer') ? fromText(input.value) : input.value;
     try {
       return (isDuration ? parseDuration(input.value, unit) : undefined) ?? parse(input.value);
@@ -58,7 +67,7 @@ function field(name, schema, required, unit) {
     }
   }
   // The calls of a transaction are references to all other operations, too many for an example.
-  const hasExample = formatOf(schema) || (kind === 'JSON' && !stringify(schema).includes('"$ref"'));
+  const hasExample = formatOf(schema) === 'time' || (kind === 'JSON' && !stringify(schema).includes('"$ref"'));
   const type = expected + (hasExample ? `, such as ${text(example(schema))}` : '');
   const hint = [type, !required && 'optional', schema.description].filter(Boolean).join(' · ');
   return { name, read, element: h('label', {}, h('span', {}, name, ' ', h('span', { class: 'muted' }, hint)), input) };
@@ -70,7 +79,10 @@ function form(operation, operations) {
   const unit = (name) => unitOf(operation.name, name) ?? (operation.built_in && name === 'ttl' && typesOf(properties.ttl).includes('integer') ? 'ms' : undefined);
   const fields = Object.entries(properties).map(([name, schema]) => field(name, schema, required.includes(name), unit(name)));
   const [error, result, typed] = [errorLine(), h('div', { class: 'stack optional', role: 'status' }), commandBox()];
-  const args = () => Object.fromEntries(fields.map((f) => [f.name, f.read()]));
+  // The inputs and the command may change after a call, so its result names its own time and arguments.
+  const caption = h('small');
+  const answer = h('div', { class: 'stack', hidden: true }, caption, result);
+  const args = () => Object.fromEntries(fields.map((f) => [f.name, f.read()]).filter(([, value]) => value !== undefined));
   function showCommand() {
     try {
       typed.show(operationCommand(operation.name, args()));
@@ -80,11 +92,15 @@ function form(operation, operations) {
   }
   async function send(given) {
     const path = pathOf(operation.name);
+    answer.hidden = true;
+    fill(result);
     const { reply, note } = operation.writes ? await submit(path, given) : { reply: await query(path, given) };
     fill(result, note && h('p', { class: 'fine' }, note), valueBox(reply));
+    fill(caption, `Result at ${new Date().toLocaleTimeString('en-GB')}`, Object.keys(given).length > 0 && ` for ${oneLine(given, captionChars)}`);
+    answer.hidden = false;
+    reveal(answer);
   }
   const run = submitting(error, () => {
-    fill(result);
     const given = args();
     const destructive = destructiveName(operations, operation.name, given);
     if (!destructive) return send(given);
@@ -100,11 +116,12 @@ function form(operation, operations) {
   return card([operation.name, ' ', h('span', { class: `badge ${operation.writes ? 'leader' : 'voter'}` }, operation.writes ? 'writes' : 'reads')],
     h('form', { onsubmit: run, oninput: showCommand },
       operation.doc && h('p', {}, operation.doc.replace(/\s+/g, ' ')), h('div', { class: 'fields' }, fields.map((f) => f.element)),
-      h('div', { class: 'buttons' }, h('button', { class: 'primary' }, 'Run')), error, result, typed.element));
+      h('div', { class: 'buttons' }, h('button', { class: 'primary' }, 'Run')), error, answer, typed.element));
 }
 
 export function operationsPage({ catalog: { operations }, detail }) {
   const names = operations.map((o) => o.name);
   const builtIn = operations.filter((o) => o.built_in || o.name === 'TXN').map((o) => o.name);
-  return menuPage({ title: 'Operations', page: 'operations', detail, names, builtIn }, (name) => ({ element: form(operations[names.indexOf(name)], operations) }));
+  const open = (name) => ({ element: kept(`operations/${name}`, () => form(operations[names.indexOf(name)], operations)) });
+  return menuPage({ title: 'Operations', page: 'operations', detail, names, builtIn }, open);
 }

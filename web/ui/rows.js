@@ -24,6 +24,12 @@ const orStored = (value, stored) => (value !== undefined || stored === undefined
 const keyOf = (line) => orStored(line.key, line.stored_key);
 
 /**
+ * requestKeyOf returns the key by which a request names a row.
+ * @param {Line} line
+ */
+export const requestKeyOf = (line) => (line.stored_key === undefined ? line.key : { stored_key: line.stored_key });
+
+/**
  * @param {Page} page
  * @returns {Group[]}
  */

@@ -8,7 +8,7 @@ export const escapeWord = (word) => word.replace(/^[:-]|[^\w./:-]/gu, hex('+'));
 
 export const inertURL = (url) => (isPlain(url) ? url : `"${url.replace(/[^\w./:=&?%+[\]-]/gu, hex('%'))}"`);
 
-export const inertJSON = (json) => json.replace(/\\?[^]/g, (part) => {
-  if (/^[\w ".:,{}[\]/+=-]$|^\\\w$/.test(part)) return part;
+export const inertJSON = (json) => json.replace(/\\[^]|[^\w ".:,{}[\]/+=-]/g, (part) => {
+  if (/^\\\w$/.test(part)) return part;
   return `\\u${part.charCodeAt(part.length - 1).toString(16).padStart(4, '0')}`;
 });

@@ -3,6 +3,7 @@
 
 import { isTemporary, post, stringify } from './api.js';
 import { describe, write } from './dom.js';
+import { reveal } from './focus.js';
 
 // retryMax is for how many milliseconds a retry is safe. The cluster keeps a reply for an hour.
 const retryMax = 55 * 60e3;
@@ -56,7 +57,8 @@ export async function submit(path, body) {
     // The id is kept even after not_applied, because a browser or a proxy may have repeated the request by itself.
     call.mayBeApplied = isRetry || error.outcome === 'unknown';
     if (!call.mayBeApplied) throw error;
-    throw new Error(`${error.message}. The call may have been applied. Submit it again here, unchanged, to find out: it takes effect only once.`, { cause: error });
+    const advice = 'The call may have been applied. Submit it again here, unchanged, to find out: it takes effect only once.';
+    throw Object.assign(new Error(`${error.message}. ${advice}`, { cause: error }), { mayBeApplied: true });
   }
 }
 
@@ -68,6 +70,7 @@ export async function submit(path, body) {
  */
 export function submitting(report, action) {
   let running = false;
+  report.onanimationend = () => reveal(report); // it then says that it waits
   return async (/** @type {Event} */ event) => {
     event.preventDefault();
     if (running) return;
@@ -80,7 +83,7 @@ export function submitting(report, action) {
       await action();
     } catch (error) {
       write(report, describe(error));
-      report.scrollIntoView({ block: 'nearest' }); // on a phone, it may be below the screen
+      reveal(report);
     } finally {
       running = false;
       button?.removeAttribute('aria-disabled');

@@ -143,6 +143,11 @@ func (c charge) Apply(tx *quorate.Tx) (int64, error) {
 	return t.Credit, nil
 }
 
+// postpone returns its argument, which is a duration.
+type postpone struct{ By time.Duration }
+
+func (p postpone) Read(*quorate.View) (time.Duration, error) { return p.By, nil }
+
 type purgeJobs struct{}
 
 func (purgeJobs) Apply(tx *quorate.Tx) (deleted int, _ error) {
@@ -162,6 +167,7 @@ func main() {
 		redis.Service, lease.Service, tenants, jobs, offers, profiles, samples, byEnding, byTag, spent,
 		quorate.Write[charge]("CHARGE", "Take cents from the credit of a tenant."), quorate.Write[seed]("SEED", ""),
 		quorate.Write[purgeJobs]("PURGE_JOBS", ""), quorate.Write[newSeason]("NEW_SEASON", "Delete all jobs."),
+		quorate.Read[postpone]("POSTPONE", ""),
 	}
 	if os.Getenv("NEXT_RELEASE") != "" {
 		parts = append(parts,
