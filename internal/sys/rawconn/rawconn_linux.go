@@ -18,6 +18,8 @@ type conn struct {
 	*net.TCPConn
 	raw         syscall.RawConn
 	read, write transfer
+	// attemptOnce is write.attempt without the wait.
+	attemptOnce func(fd uintptr) bool
 }
 
 // transfer is the read or the write that is under way.
@@ -51,12 +53,16 @@ func wrap(tcp *net.TCPConn) net.Conn {
 		}
 		return true
 	}
+	c.attemptOnce = func(fd uintptr) bool {
+		c.write.attempt(fd)
+		return true
+	}
 	return c
 }
 
 // call makes one system call for the bytes that remain.
 func (t *transfer) call(number, fd, flags uintptr) {
-	rest := t.bytes[t.done:]
+	rest := t.bytes[t.done:min(len(t.bytes), t.done+bytesMax)]
 	for {
 		n, _, errno := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)), flags, 0, 0)
 		if t.errno = errno; errno == 0 {
@@ -86,6 +92,19 @@ func (c *conn) Write(p []byte) (int, error) {
 		return c.TCPConn.Write(p)
 	}
 	return c.run(&c.write, "write", p, syscall.RawConn.Write)
+}
+
+// TryWrite implements nowait.TryWriter.
+func (c *conn) TryWrite(p []byte) int {
+	t := &c.write
+	if !t.mu.TryLock() {
+		return 0 // another write may be waiting for the socket
+	}
+	defer t.mu.Unlock()
+	t.bytes, t.done = p, 0
+	_ = c.raw.Write(c.attemptOnce) // the next Write returns the error
+	t.bytes = nil
+	return t.done
 }
 
 // run transfers p, and returns the result as package net would. poll repeats an attempt whenever the socket is ready.

@@ -26,11 +26,17 @@ func (c *conn) Read(into []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *conn) Write(from []byte) (int, error) {
-	n, err := c.writes.write(from)
+	n, err := c.writes.write(from, true)
 	if err != nil {
 		err = opError("write", string(c.remote), err)
 	}
 	return n, err
+}
+
+// TryWrite implements nowait.TryWriter.
+func (c *conn) TryWrite(from []byte) int {
+	n, _ := c.writes.write(from, false) // the next Write returns the error
+	return n
 }
 
 // Close implements net.Conn. Written bytes still arrive.

@@ -134,8 +134,8 @@ func (p *pipe) room() int {
 	return delayedBytesMax - len(p.buffer)
 }
 
-// write writes bytes, and waits for free space.
-func (p *pipe) write(from []byte) (written int, err error) {
+// write writes bytes. If wait is false, it writes only those for which there is room.
+func (p *pipe) write(from []byte, wait bool) (written int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
@@ -158,6 +158,8 @@ func (p *pipe) write(from []byte) (written int, err error) {
 			p.inFlight += n
 			p.changed.Broadcast()
 			continue
+		case !wait:
+			return written, nil
 		case p.turn.room() <= 0:
 			p.nextTurn.set(p.turn.end, func() { p.change(func() {}) })
 			if p.nextTurn.passed() {
