@@ -63,6 +63,10 @@ func (l Class) bodyBytesMax() int {
 	}
 }
 
+// expectsMore reports whether further frames are likely to share a write with a frame, given the number of other unanswered calls
+// on its connection. Only Calls has a frame for each caller. An append or a round of reads already stands for all who were waiting.
+func (l Class) expectsMore(unanswered int) bool { return l == Calls && unanswered > 0 }
+
 // mustCarryCalls panics for Bulk, which carries only streams.
 func (l Class) mustCarryCalls() {
 	invariant.Must(l.valid() && l != Bulk, "class %s carries calls", l)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate/internal/base/cadence"
 	"github.com/quorate/quorate/internal/base/invariant"
+	"github.com/quorate/quorate/internal/sys/nowait"
 )
 
 const (
@@ -40,14 +41,21 @@ var (
 //	callers   append their frame to queued, with a short lock, and wake ...
 //	writer    ... one goroutine, which takes all of queued and writes it
 //
-// So a busy writer sends the frames of many callers with one system call, a frame on an idle
-// connection is sent at once, and no lock is held during I/O.
+// So a busy writer sends the frames of many callers with one system call. But waking the writer
+// costs more than a write. So a caller that expects no further frames takes the writer's place, if
+// that is free, and writes what the socket accepts without waiting (push).
+//
+// Invariants:
+//
+//   - Only the holder of writeMu takes frames from queued and writes them, so they keep their order.
+//   - A caller never waits for the socket or for writeMu. It wakes the writer for whatever it leaves unwritten.
 type frameWriter struct {
 	counters *counters
 	// timeout bounds one write; zero is unlimited.
 	timeout time.Duration
-	// conn is set before the writer starts.
-	conn net.Conn
+	// conn is set before the writer starts. socket is the same connection below TLS.
+	conn   net.Conn
+	socket *nowait.Conn
 
 	// wake tells the writer that frames wait; drained tells one waiting stream that some were
 	// written; closed is closed by close.
@@ -59,7 +67,10 @@ type frameWriter struct {
 	// progress is when a slow frame last advanced.
 	progress moment
 
-	// mu guards the fields below.
+	// writeMu is held from nextBatch until releaseBatch.
+	writeMu sync.Mutex
+
+	// mu guards the fields below. It is not held during I/O.
 	mu sync.Mutex
 	// queued holds whole frames in the order in which they will be sent. Invariant: len(queued) +
 	// writing <= queueBytesMax.
@@ -83,8 +94,20 @@ func newFrameWriter(counters *counters, patience time.Duration) *frameWriter {
 	}
 }
 
-// append queues a frame. After an error, the frame is not queued.
+// setConn sets the connection, which must be built on a result of wrapSocket.
+func (w *frameWriter) setConn(conn net.Conn) { w.conn, w.socket = conn, socketOf(conn) }
+
+// append queues a frame for the writer. After an error, the frame is not queued.
 func (w *frameWriter) append(f frame) error {
+	err := w.add(f)
+	if err == nil {
+		signal(w.wake)
+	}
+	return err
+}
+
+// add queues a frame, and must be followed by push. After an error, the frame is not queued.
+func (w *frameWriter) add(f frame) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.cause != nil {
@@ -95,8 +118,39 @@ func (w *frameWriter) append(f frame) error {
 	}
 	w.queued = appendFrame(w.queued, f)
 	w.counters.framesOut.Add(1)
-	signal(w.wake)
 	return nil
+}
+
+// push sees to it that the queued frames are written. If now is true, which needs a connection, it tries that on the calling
+// goroutine. It never blocks.
+func (w *frameWriter) push(now bool) {
+	if !now || !w.writeNow() {
+		signal(w.wake)
+	}
+}
+
+// writeNow writes the queued frames as far as the socket has room, and reports whether it has written them all.
+func (w *frameWriter) writeNow() bool {
+	if !w.writeMu.TryLock() {
+		return false
+	}
+	defer w.writeMu.Unlock()
+	if w.socket.Keeps() {
+		return false
+	}
+	// The limit bounds the time of the caller, and what the socket keeps.
+	batch := w.nextBatch(writeBytesMax)
+	if len(batch) == 0 {
+		return w.backlog() == 0 // another goroutine may have taken the frames
+	}
+	defer w.releaseBatch(batch)
+	w.extendWriteDeadline()
+	n, err := w.socket.WriteNow(w.conn, batch)
+	w.counters.bytesOut.Add(uint64(n))
+	if err != nil {
+		w.close(fmt.Errorf("write: %w", err))
+	}
+	return !w.socket.Keeps()
 }
 
 // ping queues a ping. If the queue is full, its frames show as well that this side is alive.
@@ -139,7 +193,12 @@ func (w *frameWriter) write(every time.Duration, tick func() error) {
 
 // flush writes until the queue is empty.
 func (w *frameWriter) flush() error {
-	for batch := w.nextBatch(); len(batch) > 0; batch = w.nextBatch() {
+	w.writeMu.Lock()
+	defer w.writeMu.Unlock()
+	if err := w.socket.Flush(); err != nil { // writeNow has set its deadline
+		return fmt.Errorf("write: %w", err)
+	}
+	for batch := w.nextBatch(queueBytesMax); len(batch) > 0; batch = w.nextBatch(queueBytesMax) {
 		if err := w.writeBatch(batch); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
@@ -168,16 +227,16 @@ func (w *frameWriter) extendWriteDeadline() {
 	}
 }
 
-// nextBatch hands all waiting frames to the writer.
-func (w *frameWriter) nextBatch() []byte {
+// nextBatch takes all waiting frames, or none if they have more than bytesMax.
+func (w *frameWriter) nextBatch(bytesMax int) []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if len(w.queued) == 0 || len(w.queued) > bytesMax {
+		return nil
+	}
 	batch := w.queued
 	w.queued, w.spare = w.spare, nil
 	w.writing = len(batch)
-	if len(batch) == 0 {
-		w.spare = batch
-	}
 	return batch
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/sys/dial"
-	"github.com/quorate/quorate/internal/sys/rawconn"
 )
 
 // identity is the identity of this node at the time of one handshake.
@@ -155,7 +154,7 @@ func (t *Transport) connect(ctx context.Context, to Member, class Class, secure 
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", to.Addr, err)
 	}
-	if raw = rawconn.Wrap(raw); !t.track(raw) {
+	if raw = wrapSocket(raw); !t.track(raw) {
 		return nil, ErrClosed
 	}
 	conn := raw

@@ -10,7 +10,6 @@ import (
 
 	"github.com/quorate/quorate/internal/base/backoff"
 	"github.com/quorate/quorate/internal/base/share"
-	"github.com/quorate/quorate/internal/sys/rawconn"
 )
 
 const (
@@ -42,7 +41,7 @@ func (t *Transport) accept() {
 		switch {
 		case err == nil:
 			failures = 0
-			t.serveConn(rawconn.Wrap(conn))
+			t.serveConn(wrapSocket(conn))
 			continue
 		case t.ctx.Err() != nil:
 			return
@@ -166,7 +165,7 @@ func (t *Transport) register(conn net.Conn, request hello) *incoming {
 		largeAnswer: make(chan struct{}, 1),
 		done:        make(chan struct{}),
 	}
-	s.writer.conn = conn
+	s.writer.setConn(conn)
 	t.mu.Lock()
 	if t.incoming >= connectionsMax {
 		t.mu.Unlock()

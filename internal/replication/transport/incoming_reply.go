@@ -36,10 +36,14 @@ func (in *incoming) answer(id uint64, body []byte, err error) error {
 	if err == nil && in.class == Calls && len(body) >= largeAnswerBytes {
 		return in.answerLarge(id, body)
 	}
-	if err == nil {
-		return in.writer.append(frame{id: id, form: formAnswer, body: body})
+	if err != nil {
+		return in.writer.append(failureFrame(id, err))
 	}
-	return in.writer.append(failureFrame(id, err))
+	if err := in.writer.add(frame{id: id, form: formAnswer, body: body}); err != nil {
+		return err
+	}
+	in.writer.push(!in.class.expectsMore(len(in.unanswered)))
+	return nil
 }
 
 // largeAnswerBytes is the size from which the answer to a call waits for the queue.

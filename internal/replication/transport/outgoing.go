@@ -86,7 +86,7 @@ func newOutgoing(t *Transport, route route) *outgoing {
 func (o *outgoing) run() {
 	conn, err := o.transport.dial(o.transport.ctx, o.route.to, o.route.class)
 	if err == nil {
-		o.writer.conn = conn
+		o.writer.setConn(conn)
 		o.writer.markRead()
 		err = o.read()
 		o.transport.untrack(conn)
@@ -153,24 +153,35 @@ func (o *outgoing) handle(f frame) error {
 // queue gives a call to the writer. After an error, the call is never sent. Otherwise done is
 // called once, on the goroutine that reads the connection. It is nil for a notice.
 func (o *outgoing) queue(call frame, done func([]byte, error)) (id uint64, err error) {
+	id, now, err := o.add(call, done)
+	if err == nil {
+		o.writer.push(now)
+	}
+	return id, err
+}
+
+// add gives a call its id and its place in the writer's queue. It reports whether the caller should write the call itself.
+func (o *outgoing) add(call frame, done func([]byte, error)) (id uint64, now bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.outstanding == nil {
-		return 0, o.cause
+		return 0, false, o.cause
 	}
 	if len(o.outstanding) >= outstandingMax {
-		return 0, errOutstanding
+		return 0, false, errOutstanding
 	}
 	call.id, call.form = o.lastID+1, formCall
-	if err := o.writer.append(call); err != nil {
-		return 0, err
+	if err := o.writer.add(call); err != nil {
+		return 0, false, err
 	}
+	// Nobody waits for a notice, and its sender has more urgent work.
+	now = o.up && done != nil && !o.route.class.expectsMore(len(o.outstanding))
 	o.lastID = call.id
 	if done != nil {
 		o.outstanding[o.lastID] = done
 	}
 	o.used = time.Now()
-	return o.lastID, nil
+	return o.lastID, now, nil
 }
 
 // forget drops a call whose caller no longer waits.

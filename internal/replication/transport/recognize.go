@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/quorate/quorate/internal/sys/nowait"
 	"github.com/quorate/quorate/internal/sys/tlsconn"
 )
 
@@ -60,6 +61,9 @@ type replayConn struct {
 
 // Read implements net.Conn.
 func (c *replayConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
+
+// TryWrite implements nowait.TryWriter.
+func (c *replayConn) TryWrite(p []byte) int { return nowait.TryWrite(c.Conn, p) }
 
 // CloseWrite ends the direction to the client, if the connection can do that.
 func (c *replayConn) CloseWrite() error {

@@ -61,7 +61,7 @@ func (t *Transport) stream(ctx context.Context, to Member, header frame, body io
 	}
 	defer t.untrack(conn)
 	s := &sender{transport: t, to: to, writer: newFrameWriter(&t.counters, 0)}
-	s.writer.conn = conn
+	s.writer.setConn(conn)
 	answer, err := s.send(ctx, header, body)
 	return answer, t.closedError(err)
 }

@@ -39,6 +39,9 @@ import (
 	"github.com/quorate/quorate/internal/base/invariant"
 	"github.com/quorate/quorate/internal/base/share"
 	"github.com/quorate/quorate/internal/sys/dial"
+	"github.com/quorate/quorate/internal/sys/nowait"
+	"github.com/quorate/quorate/internal/sys/rawconn"
+	"github.com/quorate/quorate/internal/sys/tlsconn"
 )
 
 // Handler serves the calls of one method. It runs on the goroutine that reads the connection, one
@@ -214,8 +217,24 @@ func (t *Transport) track(conn net.Conn) bool {
 		conn.Close()
 		return false
 	}
-	keepAlive(conn)
 	return true
+}
+
+// wrapSocket prepares a connection that was just dialed or accepted.
+func wrapSocket(conn net.Conn) net.Conn {
+	keepAlive(conn)
+	return nowait.Wrap(rawconn.Wrap(conn))
+}
+
+// socketOf returns the result of wrapSocket on which a connection is built.
+func socketOf(conn net.Conn) *nowait.Conn {
+	switch outer := conn.(type) {
+	case *secureConn:
+		conn = outer.raw
+	case *tlsconn.Conn:
+		conn = outer.Conn
+	}
+	return conn.(*nowait.Conn)
 }
 
 // untrack closes a connection and forgets it.
