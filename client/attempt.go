@@ -265,7 +265,13 @@ func (h *history) failure(err error) error {
 
 // run sends a frame and waits for its answer, within the timeout of the attempt.
 func (cn *conn) run(ctx context.Context, a *attempt) ([]quorate.Reply, error) {
-	if err := cn.enqueue(a); err != nil {
+	callers := cn.client.callers.Add(1)
+	defer cn.client.callers.Add(-1)
+	submit := cn.send
+	if callers > 1 || len(a.body) > writeBytesMax {
+		submit = cn.enqueue
+	}
+	if err := submit(a); err != nil {
 		return nil, unsent(err)
 	}
 	got := cn.wait(ctx, a)

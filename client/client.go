@@ -85,6 +85,8 @@ type Client struct {
 	sessions, waitSessions session.Tracker
 	// upkeep and waitingUpkeep count the upkeep that inflight has refused.
 	upkeep, waitingUpkeep inflight
+	// callers counts the goroutines in conn.run.
+	callers atomic.Int64
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelCauseFunc

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/calls/retry"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/sys/nowait"
 )
 
 const (
@@ -34,6 +35,7 @@ type conn struct {
 	client  *Client
 	node    *node
 	wire    net.Conn
+	socket  *nowait.Conn // wire below TLS
 	monitor *monitoredConn
 	login   credentials
 	// cluster is what the node named in the handshake.
@@ -50,6 +52,11 @@ type conn struct {
 	wake chan struct{}
 	// wireClosed is set before the client closes wire.
 	wireClosed atomic.Bool
+
+	// writeMu is held from dequeue until its frames are written, so they reach the node in the order of inFlight. Only the
+	// writer waits for it. It guards buffer, which is the memory of the last write.
+	writeMu sync.Mutex
+	buffer  []byte
 
 	// mu guards the fields below. It is never held while something blocks.
 	mu sync.Mutex
@@ -73,15 +80,54 @@ var (
 )
 
 func newConn(n *node, c *Client, wire *greeted) *conn {
-	cn := &conn{client: c, node: n, wire: wire.Conn, monitor: wire.monitor, login: wire.login, cluster: &wire.cluster, wake: make(chan struct{}, 1)}
+	cn := &conn{client: c, node: n, wire: wire.Conn, socket: wire.socket, monitor: wire.monitor, login: wire.login, cluster: &wire.cluster, wake: make(chan struct{}, 1)}
 	cn.watchdog = time.AfterFunc(silentMin, cn.checkAlive)
 	cn.watchdog.Stop()
 	return cn
 }
 
-// enqueue gives a frame to the writer. If it fails the frame is surely never sent. Upkeep overtakes the other queued
-// frames, and may exceed the limits of the connection as much as those of the client.
+// enqueue gives a frame to the writer. If it fails the frame is surely never sent.
 func (cn *conn) enqueue(a *attempt) error {
+	first, err := cn.add(a)
+	if first {
+		cn.wakeWriter()
+	}
+	return err
+}
+
+// send is enqueue for a frame that no other frame is likely to follow. The writer exists to join frames into one write, and waking
+// it costs more than a write. So send writes the frame itself if it can do that without waiting. It may close the connection, so
+// the caller must hold no lock.
+func (cn *conn) send(a *attempt) error {
+	first, err := cn.add(a)
+	if first && !cn.writeNow() {
+		cn.wakeWriter()
+	}
+	return err
+}
+
+// writeNow does the work of the writer once, as far as the socket has room. It reports whether nothing is left for the writer.
+func (cn *conn) writeNow() bool {
+	if !cn.writeMu.TryLock() {
+		return false
+	}
+	defer cn.writeMu.Unlock()
+	if cn.socket.Keeps() {
+		return false
+	}
+	frames, more := cn.dequeue()
+	if len(frames) == 0 {
+		return true // the writer has taken the frame, or the connection has ended
+	}
+	if _, err := cn.socket.WriteNow(cn.wire, frames); err != nil {
+		cn.close(err)
+	}
+	return !more && !cn.socket.Keeps()
+}
+
+// add queues a frame, and reports whether the queue was empty. The caller must then see to it that the queue is written. Upkeep
+// overtakes the other queued frames, and may exceed the limits of the connection as much as those of the client.
+func (cn *conn) add(a *attempt) (first bool, err error) {
 	framesLimit, bytesLimit := int64(framesMax), frameBytesMax
 	if a.upkeep {
 		framesLimit += callsWaitingMax / upkeepShare
@@ -91,9 +137,9 @@ func (cn *conn) enqueue(a *attempt) error {
 	defer cn.mu.Unlock()
 	switch {
 	case cn.err != nil:
-		return cn.err
+		return false, cn.err
 	case cn.outstanding.Load() >= framesLimit, cn.bytes > 0 && cn.bytes+len(a.body) > bytesLimit:
-		return errFull
+		return false, errFull
 	}
 	at := len(cn.queued)
 	if a.upkeep {
@@ -104,10 +150,7 @@ func (cn *conn) enqueue(a *attempt) error {
 	cn.queued = slices.Insert(cn.queued, at, a)
 	cn.outstanding.Add(1)
 	cn.bytes += len(a.body)
-	if len(cn.queued) == 1 {
-		cn.wakeWriter()
-	}
-	return nil
+	return len(cn.queued) == 1, nil
 }
 
 func (cn *conn) wakeWriter() {
@@ -127,45 +170,48 @@ func (cn *conn) cancel(a *attempt) (sent bool) {
 
 // write sends queued frames, many in one write, until the connection ends.
 func (cn *conn) write() {
-	var buffer []byte
 	for range cn.wake {
-		for {
+		for more := true; more; {
 			// Let callers that are about to queue their frames go first. With 64 of them that saves
-			// three of four writes, and costs a single one nothing.
+			// three of four writes.
 			runtime.Gosched()
-			var ended bool
-			if buffer, ended = cn.dequeue(buffer[:0]); ended {
+			var err error
+			if more, err = cn.writeNext(); err != nil {
+				cn.close(err)
 				return
-			}
-			if len(buffer) == 0 {
-				break
-			}
-			if !cn.send(buffer) {
-				return
-			}
-			if cap(buffer) > writeBytesKept {
-				buffer = nil
 			}
 		}
 	}
 }
 
-func (cn *conn) send(buffer []byte) bool {
-	if _, err := cn.wire.Write(buffer); err != nil {
-		cn.close(err)
-		return false
+// writeNext writes what writeNow has left, and the next frames. It reports whether it has found any frames.
+func (cn *conn) writeNext() (found bool, err error) {
+	cn.writeMu.Lock()
+	defer cn.writeMu.Unlock()
+	if err := cn.socket.Flush(); err != nil {
+		return false, err
 	}
-	return true
+	frames, _ := cn.dequeue()
+	if len(frames) == 0 {
+		return false, cn.ended()
+	}
+	_, err = cn.wire.Write(frames)
+	return true, err
 }
 
-// dequeue moves frames from queued to inFlight, as many as fit one write, and appends them to an
-// empty buffer. From then on they may reach the node.
-func (cn *conn) dequeue(buffer []byte) (frames []byte, ended bool) {
+// ended returns why the connection has ended, or nil.
+func (cn *conn) ended() error {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
-	if cn.err != nil {
-		return nil, true
-	}
+	return cn.err
+}
+
+// dequeue moves frames from queued to inFlight, as many as fit one write, and encodes them. From then on they may reach the node.
+// It reports whether more frames are queued. The caller holds writeMu until it has written the frames.
+func (cn *conn) dequeue() (frames []byte, more bool) {
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	buffer := cn.buffer[:0]
 	now, n := time.Now(), 0
 	for ; n < len(cn.queued) && len(buffer) < writeBytesMax; n++ {
 		a := cn.queued[n]
@@ -185,7 +231,10 @@ func (cn *conn) dequeue(buffer []byte) (frames []byte, ended bool) {
 		cn.watching = true
 		cn.watchdog.Reset(silentMin)
 	}
-	return buffer, false
+	if cap(buffer) <= writeBytesKept {
+		cn.buffer = buffer
+	}
+	return buffer, len(cn.queued) > 0
 }
 
 // remove subtracts a frame from the totals.
@@ -327,7 +376,11 @@ func (cn *conn) closeWire() {
 		cn.linger.Stop()
 	}
 	cn.mu.Unlock()
-	if !cn.wireClosed.Swap(true) {
-		_ = cn.wire.Close() // the cause of the end says more
+	if cn.wireClosed.Swap(true) {
+		return
 	}
+	if cn.socket.Keeps() {
+		_ = cn.socket.Close() // the last message of TLS would wait behind those bytes
+	}
+	_ = cn.wire.Close() // the cause of the end says more
 }

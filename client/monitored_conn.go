@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorate/quorate/internal/sys/nowait"
 )
 
 const (
@@ -36,6 +38,9 @@ func (m *monitoredConn) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// TryWrite implements nowait.TryWriter. It does not wait for buffer space, so it shows no progress.
+func (m *monitoredConn) TryWrite(p []byte) int { return nowait.TryWrite(m.Conn, p) }
 
 // Write implements io.Writer.
 func (m *monitoredConn) Write(p []byte) (written int, err error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/resp"
+	"github.com/quorate/quorate/internal/sys/nowait"
 	"github.com/quorate/quorate/internal/sys/rawconn"
 	"github.com/quorate/quorate/internal/types/shape"
 )
@@ -123,6 +124,7 @@ func (cn *conn) serve(replies *resp.ReplyReader) {
 // greeted is a connection after the handshake.
 type greeted struct {
 	net.Conn
+	socket  *nowait.Conn
 	monitor *monitoredConn
 	replies *resp.ReplyReader
 	cluster cluster
@@ -145,7 +147,8 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 	stop := context.AfterFunc(ctx, func() { _ = plain.Close() })
 	defer stop()
 	monitor := &monitoredConn{Conn: rawconn.Wrap(plain), opened: time.Now()}
-	wire := net.Conn(monitor)
+	socket := nowait.Wrap(monitor)
+	wire := net.Conn(socket)
 	if c.config.TLS != nil {
 		wire = tls.Client(wire, tlsFor(c.config.TLS, n.addr))
 	}
@@ -163,6 +166,7 @@ func (c *Client) connectWith(ctx context.Context, n *node, preface string) (*gre
 		return nil, err
 	}
 	made.login = login
+	made.socket = socket
 	made.monitor = monitor
 	return made, nil
 }

@@ -81,6 +81,26 @@ func TestClient_SlowLink_CarriesEachValueOnce(t *testing.T) {
 	}
 }
 
+// A single caller writes its frame itself. It must not wait for the link, and the connection's writer must send the rest.
+func TestClient_SlowLink_TakesAFrameInParts(t *testing.T) {
+	withAiling(t, 0, func(a *ailing) {
+		put := func(ctx context.Context) error {
+			_, err := quorate.Do(ctx, a.client, kv.Put{Key: "k", Value: values.Bytes(make([]byte, 60_000))})
+			return err
+		}
+		a.must(put(a.t.Context()))
+		a.net.LimitBandwidth("c", 200_000)
+		began := time.Now()
+		if err := put(a.t.Context()); err != nil || time.Since(began) > 650*time.Millisecond {
+			a.t.Errorf("a frame and its reply, which need 300 ms each, returned %v after %v", err, time.Since(began))
+		}
+		began = time.Now()
+		if err := put(within(a.t, 50*time.Millisecond)); err == nil || time.Since(began) != 50*time.Millisecond {
+			a.t.Errorf("a call with a deadline of 50 ms returned %v after %v", err, time.Since(began))
+		}
+	})
+}
+
 func TestClient_SlowLink_NodeFallsSilent_IsLeft(t *testing.T) {
 	for _, call := range []func(context.Context, quorate.Executor, ...quorate.Option) error{putLarge, getLarge} {
 		withAiling(t, 1, func(a *ailing) {
