@@ -29,7 +29,7 @@ func TestHeartbeat_FromANewLeader_ToTheOldOne(t *testing.T) {
 		c.closeIdleConnections()
 		for i, n := range c.nodes {
 			if i != old {
-				if err := n.group.Confirm(t.Context(), string(member(old).ID), 1<<40); err != nil {
+				if err := confirm(t.Context(), n.group, string(member(old).ID), 1<<40); err != nil {
 					t.Fatal(err)
 				}
 			}

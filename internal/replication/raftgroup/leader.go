@@ -101,7 +101,8 @@ func (g *Group) isPreparingTerm() bool {
 	return g.Err() == nil && g.condition() != leaderpolicy.Unusable
 }
 
-// Confirm returns nil if a voter knows no later term than term. It implements readindex.Quorum.
+// Confirm asks a voter whether it knows no later term than term, and does not wait. It calls answer once, with nil if that is so,
+// or with an error at the latest when the connection ends. answer must not block. Confirm implements readindex.Quorum.
 //
 // The voter answers with the term on its disk, and raft stores a term before it votes or accepts an entry in it. So the voter
 // had not helped a later leader when it answered.
@@ -109,17 +110,28 @@ func (g *Group) isPreparingTerm() bool {
 // raft's own VerifyLeader is not used, because it allows stale reads. It counts responses to requests that were sent before
 // it was called (replication.go: notifyAll), and a leader that was paused may receive those long after it was replaced. It
 // also counts members without a vote (raft.go: verifyLeader), although the voters can elect a successor without them.
-func (g *Group) Confirm(ctx context.Context, voter string, term uint64) error {
+func (g *Group) Confirm(voter string, term uint64, answer func(error)) {
 	// The member may have been removed since the caller listed the voters. Whether it still votes does not matter: the
 	// caller needs a majority of the voters that it listed.
 	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == voter }) {
-		return fmt.Errorf("node %s is no longer a member", voter)
+		answer(fmt.Errorf("node %s is no longer a member", voter))
+		return
 	}
-	answer, err := g.config.RPC.transport.Call(ctx, g.config.member(raft.ServerID(voter)), transport.Control, transport.MethodConfirm, wire.EncodeTerm(term))
-	if err != nil {
-		return err
+	done := func(body []byte, err error) {
+		if err == nil {
+			err = checkConfirmation(voter, term, body)
+		}
+		answer(err)
 	}
-	known, err := wire.DecodeTerm(answer)
+	to := g.config.member(raft.ServerID(voter))
+	if err := g.config.RPC.transport.Send(to, transport.Control, transport.MethodConfirm, wire.EncodeTerm(term), done); err != nil {
+		answer(err)
+	}
+}
+
+// checkConfirmation returns nil if the response of a voter names no later term than term.
+func checkConfirmation(voter string, term uint64, response []byte) error {
+	known, err := wire.DecodeTerm(response)
 	if err == nil && known > term {
 		err = fmt.Errorf("node %s knows term %d", voter, known)
 	}

@@ -231,19 +231,19 @@ func (c *Configurations) LastContact(id transport.NodeID) time.Time {
 // members. A learner must not be among them, because the voters can elect another leader without its knowledge.
 func (g *Group) OtherVoters() []transport.Member {
 	var others []transport.Member
-	for _, s := range g.servers() {
-		if s.Suffrage == raft.Voter && s.ID != raft.ServerID(g.config.Self) {
-			others = append(others, g.config.member(s.ID))
-		}
+	for _, id := range g.Voters() {
+		others = append(others, g.config.member(raft.ServerID(id)))
 	}
 	return others
 }
 
-// Voters returns the ids of OtherVoters. It implements readindex.Quorum.
+// Voters returns the ids of OtherVoters, without the cost of finding their addresses. It implements readindex.Quorum.
 func (g *Group) Voters() []string {
 	var ids []string
-	for _, other := range g.OtherVoters() {
-		ids = append(ids, string(other.ID))
+	for _, s := range g.servers() {
+		if s.Suffrage == raft.Voter && s.ID != raft.ServerID(g.config.Self) {
+			ids = append(ids, string(s.ID))
+		}
 	}
 	return ids
 }

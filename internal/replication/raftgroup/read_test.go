@@ -157,6 +157,18 @@ func TestRead_OnAnIsolatedLeader(t *testing.T) {
 }
 
 // An old leader that does not know its successor gets no confirmation from voters that do.
+// confirm waits for the answer to Group.Confirm, or until ctx ends.
+func confirm(ctx context.Context, group *raftgroup.Group, voter string, term uint64) error {
+	answered := make(chan error, 1)
+	group.Confirm(voter, term, func(err error) { answered <- err })
+	select {
+	case err := <-answered:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 func TestGroup_Confirm(t *testing.T) {
 	inCluster(t, 3, func(t *testing.T, c *cluster) {
 		old := c.leader()
@@ -170,28 +182,28 @@ func TestGroup_Confirm(t *testing.T) {
 			t.Fatalf("the other voters are %v", voters)
 		}
 		for _, voter := range voters {
-			if err := group.Confirm(t.Context(), voter, term); err != nil {
+			if err := confirm(t.Context(), group, voter, term); err != nil {
 				t.Errorf("%s: %v", voter, err)
 			}
-			if err := group.Confirm(t.Context(), voter, term-1); err == nil {
+			if err := confirm(t.Context(), group, voter, term-1); err == nil {
 				t.Errorf("%s confirmed an earlier term", voter)
 			}
 		}
-		if err := group.Confirm(t.Context(), "0000000000000099", term); err == nil {
+		if err := confirm(t.Context(), group, "0000000000000099", term); err == nil {
 			t.Error("a node that is no member confirmed")
 		}
 		c.cut(old)
 		c.leader(old)
 		c.heal(old)
 		for _, voter := range voters {
-			if err := group.Confirm(t.Context(), voter, term); err == nil {
+			if err := confirm(t.Context(), group, voter, term); err == nil {
 				t.Errorf("%s confirmed the old term", voter)
 			}
 		}
 		silent, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		c.cut(old)
-		if err := group.Confirm(silent, voters[0], term+99); err == nil {
+		if err := confirm(silent, group, voters[0], term+99); err == nil {
 			t.Error("a voter that cannot be reached confirmed")
 		}
 		c.heal(old)

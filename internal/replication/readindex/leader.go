@@ -3,12 +3,13 @@ package readindex
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/quorate/quorate"
 )
 
 // A leader may have been deposed without knowing it, and would then answer reads from an outdated state. This file
-// proves that it still led after a read arrived. The proof is a round: the leader asks the other voters whether they
+// proves that it still led after a read arrived. The proof is a round: the leader asks other voters whether they
 // know a later term. All reads that were waiting when the round began share it (readindex.go).
 //
 // Invariants. When a read is confirmed:
@@ -22,8 +23,8 @@ import (
 // follower's answer (Witness). With up to three voters, a read on a follower then needs no round on the leader.
 //
 // Goroutines: ConfirmFor runs on the goroutine of a follower's request, and confirmLeadership on the goroutine of
-// its round. askVoters starts one goroutine for each voter, which may outlast the round; Coalescer.Close waits for
-// them. They share only channels, so this file takes no lock.
+// its round. The answers of the voters arrive on the goroutines of their connections, perhaps after the round has
+// ended. They share only channels, so this file takes no lock.
 
 // Quorum is the raft group as a leader needs it to confirm its leadership.
 type Quorum interface {
@@ -37,8 +38,9 @@ type Quorum interface {
 	WaitApplied(ctx context.Context, index uint64) error
 	// Voters returns all other voters of the newest configuration.
 	Voters() []string
-	// Confirm asks a voter whether it knows no term later than term. An error is no confirmation.
-	Confirm(ctx context.Context, voter string, term uint64) error
+	// Confirm asks a voter whether it knows no term later than term, and does not wait. It calls answer at most once, on any
+	// goroutine. An error is no confirmation.
+	Confirm(voter string, term uint64, answer func(error))
 }
 
 // Witness is what the request of a follower proves: after the reads of the request had arrived, the follower had
@@ -64,7 +66,8 @@ type witnessedRead struct {
 }
 
 // ConfirmFor is Confirm on a leader, for the reads of a follower's request. If the follower and the leader are a
-// majority of the voters, it needs no round.
+// majority of the voters, it needs no round. If ctx has ended, it does not block and begins no round, but still
+// succeeds if there is nothing to wait for.
 func (c *Coalescer) ConfirmFor(ctx context.Context, witness Witness) error {
 	term, err := c.quorum.LeaderTerm()
 	if err != nil {
@@ -91,6 +94,9 @@ func (c *Coalescer) ConfirmFor(ctx context.Context, witness Witness) error {
 // awaitOthers joins the next round. It returns nil once the voters that have answered that round are a majority
 // together with the leader and the given voter.
 func (c *Coalescer) awaitOthers(ctx context.Context, voter string) error {
+	if ctx.Err() != nil {
+		return errNotConfirmed(ctx) // without the cost of a round
+	}
 	read := &witnessedRead{voter: voter, confirmed: make(chan struct{})}
 	joined := c.join(read)
 	if joined == nil {
@@ -147,47 +153,65 @@ func (c *Coalescer) awaitState(ctx context.Context, term, committed uint64) erro
 	return nil
 }
 
-// askVoters asks all other voters concurrently, and reports whether a majority knows no term later than term. It
-// returns as soon as it has that majority. One answer earlier, it confirms the witnessed reads.
+// askVoters asks the other voters, and reports whether a majority knows no term later than term. It returns as soon
+// as it has that majority. One answer earlier, it confirms the witnessed reads.
+//
+// If a recent round has shown which voters answer first, it begins with those (shortlist.go). That decides only when
+// a voter is asked. Every voter of the configuration is asked at most once, and all answers count alike.
 func (c *Coalescer) askVoters(ctx context.Context, term uint64, witnessed []*witnessedRead) bool {
 	type answer struct {
 		voter string
 		err   error
 	}
 	voters := c.quorum.Voters()
-	answers := make(chan answer, len(voters)) // a late answer must not block its goroutine
-	for _, voter := range voters {
-		c.goroutines.Go(func() { answers <- answer{voter, c.quorum.Confirm(ctx, voter, term)} })
+	answers := make(chan answer, len(voters)) // a late answer must not block its connection
+	ask := func(some []string) {
+		for _, voter := range some {
+			c.quorum.Confirm(voter, term, func(err error) { answers <- answer{voter, err} })
+		}
 	}
-	missing := confirmationsNeeded(voters)
-	// uncounted has the voters that have not confirmed. Only witnessed reads need it.
-	var uncounted []string
-	if len(witnessed) > 0 {
-		uncounted = slices.Clone(voters)
-	}
-	for outstanding := len(voters); missing > 0; outstanding-- {
-		if missing == 1 {
+	began := time.Now()
+	first, reserves, expired := c.shortlist.split(voters)
+	askedAll := len(reserves) == 0
+	ask(first)
+
+	needed := confirmationsNeeded(voters)
+	confirmed := make([]string, 0, needed)
+	for unanswered := len(voters); len(confirmed) < needed; {
+		if len(confirmed) == needed-1 {
 			// A witness can supply the last confirmation for its own reads, unless its answer to this round is
 			// counted already: one voter must not count twice. Such a read waits for the whole round.
-			confirmWitnessed(witnessed, uncounted)
+			confirmWitnessed(witnessed, voters, confirmed)
 			witnessed = nil // each channel is closed only once
 		}
-		if outstanding == 0 {
+		if unanswered == 0 {
 			return false
 		}
-		a := <-answers
-		if a.err == nil {
-			missing--
-			uncounted = slices.DeleteFunc(uncounted, func(voter string) bool { return voter == a.voter })
+		select {
+		case a := <-answers:
+			unanswered--
+			if a.err == nil {
+				confirmed = append(confirmed, a.voter)
+				continue
+			}
+		case <-expired:
+		case <-ctx.Done():
+			return false
 		}
+		// A voter has failed or is late.
+		ask(reserves)
+		reserves, expired = nil, nil
+	}
+	if askedAll {
+		c.shortlist.set(confirmed, began)
 	}
 	return true
 }
 
-// confirmWitnessed confirms the reads whose witness is one of the given voters.
-func confirmWitnessed(reads []*witnessedRead, voters []string) {
+// confirmWitnessed confirms the reads whose witness is a voter that is not counted yet.
+func confirmWitnessed(reads []*witnessedRead, voters, counted []string) {
 	for _, read := range reads {
-		if slices.Contains(voters, read.voter) {
+		if slices.Contains(voters, read.voter) && !slices.Contains(counted, read.voter) {
 			close(read.confirmed)
 		}
 	}

@@ -36,7 +36,7 @@ func TestCoalescer_ConfirmFor_NeedsAMajorityWithTheWitness(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			for others := 1; others <= 5; others++ {
 				for confirming := range uint(1 << others) {
-					q := newQuorum(others)
+					q := newQuorum(t, others)
 					q.answer = func(_ context.Context, voter string, _ int) error {
 						if confirming>>slices.Index(q.voters, voter)&1 == 0 {
 							return errors.New("this voter knows a later term")
@@ -66,7 +66,7 @@ func TestCoalescer_ConfirmFor_NeedsAMajorityWithTheWitness(t *testing.T) {
 func TestCoalescer_ConfirmFor_CountsForNoOtherRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, others := range []int{2, 4} {
-			q := newQuorum(others)
+			q := newQuorum(t, others)
 			q.answer = func(ctx context.Context, voter string, n int) error {
 				time.Sleep(time.Millisecond)
 				if voter == "n5" {
@@ -91,7 +91,7 @@ func TestCoalescer_ConfirmFor_CountsForNoOtherRead(t *testing.T) {
 
 func TestCoalescer_ConfirmFor_UsesTheConfigurationOfItsRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, g := newQuorum(4), make(gate)
+		q, g := newQuorum(t, 4), make(gate)
 		q.answer = func(ctx context.Context, voter string, n int) error {
 			if voter == "n5" {
 				return nil
@@ -116,7 +116,7 @@ func TestCoalescer_ConfirmFor_UsesTheConfigurationOfItsRound(t *testing.T) {
 func TestCoalescer_ConfirmFor_WaitsForTheStateOfTheSameTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, others := range []int{2, 4} {
-			q := newQuorum(others)
+			q := newQuorum(t, others)
 			q.committed = 9
 			r := readindex.New(q)
 			answered := readFor(t.Context(), r, "n2", 7)
@@ -130,4 +130,35 @@ func TestCoalescer_ConfirmFor_WaitsForTheStateOfTheSameTerm(t *testing.T) {
 			r.Close()
 		}
 	})
+}
+
+// The goroutine of a connection makes such a call, so it must neither block nor cause a round.
+func TestCoalescer_ConfirmFor_AfterItsContextHasEnded(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		others    int
+		member    string
+		committed uint64
+		confirmed bool
+	}{
+		{"three voters", 2, "n2", 0, true},
+		{"five voters", 4, "n2", 0, false},
+		{"a learner", 2, "n9", 0, false},
+		{"an entry that is not applied", 2, "n2", 9, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q := newQuorum(t, c.others)
+			q.committed = c.committed
+			r := readindex.New(q)
+			defer r.Close()
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			began := time.Now()
+			err := r.ConfirmFor(ended, readindex.Witness{Member: c.member, Term: 7})
+			synctest.Wait()
+			if (err == nil) != c.confirmed || q.rounds() > 0 || time.Since(began) > 0 {
+				t.Errorf("%s: %v after %d rounds and %v", c.name, err, q.rounds(), time.Since(began))
+			}
+		})
+	}
 }

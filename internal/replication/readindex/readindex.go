@@ -48,8 +48,10 @@ import (
 // flight, and the next round begins when it ends. Between distant nodes that would cost a read up to two round
 // trips, so several rounds overlap at even intervals (pace.go).
 //
-// Goroutines: each read waits on the goroutine of its caller. Each round in flight has a goroutine in runRounds,
-// which schedule starts and Close waits for. An idle Coalescer has no goroutine.
+// Goroutines: each read waits on the goroutine of its caller. A read that finds the Coalescer idle runs its round
+// there too, because waking another goroutine takes a large part of a round trip between near nodes. Any other round
+// in flight has a goroutine in runRounds, which schedule starts. Close waits for both. An idle Coalescer has no
+// goroutine.
 
 // roundTimeout bounds one round. A voter answers from memory, so if a majority takes longer, a retry on another
 // leader will serve the reads sooner.
@@ -77,6 +79,8 @@ type Coalescer struct {
 	goroutines sync.WaitGroup
 	// gate briefly delays the next round on a busy node, so that more reads share it.
 	gate *linger.Gate
+	// shortlist has the voters that a leader asks first.
+	shortlist shortlist
 
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -156,6 +160,12 @@ func (c *Coalescer) Confirm(ctx context.Context) error {
 // Index returns the result of a round that began after the call. A read of any state that reflects
 // the log up to the index is linearizable.
 func (c *Coalescer) Index(ctx context.Context) (Confirmed, error) {
+	if ctx.Err() != nil {
+		return Confirmed{}, errNotConfirmed(ctx) // without the cost of a round
+	}
+	if own := c.beginIfIdle(); own != nil {
+		return c.runOwn(ctx, own)
+	}
 	joined := c.join(nil)
 	if joined == nil {
 		return Confirmed{}, errClosing()
@@ -166,6 +176,47 @@ func (c *Coalescer) Index(ctx context.Context) (Confirmed, error) {
 	case <-ctx.Done():
 		return Confirmed{}, errNotConfirmed(ctx)
 	}
+}
+
+// beginIfIdle begins a round for one read if no round is in flight, and otherwise returns nil. No other read waits
+// then, and none can join. The caller must call runOwn.
+func (c *Coalescer) beginIfIdle() *round {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running > 0 || c.closed {
+		return nil
+	}
+	c.running++
+	c.goroutines.Add(1)
+	c.lastBegan = time.Now()
+	return &round{Confirmed: Confirmed{Asked: c.lastBegan}}
+}
+
+// runOwn runs the round of beginIfIdle. No other read depends on that round, so it may end with ctx.
+func (c *Coalescer) runOwn(ctx context.Context, own *round) (Confirmed, error) {
+	defer c.endOwn()
+	asking, cancel := context.WithTimeout(c.ctx, roundTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	c.runRound(asking, own)
+	if own.err != nil && ctx.Err() != nil {
+		return Confirmed{}, errNotConfirmed(ctx)
+	}
+	return own.Confirmed, own.err
+}
+
+// endOwn undoes beginIfIdle, and sees to the reads that have arrived meanwhile.
+func (c *Coalescer) endOwn() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.goroutines.Done()
+	if c.next != nil && c.running == 1 {
+		// A new goroutine takes this one's place, even after Close: nothing else would answer those reads.
+		c.goroutines.Go(c.runRounds)
+		return
+	}
+	c.running--
+	c.schedule()
 }
 
 func errClosing() error { return quorate.Errorf(quorate.CodeUnavailable, "the node is closing") }
@@ -233,10 +284,8 @@ func (c *Coalescer) scheduleAfter(wait time.Duration) {
 func (c *Coalescer) runRounds() {
 	for current := c.beginRound(true); current != nil; current = c.beginRound(false) {
 		ctx, cancel := context.WithTimeout(c.ctx, roundTimeout)
-		current.Answer, current.err = c.ask(ctx, current)
+		waiting, alone := c.runRound(ctx, current)
 		cancel()
-		c.Rounds.Since(current.Asked)
-		waiting, alone := c.endRound(current)
 		if !alone {
 			close(current.done)
 			continue
@@ -270,13 +319,15 @@ func (c *Coalescer) beginRound(scheduled bool) *round {
 	return current
 }
 
-// endRound records how long a round took. It returns how many reads wait for the next round, and whether no other
-// round is in flight.
-func (c *Coalescer) endRound(ended *round) (waiting int, alone bool) {
+// runRound sets the result of a round that has begun, and records how long it took. It returns how many reads wait for
+// the next round, and whether no other round is in flight.
+func (c *Coalescer) runRound(ctx context.Context, r *round) (waiting int, alone bool) {
+	r.Answer, r.err = c.ask(ctx, r)
+	c.Rounds.Since(r.Asked)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ended.err == nil { // the duration of a failure says nothing about the round trip
-		c.pacer.add(ended.Asked, time.Since(ended.Asked))
+	if r.err == nil { // the duration of a failure says nothing about the round trip
+		c.pacer.add(r.Asked, time.Since(r.Asked))
 	}
 	if c.next != nil {
 		waiting = c.next.reads

@@ -19,6 +19,8 @@ import (
 type quorum struct {
 	// answer is the answer of a voter to the n-th question it gets, from 1.
 	answer func(ctx context.Context, voter string, n int) error
+	// ctx is what answer gets. It ends with the test.
+	ctx context.Context
 
 	mu        sync.Mutex
 	voters    []string
@@ -30,8 +32,8 @@ type quorum struct {
 	applied   watermark.Mark
 }
 
-func newQuorum(others int) *quorum {
-	q := &quorum{term: 7, asked: make(map[string]int)}
+func newQuorum(t *testing.T, others int) *quorum {
+	q := &quorum{ctx: t.Context(), term: 7, asked: make(map[string]int)}
 	for i := range others {
 		q.voters = append(q.voters, fmt.Sprint("n", i+2))
 	}
@@ -63,16 +65,17 @@ func (q *quorum) Voters() []string {
 	return q.voters
 }
 
-func (q *quorum) Confirm(ctx context.Context, voter string, term uint64) error {
+func (q *quorum) Confirm(voter string, term uint64, answer func(error)) {
 	q.mu.Lock()
+	defer q.mu.Unlock()
 	q.asked[voter]++
 	n := q.asked[voter]
 	q.terms = append(q.terms, term)
-	q.mu.Unlock()
 	if q.answer == nil {
-		return nil
+		answer(nil)
+		return
 	}
-	return q.answer(ctx, voter, n)
+	go func() { answer(q.answer(q.ctx, voter, n)) }()
 }
 
 // lead sets what LeaderTerm returns.
@@ -136,7 +139,7 @@ func mustRefuse(t *testing.T, err error) {
 
 func TestCoalescer_Confirm_ReadsShareARound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, g := newQuorum(2), make(gate)
+		q, g := newQuorum(t, 1), make(gate)
 		q.answer = g.wait
 		r := readindex.New(q)
 		first := read(t.Context(), r)
@@ -170,7 +173,7 @@ func TestCoalescer_Confirm_NeedsAMajority(t *testing.T) {
 	for voters := 1; voters <= 9; voters++ {
 		for yes := range voters {
 			synctest.Test(t, func(t *testing.T) {
-				q := newQuorum(voters - 1)
+				q := newQuorum(t, voters - 1)
 				confirming := q.voters[:yes]
 				q.answer = func(_ context.Context, voter string, _ int) error {
 					if slices.Contains(confirming, voter) {
@@ -195,7 +198,7 @@ func TestCoalescer_Confirm_NeedsAMajority(t *testing.T) {
 
 func TestCoalescer_Confirm_DoesNotWaitForSlowVoters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(4)
+		q := newQuorum(t, 4)
 		q.answer = func(ctx context.Context, voter string, _ int) error {
 			if voter == "n2" || voter == "n3" {
 				return nil
@@ -214,7 +217,7 @@ func TestCoalescer_Confirm_DoesNotWaitForSlowVoters(t *testing.T) {
 
 func TestCoalescer_Confirm_IgnoresAnswersToEarlierRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(2)
+		q := newQuorum(t, 2)
 		late := make(chan struct{})
 		q.answer = func(ctx context.Context, voter string, n int) error {
 			switch {
@@ -251,7 +254,7 @@ func TestCoalescer_Confirm_FailsWhenTheLeaderChanges(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q, g := newQuorum(2), make(gate)
+				q, g := newQuorum(t, 2), make(gate)
 				q.answer = g.wait
 				r := readindex.New(q)
 				answered := read(t.Context(), r)
@@ -266,7 +269,7 @@ func TestCoalescer_Confirm_FailsWhenTheLeaderChanges(t *testing.T) {
 
 func TestCoalescer_Confirm_FailsOnAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(2)
+		q := newQuorum(t, 2)
 		no := &quorate.Error{Code: quorate.CodeUnavailable, Message: "not the leader"}
 		q.lead(0, no)
 		r := readindex.New(q)
@@ -282,7 +285,7 @@ func TestCoalescer_Confirm_FailsOnAFollower(t *testing.T) {
 
 func TestCoalescer_Confirm_AsksForTheCurrentTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(1)
+		q := newQuorum(t, 1)
 		r := readindex.New(q)
 		defer r.Close()
 		for term := uint64(3); term < 6; term++ {
@@ -299,7 +302,7 @@ func TestCoalescer_Confirm_AsksForTheCurrentTerm(t *testing.T) {
 
 func TestCoalescer_Confirm_TimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(2)
+		q := newQuorum(t, 2)
 		q.answer = make(gate).wait
 		r := readindex.New(q)
 		defer r.Close()
@@ -313,7 +316,7 @@ func TestCoalescer_Confirm_TimesOut(t *testing.T) {
 
 func TestCoalescer_Confirm_OneReadGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, g := newQuorum(2), make(gate)
+		q, g := newQuorum(t, 1), make(gate)
 		q.answer = g.wait
 		r := readindex.New(q)
 		first := read(t.Context(), r)
@@ -333,7 +336,7 @@ func TestCoalescer_Confirm_OneReadGivesUp(t *testing.T) {
 
 func TestCoalescer_Close_AnswersAllReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(2)
+		q := newQuorum(t, 2)
 		q.answer = make(gate).wait
 		r := readindex.New(q)
 		var reads []chan error
@@ -356,7 +359,7 @@ func TestCoalescer_Close_AnswersAllReads(t *testing.T) {
 // majority must have answered a question that was asked after the read began.
 func TestCoalescer_Confirm_CountsOnlyQuestionsAskedAfterTheRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(4)
+		q := newQuorum(t, 4)
 		var mu sync.Mutex
 		newest := make(map[string]time.Time) // when the newest answered question was asked
 		q.answer = func(ctx context.Context, voter string, n int) error {
@@ -405,7 +408,7 @@ func TestCoalescer_Confirm_CountsOnlyQuestionsAskedAfterTheRead(t *testing.T) {
 
 func TestCoalescer_Confirm_WaitsUntilTheLeaderHasApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQuorum(2)
+		q := newQuorum(t, 2)
 		q.committed = 9
 		q.applied.Advance(8)
 		r := readindex.New(q)
@@ -419,6 +422,29 @@ func TestCoalescer_Confirm_WaitsUntilTheLeaderHasApplied(t *testing.T) {
 		q.applied.Advance(9)
 		if err := <-answered; err != nil {
 			t.Errorf("answered %v", err)
+		}
+	})
+}
+
+// The first read runs its round itself. The reads that wait for that round to end must not fail with it.
+func TestCoalescer_Confirm_FirstReadGivesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQuorum(t, 2)
+		q.answer = func(ctx context.Context, voter string, n int) error {
+			if n == 1 {
+				return make(gate).wait(ctx, voter, n)
+			}
+			return nil
+		}
+		r := readindex.New(q)
+		defer r.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		began := time.Now()
+		hasty, patient := read(ctx, r), read(t.Context(), r)
+		mustRefuse(t, <-hasty)
+		if err := <-patient; err != nil || time.Since(began) != time.Millisecond {
+			t.Errorf("the second read was answered %v after %v", err, time.Since(began))
 		}
 	})
 }

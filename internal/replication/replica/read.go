@@ -41,8 +41,8 @@ import (
 //     after a read, because the damage may be found meanwhile.
 //   - A follower whose state is ahead of a confirmed leader stops: the cluster has lost committed entries.
 //
-// Goroutines: any number of callers run read and refresh concurrently. askLeader runs on the goroutines of
-// followerRounds, and several rounds may overlap. The leader starts a goroutine for each request of a follower. The
+// Goroutines: any number of callers run read and refresh concurrently. askLeader runs in the rounds of
+// followerRounds, which may overlap. The leader starts a goroutine for each request of a follower that must wait. The
 // fields of reader that change after start are safe for concurrent use.
 
 // catchUpMax is how long a query waits for the state of this node to catch up with the leader's state, before it is
@@ -269,7 +269,12 @@ func (s *server) serveReadIndexInTerm(_ context.Context, from transport.Member, 
 		return
 	}
 	witness := readindex.Witness{Member: string(from.ID), Term: term}
-	// The reply comes from a new goroutine, because a handler must not block its connection.
+	// A handler must not block its connection. With up to three voters there is usually nothing to wait for, so it
+	// first tries with a context that has ended. Any failure is left to a second attempt, on a new goroutine.
+	if answer, err := s.readIndexNow(witness); err == nil {
+		reply(answer, nil)
+		return
+	}
 	accepted := s.calls.Run(func(context.Context) {
 		run, err := s.running()
 		if err != nil {
@@ -283,6 +288,21 @@ func (s *server) serveReadIndexInTerm(_ context.Context, from transport.Member, 
 	if !accepted {
 		reply(nil, inflight.Closing())
 	}
+}
+
+// readIndexNow is reader.readIndex that fails instead of waiting.
+func (s *server) readIndexNow(witness readindex.Witness) ([]byte, error) {
+	if !s.calls.Add() {
+		return nil, inflight.Closing()
+	}
+	defer s.calls.Done()
+	run, err := s.running()
+	if err != nil {
+		return nil, err
+	}
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	return run.reader.readIndex(ended, witness)
 }
 
 // readIndex confirms this node as the leader for the reads of a follower, and returns the encoded reply.
