@@ -62,17 +62,17 @@ func (c *Calls) Run(serve func(ctx context.Context)) bool {
 	}
 	c.Goroutines.Go(func() {
 		defer c.Done()
-		growStack()
+		GrowStack()
 		serve(c.Forced)
 	})
 	return true
 }
 
-// growStack gives a new goroutine the stack that a forwarded call needs. The runtime would otherwise copy the stack at its
-// deepest point, frame by frame, which is half the cost of such a call.
+// GrowStack gives a new goroutine the stack that it needs to answer another node. The runtime would otherwise copy the stack at
+// its deepest point, frame by frame, which is half the cost of a forwarded call.
 //
 //go:noinline
-func growStack() {
+func GrowStack() {
 	var frame [5 << 10]byte
 	runtime.KeepAlive(&frame)
 }

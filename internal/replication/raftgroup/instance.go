@@ -83,7 +83,7 @@ func (g *Group) newRaft(t *spaceTransport) (r *raft.Raft, err error) {
 		running:  &g.running,
 		snapshot: g.config.Snapshots.Last,
 		// A single voter gains nothing from an early return: its own sync is the commit.
-		async:         func() bool { return g.IsLeader() && len(g.OtherVoters()) > 0 },
+		async:         func() bool { return g.IsLeader() && len(g.Voters()) > 0 },
 		checkTruncate: g.guard.checkTruncate,
 		limitTruncate: func(to uint64, logBytes int64) uint64 { return t.holds.Limit(g.limitToOld(to), logBytes) },
 		appended:      g.config.Appended,
@@ -97,8 +97,8 @@ func (g *Group) newRaft(t *spaceTransport) (r *raft.Raft, err error) {
 }
 
 // raftBatchEntries is how many entries raft stores, applies or puts into an append at a time. It is far above what a
-// batcher has in flight.
-const raftBatchEntries = 256
+// batcher has in flight. raft allocates a slice of this length for each append and each commit, even of one entry.
+const raftBatchEntries = 64
 
 func raftConfig(config *Config) *raft.Config {
 	c := raft.DefaultConfig()

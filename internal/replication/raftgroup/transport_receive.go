@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/replication/inflight"
 	"github.com/quorate/quorate/internal/replication/raftgroup/wire"
 	"github.com/quorate/quorate/internal/replication/transport"
 )
@@ -47,6 +48,7 @@ func (t *raftTransport) dispatch(in *incoming, command any, done func(response a
 		return errNotRunning
 	}
 	started := t.start(func() {
+		inflight.GrowStack()
 		select {
 		case response := <-responses:
 			if response.Error == nil && done != nil {
