@@ -60,12 +60,12 @@ func ownedBy(key []byte) uint64 {
 	return binary.BigEndian.Uint64(rest)
 }
 
+// changesPerScan is about how many old values can be read in the time of one scan.
+const changesPerScan = 4
+
 // Note implements extension.Collector. A collection is garbage if a key had it before the entry, or got it during the
 // entry, and no written key has it now.
 func (c *collector) Note(state core.State, changes iter.Seq[core.KeyChange]) (written [][]byte) {
-	if !hasRows(state, 0, markers) {
-		return nil // so a service without collections reads no old values
-	}
 	var ended map[uint64]bool
 	mark := func(number uint64, held bool) {
 		if _, known := ended[number]; number == 0 || known && !held {
@@ -76,7 +76,12 @@ func (c *collector) Note(state core.State, changes iter.Seq[core.KeyChange]) (wr
 		}
 		ended[number] = !held
 	}
+	seen := 0
 	for change := range changes {
+		seen++
+		if seen == changesPerScan && !hasRows(state, 0, markers) {
+			return nil // so a service without collections reads few old values
+		}
 		if number := ownedBy(change.Key); number != 0 {
 			mark(number, false)
 			continue
