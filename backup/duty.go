@@ -37,6 +37,8 @@ type duty struct {
 	unverified []segment
 	// uploaded is the last backup that this member has tried to store.
 	uploaded backupName
+	// verifiedBefore is record.Verified as of the last complete listing.
+	verifiedBefore string
 	// recorded is the state of the stored record; empty if there is none.
 	recorded State
 	job      job
@@ -83,7 +85,12 @@ func (d *duty) step(ctx context.Context) {
 		return
 	}
 	refused := d.judge(r)
-	d.update(func(b *node.BackupStatus) { b.Oldest = d.catalog.oldest(d.own) })
+	d.reportCatalog()
+	d.takeOver(r)
+	// A leader that fails to confirm its rounds makes no backups, so it must not stay exempt from being late.
+	if r.confirmed || r.status.Role == node.Leader {
+		defer d.update(func(b *node.BackupStatus) { b.Unchecked = false })
+	}
 	admitted := d.own.record.State == Current
 	if admitted {
 		d.verifyNext(ctx, r, 0)
@@ -108,6 +115,30 @@ func (d *duty) step(ctx context.Context) {
 	// A first backup makes the cluster a current history, so the record must already say what it replaces.
 	if recorded := d.writeRecord(ctx, r); admitted && damage == nil && (recorded || d.own.established) {
 		d.startJob(ctx, r, refused == nil && recorded)
+	}
+}
+
+// reportCatalog sets the parts of the status that follow from the contents of the location, and so need no majority.
+func (d *duty) reportCatalog() {
+	d.update(func(b *node.BackupStatus) {
+		b.Oldest, b.Lost = d.catalog.oldest(d.own), d.own.record.Lost.At
+		if len(d.own.backups) == 0 && !b.Lost.IsZero() {
+			b.Last = time.Time{}
+		}
+		for _, stored := range d.own.backups {
+			if b.Unchecked && stored.name.String() == d.own.record.Verified {
+				b.Last = stored.MadeAt // until noteBackup, which needs a majority
+			}
+		}
+	})
+}
+
+// takeOver continues from the times that the previous member on duty has reported, which a status has while this member's are
+// unchecked. Otherwise, after a quiet night and one write, the newest backup would seem a night late.
+func (d *duty) takeOver(r round) {
+	known, newest := r.status.Backups, d.own.newest()
+	if known != nil && known.Unchecked && len(d.own.backups) > 0 && known.Last.After(newest.MadeAt) {
+		d.upToDate, d.upToDateAt = newest.name.String(), known.Last
 	}
 }
 
@@ -223,6 +254,7 @@ func (d *duty) refresh(ctx context.Context, r round) error {
 		d.mayDelete.set(d.atMost(longOutagePause))
 	}
 	d.noteUnverified(own, r.status)
+	d.noteLoss(c, own, r.now)
 	d.catalog = c
 	d.own = own
 	if own.established && c.checkNewest(own) == nil {

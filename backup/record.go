@@ -62,6 +62,8 @@ type record struct {
 	// BackupDue is when wrong contents of a member, or a segment beyond repair, have last become known. A backup from before must
 	// not stay the newest.
 	BackupDue time.Time `json:"backup_due,omitzero"`
+	// Lost is the last backup that has vanished from the location. Releases up to v0.7.0 omit it.
+	Lost loss `json:"lost,omitzero"`
 	// Supersedes is set only in a stored copy. It is the CRC-32C of the file that could not be replaced.
 	Supersedes uint32 `json:"supersedes,omitempty"`
 }

@@ -79,7 +79,7 @@ func (r *reporter) reportStanding(now *refusal) {
 func (r *reporter) reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.status.Member = ""
+	r.status.Member, r.status.Unchecked = "", true
 	r.failed = [tasks]error{}
 	r.refusal = nil
 }

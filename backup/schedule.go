@@ -114,6 +114,9 @@ func (s *Scheduler) Status() node.BackupStatus { return s.current() }
 // return, and then close the node.
 func (s *Scheduler) Run(ctx context.Context, n *node.Node) {
 	defer s.logQueue.Flush(context.WithoutCancel(ctx))
+	// Without Run, no check is to come, and the backups of a leader must count as late.
+	s.update(func(b *node.BackupStatus) { b.Unchecked = true })
+	defer s.update(func(b *node.BackupStatus) { b.Unchecked = false })
 	work, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	done := make(chan struct{})

@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/quorate/quorate/backup"
 	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/test/testkit"
+	"github.com/quorate/quorate/node"
 )
 
 func (s *site) expectBackups(what string, want int) {
@@ -253,3 +255,42 @@ func TestScheduler_JoiningMemberIsNotOnDuty(t *testing.T) {
 		})
 	})
 }
+
+func TestScheduler_Status_RestartWithoutAMajority(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.newCluster(3, backup.Schedule{Every: time.Hour})
+		c.start(c.members...)
+		c.await("a backup", func() bool { return !c.backups().Last.IsZero() })
+		time.Sleep(20 * time.Second)
+		c.crash(c.members...)
+		survivor := c.members[0]
+		c.launch(survivor)
+		time.Sleep(20 * time.Second)
+		if b := survivor.node.Status(c.context()).Backups; b.Last.IsZero() || !b.Unchecked {
+			t.Errorf("the status is %+v", b)
+		}
+	})
+}
+
+// No backup is made while nothing changes, so the newest file is old, and only its member knows that it was up to date.
+func TestScheduler_Status_NewLeaderAfterAQuietTime_IsNeverLate(t *testing.T) {
+	inSite(t, func(s *site) {
+		c := s.newCluster(3, backup.Schedule{Every: time.Minute})
+		c.start(c.members...)
+		for _, next := range []*member{c.members[0], c.members[1], c.members[0]} {
+			c.makeLeader(next)
+			for range 100 {
+				if attention := next.node.Status(c.context()).Attention; slices.ContainsFunc(attention, isAboutBackups) {
+					t.Fatalf("%s reports %+v", next.name, attention)
+				}
+				time.Sleep(time.Millisecond)
+			}
+			time.Sleep(20 * time.Second)
+			s.skip(time.Hour)
+			time.Sleep(20 * time.Second)
+			c.put("key", next.name)
+		}
+	})
+}
+
+func isAboutBackups(c node.Concern) bool { return strings.HasPrefix(c.Kind, "backup_") }

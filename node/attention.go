@@ -70,6 +70,7 @@ func concernRules() []concernRule {
 		{"backup_unattended", Warning, "late-backups", ofBackups(backupUnattended)},
 		{"backup_failing", Warning, "late-backups", ofBackups(backupFailing)},
 		{"backup_late", Warning, "late-backups", ofBackups(backupLate)},
+		{"backup_lost", Warning, "late-backups", ofBackups(backupLost)},
 		{"certificate_expiring", Warning, "an-expiring-certificate", eachMember(certificatesExpiring)},
 		{"clocks_apart", Warning, "wrong-clocks", eachButObservers(clockApart)},
 		{"clock_ahead", Warning, "wrong-clocks", clockAhead},

@@ -257,6 +257,7 @@ var conditions = map[string]func(*watched){
 	"backup_refused":    withBackups("", "it is taken", func(b *node.BackupStatus) { b.Refused, b.Error = true, "it is taken" }),
 	"backup_failing":    withBackups("n2", "access denied", func(b *node.BackupStatus) { b.Error = "access denied" }),
 	"backup_late":       withBackups("", "the newest is from", func(b *node.BackupStatus) { b.Last = b.Last.Add(-6 * time.Minute) }),
+	"backup_lost":       withBackups("", "have vanished", func(b *node.BackupStatus) { b.Lost = b.Last }),
 	"backup_log_late":   withBackups("", "lacks the writes", func(b *node.BackupStatus) { b.Archived = b.Last.Add(-10 * time.Minute) }),
 	"backup_unattended": whileCutOff(2, "", "n2 has a schedule and does not answer"),
 	"certificate_expiring": func(w *watched) {

@@ -89,6 +89,9 @@ func migrationsWaiting(s *Status) (all []Concern) {
 	for _, table := range s.waitingTables() {
 		all = append(all, migrationWaiting(s, table))
 	}
+	if s.NotReady != "" {
+		return all // the state of a node that catches up may be from before the fills
+	}
 	for _, x := range s.Indexes {
 		if x.Phase == "waiting" {
 			kind := cmp.Or(x.Kind, "index")
@@ -179,11 +182,30 @@ func backupFailing(s *Status, b *BackupStatus) []Concern {
 	return []Concern{{Member: b.Member, Cause: "backups are failing on " + b.Member, Detail: b.Error, Next: backupAdvice(s, b)}}
 }
 
+// lossNotice is for how long lost backups need attention.
+const lossNotice = 24 * time.Hour
+
+func backupLost(s *Status, b *BackupStatus) []Concern {
+	if b.Lost.IsZero() || s.since(b.Lost) >= lossNotice {
+		return nil
+	}
+	return []Concern{{
+		Cause: "backups have vanished from their location at " + toSeconds(b.Lost) + ", so earlier moments may no longer be restorable",
+		Next: "Check whether the location was moved, unmounted or emptied, and copy the old files back if you still have them. " +
+			"New backups continue. This item ends when the files are back, or after a day.",
+	}}
+}
+
+// awaitsCheck reports whether a member is about to find out how new the backups are.
+func (b *BackupStatus) awaitsCheck() bool { return b.Unchecked && b.Error == "" }
+
 func backupLate(s *Status, b *BackupStatus) []Concern {
 	// A program's own Config.Backups need not report an interval.
 	every := cmp.Or(time.Duration(b.EveryMS)*time.Millisecond, time.Hour)
 	limit := every + max(every, backupSlack)
 	switch {
+	case b.awaitsCheck():
+	case b.Last.IsZero() && !b.Lost.IsZero() && s.since(b.Lost) <= limit: // the next backup is under way
 	case b.Last.IsZero() && time.Duration(s.UptimeMS)*time.Millisecond > limit:
 		return []Concern{{Cause: "backups are late: none is known", Next: backupAdvice(s, b)}}
 	case !b.Last.IsZero() && s.since(b.Last) > limit:
@@ -193,7 +215,7 @@ func backupLate(s *Status, b *BackupStatus) []Concern {
 }
 
 func backupLogLate(s *Status, b *BackupStatus) []Concern {
-	if b.Archived.IsZero() || s.since(b.Archived) <= archiveLate {
+	if b.awaitsCheck() || b.Archived.IsZero() || s.since(b.Archived) <= archiveLate {
 		return nil
 	}
 	return []Concern{{Cause: "the archived log lacks the writes since " + toSeconds(b.Archived), Next: backupAdvice(s, b)}}

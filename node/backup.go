@@ -36,8 +36,14 @@ type BackupInfo struct {
 // BackupStatus describes the regular backups of a cluster.
 type BackupStatus struct {
 	// Last is the time at which the newest backup was made, or was last confirmed to contain all writes;
-	// zero if there is no backup.
+	// zero if there is no backup, or if Unchecked is true and none is known.
 	Last time.Time `json:"last,omitzero"`
+	// Unchecked is true until the member has taken over and compared the location with the cluster, which needs a majority.
+	// Last and Archived are then the newest times that are known, and the location may have newer ones.
+	Unchecked bool `json:"unchecked,omitempty"`
+	// Lost is when the member on duty has last found that backups had vanished from the location; zero if it has not, or
+	// if they are back.
+	Lost time.Time `json:"lost,omitzero"`
 	// Failures is the number of failed attempts since the member was started, and Error the last error; empty
 	// after a success.
 	Failures uint64 `json:"failures"`

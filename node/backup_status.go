@@ -24,7 +24,7 @@ func (n *Node) ownBackups() *BackupStatus {
 	}
 	backups := n.config.Backups()
 	lag := n.config.platform.Now().Sub(backups.Archived) + time.Duration(n.clockOffset.Load())
-	if backups.Error == "" && !backups.Archived.IsZero() && lag > archiveLagMax {
+	if backups.Error == "" && !backups.Unchecked && !backups.Archived.IsZero() && lag > archiveLagMax {
 		backups.Error = fmt.Sprintf("the archived log is %v behind: check that the location answers and is fast enough", lag.Round(time.Second))
 	}
 	if len(backups.Error) > backupErrorMax {
@@ -54,7 +54,7 @@ func (t *backupTimes) observe(replies []statusReply) BackupStatus {
 			t.archived = backups.Archived
 		}
 	}
-	return BackupStatus{Last: t.last, Archived: t.archived}
+	return BackupStatus{Last: t.last, Archived: t.archived, Unchecked: true}
 }
 
 // clusterBackups returns Status.Backups, from the members and their replies in the same order.
@@ -68,6 +68,9 @@ func (n *Node) clusterBackups(members []Member, replies []statusReply) *BackupSt
 	var scheduled []string
 	for i, m := range members {
 		backups := replies[i].Backups
+		if backups != nil && backups.Unchecked { // its own times may be from an earlier turn on duty
+			backups.Last, backups.Archived = known.Last, known.Archived
+		}
 		if backups != nil && m.Role == Leader && m.Term == term {
 			backups.Member = cmp.Or(backups.Member, m.Name)
 			return backups

@@ -140,6 +140,14 @@ groups:
           summary: Backups or the archived log cannot be written. `quorate status` shows the error.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups
 
+      - alert: BackupsLost
+        expr: max by (job) (quorate_attention{kind="backup_lost"}) > 0
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: Backups have vanished from their location within the last day. Check whether it was moved, unmounted or emptied.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operate/troubleshooting.md#late-backups
+
       - alert: BackupOld
         expr: max by (job) (quorate_attention{kind="backup_late"}) > 0
         for: 5m
