@@ -397,7 +397,7 @@ func (p *program) printMembers(w io.Writer, status node.Status, access string) e
 // lastContact returns how long ago a member that does not answer did.
 func lastContact(m node.Member) string {
 	if m.SilentMS == 0 {
-		return "none"
+		return "unknown"
 	}
 	return (time.Duration(m.SilentMS) * time.Millisecond).Round(time.Second).String() + " ago"
 }

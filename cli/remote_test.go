@@ -229,7 +229,7 @@ upgrade  level 2, the highest that the members support
 NAME  ID  ADDRESS       ROLE     LAG  CONTACT  TERM  APPLIED               HASH
 bern  n2  127.0.0.1:22  leader   1    now      3     90                    bb
 oslo  n1  127.0.0.1:1   voter    0    now      3     18446744073709551615  aa
-rome  n3  127.0.0.1:3   learner  -    none     -     -                     -
+rome  n3  127.0.0.1:3   learner  -    unknown  -     -                     -
 
 warning  the node at 127.0.0.1:3 is not member n3 of this cluster
   next   Start it, or check the network. If it is permanently lost, add a new node and run COMMAND.

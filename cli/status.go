@@ -78,6 +78,8 @@ func (p *program) printStatus(w io.Writer, s node.Status, access string) error {
 	leader := "none"
 	if s.Leader != "" {
 		leader = screen.Escape(cmp.Or(memberWithID(s, s.Leader).Name, s.Leader)) + " at " + s.LeaderPeer
+	} else if s.Cluster != "" && s.Tolerance() < 0 {
+		leader = "unknown" // the members that do not answer may have one
 	}
 	cluster := "none yet"
 	if s.Cluster != "" {

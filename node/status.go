@@ -56,6 +56,8 @@ type Status struct {
 	Term    uint64 `json:"term"`
 	// NotReady is the error of Node.Health; empty if the node can serve.
 	NotReady string `json:"not_ready,omitempty"`
+	// Removed is true if the node has stopped with ErrRemoved.
+	Removed bool `json:"removed,omitempty"`
 	// NeverVote is Config.NeverVote.
 	NeverVote bool `json:"never_vote,omitempty"`
 	// FrozenAt is zero unless the node has Config.Frozen. It is then the time at which its clock stands.
@@ -352,7 +354,7 @@ func (n *Node) own() Status {
 		s.Level = id.Version
 	}
 	if err := n.canServe(); err != nil {
-		s.NotReady = err.Error()
+		s.NotReady, s.Removed = err.Error(), errors.Is(n.Err(), ErrRemoved)
 	}
 	if !r.Started {
 		return s

@@ -47,6 +47,11 @@ func TestStatus_MemberThatCannotServe_DoesNotCount(t *testing.T) {
 	if role := monitor.RoleOf(s, s.Members[3]); role != "learner" {
 		t.Errorf("a member without a vote that cannot serve is a %s", role)
 	}
+	for _, outage := range []string{"~--l", "-~~l"} {
+		if s := statusWith(outage); monitor.RoleOf(s, s.Members[3]) != "standby" {
+			t.Errorf("%s: without a leader, a standby is a %s", outage, monitor.RoleOf(s, s.Members[3]))
+		}
+	}
 	if u := s.Upgrade(); !strings.HasSuffix(u.Summary, "until n3 can serve") {
 		t.Errorf("the upgrade is at %s", u.Summary)
 	}

@@ -141,11 +141,17 @@ func (s Status) roleOf(m Member) string {
 	if m.NeverVote {
 		return "observer"
 	}
-	caughtUp := m.AppliedIndex > 0 && m.Lag <= standbyLagMax && m.NotReady == ""
+	// Without a leader no member can serve, so NotReady then says nothing about this member.
+	caughtUp := m.AppliedIndex > 0 && m.Lag <= standbyLagMax && (m.NotReady == "" || !s.reachesLeader())
 	if caughtUp && s.hasEnoughVoters() || s.isStoppedStandby(m) {
 		return "standby"
 	}
 	return "learner"
+}
+
+// reachesLeader reports whether a majority answers, and so does the leader that the node follows.
+func (s Status) reachesLeader() bool {
+	return s.Tolerance() >= 0 && slices.ContainsFunc(s.Members, func(m Member) bool { return m.ID == s.Leader && m.Reached })
 }
 
 // hasEnoughVoters reports whether the cluster would leave one more member without a vote.

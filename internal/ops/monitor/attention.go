@@ -105,6 +105,10 @@ func canJudge(s node.Status, settled bool, c node.Concern) bool {
 		return false
 	case isOutage(c):
 		return true
+	case c.Kind == "migration_waiting" && s.NotReady != "":
+		return false
+	case strings.HasPrefix(c.Kind, "backup_") && s.Backups != nil && s.Backups.Unchecked && s.Backups.Error == "":
+		return false // the member that takes over has yet to meet the same trouble
 	}
 	return settled && !slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Name == c.Member && !m.Reached })
 }

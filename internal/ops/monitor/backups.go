@@ -33,10 +33,14 @@ func describeNewest(b *node.BackupStatus) string {
 		facts = append(facts, "made by "+b.Member)
 	}
 	switch {
+	case !b.Last.IsZero() && b.Unchecked:
+		facts = append(facts, "newest known backup as of "+inUTC(b.Last))
 	case !b.Last.IsZero():
 		facts = append(facts, "newest backup as of "+b.Last.UTC().Format(time.RFC3339))
-	case b.Member == "" && b.Error != "":
-		facts = append(facts, "none known") // a member that does not answer may have made some
+	case b.Unchecked, b.Member == "" && b.Error != "": // a member that does not answer may have made some
+		facts = append(facts, "newest backup unknown")
+	case !b.Lost.IsZero():
+		facts = append(facts, "none left")
 	default:
 		facts = append(facts, "none yet")
 	}
@@ -53,7 +57,11 @@ func describeWindow(now time.Time, b *node.BackupStatus) string {
 	}
 	var facts []string
 	if newest := slices.MaxFunc([]time.Time{b.Last, b.Archived}, time.Time.Compare); !b.Oldest.IsZero() && !newest.IsZero() {
-		facts = append(facts, fmt.Sprintf("restorable from %s to %v ago", inUTC(b.Oldest), max(now.Sub(newest), 0).Truncate(time.Second)))
+		window := fmt.Sprintf("restorable from %s to %v ago", inUTC(b.Oldest), max(now.Sub(newest), 0).Truncate(time.Second))
+		if b.Unchecked {
+			window += " or later"
+		}
+		facts = append(facts, window)
 	}
 	if b.EveryMS > 0 {
 		facts = append(facts, fmt.Sprint("a backup every ", time.Duration(b.EveryMS)*time.Millisecond))

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -25,14 +26,41 @@ type Event struct {
 	Text  string `json:"text"`
 }
 
-// changes returns how the members and their leader have changed between two statuses.
-func changes(now time.Time, before, after node.Status) (events []Event) {
+// roster remembers the members and their leader, to report their changes. The zero value knows nothing.
+type roster struct {
+	// cluster is the id of the last cluster, and leader the last member that has led it.
+	cluster string
+	leader  node.Member
+	// current is the last status of a node that could serve. Any other node may know no members, those with which the cluster
+	// began, or those of the log entry that it has reached, and would report old changes as it catches up.
+	current node.Status
+}
+
+// observe returns how the members and their leader have changed.
+func (r *roster) observe(now time.Time, s node.Status) (events []Event) {
 	add := func(level Level, format string, args ...any) {
 		events = append(events, Event{now.UnixMilli(), level, fmt.Sprintf(format, args...)})
 	}
-	if before.Cluster != "" && after.Cluster != "" && after.Cluster != before.Cluster {
-		add(Bad, "Cluster %.8s has replaced cluster %.8s: it was restored, recovered or formed again", after.Cluster, before.Cluster)
+	if r.cluster != "" && s.Cluster != "" && s.Cluster != r.cluster {
+		add(Bad, "Cluster %.8s has replaced cluster %.8s: it was restored, recovered or formed again", s.Cluster, r.cluster)
 	}
+	r.cluster = cmp.Or(s.Cluster, r.cluster)
+	if s.NotReady == "" && s.Role != node.Stopped && len(s.Members) > 0 {
+		if len(r.current.Members) > 0 {
+			compareMembers(r.current, s, add)
+		}
+		r.current = s
+	}
+	// A leader that was only out of reach has not changed.
+	if leader := leaderOf(s); leader.ID != "" && (leader.ID != r.leader.ID || leader.Term != r.leader.Term) {
+		add(Good, "%s leads in term %d", leader.Name, leader.Term)
+		r.leader = leader
+	}
+	return events
+}
+
+// compareMembers calls add for each change of the members.
+func compareMembers(before, after node.Status, add func(level Level, format string, args ...any)) {
 	for _, m := range after.Members {
 		old, known := find(before, m.ID)
 		switch {
@@ -42,8 +70,14 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 			add(Info, "%s joined as member %.8s", m.Name, m.ID)
 		case old.Voter && IsObserver(m):
 			add(Info, "%s has given up its vote and is an observer", m.Name)
+		case old.Voter && !m.Voter:
+			add(Info, "%s has given up its vote and is a standby", m.Name)
 		}
-		if m.Voter && !old.Voter && len(before.Members) > 0 {
+		switch {
+		case !m.Voter || old.Voter:
+		case known && RoleOf(before, old) == "standby":
+			add(Good, "%s was a standby and now votes", m.Name)
+		default:
 			add(Good, "%s has caught up and votes", m.Name)
 		}
 	}
@@ -56,10 +90,6 @@ func changes(now time.Time, before, after node.Status) (events []Event) {
 			add(Info, "Member %.8s (%s) was removed", old.ID, old.Name)
 		}
 	}
-	if leader := leaderOf(after); leader.ID != "" && !sameLeader(before, after) {
-		add(Good, "%s leads in term %d", leader.Name, leader.Term)
-	}
-	return events
 }
 
 // sameLeader reports whether one member leads in both statuses, in the same term.

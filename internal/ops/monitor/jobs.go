@@ -23,6 +23,9 @@ func DescribeJobs(jobs []node.JobStatus) (lines []string) {
 		if job.Failed > 0 {
 			details = append(details, fmt.Sprintf("%d failed", job.Failed))
 		}
+		if job.FailedKey != "" {
+			details = append(details, fmt.Sprintf("the oldest is %s in table %s", job.FailedKey, job.FailedTable))
+		}
 		if details != nil {
 			line += " (" + strings.Join(details, ", ") + ")"
 		}

@@ -70,6 +70,7 @@ type Monitor struct {
 	last, sampled node.Status
 	sampledAt     time.Time
 	rates         map[string]float32 // by member id
+	roster        roster
 	concerns      openConcerns
 	// wasUp is true once a status had no outage.
 	wasUp bool
@@ -79,15 +80,14 @@ type Monitor struct {
 func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	if m.sampledAt.IsZero() {
 		m.sampled, m.sampledAt = status, now
-		state := Describe(status)
-		if status.Cluster == "" && len(status.Members) == 0 {
-			state = "the node has no cluster yet" // the summary has the long advice
-		}
-		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + state})
+		m.note(Event{now.UnixMilli(), Info, "Started monitoring: " + describeBriefly(status)})
+		m.roster.observe(now, status) // the first status is no change
 	} else {
-		m.note(changes(now, m.last, status)...)
+		m.note(m.roster.observe(now, status)...)
 	}
-	m.note(m.concerns.observe(now, status, sameLeader(m.last, status), m.wasUp)...)
+	if len(status.Members) > 0 { // every node begins without members, which is no event
+		m.note(m.concerns.observe(now, status, sameLeader(m.last, status), m.wasUp)...)
+	}
 	m.wasUp = m.wasUp || health(status) != Down
 	if now.Sub(m.sampledAt) >= sampleMin {
 		m.sample(now, status)
@@ -104,6 +104,17 @@ func (m *Monitor) Observe(now time.Time, status node.Status) View {
 	m.view.Status.Members = nil
 	m.view.Facts = factsOf(cmp.Or(status.Time, now), status)
 	return m.view
+}
+
+// describeBriefly is Describe without the long advice of a node that waits.
+func describeBriefly(s node.Status) string {
+	switch {
+	case len(s.Members) > 0:
+		return Describe(s)
+	case s.Cluster == "":
+		return "the node has no cluster yet"
+	}
+	return "the node does not know its members yet"
 }
 
 func (m *Monitor) note(events ...Event) { m.view.Events = newest(m.view.Events, EventsMax, events...) }

@@ -2,6 +2,7 @@ package monitor_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -70,6 +71,66 @@ func TestMonitor_Events(t *testing.T) {
 		if seen = len(view.Events); view.Health != step.health || !slices.Equal(texts, step.events) {
 			t.Errorf("step %d: %s with %q, want %s with %q", i, view.Health, texts, step.health, step.events)
 		}
+	}
+}
+
+// eventsAbout returns the texts of the events of some statuses that match a pattern.
+func eventsAbout(pattern string, statuses ...node.Status) (texts []string) {
+	var m monitor.Monitor
+	var view monitor.View
+	for i, s := range statuses {
+		view = observe(&m, time.Unix(int64(i), 0), s)
+	}
+	for _, e := range view.Events {
+		if regexp.MustCompile(pattern).MatchString(e.Text) {
+			texts = append(texts, e.Text)
+		}
+	}
+	return texts
+}
+
+// A node that starts knows no members, then the first ones, and then each later set in its log.
+func TestMonitor_NodeCatchesUp_ReportsNoOldChanges(t *testing.T) {
+	behind := func(members ...string) node.Status {
+		s := cluster(2, members...)
+		s.NotReady, s.Indexes = "it is applying its log", []node.IndexStatus{{Name: "city", Phase: "waiting"}}
+		return s
+	}
+	got := eventsAbout("joined|vote|removed|city", node.Status{Cluster: "c"}, behind("n1x", "n2l", "n3v"), behind("n1x", "n2l", "n3v", "n4c"),
+		cluster(2, "n2l", "n3v", "n4v"), behind("n2l", "n3v", "n4v", "n5c"), cluster(2, "n2l", "n3v", "n4v", "n5c"))
+	if want := []string{"n5 joined as member n5"}; !slices.Equal(got, want) {
+		t.Errorf("the events are %q, want %q", got, want)
+	}
+}
+
+func TestMonitor_VoteMoves_BothMembersHaveAnEvent(t *testing.T) {
+	before, after := cluster(1, "n1l", "n2v", "n3v", "n4c"), cluster(1, "n1l", "n2v", "n3c", "n4v")
+	before.Members[3].AppliedIndex = 1
+	got := eventsAbout("^n[34]", before, after)
+	if want := []string{"n3 has given up its vote and is a standby", "n4 was a standby and now votes"}; !slices.Equal(got, want) {
+		t.Errorf("the events are %q, want %q", got, want)
+	}
+}
+
+func TestMonitor_LeaderOutOfReach_IsNoElection(t *testing.T) {
+	if got := eventsAbout("leads in term", cluster(1, "n1l", "n2v", "n3v"), cluster(1, "n1x", "n2v", "n3v"), cluster(1, "n1l", "n2v", "n3v")); got != nil {
+		t.Errorf("the events are %q", got)
+	}
+}
+
+// A member that takes over has no times, or those of its last turn, and has met no error yet.
+func TestMonitor_Backups_TakeoverIsNoEvent(t *testing.T) {
+	with := func(b node.BackupStatus) node.Status {
+		s := cluster(1, "n1l")
+		s.Time, s.UptimeMS, s.Backups = time.Unix(1e6, 0), 1e9, &b
+		return s
+	}
+	old, recent := time.Unix(1, 0), time.Unix(1e6, 0)
+	failing := with(node.BackupStatus{Member: "n1", Last: recent, Error: "no"})
+	got := eventsAbout("backups|archived", failing, with(node.BackupStatus{Member: "n1", Unchecked: true}),
+		with(node.BackupStatus{Member: "n1", Unchecked: true, Last: old, Archived: old}), failing)
+	if want := []string{"backups are failing on n1: no"}; !slices.Equal(got, want) {
+		t.Errorf("the events are %q, want %q", got, want)
 	}
 }
 
