@@ -24,3 +24,10 @@ func (s *Server) refuseOtherCluster(w http.ResponseWriter, r *http.Request) bool
 	})
 	return true
 }
+
+// markNoCluster tells a client whose login has failed that the node is in no cluster, and so has no users yet.
+func (s *Server) markNoCluster(w http.ResponseWriter) {
+	if s.member.Clustered && s.member.Cluster() == "" {
+		w.Header().Set(nodeinfo.ClusterHeader, "none")
+	}
+}

@@ -126,6 +126,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request) {
 	if !isProbe(r) {
 		ctx, err := s.login(r)
 		if err != nil {
+			s.markNoCluster(w)
 			sendFailureTo(w, r, s.failed(nil, err))
 			return
 		}

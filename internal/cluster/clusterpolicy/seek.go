@@ -184,8 +184,12 @@ func (n *Node) adviseInit() string {
 	if len(dialers) > 0 && n.Waiting.Restore == "" {
 		return describeDialer(dialers[0], n.Peer)
 	}
-	return fmt.Sprintf("if this is the first start of a new cluster, or its restore with --restore, run `%s` once (in Go: Node.Init); "+
-		"if the cluster has had data, do not: start a member that has the data, or restore a backup", cmp.Or(n.InitCommand, "quorate init"))
+	run := "run `" + n.InitCommand + "` once"
+	if n.InitCommand == "" { // the program may have no command line
+		run = "run `quorate init` once (in Go: Node.Init)"
+	}
+	return "if this is the first start of a new cluster, or its restore with --restore, " + run +
+		"; if the cluster has had data, do not: start a member that has the data, or restore a backup"
 }
 
 // formerCluster returns why a node rules out a new cluster, with the next step; "" if it has never been in a cluster.
