@@ -36,6 +36,12 @@ func needBrowser(t *testing.T) string {
 func browse(t *testing.T, browser, scenario, addr string, args ...string) {
 	t.Helper()
 	waitFor(t, time.Minute, "the node is ready", func() error { return procs.Ready(t.Context(), http.DefaultClient, addr) }) // which needs no TLS
+	runScenario(t, browser, scenario, addr, args...)
+}
+
+// runScenario is browse without the wait.
+func runScenario(t *testing.T, browser, scenario, addr string, args ...string) {
+	t.Helper()
 	script := exec.CommandContext(t.Context(), "node", append([]string{"browser/dashboard.js", scenario, addr}, args...)...)
 	script.Env = append(os.Environ(), "NODE_PATH="+nodeModules, "BROWSER="+browser, "PICTURES="+*picturesFlag)
 	out, err := script.CombinedOutput()

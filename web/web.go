@@ -30,7 +30,7 @@ import (
 
 // Config configures a Dashboard. Status is required.
 type Config struct {
-	// Status returns the status of the cluster, as Node.Status does.
+	// Status returns the status of the cluster, as Node.Status does. It is called concurrently, also with a context that has ended.
 	Status func(context.Context) node.Status
 	// CheckAdmin returns nil if the user of a request is an administrator, as auth.Users.CheckAdmin does. Other users
 	// get the status without the errors that may quote rows, and events without details. Without it, all users do.
@@ -160,12 +160,18 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-next:
 		case <-ctx.Done():
+		}
+		// A removed node closes its port before the next status is due, and would look like a node that has crashed. With a
+		// context that has ended, Status waits for no member.
+		ends := ctx.Err() != nil
+		if ends && (d.current.Load() == nil || !d.config.Status(ctx).Removed) {
 			return
 		}
 		m := message{*d.current.Load(), commandLine}
 		if d.config.CheckAdmin == nil || d.config.CheckAdmin(ctx) != nil { // for each message, since rights change
 			m.View = m.redacted
 		}
+		m.Status.Removed = m.Status.Removed || ends
 		from, _ := slices.BinarySearchFunc(m.Samples, after+1, func(s monitor.Sample, t int64) int { return cmp.Compare(s.Time, t) })
 		if m.Samples = m.Samples[from:]; len(m.Samples) > 0 {
 			after = m.Samples[len(m.Samples)-1].Time
@@ -174,7 +180,7 @@ func (d *Dashboard) stream(w http.ResponseWriter, r *http.Request) {
 		if err == nil {
 			_, err = fmt.Fprintf(w, "id: %d\ndata: %s\n\n", after, data)
 		}
-		if err != nil || http.NewResponseController(w).Flush() != nil {
+		if err != nil || http.NewResponseController(w).Flush() != nil || ends {
 			return
 		}
 		next = m.replaced

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,6 +79,26 @@ func TestEvents_GreedyAddress_LeavesRoomForOthers(t *testing.T) {
 		synctest.Wait()
 		if greedy, polite := read("10.0.0.1", "", time.Second).Code, read("10.0.0.2", "", time.Second).Code; greedy != http.StatusServiceUnavailable || polite != http.StatusOK {
 			t.Errorf("the greedy address gets %d, another one %d", greedy, polite)
+		}
+	})
+}
+
+// The server ends the streams of a removed node before the next status is due.
+func TestEvents_RemovedNode_SaysSoLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var removed atomic.Bool
+		d := web.New(web.Config{Status: func(context.Context) node.Status { return node.Status{Removed: removed.Load()} }})
+		go d.Run(t.Context())
+		ctx, shutdown := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second/2, func() {
+			removed.Store(true)
+			shutdown()
+		})
+		w := httptest.NewRecorder()
+		d.Routes()["GET /v1/events"].ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", "/v1/events", nil))
+		messages := strings.Split(strings.TrimSpace(w.Body.String()), "\n\n")
+		if len(messages) != 2 || strings.Contains(messages[0], `"removed"`) || !strings.Contains(messages[1], `"removed":true`) {
+			t.Errorf("the messages are %q", messages)
 		}
 	})
 }

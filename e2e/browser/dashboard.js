@@ -273,7 +273,7 @@ async function checkCases(browser) {
     if (!new RegExp(process.env.CASES ?? '').test(name)) continue;
     await check(browser, name, isFailedCall, async (page) => {
       const tools = billing(page, address, ...args);
-      if (scenario !== 'fills') await until(() => Promise.all([tools.call('flush'), tools.call('seed')]));
+      if (!['fills', 'incidents'].includes(scenario)) await until(() => Promise.all([tools.call('flush'), tools.call('seed')]));
       await run(tools);
     });
   }

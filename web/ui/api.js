@@ -7,6 +7,10 @@ export function logIn(user, password) {
   authorization = `Basic ${btoa(String.fromCharCode(...bytes))}`;
 }
 
+export function logOut() {
+  authorization = '';
+}
+
 export const loggedIn = () => authorization !== '';
 
 // Digits is a number that a JavaScript number may not hold. Counters have 64 bits, and a row may have longer decimals.
@@ -76,6 +80,9 @@ const noAnswer = (message, method) => Object.assign(new Error(message), { code: 
 // isTemporary reports whether the same request may succeed later.
 export const isTemporary = (error) => ['no_answer', 'unavailable', 'overloaded', 'too_stale'].includes(error.code);
 
+// isRefusal reports whether an error is an answer of the node. The code of a DOMException is a number.
+export const isRefusal = (error) => typeof error.code === 'string' && error.code !== 'no_answer';
+
 async function send(path, options) {
   const headers = { ...options.headers, ...(authorization && { Authorization: authorization }) };
   let response;
@@ -87,7 +94,8 @@ async function send(path, options) {
   }
   if (response.ok) return response;
   const failure = await response.text().then(parse).catch(() => undefined);
-  if (typeof failure?.code === 'string') throw Object.assign(new Error(failure.error), failure);
+  const hasNoCluster = response.headers.get('Quorate-Cluster') === 'none';
+  if (typeof failure?.code === 'string') throw Object.assign(new Error(failure.error), failure, { hasNoCluster });
   // Any other answer is from a proxy, which may have passed the request on.
   throw noAnswer(`the request failed with HTTP status ${response.status}`, response.status >= 500 ? options.method : undefined);
 }

@@ -3,6 +3,7 @@
 
 import { ownCommand } from './command.js';
 import { h, keep, write } from './dom.js';
+import { isWaiting } from './waiting.js';
 
 /** @typedef {{ kind: string, severity: string, member?: string, cause: string, detail?: string, next: string, manual: string }} Concern */
 
@@ -36,8 +37,10 @@ export function attentionCard() {
   const show = keep(list, (/** @type {Concern & { place: number }} */ c) => `${c.place} ${c.kind} ${c.severity} ${c.next}`, item);
   return {
     element,
-    /** @param {{ status: { attention?: Concern[] } }} state */
-    update({ status: { attention = [] } }) {
+    /** @param {import('./waiting.js').State & { status: { attention?: Concern[] } }} state */
+    update(state) {
+      // The card of a waiting node has more exact advice.
+      const attention = (state.status.attention ?? []).filter(({ kind }) => kind !== 'no_majority' || !isWaiting(state));
       element.hidden = !attention.length;
       show(attention.map((concern, place) => ({ ...concern, place })));
     },

@@ -10,6 +10,7 @@ import { spelled } from './invisible.js';
  * @typedef {import('./claims.js').Claim} Claim
  * @typedef {{ name: unknown, held: number, queued: number, holders: Claim[], queue: Claim[] }} Lock
  * @typedef {{ held: number, contended: number, queued: number, partial: boolean, locks: Lock[] }} Summary
+ * @typedef {{ health: string, isOld?: boolean }} State
  */
 
 // refreshInterval is the milliseconds between two queries, each of which may count 50,000 claims.
@@ -17,6 +18,15 @@ const refreshInterval = 5000;
 
 /** @param {{ operations: { name: string }[] }} catalog */
 export const hasLocks = ({ operations }) => operations.some(({ name }) => name === 'LEASE.OVERVIEW');
+
+/**
+ * outageOf returns why no lock can be read now, if that is so.
+ * @param {State} state
+ */
+export function outageOf({ health, isOld }) {
+  if (health !== 'down') return undefined;
+  return new Error(isOld ? 'this node is not responding' : 'the cluster cannot serve');
+}
 
 /** @param {Summary} summary */
 function totals({ held, contended, queued, partial }) {
@@ -71,7 +81,7 @@ export function contentionCard({ choose, corner, loaded }) {
   const advice = h('div', {}, h('small', {}, 'If the first lock is stuck, press Break or run:'), typed.element);
   const list = h('div', { class: 'stack folding', hidden: true }, table(['Lock', 'Holders', 'Queue'], rows), advice);
   const showRows = keep(rows, identity, (/** @type {Lock} */ lock) => lockRow(lock, () => load()));
-  let due = 0, loads = 0, prefix = '';
+  let due = 0, loads = 0, prefix = '', isForbidden = false;
 
   /**
    * show returns the locks that it shows.
@@ -101,7 +111,8 @@ export function contentionCard({ choose, corner, loaded }) {
     due = Infinity;
     const result = await ask('LEASE.OVERVIEW', { prefix }).catch((error) => error);
     if (mine !== loads) return;
-    if (result.code !== 'forbidden') due = performance.now() + refreshInterval;
+    isForbidden = result.code === 'forbidden';
+    if (!isForbidden) due = performance.now() + refreshInterval;
     const shown = show(result);
     loaded?.(shown);
   }
@@ -109,11 +120,16 @@ export function contentionCard({ choose, corner, loaded }) {
   return {
     element: h('section', { class: 'card', 'aria-label': 'Locks' }, h('div', { class: 'row' }, h('div', { class: 'buttons' }, h('h2', {}, 'Locks'), badge), corner), problem, list),
     load,
-    /** @param {{ health: string }} state */
-    update({ health }) {
-      if (performance.now() < due) return;
-      if (health === 'down') show(new Error('the cluster cannot serve'));
-      else load();
+    /** @param {State} state */
+    update(state) {
+      const outage = outageOf(state);
+      if (outage && !isForbidden) {
+        loads++; // a query that is in flight must not bring the locks back
+        due = 0;
+        show(outage);
+      } else if (performance.now() >= due) {
+        load();
+      }
     },
   };
 }

@@ -64,14 +64,17 @@ export function demoPanel() {
   const pause = h('button', { onclick: (event) => act(paused ? 'heal' : 'pause', 'clients')(event) });
   const nodes = h('div', { class: 'three' });
   const showNodes = keep(nodes, ({ node }) => node.name, ({ node }) => nodeCard(act, node));
+  const element = h('div', { class: 'stack' },
+    h('section', { class: 'card counter', 'aria-label': 'Counter' },
+      h('div', { class: 'total' }, shown.acknowledged, h('span', {}, 'increments acknowledged to six clients, which check every reply')),
+      h('div', { class: 'figures' }, Object.entries(figures).map(([id, label]) => h('div', {}, shown[id], h('span', {}, label)))),
+      pause),
+    nodes, error, typed.element);
   return {
-    element: h('div', { class: 'stack' },
-      h('section', { class: 'card counter', 'aria-label': 'Counter' },
-        h('div', { class: 'total' }, shown.acknowledged, h('span', {}, 'increments acknowledged to six clients, which check every reply')),
-        h('div', { class: 'figures' }, Object.entries(figures).map(([id, label]) => h('div', {}, shown[id], h('span', {}, label)))),
-        pause),
-      nodes, error, typed.element),
-    update({ demo, members, health }) {
+    element,
+    update({ demo, members, health, isOld }) {
+      element.inert = Boolean(isOld); // the demo has ended
+      if (isOld) return;
       for (const id of ['acknowledged', 'lost', 'doubled', 'retried']) write(shown[id], count(demo[id]));
       for (const id of ['lost', 'doubled']) shown[id].className = demo[id] ? 'error' : 'fine';
       write(shown.longest, duration(demo.longest_ms));

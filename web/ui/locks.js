@@ -4,8 +4,8 @@
 import { ask, stringify, text } from './api.js';
 import { age, breakButton, claimant } from './claims.js';
 import { operationCommand } from './command.js';
-import { contentionCard } from './contention.js';
-import { commandBox, h, keep, table, typedText, write } from './dom.js';
+import { contentionCard, outageOf } from './contention.js';
+import { commandBox, errorLine, h, keep, table, typedText, write } from './dom.js';
 import { spelled } from './invisible.js';
 import { pager } from './pager.js';
 
@@ -61,13 +61,20 @@ function withHoldersOf(locks, claims) {
 
 export function locksPage() {
   const input = h('input', { ...typedText, type: 'search', placeholder: 'Prefix of names', 'aria-label': 'Prefix' });
-  const [rows, none, typed] = [h('tbody'), h('p', { class: 'muted', hidden: true }, 'No claims.'), commandBox()];
+  const [rows, none, typed] = [h('tbody'), h('p', { class: 'muted optional' }), commandBox()];
   const showRows = keep(rows, (/** @type {Claim} */ claim) => stringify({ ...claim, age: undefined }), (/** @type {Claim} */ claim) => claimRow(claim, reload));
   /** @type {Claim[]} */
   let claims = [];
   /** @type {Lock[]} */
   let contended = [];
   let prefix = '';
+
+  /** @param {Claim[]} current */
+  function showClaims(current, note = '') {
+    claims = current;
+    showRows(withHoldersOf(contended, claims));
+    write(none, note);
+  }
 
   const pages = pager({
     query: () => input.value,
@@ -85,9 +92,9 @@ export function locksPage() {
     show(page, _, position) {
       const { after, skip } = position ?? { skip: 0 };
       const end = skip + pageClaims;
-      claims = page.claims.slice(skip, end);
-      showRows(withHoldersOf(contended, claims));
-      none.hidden = claims.length > 0;
+      const shown = page.claims.slice(skip, end);
+      const emptiness = position ? 'No more claims after the previous page.' : 'No claims.';
+      showClaims(shown, shown.length ? '' : emptiness);
       if (end < page.claims.length) return { after, skip: end };
       return page.more ? { after: page.next, skip: 0 } : undefined;
     },
@@ -107,11 +114,27 @@ export function locksPage() {
     },
   });
 
-  pages.search();
+  const unlisted = errorLine();
+  const listing = h('div', { class: 'stack' }, table(['Lock', 'State', 'Claimant', 'Age', 'Token', 'Value', ''], rows), none, pages.error, pages.buttons);
+
+  /**
+   * update removes the claims during an outage, since their ages would stand still and none could be broken.
+   * @param {import('./contention.js').State} state
+   */
+  function update(state) {
+    const outage = outageOf(state);
+    if (outage) showClaims([]);
+    else if (listing.hidden) pages.refresh();
+    listing.hidden = Boolean(outage);
+    write(unlisted, outage ? `The claims cannot be listed: ${outage.message}` : '');
+    contention.update(state);
+    pages.update(state);
+  }
+
+  pages.refresh();
   return {
     element: h('div', { class: 'stack' }, contention.element,
-      h('section', { class: 'card folding', 'aria-label': 'All claims' }, h('h2', {}, 'All claims'),
-        table(['Lock', 'State', 'Claimant', 'Age', 'Token', 'Value', ''], rows), none, pages.error, pages.buttons, typed.element)),
-    update: (/** @type {{ health: string }} */ state) => [contention, pages].forEach((part) => part.update(state)),
+      h('section', { class: 'card folding', 'aria-label': 'All claims' }, h('h2', {}, 'All claims'), unlisted, listing, typed.element)),
+    update,
   };
 }

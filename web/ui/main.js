@@ -1,6 +1,6 @@
 // Keeps the stream of events open, and shows the page that the URL names.
 
-import { events, get, isTemporary, loggedIn, logIn } from './api.js';
+import { events, get, isRefusal, isTemporary, loggedIn } from './api.js';
 import { clusterPage } from './cluster.js';
 import { setCommandLine } from './command.js';
 import { hasLocks } from './contention.js';
@@ -10,15 +10,18 @@ import { rescueFocus } from './focus.js';
 import { escapeInvisible } from './invisible.js';
 import { forgetKept } from './kept.js';
 import { locksPage } from './locks.js';
+import { loginForm } from './login.js';
 import { operationsPage } from './operations.js';
 import { ignoreDoublePresses } from './submit.js';
+import { isWaiting } from './waiting.js';
 
 const samplesMax = 900;
 // silenceMax is after how many milliseconds without a message the node counts as gone. It sends one a second.
 const silenceMax = 5000;
 
-const [summary, advice, alarm, locksLink, login, logout, where, container] =
-  ['summary', 'advice', 'alarm', 'locks-link', 'login', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
+const [summary, advice, alarm, frozen, locksLink, logout, where, container] =
+  ['summary', 'advice', 'alarm', 'frozen', 'locks-link', 'logout', 'where', 'page'].map((id) => document.getElementById(id));
+const login = loginForm(document.getElementById('login'), showSummary);
 
 // state is the last message, with all samples. page has an element, and may have the functions enter, update and close.
 let state, catalog, tables, page;
@@ -49,18 +52,29 @@ function showSummary(sentence, health) {
   document.title = `${escapeInvisible(sentence)} · Quorate`;
 }
 
+// headline is the summary of the state, unless that has long advice, or counts the voters of a copy.
+function headline() {
+  if (isWaiting(state)) return state.status.cluster ? 'This node is waiting for its cluster' : 'This node has no cluster yet';
+  return state.status.frozen_at && state.health === 'ok' ? 'This is a frozen copy, not the live cluster' : state.summary;
+}
+
 // showOutage says that the node has stopped sending, and offers the pages of the other members.
 function showOutage(error) {
-  const isRefusal = typeof error.code === 'string' && error.code !== 'no_answer'; // the code of a DOMException is a number
-  showSummary(isRefusal ? error.message : 'This node is not responding', 'down');
+  const { name, removed } = state?.status ?? {};
+  if (removed) showSummary(`${name} was removed from the cluster, and has stopped`, 'notice');
+  else showSummary(isRefusal(error) ? error.message : 'This node is not responding', 'down');
   container.classList.add('stale');
   alarm.hidden = true;
+  if (state) state = { ...state, health: 'down', isOld: true };
+  page?.update?.(state);
   if (!advice.hidden) return; // new links would take the focus away
   advice.hidden = false;
-  const others = (state?.members ?? []).filter((member) => member.http && member.name !== state.status.name && !state.demo);
+  const others = (state?.members ?? []).filter((member) => member.http && member.name !== name && !state.demo);
   const links = others.map((member, i) => [i > 0 && ', ', h('a', { href: `${location.protocol}//${member.http}/${location.hash}` }, member.name)]);
-  fill(advice, state && 'What you see below is out of date. ', 'This page keeps trying. ',
-    links.length ? ['The cluster may still be serving, so open another member: ', links, '.'] : 'Check that the node is running, or open another member if there is one.');
+  const outdated = state && 'What you see below is out of date. ';
+  if (removed) fill(advice, outdated, 'Continue on another member', links.length > 0 && [': ', links], '.');
+  else if (links.length) fill(advice, outdated, 'This page keeps trying. The cluster may still be serving, so open another member: ', links, '.');
+  else fill(advice, outdated, 'This page keeps trying. Check that the node is running, or open another member if there is one.');
 }
 
 // readTables finds no tables in the demo, or in another server without httpapi.Config.View.
@@ -73,13 +87,21 @@ async function readTables() {
 async function receive(message) {
   if (message.command_line) setCommandLine(message.command_line);
   state = { ...message, members: message.members ?? [], samples: [...(state?.samples ?? []), ...(message.samples ?? [])].slice(-samplesMax) };
-  const { name, service, attention = [] } = state.status;
-  showSummary(state.summary, attention[0]?.severity ?? 'ok');
+  const { id, name, service, removed, frozen_at: frozenAt, attention = [] } = state.status;
+  if (removed) {
+    state.members = state.members.filter((member) => member.id !== id);
+    showOutage();
+    return;
+  }
+  showSummary(headline(), attention[0]?.severity ?? (frozenAt ? 'notice' : 'ok'));
+  frozen.hidden = !frozenAt;
+  if (frozenAt) write(frozen, `Frozen at ${frozenAt.replace(/\.\d+/, '')}. Nothing expires or runs by itself, and writes change only this copy.`);
   alarm.hidden = !attention.length;
   if (attention.length) write(alarm.firstChild, `Needs attention: ${attention[0].cause}${attention.length > 1 ? `, and ${attention.length - 1} more` : ''}`);
   write(where, state.demo ? 'demo' : `${service} · seen from ${name}`);
   container.classList.remove('stale');
-  login.hidden = advice.hidden = true;
+  login.close();
+  advice.hidden = true;
   container.hidden = false;
   logout.hidden = !loggedIn();
   if (!catalog) [catalog, tables] = await Promise.all([get('v1/operations'), readTables()]);
@@ -89,20 +111,13 @@ async function receive(message) {
 
 const next = (target, type) => new Promise((resolve) => target.addEventListener(type, resolve, { once: true }));
 
-async function askForLogin(error) {
-  showSummary('This cluster requires a login', '');
-  write(login.querySelector('.error'), loggedIn() ? error.message : '');
-  login.hidden = false;
-  container.hidden = alarm.hidden = advice.hidden = true;
-  // The next user may have other rights.
+// leavePage drops all that a user has been shown, since the next user may have other rights.
+function leavePage() {
+  container.hidden = alarm.hidden = advice.hidden = logout.hidden = true;
   closePage();
   forgetKept();
-  page = undefined;
+  page = catalog = undefined;
   fill(container);
-  login.elements.user.focus();
-  await next(login, 'submit');
-  logIn(login.elements.user.value, login.elements.password.value);
-  login.elements.password.value = '';
 }
 
 // listen receives messages until the stream ends or the tab is hidden: a browser has six connections for a host.
@@ -124,7 +139,6 @@ async function listen() {
 
 ignoreDoublePresses();
 rescueFocus();
-login.addEventListener('submit', (event) => event.preventDefault());
 logout.addEventListener('click', () => location.reload());
 addEventListener('hashchange', () => page && showPage());
 
@@ -132,8 +146,10 @@ for (;;) {
   try {
     await listen();
   } catch (error) {
-    if (error.code === 'unauthenticated') {
-      await askForLogin(error);
+    // Without a leader, the node cannot call a password wrong, so any error may be due to a typo.
+    if (error.code === 'unauthenticated' || login.isOpen()) {
+      leavePage();
+      await login.ask(error);
       continue;
     }
     showOutage(error);

@@ -174,5 +174,10 @@ func main() {
 			quorate.NewMultiIndex(tenants, "by-domain", func(_ string, t tenant) []string { return t.Domains }),
 			quorate.NewTotals(offers, "offered", func(int64, uint64) (string, int64, bool) { return "all", 1, true }))
 	}
-	cli.Main(quorate.Define(redis.Service.Name(), parts...), cli.Redis(redis.Table()))
+	options := []cli.Option{cli.Redis(redis.Table())}
+	if os.Getenv("BACKLOG") != "" {
+		parts = append(parts, reminders, remind, mail, quorate.Write[dun]("DUN", ""))
+		options = append(options, cli.Task(deliverMail))
+	}
+	cli.Main(quorate.Define(redis.Service.Name(), parts...), options...)
 }
