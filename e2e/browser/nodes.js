@@ -64,7 +64,11 @@ function newNodes() {
 function withNodes(cases) {
   return Object.fromEntries(Object.entries(cases).map(([name, run]) => [name, async (tools) => {
     const nodes = newNodes();
-    const open = (hash, scheme = 'http') => until(() => tools.page.goto(`${scheme}://${portsOf('n1').http}/#${hash}`));
+    async function open(hash, scheme = 'http') {
+      const origin = `${scheme}://${portsOf('n1').http}`;
+      await until(() => tools.page.request.get(`${origin}/livez`));
+      await tools.page.goto(`${origin}/#${hash}`);
+    }
     await nodes.kill(...names); // those of the previous case, whose page was printed after a failure
     await run({ ...tools, nodes, open });
   }]));
