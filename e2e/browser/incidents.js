@@ -191,7 +191,7 @@ module.exports = withNodes({
     await open('cluster');
     await press(page, 'Remove: n1');
     await confirm(page, 'Remove');
-    await page.locator('#page.stale').waitFor();
+    await page.locator('#page.stale').waitFor({ state: 'attached' });
     await page.waitForEvent('requestfailed'); // the port is closed
     assert.equal(await page.locator('h1').innerText(), 'n1 was removed from the cluster, and has stopped');
     await says(page.locator('#advice'), /Continue on another member: n2, n3, n4\.$/);

@@ -128,9 +128,13 @@ export function clusterPage({ state, catalog }) {
   ];
   const parts = [...above, ...history, ...below];
   const elements = (some) => some.map((part) => part.element);
+  const element = h('div', { class: 'stack' }, elements(above), h('div', { class: 'three' }, elements(history)), elements(below));
   return {
-    element: h('div', { class: 'stack' }, elements(above), h('div', { class: 'three' }, elements(history)), elements(below)),
-    update: (next) => parts.forEach((part) => part.update(next)),
+    element,
+    update(next) {
+      element.hidden = Boolean(next.status.removed); // such a node has closed its connections, and takes all members for lost
+      parts.forEach((part) => part.update(next));
+    },
     close: () => parts.forEach((part) => part.close?.()),
   };
 }

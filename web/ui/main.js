@@ -72,7 +72,7 @@ function showOutage(error) {
   const others = (state?.members ?? []).filter((member) => member.http && member.name !== name && !state.demo);
   const links = others.map((member, i) => [i > 0 && ', ', h('a', { href: `${location.protocol}//${member.http}/${location.hash}` }, member.name)]);
   const outdated = state && 'What you see below is out of date. ';
-  if (removed) fill(advice, outdated, 'Continue on another member', links.length > 0 && [': ', links], '.');
+  if (removed) fill(advice, 'Continue on another member', links.length > 0 && [': ', links], '.');
   else if (links.length) fill(advice, outdated, 'This page keeps trying. The cluster may still be serving, so open another member: ', links, '.');
   else fill(advice, outdated, 'This page keeps trying. Check that the node is running, or open another member if there is one.');
 }
@@ -87,15 +87,14 @@ async function readTables() {
 async function receive(message) {
   if (message.command_line) setCommandLine(message.command_line);
   state = { ...message, members: message.members ?? [], samples: [...(state?.samples ?? []), ...(message.samples ?? [])].slice(-samplesMax) };
-  const { id, name, service, removed, frozen_at: frozenAt, attention = [] } = state.status;
+  const { name, service, removed, frozen_at: frozenAt, attention = [] } = state.status;
   if (removed) {
-    state.members = state.members.filter((member) => member.id !== id);
     showOutage();
     return;
   }
   showSummary(headline(), attention[0]?.severity ?? (frozenAt ? 'notice' : 'ok'));
   frozen.hidden = !frozenAt;
-  if (frozenAt) write(frozen, `Frozen at ${frozenAt.replace(/\.\d+/, '')}. Nothing expires or runs by itself, and writes change only this copy.`);
+  if (frozenAt) write(frozen, `Frozen at ${frozenAt.replace(/\.\d+/, '')}. Writes change only this copy.`);
   alarm.hidden = !attention.length;
   if (attention.length) write(alarm.firstChild, `Needs attention: ${attention[0].cause}${attention.length > 1 ? `, and ${attention.length - 1} more` : ''}`);
   write(where, state.demo ? 'demo' : `${service} · seen from ${name}`);

@@ -37,7 +37,9 @@ func factsOf(now time.Time, s node.Status) (facts []Fact) {
 	if s.LeaderReason != "" || s.Name != "" { // the demo has a status of no node while all of them are down
 		add("election", cmp.Or(s.LeaderReason, s.Name+" has seen no change of leader"))
 	}
-	add("voters", DescribeVoters(s))
+	if s.FrozenAt.IsZero() { // a frozen copy admits no members
+		add("voters", DescribeVoters(s))
+	}
 	if s.Level > 0 { // a node without a cluster has no level
 		add("level", fmt.Sprint(s.Level))
 	}
