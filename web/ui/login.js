@@ -42,11 +42,15 @@ export function loginForm(element, showSummary) {
   let submitted;
   /** @type {(value?: unknown) => void} */
   let wake = () => {};
+  // isEdited is true if the user has typed since the last submission.
+  let isEdited = false;
+  form.addEventListener('input', () => { isEdited = true; });
 
   /** @param {Event} event */
   function submit(event) {
     event.preventDefault();
     submitted = [user.value, password.value];
+    isEdited = false;
     write(problem, '');
     write(progress, 'Checking the password…');
     wake();
@@ -59,7 +63,8 @@ export function loginForm(element, showSummary) {
     element.hidden = false;
     noCluster.hidden = !hasNoCluster;
     form.hidden = hint.hidden = hasNoCluster;
-    if (!hasNoCluster) user.focus();
+    write(problem, '');
+    if (!hasNoCluster && !form.contains(document.activeElement)) user.focus();
   }
 
   /**
@@ -77,7 +82,8 @@ export function loginForm(element, showSummary) {
     if (loggedIn() && !submitted) {
       write(progress, '');
       write(problem, responds ? failure.message : 'The password could not be checked. Try again when the node responds.');
-      password.select();
+      if (!isEdited) password.select(); // so that typing replaces it
+      problem.scrollIntoView({ block: 'nearest' });
     }
     logOut();
     if (!submitted) {
