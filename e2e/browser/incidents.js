@@ -176,6 +176,23 @@ module.exports = withNodes({
     await says(claims, /job:10[^]*job:12/);
   },
 
+  async 'a search for locks has an address, and its failure removes the previous claims'(t) {
+    const { page, nodes, open } = t;
+    await nodes.found(['n1']);
+    for (const name of ['report', 'sync']) await holdLock(t, name);
+    await open('locks?prefix=sy');
+    const claims = region(page, 'All claims');
+    await says(page.locator('#page'), /1 held[^]*All claims[^]*sync\s+held/);
+    await page.route('**/lease.locks', (route) => (route.request().postData().includes('"re"') ? route.abort() : route.fallback()));
+    await page.getByLabel('Prefix').fill('re');
+    await press(page, 'Search');
+    await says(claims, /not responding/);
+    assert.doesNotMatch(await claims.innerText(), /sync/);
+    await page.goBack();
+    await says(claims, /sync\s+held/);
+    assert.equal(await page.getByLabel('Prefix').inputValue(), 'sy');
+  },
+
   async 'the members of a node that is gone are marked as old, and their buttons are off'({ page, nodes, open }) {
     await nodes.found(voters);
     await open('cluster');

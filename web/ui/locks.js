@@ -59,9 +59,12 @@ function withHoldersOf(locks, claims) {
   });
 }
 
-export function locksPage() {
+/** @param {{ parameters: URLSearchParams }} address */
+export function locksPage({ parameters }) {
   const input = h('input', { ...typedText, type: 'search', placeholder: 'Prefix of names', 'aria-label': 'Prefix' });
+  input.value = parameters.get('prefix') ?? '';
   const [rows, none, typed] = [h('tbody'), h('p', { class: 'muted optional' }), commandBox()];
+  const content = h('div', { class: 'stack' }, table(['Lock', 'State', 'Claimant', 'Age', 'Token', 'Value', ''], rows), none);
   const showRows = keep(rows, (/** @type {Claim} */ claim) => stringify({ ...claim, age: undefined }), (/** @type {Claim} */ claim) => claimRow(claim, reload));
   /** @type {Claim[]} */
   let claims = [];
@@ -78,6 +81,8 @@ export function locksPage() {
 
   const pages = pager({
     query: () => input.value,
+    address: (searched) => (searched ? `#locks?${new URLSearchParams({ prefix: searched })}` : '#locks'),
+    content,
     /** @type {(searched: string, position?: Position) => Promise<Claims>} */
     read: (searched, position) => {
       if (searched !== prefix) {
@@ -115,7 +120,7 @@ export function locksPage() {
   });
 
   const unlisted = errorLine();
-  const listing = h('div', { class: 'stack' }, table(['Lock', 'State', 'Claimant', 'Age', 'Token', 'Value', ''], rows), none, pages.error, pages.buttons);
+  const listing = h('div', { class: 'stack' }, content, pages.error, pages.buttons);
 
   /**
    * update removes the claims during an outage, since their ages would stand still and none could be broken.
