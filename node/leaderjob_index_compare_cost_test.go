@@ -36,7 +36,7 @@ func TestIndexComparison_Cost(t *testing.T) {
 			return quorate.Define("app", parts...), table
 		}
 		older, table := release(false, false)
-		newer, _ := release(false, true)
+		newer, newerTable := release(false, true)
 		counting, _ := release(true, true)
 		c := startCensus(t, older, older, older)
 		defer c.close()
@@ -79,9 +79,50 @@ func TestIndexComparison_Cost(t *testing.T) {
 		}
 
 		lead(1)
-		time.Sleep(5 * time.Minute)
+		for range 30 {
+			c.must(c.nodes[1].Update(t.Context(), func(tx *quorate.Tx) error { newerTable.Put(tx, 1, 1); return nil }))
+			time.Sleep(10 * time.Second)
+		}
 		if passes := calls.Load() / (indexes * (rows - 1)); passes < 2 || passes > 4 {
 			t.Errorf("in five minutes, a follower has compared the indexes %d times", passes)
+		}
+
+		time.Sleep(10 * time.Minute)
+		calls.Store(0)
+		time.Sleep(10 * time.Minute)
+		if got := calls.Load(); got != 0 {
+			t.Errorf("a follower has made %d calls on a state that has not changed", got)
+		}
+	})
+}
+
+func TestIndexComparison_OneProgram_ComparesOnceInATerm(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var calls atomic.Int64 // for the row 0
+		table := quorate.NewTable[int, int]("numbers")
+		service := quorate.Define("app", quorate.NewIndex(table, "index", func(key, _ int) (int, bool) {
+			if key == 0 {
+				calls.Add(1)
+			}
+			return key, true
+		}))
+		c := startCensus(t, service, service, service)
+		defer c.close()
+		put := func(key int) {
+			c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error { table.Put(tx, key, key); return nil }))
+		}
+		lead := func(i int) { c.must(c.nodes[i].MakeLeader(t.Context(), c.nodes[i].Status(t.Context()).ID)) }
+		put(0)
+		lead(1)
+		time.Sleep(10 * time.Second)
+		calls.Store(0)
+		lead(0)
+		for key := range 12 {
+			put(1 + key)
+			time.Sleep(10 * time.Second)
+		}
+		if got := calls.Load(); got != 3 {
+			t.Errorf("three nodes have compared the index %d times", got)
 		}
 	})
 }

@@ -26,7 +26,8 @@ import (
 //
 // Two functions may differ only for rows that are written later, so the comparison is repeated in the background. It then takes turns
 // with the inspections, and shares their tenth of a core. Only the leader's function makes entries during a term, so one clean
-// comparison is enough for the leader. The pauses of a follower grow with the age of the term, as a rollout then becomes unlikely.
+// comparison in a term is enough for the leader, and for each node that runs the same program: see program.go. Any other node repeats
+// it if the state has changed. Its pauses grow with the age of the term, as a rollout then becomes unlikely.
 
 // A follower pauses between two comparisons for at least the age of the term divided by comparisonAgeShare.
 const comparisonAgeShare = 4
@@ -41,13 +42,16 @@ type comparer struct {
 	// term is the newest term of the state, which the comparer has first seen at termBegan. due is when to compare in the background.
 	term           uint64
 	termBegan, due time.Time
+	// sharedTerm is the last term whose leader is known to run the program of this node.
+	sharedTerm uint64
 }
 
 // comparedIndex is what a comparer knows about an index beside its standing.
 type comparedIndex struct {
 	index.ID
-	// cleanTerm is the term of the state that has last matched, and refilledTerm the last term in which this node has had the index filled again.
-	cleanTerm, refilledTerm uint64
+	// cleanTerm and cleanRevision belong to the state that has last matched. refilledTerm is the last term in which this node has had
+	// the index filled again.
+	cleanTerm, cleanRevision, refilledTerm uint64
 	// err is why the last comparison has failed, or nil. It has failed so many times in a row, and is not repeated before retry.
 	err      error
 	failures int
@@ -98,6 +102,9 @@ func (c *comparer) run(ctx context.Context) {
 // round does what is due, and returns the pause before the next round.
 func (c *comparer) round(ctx context.Context) time.Duration {
 	machine := c.leader.Machine
+	if c.sharedTerm != c.term && !time.Now().Before(c.due) && !c.hasUrgentWork() && c.leaderRunsThisProgram(ctx, c.term) {
+		c.sharedTerm = c.term
+	}
 	view := machine.View()
 	defer view.Release()
 	machine.TrustAbsent(view)
@@ -161,11 +168,19 @@ func (c *comparer) comparable(view *storage.View) (uncompared, compared []*compa
 			trust.StopAwaiting(x.ID)
 		case s.Verdict == index.Uncompared:
 			uncompared = append(uncompared, x)
-		case s.Verdict == index.Differs || x.cleanTerm != c.Runner.term() || x.cleanTerm == 0:
+		case s.Verdict == index.Differs || !c.isStillClean(x, view.Meta()):
 			compared = append(compared, x)
 		}
 	}
 	return uncompared, compared
+}
+
+// isStillClean reports whether an index has matched in the term of a state, and no other program has written since.
+func (c *comparer) isStillClean(x *comparedIndex, state storage.Meta) bool {
+	if x.cleanTerm == 0 || x.cleanTerm != state.Term {
+		return false
+	}
+	return state.Term == c.Runner.term() || state.Term == c.sharedTerm || state.Revision == x.cleanRevision
 }
 
 // hangs reports whether the function of the index has not returned. Each further call would leave one more goroutine behind.
@@ -219,7 +234,7 @@ func (c *comparer) compare(ctx context.Context, view *storage.View, indexes []*c
 		if comparison.Finding(i).Count > 0 {
 			verdict = index.Differs
 		} else {
-			x.cleanTerm = view.Meta().Term
+			x.cleanTerm, x.cleanRevision = view.Meta().Term, view.Meta().Revision
 		}
 		if verdict == index.Differs && machine.Trust().Standings()[x.ID].Verdict != verdict {
 			c.leader.Log.Warn("an index does not match its rows by the function of this release, and is not used until it is filled again",

@@ -204,9 +204,8 @@ func (c *crashLog) close() {
 	}
 }
 
-// Serve registers the handler that tells a leader the marks with which this node has started. set returns an error until the
-// node is in a cluster.
-func Serve(port *transport.Transport, set func() (*Set, error)) {
+// serveCrashes registers the handler that tells a leader the marks with which this node has started.
+func serveCrashes(port *transport.Transport, set func() (*Set, error)) {
 	port.Handle(transport.Calls, transport.MethodCrashes, func(_ context.Context, _ transport.Member, _ []byte, reply func([]byte, error)) {
 		if s, err := set(); err != nil {
 			reply(nil, err)

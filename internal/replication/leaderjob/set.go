@@ -79,6 +79,12 @@ func NewSet(l *Leader) *Set {
 	return s
 }
 
+// Serve registers the handlers of this package. set returns an error until the node is in a cluster.
+func Serve(port *transport.Transport, set func() (*Set, error)) {
+	serveCrashes(port, set)
+	serveProgram(port, set)
+}
+
 // Run runs the jobs in each term that this node leads, and rehearses migrations and compares indexes in any role, until ctx ends.
 func (s *Set) Run(ctx context.Context) {
 	l := s.leader

@@ -59,6 +59,7 @@ const (
 	MethodSpace  Method = 31 // package diskspace
 
 	MethodCrashes Method = 71 // package leaderjob
+	MethodProgram Method = 74 // package leaderjob
 )
 
 // The methods of package integrity. Requests and replies are JSON.
