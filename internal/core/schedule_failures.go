@@ -35,8 +35,10 @@ type ScheduleMemory struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// guard is for the next run, and may be nil.
-	guard RowGuard
+	// guard, factor and entryTime are for the next run: see Prepare. They may be zero.
+	guard     RowGuard
+	factor    int
+	entryTime time.Duration
 	// run is the run that may change them, or nil. term, now and date are its term, its log time and its Tx.Now.
 	term uint64
 	run  *scheduleRun
@@ -105,11 +107,11 @@ type ScheduleReport struct {
 
 func hashOf(entry []byte) uint64 { return maphash.Bytes(entrySeed, entry) }
 
-// SetGuard sets the guard of the next run. It may be nil.
-func (m *ScheduleMemory) SetGuard(guard RowGuard) {
+// Prepare sets the guard of the next run, which may be nil. That run may be longer than usual by a factor, within the time of an entry.
+func (m *ScheduleMemory) Prepare(guard RowGuard, factor int, entryTime time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.guard = guard
+	m.guard, m.factor, m.entryTime = guard, factor, entryTime
 }
 
 // begin begins a run, and returns its first key.
@@ -122,6 +124,8 @@ func (m *ScheduleMemory) begin(r *scheduleRun) (from []byte) {
 	m.run, m.now, m.date = r, r.tx.at.Time, r.now
 	r.guard, r.blamed = orUnguarded(m.guard), m.blamed
 	m.guard, m.blamed = nil, nil
+	r.rowsMax = runRowsMax * max(m.factor, 1)
+	r.timeMax = max(runTimeMax, min(runTimeMax*time.Duration(m.factor), m.entryTime))
 	if !m.report.Backlog {
 		m.report.Done = 0
 	}

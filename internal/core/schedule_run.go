@@ -17,7 +17,8 @@ import (
 
 const (
 	// A run ends after runRowsMax calls, after runTimeMax, or once it has written runBytesMax. So callers wait little for it, and each
-	// row has nearly the limits of a whole command.
+	// row has nearly the limits of a whole command. Without callers, the first two limits grow: each run begins with a scan, which
+	// sorts all that was written since the last one.
 	runRowsMax  = 256
 	runTimeMax  = 4 * time.Millisecond
 	runBytesMax = 256 << 10
@@ -53,6 +54,9 @@ type scheduleRun struct {
 	rowKey, continued []byte
 	// blamed is as in ScheduleMemory. The run and its entry end there, or each further slow row would undo the rows before it again.
 	blamed []byte
+	// rowsMax and timeMax are the limits of this run.
+	rowsMax int
+	timeMax time.Duration
 	// calls counts the rows that were tried, done those that have succeeded, and skips those that have to wait.
 	calls, done, skips int
 	// returned is set when the goroutine has left the run, which may be long after it was abandoned.
@@ -101,7 +105,7 @@ func (r *scheduleRun) runDue() error {
 }
 
 func (r *scheduleRun) isFull() (full bool) {
-	if r.calls == runRowsMax || r.skips == runSkipsMax || r.calls > 0 && time.Since(r.began) >= runTimeMax {
+	if r.calls == r.rowsMax || r.skips == runSkipsMax || r.calls > 0 && time.Since(r.began) >= r.timeMax {
 		return true
 	}
 	if r.blamed != nil && bytes.Compare(r.from, r.blamed) > 0 {
@@ -143,7 +147,7 @@ func (r *scheduleRun) nextEntry() (entry KeyValue, found bool) {
 func (r *scheduleRun) fetch() {
 	for key, value := range r.tx.unexpired(r.entries.Scan(r.from, prefixEnd([]byte(r.index.prefix)))) {
 		r.fetched = append(r.fetched, KeyValue{Key: key, Value: value})
-		if len(r.fetched) == runRowsMax || bytes.Compare(key, r.dueEnd) >= 0 {
+		if len(r.fetched) == r.rowsMax || bytes.Compare(key, r.dueEnd) >= 0 {
 			return
 		}
 	}

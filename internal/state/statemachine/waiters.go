@@ -122,8 +122,8 @@ func (r *runner) executeWaiters() {
 		if w.IsTrigger {
 			r.waiter.began = time.Now()
 		}
-		if memory, guardOf := bridge.ScheduleOf(&w.Call), r.machine.scheduleGuard.Load(); memory != nil && guardOf != nil {
-			memory.SetGuard((*guardOf)(w.Call.Name))
+		if memory := bridge.ScheduleOf(&w.Call); memory != nil {
+			r.prepareSchedule(memory, w)
 		}
 		r.admission.Join(&w.Call, r.users, r.stamp.Term)
 		reply := r.execute(&w.Call)
@@ -132,6 +132,15 @@ func (r *runner) executeWaiters() {
 			return // only after a run, so that an entry makes progress even if this goroutine began late
 		}
 	}
+}
+
+// prepareSchedule precedes the run of a schedule.
+func (r *runner) prepareSchedule(memory *core.ScheduleMemory, w *waiting.Waiter) {
+	var guard core.RowGuard
+	if guardOf := r.machine.scheduleGuard.Load(); guardOf != nil {
+		guard = (*guardOf)(w.Call.Name)
+	}
+	memory.Prepare(guard, r.machine.room.Lengthen(w), r.machine.timeout/entriesPerTimeout)
 }
 
 // noteBlocked reports whether the running call is a waiter that its operation has blocked.

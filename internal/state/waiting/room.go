@@ -221,10 +221,21 @@ func (r *Room) wake(l *line) {
 	}
 	r.forgetReads(l)
 	l.readyIn = r.entry
-	if first := l.waiters[0]; first.IsTrigger && first.ranIn == r.entry && first.runs >= triggerRunsMax<<max(r.idleEntries-1, 0) {
+	if first := l.waiters[0]; first.IsTrigger && first.ranIn == r.entry && first.runs >= triggerRunsMax*r.idleFactor() {
 		l.readyIn++
 	}
 	heap.Push(&r.ready, l)
+}
+
+func (r *Room) idleFactor() int { return 1 << max(r.idleEntries-1, 0) }
+
+// Lengthen returns for how many runs a trigger from Next may work in this one, and counts them. A trigger that decides the length of its
+// runs thereby needs no more of them in an entry without calls than in any other.
+func (r *Room) Lengthen(trigger *Waiter) (runs int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	trigger.runs += r.idleFactor() - 1
+	return r.idleFactor()
 }
 
 func (r *Room) forgetReads(l *line) {
