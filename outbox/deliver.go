@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,12 +13,12 @@ import (
 	"github.com/quorate/quorate/internal/base/inner"
 	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/nodeinfo"
-	"github.com/quorate/quorate/internal/calls/usercode"
 	"github.com/quorate/quorate/internal/core"
 )
 
-// A delivery lasts for one term. A watch tells it which keys have messages. One goroutine then repeats a round: it reads the first
-// message of some keys in one View, passes those to the senders, and deletes the messages that they have delivered in one Update.
+// A delivery lasts for one term. A watch tells it the row keys of the messages: see lanes.go. One goroutine then repeats a round: it
+// looks up the first message of some keys in one View, passes those to the senders (senders.go), and deletes the messages that they
+// have delivered in one Update.
 //
 // It keeps one rule: a key has at most one message between that read and the commit of its deletion. So the table alone says what
 // comes next, and a new leader needs nothing else. The Update has the fence of RunOnLeader, so a deposed leader deletes nothing.
@@ -34,22 +33,29 @@ type Node interface {
 type Option func(*settings)
 
 type settings struct {
-	concurrency int
-	timeout     time.Duration
+	// concurrency is the number of senders, and slowMax the number of slow attempts that may continue beside them.
+	concurrency, slowMax int
+	timeout              time.Duration
 }
 
-// Concurrency sets how many messages are sent at a time, from 1 to 1,024. The default is 16. Retries take at most half of that, or one.
-func Concurrency(n int) Option { return func(s *settings) { s.concurrency = n } }
+// Concurrency sets a strict limit on the messages that are sent at a time, from 1 to 1,024. Retries take at most half of it, or one.
+// If the first attempts for n keys hang, all other keys wait for their Timeout.
+//
+// Without this option, 16 messages are sent at a time, and an attempt no longer counts once it has taken a second, up to 1,024 in all.
+// So keys that hang delay the others by a second for each 16 of them.
+func Concurrency(n int) Option { return func(s *settings) { s.concurrency, s.slowMax = n, 0 } }
 
 // Timeout sets after how long the context of an attempt ends. The default is 30 s.
 func Timeout(d time.Duration) Option { return func(s *settings) { s.timeout = d } }
 
 const (
+	concurrencyDefault = 16
+	concurrencyMax     = 1024
 	// attemptsMax and attemptBytesMax bound the messages that are read and not deleted yet. One transaction deletes them in a few milliseconds.
-	attemptsMax     = 1024
+	attemptsMax     = 4 * concurrencyMax
 	attemptBytesMax = 16 << 20
-	// hangPause is how long after the end of its context a sender counts as hanging.
-	hangPause = time.Second
+	// pagesMax is how many pages the watch may be ahead, so that a round finds many keys.
+	pagesMax = 16
 	// errorPause follows an error of the cluster.
 	errorPause = 250 * time.Millisecond
 )
@@ -58,7 +64,7 @@ const (
 type sender func(ctx context.Context, row *core.Slot) error
 
 func (q *queue) deliver(ctx context.Context, n Node, send sender, options []Option) error {
-	s := settings{concurrency: 16, timeout: 30 * time.Second}
+	s := settings{concurrency: concurrencyDefault, slowMax: concurrencyMax - concurrencyDefault, timeout: 30 * time.Second}
 	for _, option := range options {
 		option(&s)
 	}
@@ -67,8 +73,8 @@ func (q *queue) deliver(ctx context.Context, n Node, send sender, options []Opti
 		return errors.New("deliver: this is the zero Outbox: create it with outbox.New")
 	case bridge.Service(n.Service()).ListedTable(q.name) != q.table:
 		return fmt.Errorf("outbox %q is not part of service %q: list it in quorate.Define(%[2]q, …)", q.name, n.Service().Name())
-	case send == nil, s.concurrency < 1, s.concurrency > attemptsMax, s.timeout <= 0:
-		return fmt.Errorf("outbox %q: Deliver needs a function, a concurrency from 1 to %d, and a positive timeout", q.name, attemptsMax)
+	case send == nil, s.concurrency < 1, s.concurrency > concurrencyMax, s.timeout <= 0:
+		return fmt.Errorf("outbox %q: Deliver needs a function, a concurrency from 1 to %d, and a positive timeout", q.name, concurrencyMax)
 	}
 	if _, running := q.nodes.LoadOrStore(n, true); running {
 		return fmt.Errorf("outbox %q: Deliver is already running on this node, and a second call would break the order of the messages", q.name)
@@ -77,8 +83,8 @@ func (q *queue) deliver(ctx context.Context, n Node, send sender, options []Opti
 	err := n.RunOnLeader(ctx, func(ctx context.Context, _ uint64) error {
 		d := &delivery{
 			queue: q, settings: s, node: n, send: send, lanes: newLanes(),
-			changes: make(chan []core.ChangedKey), unsent: make(chan *attempt, attemptsMax), finished: make(chan *attempt, attemptsMax),
-			hanging: make(chan *attempt, attemptsMax),
+			changes: make(chan []core.ChangedKey, pagesMax), unsent: make(chan *attempt, attemptsMax), finished: make(chan *attempt, attemptsMax),
+			slowed: make(chan *attempt, attemptsMax), hanging: make(chan *attempt, attemptsMax), slowSlots: make(chan struct{}, s.slowMax),
 		}
 		d.run(ctx)
 		return ctx.Err()
@@ -96,15 +102,18 @@ type delivery struct {
 	node Node
 	send sender
 	// changes has the pages of the watch. unsent leads to the senders, and finished back. Neither is ever full.
-	// hanging has the attempts whose senders have been replaced. They may finish later.
-	changes                   chan []core.ChangedKey
-	unsent, finished, hanging chan *attempt
-	// running counts the watch and the senders, but no sender that hangs.
+	// slowed and hanging have the attempts whose senders have been replaced. They may finish later. An attempt enters each before
+	// it enters finished, and a round empties them after finished and before it begins attempts, so they are never full either.
+	changes                           chan []core.ChangedKey
+	unsent, finished, slowed, hanging chan *attempt
+	// slowSlots has an element for each slow attempt that continues beside the senders.
+	slowSlots chan struct{}
+	// running counts the senders.
 	running sync.WaitGroup
 
 	lanes *lanes
 	// attempts counts the attempts until they have failed or their deletion is committed, and bytes is their size.
-	// retries counts those for failed messages, until they have finished.
+	// retries counts those for failed messages, until they have finished or their senders are replaced.
 	attempts, bytes, retries int
 	// delivered has the attempts whose messages must be deleted, and deleted counts those that are.
 	delivered []*attempt
@@ -113,23 +122,26 @@ type delivery struct {
 
 // attempt is one attempt to send the first message of a lane.
 type attempt struct {
-	core.Head // its Err becomes the error of the sender
-	lane      *lane
-	at        position
-	isRetry   bool
-	// dropped is set once the watch has shown that the message is deleted.
-	dropped atomic.Bool
-	// settled is set by whoever first finds that the function has returned, or that it hangs.
-	settled atomic.Bool
+	core.QueuedRow // its Err becomes the error of the sender
+	lane           *lane
+	rowKey         string
+	at             position
+	isRetry        bool
+	// changed is set once the watch has shown a write to the message, and dropped if one has deleted it. skipped is set by a sender
+	// that has not sent the message for that reason.
+	changed          atomic.Bool
+	dropped, skipped bool
+	progress         progress
 }
 
 func (d *delivery) run(ctx context.Context) {
-	defer d.running.Wait()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer d.awaitSenders()
 	defer d.report(nodeinfo.OutboxReport{Ended: true})
-	d.running.Go(func() { d.watch(ctx) })
-	d.running.Add(d.concurrency)
+	watching.Go(func() { d.watch(ctx) })
 	for range d.concurrency {
-		go d.sendAll(ctx)
+		d.startSender(ctx)
 	}
 	for ctx.Err() == nil {
 		d.collect()
@@ -191,6 +203,8 @@ func (d *delivery) await(ctx context.Context) {
 		d.lanes.noteChanges(keys)
 	case a := <-d.finished:
 		d.finish(a)
+	case a := <-d.slowed:
+		d.endRetry(a)
 	case a := <-d.hanging:
 		d.noteHanging(a)
 	case <-retry:
@@ -200,13 +214,14 @@ func (d *delivery) await(ctx context.Context) {
 
 // collect takes what has happened since the last round, without waiting.
 func (d *delivery) collect() {
-	select {
-	case keys := <-d.watched():
-		d.lanes.noteChanges(keys)
-	default:
+	for pages := len(d.changes); pages > 0 && !d.lanes.isFull(); pages-- {
+		d.lanes.noteChanges(<-d.changes)
 	}
 	for range len(d.finished) {
 		d.finish(<-d.finished)
+	}
+	for range len(d.slowed) {
+		d.endRetry(<-d.slowed)
 	}
 	for range len(d.hanging) {
 		d.noteHanging(<-d.hanging)
@@ -251,7 +266,7 @@ func (d *delivery) dispatch(ctx context.Context) error {
 		}
 		d.endRetry(a)
 		if i < count {
-			d.lanes.remove(a.lane) // the View is newer than each change so far, and the watch will show any later one
+			d.lanes.advance(a.lane)
 		} else {
 			d.lanes.putBack(a.lane)
 		}
@@ -264,16 +279,35 @@ func (d *delivery) readHeads(ctx context.Context, attempts []*attempt) (count in
 	err = d.node.View(ctx, func(view *quorate.View) error {
 		count = 0
 		for bytes := d.bytes; count < len(attempts) && bytes < attemptBytesMax; count++ {
-			a := attempts[count]
-			a.Head = d.table.Head(bridge.Handle(view), within(a.lane.key))
-			bytes += a.Bytes
+			d.readHead(bridge.Handle(view), attempts[count])
+			bytes += attempts[count].Bytes
 		}
 		return nil
 	})
-	if err != nil {
+	if err != nil { // a state that was closed meanwhile has looked empty
+		for _, a := range attempts {
+			d.lanes.distrust(a.lane)
+		}
 		return 0, err
 	}
 	return count, nil
+}
+
+// readHead reads the first message of a lane, if it has one. The View is newer than each change so far.
+func (d *delivery) readHead(view *core.Handle, a *attempt) {
+	a.QueuedRow = core.QueuedRow{}
+	l := a.lane
+	if len(l.known) == 0 && l.hasMore {
+		rowKeys, hasMore := d.table.FirstKeys(view, within(l.key), d.lanes.scanLimit())
+		d.lanes.noteScan(l, rowKeys, hasMore)
+	}
+	for len(l.known) > 0 {
+		a.rowKey = l.known[0]
+		if a.QueuedRow = d.table.ReadQueued(view, a.rowKey); a.Row != nil {
+			return
+		}
+		d.lanes.forget(l, a.rowKey)
+	}
 }
 
 func (d *delivery) begin(a *attempt) {
@@ -282,43 +316,6 @@ func (d *delivery) begin(a *attempt) {
 	d.bytes += a.Bytes
 	d.lanes.begin(a)
 	d.unsent <- a
-}
-
-// sendAll is the loop of a sender. A sender that is replaced leaves its count in d.running to its successor.
-func (d *delivery) sendAll(ctx context.Context) {
-	for ctx.Err() == nil {
-		select {
-		case a := <-d.unsent:
-			isReplaced := a.Err == nil && !a.dropped.Load() && d.sendOne(ctx, a)
-			a.Row.Release()
-			d.finished <- a
-			if isReplaced {
-				return
-			}
-		case <-ctx.Done():
-		}
-	}
-	d.running.Done()
-}
-
-// sendOne sets the error of an attempt. Go cannot stop a function that ignores its context, so another goroutine then takes the place
-// of this sender. sendOne reports whether that has happened.
-func (d *delivery) sendOne(term context.Context, a *attempt) (isReplaced bool) {
-	ctx, cancel := context.WithTimeout(term, d.timeout)
-	defer cancel()
-	replace := func() {
-		if a.settled.CompareAndSwap(false, true) {
-			select {
-			case d.hanging <- a:
-			case <-term.Done():
-			}
-			d.sendAll(term)
-		}
-	}
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(hangPause, replace) })
-	a.Err = d.call(ctx, a.Row)
-	stop()
-	return !a.settled.CompareAndSwap(false, true)
 }
 
 var errHangs = errors.New("the function has not returned after its timeout: it must end with its context")
@@ -339,26 +336,13 @@ func (d *delivery) endRetry(a *attempt) {
 	}
 }
 
-func (d *delivery) call(ctx context.Context, row *core.Slot) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v", p)
-			usercode.Of(d.node).Log().Error("operation panicked", "operation", "outbox "+d.name, "panic", fmt.Sprintf("%v\n%s", p, debug.Stack()))
-		}
-	}()
-	if err := ctx.Err(); err != nil { // the term has ended while the message was waiting
-		return err
-	}
-	return d.send(ctx, row)
-}
-
 // finish takes an attempt back from its sender.
 func (d *delivery) finish(a *attempt) {
 	d.endRetry(a)
 	switch {
-	case a.dropped.Load(): // an operator may have restored the message since, so it must not be deleted
+	case a.skipped, a.dropped: // an operator may have restored a dropped message since, so it must not be deleted
 		d.end(a)
-		d.lanes.advance(a.lane, true)
+		d.lanes.advance(a.lane)
 	case a.Err != nil:
 		d.end(a)
 		d.lanes.fail(a)
@@ -389,7 +373,8 @@ func (d *delivery) deleteDelivered(ctx context.Context) error {
 	}
 	for _, a := range delivered {
 		d.end(a)
-		d.lanes.advance(a.lane, a.More)
+		d.lanes.forget(a.lane, a.rowKey)
+		d.lanes.advance(a.lane)
 	}
 	d.delivered, d.deleted = nil, d.deleted+uint64(len(delivered))
 	return nil

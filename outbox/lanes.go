@@ -3,24 +3,33 @@ package outbox
 import (
 	"container/heap"
 	"container/list"
+	"slices"
 	"time"
 
 	"github.com/quorate/quorate/internal/core"
 )
 
-// The lanes take at most lanesBytesMax, of which each counts laneBytes beside its key: some 230,000 lanes with keys of 32 bytes. The
-// errors of failed lanes may take as much again. Further keys wait in the table.
 const (
+	// The lanes take at most lanesBytesMax, of which each counts laneBytes beside its key: some 230,000 lanes with keys of 32 bytes. The
+	// errors of failed lanes may take as much again. Further keys wait in the table.
 	lanesBytesMax = 64 << 20
 	laneBytes     = 256
+	// A lane knows the row keys of up to knownMax messages, because a scan takes as long as several lookups. While all lanes together
+	// know knownBytesMax, some 300,000 row keys, each learns only the one that it needs. A row key counts knownBytes beside its length.
+	knownMax      = 64
+	knownBytesMax = 32 << 20
+	knownBytes    = 32
 )
 
 // lane is a key that may have messages. It is either ready, or waits for a retry, or is taken for an attempt.
 type lane struct {
 	key string
-	// attempt is nil unless the first message is being sent or deleted. grown is set if a message was stored since it was read.
+	// known has row keys in order. It may name messages that are gone, but lacks none before its last, apart from those that the
+	// watch has yet to show. The same holds for the messages after its last, unless hasMore is set.
+	known   []string
+	hasMore bool
+	// attempt is nil unless the first message is being sent or deleted.
 	attempt *attempt
-	grown   bool
 	// failure is nil unless the last attempt has failed.
 	failure *failure
 }
@@ -38,7 +47,8 @@ type failure struct {
 // lanes decides which key is next. It does no I/O.
 type lanes struct {
 	byKey map[string]*lane
-	bytes int
+	// bytes is the size of the lanes, and knownSize the size of their row keys.
+	bytes, knownSize int
 	// ready has the lanes whose first message is due, in the order in which they have become so.
 	ready []*lane
 	// retries has the lanes that wait for a retry, and failed each *failure, the oldest first.
@@ -53,26 +63,79 @@ func newLanes() *lanes { return &lanes{byKey: make(map[string]*lane)} }
 func (s *lanes) isFull() bool   { return s.bytes >= lanesBytesMax }
 func (s *lanes) hasReady() bool { return len(s.ready) > 0 }
 
-// noteChanges takes a page of the watch. A change may be older than what was read since, so it never removes a lane.
+// noteChanges takes a page of the watch. A change may be older than what was read since, so it never removes a lane or a row key.
 func (s *lanes) noteChanges(changes []core.ChangedKey) {
 	for _, c := range changes {
 		at := c.Key.(*position)
-		switch l := s.byKey[at.Key]; {
-		case l == nil && !c.Deleted:
+		l := s.byKey[at.Key]
+		switch {
+		case l == nil && c.Deleted:
+			continue
+		case l == nil:
 			l = &lane{key: at.Key}
 			s.byKey[l.key] = l
 			s.bytes += laneBytes + len(l.key)
 			s.ready = append(s.ready, l)
-		case l == nil:
-		case l.attempt != nil && !c.Deleted:
-			l.grown = true
-		case l.attempt != nil && l.attempt.at.ID == at.ID:
-			l.attempt.dropped.Store(true)
+		case l.attempt != nil && l.attempt.rowKey == c.RowKey:
+			l.attempt.changed.Store(true)
+			l.attempt.dropped = l.attempt.dropped || c.Deleted
 		case l.failure != nil && l.failure.inRetries >= 0 && l.failure.at.ID == at.ID: // an operator has corrected or deleted the message
 			heap.Remove(&s.retries, l.failure.inRetries)
 			s.ready = append(s.ready, l)
 		}
+		if !c.Deleted {
+			s.learn(l, c.RowKey)
+		}
 	}
+}
+
+// learn adds the row key of a message to its lane.
+func (s *lanes) learn(l *lane, rowKey string) {
+	i, found := slices.BinarySearch(l.known, rowKey)
+	if found || i == len(l.known) && l.hasMore { // unknown messages may precede it, and the scan for those finds it too
+		return
+	}
+	l.known = slices.Insert(l.known, i, rowKey)
+	s.knownSize += sizeOfKnown(rowKey)
+	if last := len(l.known) - 1; last == knownMax || s.knownSize > knownBytesMax {
+		s.knownSize -= sizeOfKnown(l.known[last])
+		l.known, l.hasMore = slices.Delete(l.known, last, last+1), true
+	}
+}
+
+// scanLimit returns for how many row keys a lane that knows none may scan.
+func (s *lanes) scanLimit() int {
+	if s.knownSize >= knownBytesMax {
+		return 1
+	}
+	return knownMax
+}
+
+// noteScan gives its first row keys to a lane that knows none. The scan is newer than each change so far.
+func (s *lanes) noteScan(l *lane, rowKeys []string, hasMore bool) {
+	l.known, l.hasMore = rowKeys, hasMore
+	s.knownSize += sizeOfKnown(rowKeys...)
+}
+
+// forget removes a row key whose message is gone. If an operator restores the message, the watch will show it.
+func (s *lanes) forget(l *lane, rowKey string) {
+	if i, found := slices.BinarySearch(l.known, rowKey); found {
+		l.known = slices.Delete(l.known, i, i+1)
+		s.knownSize -= sizeOfKnown(rowKey)
+	}
+}
+
+// distrust makes a lane scan for its messages again.
+func (s *lanes) distrust(l *lane) {
+	s.knownSize -= sizeOfKnown(l.known...)
+	l.known, l.hasMore = nil, true
+}
+
+func sizeOfKnown(rowKeys ...string) (bytes int) {
+	for _, rowKey := range rowKeys {
+		bytes += knownBytes + len(rowKey)
+	}
+	return bytes
 }
 
 func (s *lanes) takeReady() *lane {
@@ -103,27 +166,21 @@ func (s *lanes) putBack(l *lane) {
 // begin notes the attempt for which a lane was taken.
 func (s *lanes) begin(a *attempt) {
 	l := a.lane
-	l.attempt, l.grown = a, false
+	l.attempt = a
 	if l.failure != nil && l.failure.at.ID != a.at.ID {
 		s.clearFailure(l)
 	}
 }
 
-// advance ends an attempt whose message is gone. more is true if another one followed it when it was read.
-func (s *lanes) advance(l *lane, more bool) {
+// advance returns a lane that was taken, and whose first message is gone or must be read again.
+func (s *lanes) advance(l *lane) {
 	l.attempt = nil
 	s.clearFailure(l)
-	if more || l.grown {
+	if len(l.known) > 0 || l.hasMore {
 		s.putBack(l)
-	} else {
-		s.remove(l) // the watch has yet to show any message that was stored after the read
+		return
 	}
-}
-
-// remove forgets a lane that was taken.
-func (s *lanes) remove(l *lane) {
-	s.clearFailure(l)
-	delete(s.byKey, l.key)
+	delete(s.byKey, l.key) // the watch has yet to show any further message
 	s.bytes -= laneBytes + len(l.key)
 }
 

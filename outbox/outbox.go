@@ -84,7 +84,8 @@ func (o Outbox[M]) Send(tx *quorate.Tx, key string, body M) (id string) {
 // leader. The status names it meanwhile. To give a message up, return nil.
 //
 // Send is called on several goroutines, and must return when its context ends: see Concurrency and Timeout. A call that
-// does not return is named in the status, holds up its key, and no longer counts toward the concurrency. Deliver does not wait for it.
+// does not return is named in the status, holds up its key, and no longer counts toward the concurrency. Deliver waits for it for at
+// most a second.
 func (o Outbox[M]) Deliver(ctx context.Context, n Node, send func(ctx context.Context, m Message[M]) error, options ...Option) error {
 	if send == nil {
 		return o.queue.deliver(ctx, n, nil, options)

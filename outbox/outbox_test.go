@@ -277,6 +277,106 @@ func TestDeliver_AFunctionThatIgnoresItsContext(t *testing.T) {
 	})
 }
 
+func TestDeliver_KeysThatHang_HoldUpNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOffice(t)
+		for i := range 64 {
+			send(t, o, fmt.Sprint("hangs", i), 1)
+		}
+		var failed atomic.Bool
+		o.deliver(o.All(), func(ctx context.Context, m message) error {
+			switch {
+			case strings.HasPrefix(m.Key, "hangs"):
+				<-ctx.Done()
+				return ctx.Err()
+			case m.Key == "bob" && !failed.Swap(true):
+				return errors.New("try again")
+			}
+			return nil
+		})
+		send(t, o, "zoe", 1, 2)
+		time.Sleep(5 * time.Second)
+		o.want("zoe", 1, 2)
+
+		time.Sleep(time.Minute) // the keys that hang are being retried
+		send(t, o, "bob", 1)
+		time.Sleep(10 * time.Second)
+		o.want("bob", 1)
+	})
+}
+
+func TestDeliver_SlowAttempts_KeepTheLimit(t *testing.T) {
+	for limit, options := range map[int64][]outbox.Option{3: {outbox.Concurrency(3)}, 1024: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			o := newOffice(t)
+			err := o.Update(t.Context(), func(tx *quorate.Tx) error {
+				for key := range 1100 {
+					mail.Send(tx, fmt.Sprint(key), letter{})
+				}
+				return nil
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var sending atomic.Int64
+			o.deliver(o.All(), func(ctx context.Context, _ message) error {
+				sending.Add(1)
+				<-ctx.Done()
+				return ctx.Err()
+			}, append(options, outbox.Timeout(time.Hour))...)
+			time.Sleep(80 * time.Second)
+			if got := sending.Load(); got != limit {
+				t.Errorf("%d messages are being sent, want %d", got, limit)
+			}
+		})
+	}
+}
+
+// The key has more messages than its lane knows, and an operator drops some that the lane knows and some that it does not.
+func TestDeliver_ALongQueue_OmitsDroppedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, release := newOffice(t), make(chan struct{})
+		var numbers []int
+		for number := range 200 {
+			numbers = append(numbers, number)
+		}
+		var ids []string
+		var first message
+		o.deliver(o.All(), func(_ context.Context, m message) error {
+			if m.Body.Number == 0 {
+				first = m
+				<-release
+			}
+			return nil
+		})
+		err := o.Update(t.Context(), func(tx *quorate.Tx) error {
+			ids = nil
+			for _, number := range numbers[:150] {
+				ids = append(ids, mail.Send(tx, "ann", letter{number, "secret"}))
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		synctest.Wait()
+		dropped := []int{1, 2, 63, 64, 149}
+		for _, number := range dropped {
+			key, _ := json.Marshal(map[string]any{"key": "ann", "queued": first.Queued.Add(time.Duration(number)), "id": ids[number]}) // it cannot fail
+			if _, err := rows.New(o.Follower(), nil).Delete(t.Context(), "", rows.Key{Table: "mail", Key: json.RawMessage(key)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		close(release)
+		for _, number := range numbers[150:] {
+			send(t, o, "ann", number)
+		}
+		time.Sleep(10 * time.Second)
+		o.want("ann", slices.DeleteFunc(numbers, func(number int) bool { return slices.Contains(dropped, number) })...)
+	})
+}
+
 func TestDeliver_Concurrency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, keys := newOffice(t), testkit.Size(3000, 300_000)

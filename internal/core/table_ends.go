@@ -25,31 +25,41 @@ func (t *Table) LastKey(tx *Handle, bounds []Bound) (last *Slot) {
 	return last
 }
 
-// Head is the first row within some bounds.
-type Head struct {
-	// Row is nil if there is none. If Err is not nil, the row could not be decoded, and the slot has only its key.
-	Row *Slot
-	Err error
-	// Bytes is the size of the row. More is true if another row follows.
-	Bytes int
-	More  bool
-}
-
-// Head returns the first row within some bounds.
-func (t *Table) Head(view *Handle, bounds []Bound) (head Head) {
+// FirstKeys returns up to limit keys of the state within some bounds, and whether another one follows.
+func (t *Table) FirstKeys(view *Handle, bounds []Bound, limit int) (rowKeys []string, more bool) {
 	view.use(func() {
 		within := t.open(view).keyRange(view, bounds, false)
 		view.checkTable(t)
-		for rowKey, stored := range view.unexpired(view.state.Scan(within.start, within.end)) {
-			if head.Row != nil {
-				head.More = true
+		for rowKey := range ScanKeys(view.state, within.start, within.end) {
+			if more = len(rowKeys) == limit; more {
 				return
 			}
-			head.Row, head.Bytes = t.decodeKey(view, rowKey), len(rowKey)+len(stored)
-			head.Err = view.attempt(func() { t.readRow(view, rowKey, stored, head.Row) })
+			rowKeys = append(rowKeys, string(rowKey))
 		}
 	})
-	return head
+	return rowKeys, more
+}
+
+// QueuedRow is the result of ReadQueued.
+type QueuedRow struct {
+	// Row is nil if there is none. If Err is not nil, the row could not be decoded, and the slot has only its key.
+	Row *Slot
+	Err error
+	// Bytes is the size of the row.
+	Bytes int
+}
+
+// ReadQueued returns the row under a key of the state.
+func (t *Table) ReadQueued(view *Handle, key string) (row QueuedRow) {
+	view.use(func() {
+		view.checkTable(t.open(view))
+		rowKey := []byte(key)
+		if stored, found := view.get(rowKey); found {
+			row.Row, row.Bytes = t.decodeKey(view, rowKey), len(rowKey)+len(stored)
+			row.Err = view.attempt(func() { t.readRow(view, rowKey, stored, row.Row) })
+		}
+	})
+	return row
 }
 
 // KeyText returns the key in a slot as JSON, as package rows takes it, and releases the slot.
@@ -58,9 +68,10 @@ func (t *Table) KeyText(s *Slot) string {
 	return t.keyText(t.key.Append([]byte(t.prefix), s.key))
 }
 
-// ChangedKey is a key that was written. Key points to it.
+// ChangedKey is a key that was written. Key points to it, and RowKey is its key of the state.
 type ChangedKey struct {
 	Key     any
+	RowKey  string
 	Deleted bool
 }
 
@@ -72,7 +83,7 @@ func (t *Table) WatchKeys(ctx context.Context, on Executor) iter.Seq2[[]ChangedK
 			for c, rest, ok := watchstep.ReadChange(page.Changes); ok; c, rest, ok = watchstep.ReadChange(rest) {
 				key := reflect.New(t.keyType)
 				if _, valid := t.key.Read(key.Elem(), bytes.TrimPrefix(c.Key, []byte(t.prefix))); valid {
-					keys = append(keys, ChangedKey{key.Interface(), c.Deleted})
+					keys = append(keys, ChangedKey{key.Interface(), string(c.Key), c.Deleted})
 				}
 			}
 			if !yield(keys, err) {
