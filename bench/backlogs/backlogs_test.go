@@ -29,7 +29,7 @@ func TestMeasureRun(t *testing.T) {
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	if len(all.Figures) != 10 {
+	if len(all.Figures) != 13 {
 		t.Errorf("the report lacks figures:\n%s", all.markdown())
 	}
 }

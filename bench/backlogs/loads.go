@@ -68,6 +68,7 @@ func measureLoad(ctx context.Context, l load, folder string, m *measurement) (er
 		return err
 	}
 	defer m.db.Close()
+	backoff.Sleep(ctx, 3*m.window/2) // two seconds after its start, each node compares its indexes
 	return l.measure(m, ctx)
 }
 
@@ -101,15 +102,17 @@ func (m *measurement) await(ctx context.Context, kind backlog.Kind, last int64) 
 	return err
 }
 
-// lateness measures from the time of a row until a client has learned that it has run.
+// lateness measures from the time of a row until a client has learned that it has run. That includes a commit, so it also
+// measures the commits that store the rows: their maximum shows the stalls of the machine.
 func (m *measurement) lateness(ctx context.Context) error {
-	var delays []float64
-	backoff.Sleep(ctx, m.window) // a new cluster is not idle yet
+	var delays, writes []float64
 	for began := time.Now(); time.Since(began) < 2*m.window; {
-		due := time.Now().Add(50 * time.Millisecond)
+		written := time.Now()
+		due := written.Add(50 * time.Millisecond)
 		if err := m.add(ctx, backlog.Add{Kind: backlog.Scheduled, Due: due}, 1); err != nil {
 			return err
 		}
+		writes = append(writes, time.Since(written).Seconds()*1000)
 		if err := m.await(ctx, backlog.Scheduled, 0); err != nil {
 			return err
 		}
@@ -119,6 +122,8 @@ func (m *measurement) lateness(ctx context.Context) error {
 	slices.Sort(delays)
 	m.to.add("a row has run after its time: 95th percentile, ms", delays[len(delays)*95/100])
 	m.to.add("a row has run after its time: maximum, ms", slices.Max(delays))
+	m.to.add("a write between those rows: median, ms", report.Median(writes))
+	m.to.add("a write between those rows: maximum, ms", slices.Max(writes))
 	return nil
 }
 
@@ -130,13 +135,16 @@ func (m *measurement) drainByTrigger(ctx context.Context) error {
 	}
 	m.loading = time.Since(began)
 	backoff.Sleep(ctx, m.rest())
+	if err := m.switchProfile(ctx, "trigger"); err != nil {
+		return err
+	}
 	began = time.Now()
 	if _, err := quorate.Do(ctx, m.db, backlog.Start{Kind: backlog.Triggered}); err != nil {
 		return err
 	}
 	err := m.await(ctx, backlog.Triggered, m.rows-1)
 	m.byTrigger = time.Since(began)
-	return err
+	return errors.Join(err, m.switchProfile(ctx, ""))
 }
 
 // rest is the time between the expected end of a load and the deletion.
@@ -169,6 +177,7 @@ func (m *measurement) outbox(ctx context.Context) error {
 	if err := m.add(ctx, backlog.Add{Kind: backlog.Messages, Keys: messageKeys}, m.rows); err != nil {
 		return err
 	}
+	backoff.Sleep(ctx, m.window/2) // PostgreSQL's table is vacuumed after it is filled
 	if err := m.switchProfile(ctx, "outbox"); err != nil {
 		return err
 	}
@@ -186,22 +195,38 @@ func (m *measurement) outbox(ctx context.Context) error {
 	return errors.Join(m.switchProfile(ctx, ""), m.besidePostgres(ctx, ours))
 }
 
+// The compactions that follow a load count as ended once the nodes use less than settledCPU milliseconds per second more than before it,
+// or after settleWindowsMax. The measurement begins only then, so its figure does not decide when it is taken.
+const (
+	settledCPU       = 50
+	settleWindowsMax = 30
+)
+
 // idle measures the three nodes before and after they get rows that are not due.
 func (m *measurement) idle(ctx context.Context) error {
-	before := m.settledCPU(ctx)
+	before := m.cpu(ctx, 2*m.window)
 	if err := m.add(ctx, backlog.Add{Kind: backlog.Scheduled, Due: time.Now().Add(24 * time.Hour)}, 5*m.rows); err != nil {
 		return err
 	}
+	loaded := time.Now()
+	for time.Since(loaded) < settleWindowsMax*m.window && ctx.Err() == nil {
+		if m.cpu(ctx, m.window) < before+settledCPU {
+			break
+		}
+	}
+	m.to.add("compactions after storing five times the rows, s", time.Since(loaded).Seconds())
+	if err := m.switchProfile(ctx, "idle"); err != nil {
+		return err
+	}
 	m.to.add("CPU of three idle nodes without rows, ms per second", before)
-	m.to.add("CPU of three idle nodes with five times the rows, none due, ms per second", m.settledCPU(ctx))
-	return nil
+	m.to.add("CPU of three idle nodes with five times the rows, none due, ms per second", m.cpu(ctx, 4*m.window))
+	return m.switchProfile(ctx, "")
 }
 
-// settledCPU returns the milliseconds of CPU time per second after a pause in which compactions end.
-func (m *measurement) settledCPU(ctx context.Context) float64 {
-	backoff.Sleep(ctx, 5*m.window)
+// cpu returns the milliseconds of CPU time per second that the nodes use in the time that follows.
+func (m *measurement) cpu(ctx context.Context, during time.Duration) float64 {
 	before, _ := usage.Of(m.cluster.PIDs()...) // zero on a system that does not tell
-	backoff.Sleep(ctx, 3*m.window)
+	backoff.Sleep(ctx, during)
 	after, _ := usage.Of(m.cluster.PIDs()...)
-	return 1000 * after.Since(before).CPU.Seconds() / (3 * m.window.Seconds())
+	return 1000 * after.Since(before).CPU.Seconds() / during.Seconds()
 }
