@@ -8,7 +8,7 @@ const leaderOf = (page) => until(async () => (await page.locator('h1').innerText
 
 async function makeLeader({ page, raw }, member) {
   await until(async () => {
-    await raw('v1/members/transfer', { member });
+    await raw('v1/members/make-leader', { member });
     assert.equal(await leaderOf(page), member);
   });
 }
