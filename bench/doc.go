@@ -3,6 +3,7 @@
 //
 //	peers                compares Quorate with etcd, dragonboat and Redis
 //	strain               finds the limits of Quorate: memory, restarts, large state, wake-ups, leases, slow links and syncs
+//	floor                one caller's writes and reads, beside a program that only sends and syncs
 //	commands             three commands of a user's service: their serial time, and their rates beside dragonboat
 //	reads                lists, counts and watches of a user's service, beside etcd
 //	postgres             transactions, scans, indexes and totals of a user's service, beside PostgreSQL
@@ -15,6 +16,7 @@
 //	internal/cluster     starts and stops the nodes of each system
 //	internal/delay       delays the bytes between nodes, and their syncs
 //	internal/member      runs a node inside a copy of the benchmark program
+//	internal/bare        the program of floor that only sends and syncs
 //	internal/shop        the service of commands on both systems, with a load that verifies the state
 //	internal/registry    the service of reads on both systems, with their clients
 //	internal/orders      the service of postgres, lists and chores on both systems, with their clients

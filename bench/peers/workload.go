@@ -97,15 +97,17 @@ func workloads() []workload {
 			add("write", workload{name: pingWrite, op: opPing, callers: n})
 		}
 	}
+	add("write", workload{name: "Go client write 1", op: opWrite, api: apiGo, callers: 1, versus: []string{"write 1"}})
 	add("write", workload{name: "Go client write 256", op: opWrite, api: apiGo, callers: 256, versus: []string{"write 256"}})
 	for _, n := range []int{16, 64} {
 		add("pipelined write", workload{name: fmt.Sprintf("write 64 pipeline %d", n), op: opWrite, callers: 64, pipeline: n, versus: writes})
 	}
-	for _, n := range []int{64, 256} {
+	for _, n := range []int{1, 64, 256} {
 		add("read", workload{name: fmt.Sprintf("read %d", n), op: opRead, callers: n})
 	}
 	add("read", workload{name: pingRead, op: opPing, callers: 256})
 	add("read", workload{name: "read 256 all nodes", op: opRead, callers: 256, spread: true})
+	add("read", workload{name: "Go client read 1", op: opRead, api: apiGo, callers: 1, versus: []string{"read 1"}})
 	add("read", workload{name: "Go client read 256", op: opRead, api: apiGo, callers: 256, versus: []string{"read 256"}})
 	add("increment", workload{name: "increment one key 256", op: opHot, callers: 256})
 	add("increment", workload{name: "increment 100,000 keys 256", op: opMany, callers: 256})

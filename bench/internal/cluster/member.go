@@ -37,6 +37,11 @@ func QuorateInProcess(ctx context.Context, dir string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, "quorate")
 }
 
+// Bare starts three processes of package bare. Node.Client is the address of each. main must call member.Main first.
+func Bare(ctx context.Context, dir string) (*Cluster, error) {
+	return Conditions{}.members(ctx, dir, member.Bare)
+}
+
 // Shop starts three processes of member.QuorateShop or member.DragonboatShop. See Load. main must call member.Main first.
 func Shop(ctx context.Context, dir, system string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, system)
@@ -103,6 +108,9 @@ func (under Conditions) membersLike(ctx context.Context, dir string, common memb
 		config.Dir, config.ID, config.Peers = n.Dir, i, peers
 		if system == "etcd" || system == member.QuorateBacklog || system == member.QuorateRegistry || hasAPI {
 			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
+		}
+		if system == member.Bare {
+			n.Client = peers[i]
 		}
 		if hasAPI {
 			n.HTTP, config.HTTP = addrs[2*Size+i], addrs[2*Size+i]

@@ -19,6 +19,9 @@ const (
 // ErrNoSync means that this system has no fdatasync.
 var ErrNoSync = errors.New("this system has no fdatasync")
 
+// SyncData makes the content of a file durable, without its times. It fails with ErrNoSync except on Linux.
+func SyncData(file *os.File) error { return fdatasync(file) }
+
 // SyncTime returns the median time to write and sync a page in a preallocated file.
 func SyncTime(dir string) (time.Duration, error) {
 	file, err := os.CreateTemp(dir, "sync-")

@@ -103,6 +103,7 @@ type member interface {
 func systems() map[string]func(Config) (member, error) {
 	return map[string]func(Config) (member, error){
 		"etcd":          openEtcd,
+		Bare:            openBare,
 		"dragonboat":    openDragonboat,
 		"quorate":       openQuorate,
 		QuorateShop:     openQuorateShop,
