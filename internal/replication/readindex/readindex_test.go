@@ -173,7 +173,7 @@ func TestCoalescer_Confirm_NeedsAMajority(t *testing.T) {
 	for voters := 1; voters <= 9; voters++ {
 		for yes := range voters {
 			synctest.Test(t, func(t *testing.T) {
-				q := newQuorum(t, voters - 1)
+				q := newQuorum(t, voters-1)
 				confirming := q.voters[:yes]
 				q.answer = func(_ context.Context, voter string, _ int) error {
 					if slices.Contains(confirming, voter) {
