@@ -174,9 +174,9 @@ module.exports = {
     await page.getByLabel('Descending').check();
     await search(page, { tenant: awkward, state: 'failed', From: '2030-01-02T00:00:00Z', To: '2030-01-03T00:00:00+01:00' });
     await numbers(page, [40, 30]);
-    const [address, command] = [page.url(), await page.locator('.command code').innerText()];
+    const [address, command] = [page.url(), await page.locator('#page .command code').innerText()];
     async function isRestored() {
-      await until(async () => assert.equal(await page.locator('.command code').innerText(), command));
+      await until(async () => assert.equal(await page.locator('#page .command code').innerText(), command));
       await numbers(page, [40, 30]);
       assert.deepEqual(await page.locator('form[role=search] :is(select, input:not([type=checkbox]))').evaluateAll((all) => all.map(({ value }) => value)),
         ['index by-ending', awkward, 'failed', '', '2030-01-02T00:00:00Z', '2030-01-03T00:00:00+01:00']);
