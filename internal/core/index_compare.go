@@ -113,13 +113,19 @@ func (c *Comparison) Query(service *Service) *Operation {
 
 // step reads the next keys. It continues with further passes, so that a small table takes one step.
 func (c *Comparison) step(view *Handle) {
-	began, read := time.Now(), 0
+	// The time counts from the first key. In an old state, the seek passes all keys that were written later, and can alone take
+	// longer than a step. Each step would then read one row.
+	var began time.Time
+	read := 0
 	for !c.Done() {
 		pass := &c.passes[0]
 		// A function may keep the strings of a row, so only keys may be borrowed.
 		scan := BatchScan{Start: pass.rest.start, End: pass.rest.end, KeysOnly: pass.keysOnly, Borrowed: pass.keysOnly}
 	keys:
 		for batch := range view.scanBatches(scan) {
+			if began.IsZero() {
+				began = time.Now()
+			}
 			for _, one := range batch {
 				if pass.looksUp != nil && pass.looksUp.finding.Count > 0 && !c.NamesRows {
 					break keys

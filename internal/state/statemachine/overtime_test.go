@@ -2,6 +2,7 @@ package statemachine_test
 
 import (
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,10 +16,18 @@ import (
 
 var (
 	crates       = quorate.NewTable[int, []byte]("crates")
-	cratesBySize = quorate.NewIndex(crates, "by_size", func(_ int, crate []byte) (int, bool) { return len(crate), true })
+	cratesBySize = quorate.NewIndex(crates, "by_size", sizeOfCrate)
 	depot        = quorate.Define("depot", crates, cratesBySize, quorate.Write[stockCrates]("STOCK", ""),
 		quorate.Write[shipCrates]("SHIP", ""), quorate.Read[firstCrate]("FIRST", ""))
 )
+
+// cratesSized counts the calls of sizeOfCrate.
+var cratesSized atomic.Int64
+
+func sizeOfCrate(_ int, crate []byte) (int, bool) {
+	cratesSized.Add(1)
+	return len(crate), true
+}
 
 // crateCount makes the deletions a burst, so that nothing is compacted before the restart.
 const crateCount = 9000
@@ -101,4 +110,20 @@ func TestOvertime_PassingDeletedRowsIsReading(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A step of a comparison whose seek alone takes longer than a step must still read many rows, or the pass would seek once for each.
+func TestCompare_SlowSeekLeavesTimeForRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, depot, statemachine.DefaultLimits)
+		must(t, r.apply(t, callOf("STOCK"))[0].Err)
+		r.cool(t, 20*time.Millisecond)
+		view := r.machine.View()
+		defer view.Release()
+		before := cratesSized.Load()
+		must(t, r.machine.Compare(core.NewComparison(bridge.Service(depot), []index.ID{{Table: "crates", Name: "by_size"}}), view))
+		if rows := cratesSized.Load() - before; rows < 4 {
+			t.Errorf("the first step has read %d rows", rows)
+		}
+	})
 }
