@@ -39,6 +39,9 @@ func (l *lookout) look(ctx context.Context, s *Scheduler, status node.Status) {
 	if onDuty == nil || onDuty.Member == "" || onDuty.Archived.IsZero() || onDuty.Archived.Equal(l.archived) {
 		return
 	}
+	if onDuty.Unchecked {
+		return // its time may be another member's, for which it has written no heartbeat
+	}
 	l.archived = onDuty.Archived
 	ctx, cancel := context.WithTimeout(ctx, lookWithin)
 	defer cancel()

@@ -278,13 +278,15 @@ func TestScheduler_Status_NewLeaderAfterAQuietTime_IsNeverLate(t *testing.T) {
 		c := s.newCluster(3, backup.Schedule{Every: time.Minute})
 		c.start(c.members...)
 		for _, next := range []*member{c.members[0], c.members[1], c.members[0]} {
+			next.store.setFault(stalls) // otherwise the takeover takes no time
 			c.makeLeader(next)
-			for range 100 {
+			for range 90 {
 				if attention := next.node.Status(c.context()).Attention; slices.ContainsFunc(attention, isAboutBackups) {
 					t.Fatalf("%s reports %+v", next.name, attention)
 				}
-				time.Sleep(time.Millisecond)
+				time.Sleep(time.Second)
 			}
+			next.store.setFault(healthy)
 			time.Sleep(20 * time.Second)
 			s.skip(time.Hour)
 			time.Sleep(20 * time.Second)
