@@ -57,21 +57,35 @@ func subjectOf(c node.Concern) string {
 }
 
 // openConcerns is the concerns whose beginning was an event, and whose end was not yet.
-type openConcerns []node.Concern
+type openConcerns []openConcern
+
+// openConcern is a concern, and the term of the leader in the last status that has listed it.
+type openConcern struct {
+	node.Concern
+	term uint64
+}
+
+// isFoundByLeader reports whether each leader has to find a concern anew, by running a job or by reading the rows.
+func isFoundByLeader(c node.Concern) bool {
+	return c.Kind == "job_failing" || c.Kind == "duplicate_keys" || c.Kind == "table_omitted" || c.Kind == "invalid_rows"
+}
 
 // observe returns an event for each concern that has ended or begun. The status is settled if it has the leader of the
 // previous status. wasUp is true if an earlier status had no outage.
 func (open *openConcerns) observe(now time.Time, s node.Status, settled, wasUp bool) (events []Event) {
-	added := slices.Clone(s.Attention)
+	added, term := slices.Clone(s.Attention), leaderOf(s).Term
 	var lasting openConcerns
 	for _, old := range *open {
-		i := slices.IndexFunc(added, func(c node.Concern) bool { return c.Kind == old.Kind && subjectOf(c) == subjectOf(old) })
+		i := slices.IndexFunc(added, func(c node.Concern) bool { return c.Kind == old.Kind && subjectOf(c) == subjectOf(old.Concern) })
 		switch {
 		case i >= 0:
-			lasting = append(lasting, added[i])
+			lasting = append(lasting, openConcern{added[i], term})
 			added = slices.Delete(added, i, i+1)
-		case !canJudge(s, settled, old):
+		case !canJudge(s, settled, old.Concern):
 			lasting = append(lasting, old)
+		case isFoundByLeader(old.Concern) && old.term != term:
+			// No status says when the new leader has looked, so its silence proves no repair.
+			events = append(events, Event{now.UnixMilli(), Info, "Unknown under the new leader, which has not reported it so far: " + old.Cause})
 		default:
 			events = append(events, Event{now.UnixMilli(), Good, "Resolved: " + old.Cause})
 		}
@@ -89,7 +103,7 @@ func (open *openConcerns) observe(now time.Time, s node.Status, settled, wasUp b
 			event.Text += ": " + c.Detail
 		}
 		events = append(events, event)
-		lasting = append(lasting, c)
+		lasting = append(lasting, openConcern{c, term})
 	}
 	*open = lasting
 	return events

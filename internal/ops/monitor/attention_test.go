@@ -79,3 +79,31 @@ func TestMonitor_Start_IsNoBadNews(t *testing.T) {
 		t.Errorf("the loss of the leader causes %v", bad)
 	}
 }
+
+// A new leader finds failing jobs and wrong rows only after a while.
+func TestMonitor_NewLeader_ResolvesNothingThatItHasNotSeen(t *testing.T) {
+	for _, kind := range []string{"job_failing", "duplicate_keys", "table_omitted", "invalid_rows"} {
+		severity, isKind := node.ConcernKinds()[kind]
+		if !isKind {
+			t.Fatalf("there is no kind %s", kind)
+		}
+		troubled := func(s node.Status) node.Status {
+			s.Attention = []node.Concern{{Kind: kind, Severity: severity, Cause: "trouble"}}
+			return s
+		}
+		first, second := cluster(1, "n1l", "n2v", "n3v"), cluster(2, "n1v", "n2l", "n3v")
+		var m monitor.Monitor
+		var view monitor.View
+		for i, s := range []node.Status{first, troubled(first), second, second, troubled(second), second} {
+			view = m.Observe(time.Unix(int64(i), 0), s)
+		}
+		var texts []string
+		for _, e := range view.Events[1:] {
+			texts = append(texts, e.Text)
+		}
+		want := []string{"trouble", "n2 leads in term 2", "Unknown under the new leader, which has not reported it so far: trouble", "trouble", "Resolved: trouble"}
+		if !slices.Equal(texts, want) {
+			t.Errorf("%s: the events are %q, want %q", kind, texts, want)
+		}
+	}
+}
