@@ -1,7 +1,7 @@
 // Command backlogs measures schedules and the outbox on three nodes: how late a row runs on an idle cluster, how fast a schedule deletes
 // a backlog beside a trigger, how fast the outbox delivers beside a table of PostgreSQL, and the CPU time of rows that are not due.
 //
-//	go -C bench run ./backlogs    takes about 6 minutes
+//	go -C bench run ./backlogs    takes about 9 minutes
 //
 // Each run starts new clusters. The report is backlogs.md and backlogs.json, in the directory of -out.
 package main
