@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,17 +14,7 @@ import (
 
 // browser/handovers.js changes the leader.
 func TestDashboard_SaveAndUndo_DuringAChangeOfLeader(t *testing.T) {
-	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 2*clusterSize)
-	pages, peers := addrs[:clusterSize], addrs[clusterSize:]
-	billing := procs.MustBuild(t, "..", "./web/testdata/billing")
-	args := []string{filepath.Dir(billing)}
-	var last *procs.Child
-	for i := range clusterSize {
-		last = procs.Start(t, billing, procs.Serve{Dir: t.TempDir(), HTTP: pages[i], Peer: peers[i], Join: peers}.Args("--name", fmt.Sprint("n", i+1))...)
-		args = append(args, fmt.Sprint(last.PID()))
-	}
-	last.MustInit(pages[clusterSize-1])
-	browse(t, browser, "handovers", pages[0], args...)
+	browseBillingCluster(t, "handovers")
 }
 
 func TestDashboard_UsersWithRightsForSomeRows(t *testing.T) {

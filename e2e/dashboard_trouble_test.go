@@ -54,6 +54,11 @@ func TestDashboard_TroubleAndLocks(t *testing.T) {
 
 // browser/outages.js pauses the nodes.
 func TestDashboard_Outages(t *testing.T) {
+	browseBillingCluster(t, "outages")
+}
+
+// browseBillingCluster runs a script against a new cluster. The script gets the folder of the program, and the process ids of the nodes.
+func browseBillingCluster(t *testing.T, script string) {
 	browser, addrs := needBrowser(t), testkit.FreeAddrs(t, 2*clusterSize)
 	pages, peers := addrs[:clusterSize], addrs[clusterSize:]
 	billing := procs.MustBuild(t, "..", "./web/testdata/billing")
@@ -64,5 +69,5 @@ func TestDashboard_Outages(t *testing.T) {
 		args = append(args, fmt.Sprint(last.PID()))
 	}
 	last.MustInit(pages[clusterSize-1])
-	browse(t, browser, "outages", pages[0], args...)
+	browse(t, browser, script, pages[0], args...)
 }
