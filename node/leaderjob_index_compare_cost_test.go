@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate"
+	"github.com/quorate/quorate/kv"
 	"github.com/quorate/quorate/node"
 )
 
@@ -123,6 +124,66 @@ func TestIndexComparison_OneProgram_ComparesOnceInATerm(t *testing.T) {
 		}
 		if got := calls.Load(); got != 3 {
 			t.Errorf("three nodes have compared the index %d times", got)
+		}
+	})
+}
+
+func TestIndexComparison_InTheBackground_KeepsNoDeletedData(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const rows, deletedBytes = 1000, 6 * mib
+		var slow atomic.Bool
+		var begun, ended atomic.Int64
+		table := quorate.NewTable[int, int]("numbers")
+		service := quorate.Define("app", kv.Service, quorate.NewIndex(table, "index", func(key, _ int) (int, bool) {
+			if !slow.Load() {
+				return key, true
+			}
+			time.Sleep(10 * time.Millisecond) // with its pauses, a comparison takes 100 s
+			switch key {
+			case 0:
+				begun.Add(1)
+			case rows - 1:
+				ended.Add(1)
+			}
+			return key, true
+		}))
+		c := &spaceCluster{cluster: newCluster(t, 1)}
+		c.disks[0] = newSizedDisk()
+		c.startAs(0, service)
+		defer c.close()
+		c.ready()
+		err := c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
+			for key := range rows {
+				table.Put(tx, key, key)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.grow(0, 2*deletedBytes)
+		slow.Store(true)
+		c.upgrade(0, service)
+
+		for round := range int64(2) {
+			for deadline := time.Now().Add(5 * time.Minute); begun.Load() == round && time.Now().Before(deadline); {
+				time.Sleep(time.Second)
+			}
+			before := c.stateBytes(0)
+			for range deletedBytes / bulkBytes {
+				c.keys--
+				if _, err := quorate.Do(t.Context(), c.nodes[0], kv.Delete{Key: kv.Key(fmt.Sprint("k", c.keys))}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(25 * time.Second)
+			if freed := before - c.stateBytes(0); freed < deletedBytes-mib {
+				t.Errorf("round %d: only %d bytes were freed", round, freed)
+			}
+			// Only the first comparison is given up.
+			if ended.Load() != round || begun.Load() <= round {
+				t.Errorf("round %d: %d comparisons have begun, and %d have ended", round, begun.Load(), ended.Load())
+			}
 		}
 	})
 }

@@ -14,10 +14,9 @@ const (
 	// A burst lasts while each burstDeletes deletions take less than burstGapMax: 8,000 a second.
 	burstDeletes = 16 << 10
 	burstGapMax  = 2 * time.Second
-	// A burst may never end, and tombstones cost space and the time of scans. So it postpones compactions only for postponeMax
-	// of each burstPeriod.
-	postponeMax = 45 * time.Second
-	burstPeriod = time.Minute
+	// A burst may never end, as in a busy queue, and tombstones cost space and the time of scans. So it postpones compactions only
+	// until it may have deleted all keys that the state had at its start. Few keys take less than keyBytesMin of the state.
+	keyBytesMin = 8
 )
 
 // deletionBurst tells from the deletions of a store whether compactions should be postponed. The zero value has seen none.
@@ -25,12 +24,14 @@ type deletionBurst struct {
 	mu sync.Mutex // guards the fields below
 	// deletes counts the deletions since continued.
 	deletes int64
-	// began is the start of the newest burst, and continued is when it last reached burstDeletes.
-	began, continued time.Time
+	// continued is when the newest burst last reached burstDeletes.
+	continued time.Time
+	// left is for how many more deletions the newest burst postpones compactions.
+	left int64
 }
 
-// add notes the deletions of a commit.
-func (b *deletionBurst) add(deletes int64) {
+// add notes the deletions of a commit to a state of some bytes.
+func (b *deletionBurst) add(deletes, stateBytes int64) {
 	if deletes == 0 {
 		return
 	}
@@ -42,8 +43,9 @@ func (b *deletionBurst) add(deletes int64) {
 	}
 	now := time.Now()
 	if now.Sub(b.continued) >= burstGapMax {
-		b.began = now
+		b.left = stateBytes / keyBytesMin
 	}
+	b.left -= b.deletes
 	b.deletes, b.continued = 0, now
 }
 
@@ -51,7 +53,7 @@ func (b *deletionBurst) add(deletes int64) {
 func (b *deletionBurst) postpones() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return time.Since(b.continued) < burstGapMax && time.Since(b.began)%burstPeriod < postponeMax
+	return time.Since(b.continued) < burstGapMax && b.left > 0
 }
 
 // postponesCompactions is false during a Reclaim, whose compaction would wait behind a postponed one. It is also false once level 0

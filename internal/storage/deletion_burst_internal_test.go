@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,12 +14,13 @@ import (
 )
 
 func TestDeletionBurst_Postpones(t *testing.T) {
-	for perSecond, want := range map[int64]int{0: 0, 100: 0, 100_000: 90} {
+	const keys = 9_050_000
+	for perSecond, want := range map[int64]int{0: 0, 100: 0, 50_000: 120, 100_000: 90} {
 		synctest.Test(t, func(t *testing.T) {
 			var burst deletionBurst
 			seconds := 0
 			for range 120 {
-				burst.add(perSecond)
+				burst.add(perSecond, keys*keyBytesMin)
 				if burst.postpones() {
 					seconds++
 				}
@@ -29,6 +32,9 @@ func TestDeletionBurst_Postpones(t *testing.T) {
 			time.Sleep(burstGapMax)
 			if burst.postpones() {
 				t.Errorf("%d deletions a second postpone compactions after their end", perSecond)
+			}
+			if burst.add(burstDeletes, keys*keyBytesMin); !burst.postpones() {
+				t.Errorf("after %d deletions a second, the next burst postpones no compactions", perSecond)
 			}
 		})
 	}
@@ -50,7 +56,11 @@ func TestStore_BurstOfDeletions_IsCompactedAfterwards(t *testing.T) {
 				var all []write
 				for n := range burstDeletes {
 					key := fmt.Appendf(nil, "d%08d", n*rounds+round)
-					all = append(all, write{key: key, hash: s.seed.Hash(key), deleted: deleted})
+					w := write{key: key, hash: s.seed.Hash(key), deleted: deleted}
+					if !deleted {
+						w.value = binary.BigEndian.AppendUint64(nil, rand.Uint64()) // it cannot be compressed
+					}
+					all = append(all, w)
 				}
 				if err := errors.Join(s.commit(all, Meta{Index: s.Meta().Index + 1}), s.Flush()); err != nil {
 					t.Fatal(err)
@@ -95,7 +105,7 @@ func TestStore_BurstOfDeletions_StopsNoWrites(t *testing.T) {
 		defer s.Close()
 		deepest := int32(0)
 		for range 2 * l0StopWritesSublevels {
-			s.burst.add(burstDeletes)
+			s.burst.add(burstDeletes, 1<<30)
 			if err := errors.Join(s.SetMeta(Meta{Index: s.Meta().Index + 1}), s.Flush()); err != nil {
 				t.Fatal(err)
 			}

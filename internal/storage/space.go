@@ -197,9 +197,16 @@ func (s *Store) Reclaim(ctx context.Context) error { return s.reclaim(ctx, false
 // for the data that open views still read. Headroom reports that data again once they are released.
 func (s *Store) ReclaimAll(ctx context.Context) error { return s.reclaim(ctx, true) }
 
+// KeepsSpace reports whether the view may read data that the store has tried to reclaim, or that a burst is deleting. Compactions cannot
+// free that data until the view is released.
+func (v *View) KeepsSpace() bool {
+	return v.pebble.sequence < v.store.reclaimSequence.Load() || v.store.burst.postpones()
+}
+
 func (s *Store) reclaim(ctx context.Context, all bool) error {
 	s.reclaims.Add(1)
 	defer s.reclaims.Add(-1)
+	s.reclaimSequence.Store(s.current.Load().sequence)
 	writes, deletes := s.writes.Load(), s.deletes.Load()
 	if err := s.Flush(); err != nil {
 		return err

@@ -224,6 +224,8 @@ type Store struct {
 	// Reclaim has covered.
 	writeCounts
 	reclaimed writeCounts
+	// reclaimSequence is the newest commit at the start of the last Reclaim or ReclaimAll.
+	reclaimSequence atomic.Uint64
 	// burst postpones compactions while much is deleted.
 	burst deletionBurst
 	// newlyDeletedBytes estimates the deleted data that flushes have left in Pebble since the last Reclaim or ReclaimAll.
@@ -482,7 +484,7 @@ func (s *Store) commit(all []write, m Meta) error {
 	}
 	s.writes.Add(int64(len(all)))
 	s.deletes.Add(deletes)
-	s.burst.add(deletes)
+	s.burst.add(deletes, s.Bytes())
 	shapes := now.shapesSequence
 	if writesShapes(all) {
 		shapes = sequence

@@ -28,6 +28,9 @@ import (
 // with the inspections, and shares their tenth of a core. Only the leader's function makes entries during a term, so one clean
 // comparison in a term is enough for the leader, and for each node that runs the same program: see program.go. Any other node repeats
 // it if the state has changed. Its pauses grow with the age of the term, as a rollout then becomes unlikely.
+//
+// A comparison keeps one state, for hours if it is paced and the table is large, and with it the rows that are deleted meanwhile. So
+// it is given up once the store wants their space. That may recur, so the next one is not given up, but then runs at full speed.
 
 // A follower pauses between two comparisons for at least the age of the term divided by comparisonAgeShare.
 const comparisonAgeShare = 4
@@ -44,6 +47,8 @@ type comparer struct {
 	termBegan, due time.Time
 	// sharedTerm is the last term whose leader is known to run the program of this node.
 	sharedTerm uint64
+	// gaveWay is true if a comparison was given up for the store, and none has ended since.
+	gaveWay bool
 }
 
 // comparedIndex is what a comparer knows about an index beside its standing.
@@ -114,7 +119,7 @@ func (c *comparer) round(ctx context.Context) time.Duration {
 	case len(uncompared) > 0:
 		c.compare(ctx, view, uncompared, false)
 		c.wakeWaiters(ctx)
-	case began.Before(c.due):
+	case began.Before(c.due) || view.KeepsSpace():
 	case len(compared) > 0:
 		c.compare(ctx, view, compared, true)
 	}
@@ -205,9 +210,13 @@ func (c *comparer) compare(ctx context.Context, view *storage.View, indexes []*c
 	step := func() error { return machine.Compare(comparison, view) }
 	for !comparison.Done() {
 		var err error
-		if paced {
+		switch {
+		case paced && !view.KeepsSpace():
 			err = c.inTurn(ctx, step)
-		} else {
+		case paced && !c.gaveWay:
+			c.gaveWay = true
+			return
+		default:
 			err = step()
 		}
 		if ctx.Err() != nil || paced && c.hasUrgentWork() {
@@ -218,6 +227,7 @@ func (c *comparer) compare(ctx context.Context, view *storage.View, indexes []*c
 			return
 		}
 	}
+	c.gaveWay = false
 	if !paced && time.Since(began) >= time.Second {
 		c.leader.Log.Info("indexes compared with their rows", "table", ids[0].Table, "count", len(ids), "took", time.Since(began))
 	}
