@@ -59,6 +59,19 @@ func TestCalls_WatchConflict_WithoutARecord(t *testing.T) {
 	check(t, "another row", conflict(shape.Table{Version: 1, Key: of(""), Row: of(true)}), "was int64 and is now bool")
 }
 
+// Each step of a watch is checked.
+func TestCalls_WatchConflict_WithTheTypesOfTheNode_ComparesNothing(t *testing.T) {
+	type row struct{ Name, Host string }
+	table := func() shape.Table {
+		return shape.Table{Version: 1, Key: shape.OfKey(reflect.TypeFor[row]()), Row: of(row{})}
+	}
+	watcher, own, recorded := shape.NewCalls(&shape.Schema{Tables: map[string]shape.Table{"t": table()}}), table(), table()
+	recorded.Row = new(*recorded.Row) // as if it was read from the state
+	if allocations := testing.AllocsPerRun(1, func() { _ = watcher.WatchConflict("t", own, recorded) }); allocations > 0 {
+		t.Errorf("the check has %v allocations", allocations)
+	}
+}
+
 func TestCalls_Conflicts_Results(t *testing.T) {
 	type AB struct{ A, B int64 }
 	type ABC struct{ A, B, C int64 }

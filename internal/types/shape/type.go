@@ -116,8 +116,8 @@ func (t *Type) encoding() string {
 	return string(t.Kind)
 }
 
-// shapes caches the results of Of.
-var shapes sync.Map // reflect.Type to *Type
+// shapes caches the results of Of, and keyShapes those of OfKey. The same pointer spares a comparison: see Calls.WatchConflict.
+var shapes, keyShapes sync.Map // reflect.Type to *Type
 
 // Of returns the shape of a type that values.CheckType accepts.
 func Of(t reflect.Type) *Type {
@@ -131,6 +131,14 @@ func Of(t reflect.Type) *Type {
 
 // OfKey is Of for the key of a table or index, in which some types have another adapter.
 func OfKey(t reflect.Type) *Type {
+	known, ok := keyShapes.Load(t)
+	if !ok {
+		known, _ = keyShapes.LoadOrStore(t, describeKey(t))
+	}
+	return known.(*Type)
+}
+
+func describeKey(t reflect.Type) *Type {
 	if adapter := gotype.KeyAdapter(t); adapter != nil {
 		return &Type{Kind: Adapted, Form: adapter.Form(), Elem: OfKey(adapter.Stored), source: t}
 	}
