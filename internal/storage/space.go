@@ -197,10 +197,11 @@ func (s *Store) Reclaim(ctx context.Context) error { return s.reclaim(ctx, false
 // for the data that open views still read. Headroom reports that data again once they are released.
 func (s *Store) ReclaimAll(ctx context.Context) error { return s.reclaim(ctx, true) }
 
-// KeepsSpace reports whether the view may read data that the store has tried to reclaim, or that a burst is deleting. Compactions cannot
-// free that data until the view is released.
+// KeepsSpace reports whether the view may read or pass data that the store is reclaiming, has tried to reclaim, or is deleting in a burst.
+// Compactions cannot free what it may read until it is released.
 func (v *View) KeepsSpace() bool {
-	return v.pebble.sequence < v.store.reclaimSequence.Load() || v.store.burst.postpones()
+	s := v.store
+	return s.reclaims.Load() > 0 || v.pebble.sequence < s.reclaimSequence.Load() || s.burst.postpones()
 }
 
 func (s *Store) reclaim(ctx context.Context, all bool) error {
