@@ -35,7 +35,7 @@ type Batch struct {
 	// newest Set.
 	holes   *holeTree
 	lastSet uint64
-	// lastScan is the iterator of the scan that has returned the newest key; nil if that scan has ended.
+	// lastScan is the iterator of the scan that has returned the newest key; nil if that scan has ended, or reads ahead.
 	lastScan *viewIter
 	// bytes is the size of the writes in the log, from above. It does not count what was rolled
 	// back.
@@ -442,6 +442,13 @@ func (b *Batch) Keys(space Space, start, end []byte) *Scan {
 	return s
 }
 
+// ScanAhead is like Scan, but a second goroutine reads the stored keys ahead. That pays if thousands of them are needed.
+func (b *Batch) ScanAhead(space Space, start, end []byte) *Scan {
+	s := b.scan(space, start, end, ascending)
+	s.before.prefetcher = &prefetcher{iter: s.before.view}
+	return s
+}
+
 func (b *Batch) scan(space Space, start, end []byte, d direction) *Scan {
 	before := b.scanBefore(space, start, end, d)
 	return &Scan{batch: b, space: space, direction: d, written: b.iter(before.view.lower, before.view.upper, d), before: before, startedAt: b.writeCount}
@@ -458,6 +465,8 @@ func (s *Scan) Next() (key, value []byte, ok bool) {
 	s.batch.lastScan = nil
 	if ok {
 		s.last.set(key)
+	}
+	if ok && s.before.prefetcher == nil {
 		s.batch.lastScan = s.before.view
 	}
 	return key, value, ok
@@ -482,7 +491,7 @@ func (s *Scan) nextLive() (key, value []byte, ok bool) {
 			return one.key, w.value, true
 		}
 		s.steps++
-		if h := b.holes.find(b.key); h != nil {
+		if h := b.holes.find(b.key); h != nil && s.before.prefetcher == nil {
 			s.jump(h)
 		}
 	}

@@ -61,6 +61,9 @@ func (m *modeled) scan() {
 	if got, want := scanned(m.batch.ScanBackward(sp, start, end).All()), reversed(want); !slices.Equal(got, want) {
 		m.t.Fatalf("ScanBackward(%c, %q, %q) = %q, want %q", sp, start, end, got, want)
 	}
+	if got := scanned(m.batch.ScanAhead(sp, start, end).All()); !slices.Equal(got, want) {
+		m.t.Fatalf("ScanAhead(%c, %q, %q) = %q, want %q", sp, start, end, got, want)
+	}
 	mustShowKeys(m.t, m.batch.Keys(sp, start, end).All(), want)
 }
 
@@ -72,6 +75,8 @@ func (m *modeled) scanWriting() {
 	scan, backward := (*storage.Batch).Scan, m.rng.IntN(2) == 0
 	if backward {
 		scan = (*storage.Batch).ScanBackward
+	} else if m.rng.IntN(2) == 0 {
+		scan = (*storage.Batch).ScanAhead
 	}
 	shown := make(model) // the keys that existed from the start on
 	for key := range m.now {

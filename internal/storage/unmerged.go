@@ -59,8 +59,10 @@ func (b *Batch) getBefore(key []byte, hash uint32) ([]byte, bool) {
 
 // beforeIter iterates over the state on which a batch began: a view, and the unmerged writes above it.
 type beforeIter struct {
-	view    *viewIter
-	earlier []*writeSetIter // the oldest first
+	view *viewIter
+	// prefetcher, unless it is nil, reads view. That is then ahead of the keys that were returned, so it must not jump.
+	prefetcher *prefetcher
+	earlier    []*writeSetIter // the oldest first
 	// stored is the next key of view, if hasStored.
 	stored    keyValue
 	hasStored bool
@@ -80,10 +82,10 @@ func (b *Batch) scanBefore(space Space, start, end []byte, d direction) beforeIt
 // next returns the next key and its value, also if an unmerged write has deleted it.
 func (it *beforeIter) next() (keyValue, bool) {
 	if len(it.earlier) == 0 {
-		return it.view.next()
+		return it.nextStored()
 	}
 	if !it.hasStored {
-		it.stored, it.hasStored = it.view.next()
+		it.stored, it.hasStored = it.nextStored()
 	}
 	w := it.nextWrite()
 	if w == nil {
@@ -93,6 +95,14 @@ func (it *beforeIter) next() (keyValue, bool) {
 	}
 	it.skip(w.key[1:])
 	return keyValue{key: slices.Clip(bytes.Clone(w.key[1:])), value: slices.Clip(w.value), deleted: w.deleted}, true
+}
+
+// nextStored returns the next key of the view.
+func (it *beforeIter) nextStored() (keyValue, bool) {
+	if it.prefetcher != nil {
+		return it.prefetcher.next()
+	}
+	return it.view.next()
 }
 
 // jump moves past a hole that the iterator has reached.
