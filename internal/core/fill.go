@@ -47,10 +47,11 @@ func orUnguarded(guard RowGuard) RowGuard {
 // FillStep is one step of a Fill. It is used once, because an abandoned call may still write to it.
 type FillStep struct {
 	Fill Fill
-	// Count is index.Walker.Total, and Idle is index.Walker.Idle. Guard may be nil.
-	Count uint64
-	Idle  int
-	Guard RowGuard
+	// Count is index.Walker.Total. Idle and IsAwaited are the fields of index.Walker with those names. Guard may be nil.
+	Count     uint64
+	Idle      int
+	IsAwaited func() bool
+	Guard     RowGuard
 
 	// The results are valid if the call has succeeded. The other two are for a backfill: Errors has the first error in the state once
 	// all failed rows were retried, and Failure is the first error of this step.
@@ -69,7 +70,7 @@ func (s *FillStep) Command(service *Service) *Operation {
 	return Function(service, name, func(tx *Handle) (_ values.Value, err error) {
 		defer s.Guard.End()
 		tx.ownWriter().bypasses = true
-		w := index.Walker{Total: s.Count, TimeMax: tx.at.TimeMax, Idle: s.Idle}
+		w := index.Walker{Total: s.Count, TimeMax: tx.at.TimeMax, Idle: s.Idle, IsAwaited: s.IsAwaited}
 		switch id := s.Fill.ID; {
 		case s.Fill.IsMigration():
 			w.Visit = s.mustVisit(tx, func(rowKey, stored []byte) { migrateRow(tx, id.Table, rowKey, stored) })
@@ -80,6 +81,10 @@ func (s *FillStep) Command(service *Service) *Operation {
 			// The index is nil if the service lacks it. Its task then only deletes entries.
 			fill := &indexFill{Index: service.indexes[id.Name], tx: tx, groups: make(map[string]*index.Group)}
 			w.Visit = s.mustVisit(tx, fill.add)
+			// The other kinds look up the row that they visit, which only a plain scan answers without a read.
+			if state, ok := tx.writable.(AheadScanner); ok {
+				w.IdleScan = state.ScanAhead
+			}
 			s.Step = w.Step(tx.writable, id)
 			fill.finish()
 		}

@@ -37,6 +37,12 @@ func ScanKeys(state ReadState, start, end []byte) iter.Seq2[[]byte, []byte] {
 	return state.Scan(start, end)
 }
 
+// AheadScanner is a State that can read the keys of a long scan on another processor.
+type AheadScanner interface {
+	// ScanAhead yields the same as Scan.
+	ScanAhead(start, end []byte) iter.Seq2[[]byte, []byte]
+}
+
 // State is an ordered key space that a command can write. It retains the slices passed to Set.
 //
 // A scan shows the newest value of a key that is written during the scan. It does not show keys

@@ -24,6 +24,7 @@ package batch
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -90,6 +91,8 @@ type Batcher struct {
 	proposals sync.Pool // of *proposal
 	// finished is the number of the batch up to which all batches were answered.
 	finished watermark.Mark
+	// callers counts the goroutines that wait for a proposal, or in Settle.
+	callers atomic.Int64
 
 	// claims decides between the worker, which wants to execute a proposal, and a caller that gives up. It guards
 	// executingSince, and the fields claimed, abandoned and timing of each proposal. It is held for no longer than it
@@ -137,6 +140,8 @@ func (b *Batcher) Close() {
 // queued. A node uses it before it looks up the outcome of a call whose earlier attempt may still be under way here.
 // Settle proposes nothing, so it returns immediately on an idle batcher.
 func (b *Batcher) Settle(ctx context.Context) error {
+	b.callers.Add(1)
+	defer b.callers.Add(-1)
 	// Two passes, and not a wait for an empty queue: under sustained load the queue never becomes empty.
 	for range 2 {
 		b.mu.Lock()
@@ -158,3 +163,6 @@ func (b *Batcher) Waiting() int {
 	defer b.mu.Unlock()
 	return b.queue.calls
 }
+
+// HasSeveralCallers reports whether more than one caller waits. A call that is being executed learns from it that it delays others.
+func (b *Batcher) HasSeveralCallers() bool { return b.callers.Load() > 1 }

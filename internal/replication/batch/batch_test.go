@@ -161,6 +161,22 @@ func TestBatcher_Do_SendsASingleCallAtOnce(t *testing.T) {
 	})
 }
 
+func TestBatcher_HasSeveralCallers(t *testing.T) {
+	inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
+		defer b.Close()
+		start(t.Context(), b, calls("a", "b")...)
+		alone := b.HasSeveralCallers()
+		go b.ProposeTime(t.Context())
+		synctest.Wait()
+		both := b.HasSeveralCallers()
+		close(l.gate)
+		synctest.Wait()
+		if afterwards := b.HasSeveralCallers(); alone || !both || afterwards {
+			t.Errorf("with one caller: %v; with two: %v; afterwards: %v", alone, both, afterwards)
+		}
+	})
+}
+
 func TestBatcher_Do_QueuedCallsShareAnEntry(t *testing.T) {
 	inBubble(t, func(t *testing.T, l *raftLog, b *batch.Batcher) {
 		var answers []chan []quorate.Reply

@@ -135,6 +135,8 @@ func (b *Batcher) propose(ctx context.Context, calls []quorate.Call, size int, t
 	if ctx.Err() != nil {
 		return nil, errNotExecuted(ctx)
 	}
+	b.callers.Add(1)
+	defer b.callers.Add(-1)
 	p := b.proposals.Get().(*proposal)
 	p.calls = calls
 	p.bytes = size

@@ -20,6 +20,9 @@ const (
 	backfillPause = 500 * time.Millisecond
 	// hangingMax bounds the abandoned calls of one fill that still run, as package usercode does for an operation.
 	hangingMax = 32
+	// uncountedTime is for how long a job without callers has no total. Counting reads the table too, and most passes end before
+	// anyone asks for their progress.
+	uncountedTime = time.Second
 )
 
 // filler makes the steps of one index, backfill or migration, in a cluster or on a restored state.
@@ -46,12 +49,14 @@ type filler struct {
 	idle  int
 	// count gets the number of keys of the running pass. It is nil unless they are being counted.
 	count chan uint64
+	// began is when the job began.
+	began time.Time
 }
 
 // newFiller returns the filler for a job of the leader.
 func (s *Set) newFiller(fill core.Fill) *filler {
 	l := s.leader
-	return &filler{fill: fill, service: l.Service, machine: l.Machine, execute: l.commit, log: l.Log, set: s}
+	return &filler{fill: fill, service: l.Service, machine: l.Machine, execute: l.commit, log: l.Log, set: s, fatal: make(fatalRows), began: time.Now()}
 }
 
 func (l *Leader) commit(ctx context.Context, call quorate.Call) error {
@@ -104,7 +109,7 @@ func (f *filler) diskExplains(err error, took time.Duration) bool {
 
 // prepare returns the next step.
 func (f *filler) prepare(ctx context.Context) (*core.FillStep, *rowGuard) {
-	guard := newRowGuard(f.fill, nil, &f.fatal)
+	guard := newRowGuard(f.fill, nil, f.fatal)
 	step := &core.FillStep{Fill: f.fill, Guard: guard}
 	if f.set == nil {
 		step.Idle = index.IdleDoublingsMax
@@ -113,23 +118,24 @@ func (f *filler) prepare(ctx context.Context) (*core.FillStep, *rowGuard) {
 	if calls := f.set.leader.Calls(); calls != f.calls {
 		f.calls, f.idle = calls, 0
 	}
-	step.Idle = f.idle
+	step.Idle, step.IsAwaited = f.idle, f.set.leader.Batch.HasSeveralCallers
 	f.idle++
 	guard.crashes = f.set.crashes
 	if !f.askedCrashes {
 		f.set.askCrashes(ctx)
 		f.askedCrashes = true
 	}
-	step.Count = f.countedKeys(ctx)
+	step.Count = f.countedKeys(ctx, step.Idle > 0)
 	return step, guard
 }
 
 // countedKeys returns the number of keys of the running pass, or 0 if that is not known yet or not needed. The keys are counted
 // beside the steps, and only if one step was not enough.
-func (f *filler) countedKeys(ctx context.Context) uint64 {
+func (f *filler) countedKeys(ctx context.Context, isIdle bool) uint64 {
 	switch last := f.last; {
 	case !last.More || last.Total > 0 || last.Done == 0:
 		f.count = nil // a count that still runs is for a pass that has ended
+	case f.count == nil && isIdle && time.Since(f.began) < uncountedTime:
 	case f.count == nil:
 		count := make(chan uint64, 1)
 		f.count = count

@@ -170,7 +170,7 @@ func (r restored) finish(ctx context.Context, indexes []index.ID, selects func(s
 }
 
 func (r restored) newFiller(fill core.Fill) *filler {
-	return &filler{fill: fill, service: r.service, machine: r.machine, execute: r.apply, log: slog.New(slog.DiscardHandler)}
+	return &filler{fill: fill, service: r.service, machine: r.machine, execute: r.apply, log: slog.New(slog.DiscardHandler), fatal: make(fatalRows)}
 }
 
 // finish makes all steps of an index or a migration.

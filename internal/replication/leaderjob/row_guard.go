@@ -2,6 +2,7 @@ package leaderjob
 
 import (
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
@@ -16,9 +17,10 @@ import (
 // knows which row is to blame if its own step fails.
 type rowGuard struct {
 	work uint64
-	// crashes and fatal may be nil.
+	// crashes may be nil.
 	crashes *crashLog
-	fatal   *fatalRows
+	// fatal is a copy, since an abandoned step may still read it. It is nil for a step that blames no row.
+	fatal fatalRows
 	// slot belongs to the goroutine of the step. The guards of one comparison share it.
 	slot *int
 	// began is the origin of the times of current, which is the last row that was visited. It is unused without fatal.
@@ -56,8 +58,8 @@ func (r *visitedRow) isRunning() bool {
 // workOf names the functions of a fill, which a comparison or a rehearsal calls too. All migrations have one name.
 func workOf(fill core.Fill) uint64 { return xxhash.Sum64String(fill.Name) }
 
-func newRowGuard(fill core.Fill, crashes *crashLog, fatal *fatalRows) *rowGuard {
-	return &rowGuard{work: workOf(fill), crashes: crashes, fatal: fatal, slot: new(noSlot), began: time.Now()}
+func newRowGuard(fill core.Fill, crashes *crashLog, fatal fatalRows) *rowGuard {
+	return &rowGuard{work: workOf(fill), crashes: crashes, fatal: maps.Clone(fatal), slot: new(noSlot), began: time.Now()}
 }
 
 // comparisonGuards returns core.Comparison.GuardOf. Only the mark of the function that runs is in the file, so no other is blamed.
@@ -119,11 +121,7 @@ const slowRowMin = 50 * time.Millisecond
 
 // fatalRows has the rows that have failed whole steps of one job, which ends with its term. A row that changes gets another mark,
 // and is tried again. Each row in it has cost a step, and a slow row the time limit of a command, so it stays small.
-type fatalRows struct {
-	// mu guards byMark, which an abandoned step may still read.
-	mu     sync.Mutex
-	byMark map[mark]fatalRow
-}
+type fatalRows map[mark]fatalRow
 
 type fatalRow struct {
 	*visitedRow
@@ -133,24 +131,14 @@ type fatalRow struct {
 // errHangs is the refusal of a row whose visit still runs.
 var errHangs = errors.New("the function took too long, and has not returned; the leader's log has its stack")
 
-func (f *fatalRows) add(row *visitedRow, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.byMark == nil {
-		f.byMark = make(map[mark]fatalRow)
-	}
+func (f fatalRows) add(row *visitedRow, err error) {
 	_, m, _ := row.get()
-	f.byMark[m] = fatalRow{row, err}
+	f[m] = fatalRow{row, err}
 }
 
 // refusal returns the error of a row, or nil. f may be nil.
-func (f *fatalRows) refusal(m mark) error {
-	if f == nil {
-		return nil
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	row, found := f.byMark[m]
+func (f fatalRows) refusal(m mark) error {
+	row, found := f[m]
 	if found && row.isRunning() {
 		return errHangs
 	}
@@ -158,21 +146,17 @@ func (f *fatalRows) refusal(m mark) error {
 }
 
 // forgetQuick lets the rows be tried again that did not hold up other writes.
-func (f *fatalRows) forgetQuick() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for m, row := range f.byMark {
+func (f fatalRows) forgetQuick() {
+	for m, row := range f {
 		if quorate.CodeOf(row.err) != quorate.CodeTooSlow {
-			delete(f.byMark, m)
+			delete(f, m)
 		}
 	}
 }
 
 // hanging returns the number of visits that still run.
-func (f *fatalRows) hanging() (n int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, row := range f.byMark {
+func (f fatalRows) hanging() (n int) {
+	for _, row := range f {
 		if row.isRunning() {
 			n++
 		}

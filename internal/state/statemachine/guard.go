@@ -152,6 +152,13 @@ func (g *guard) ScanKeys(start, end []byte) iter.Seq2[[]byte, []byte] {
 	return g.scan((*storage.Batch).Keys, start, end)
 }
 
+var _ core.AheadScanner = (*guard)(nil)
+
+// ScanAhead implements core.AheadScanner.
+func (g *guard) ScanAhead(start, end []byte) iter.Seq2[[]byte, []byte] {
+	return g.scan((*storage.Batch).ScanAhead, start, end)
+}
+
 // batchScan is a method of a batch that begins a scan.
 type batchScan func(b *storage.Batch, space storage.Space, start, end []byte) *storage.Scan
 

@@ -3,6 +3,7 @@ package index
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 	"slices"
 	"time"
 )
@@ -24,6 +25,9 @@ const (
 	stepDoublingsMax = 4
 	// IdleDoublingsMax is how often a pass doubles them while there are no callers. The first caller then waits for 40 ms at most.
 	IdleDoublingsMax = 3
+	// unawaitedTimeMax bounds a step that has those limits, and continues past their time because no call waits for it. That pays
+	// because each step waits for its commit, and one of totals also reads and writes all the groups of its rows.
+	unawaitedTimeMax = 250 * time.Millisecond
 )
 
 // Position is how far a pass has come. The zero value has not begun.
@@ -77,6 +81,10 @@ type Walker struct {
 	TimeMax time.Duration
 	// Idle is the number of steps since callers were last active. Larger steps need fewer commits, and sum more rows into one write.
 	Idle int
+	// IsAwaited reports whether another call waits for the step. It may be nil.
+	IsAwaited func() bool
+	// IdleScan, unless it is nil, replaces the Scan of the state while there are no callers. It may use another processor.
+	IdleScan func(start, end []byte) iter.Seq2[[]byte, []byte]
 }
 
 // Step is the result of one step.
@@ -119,15 +127,19 @@ func (w Walker) Advance(state State, prefix string, p *Position) (reachedEnd, wa
 	idle := min(w.Idle, IdleDoublingsMax)
 	scale := 1 << max(int(p.doublings()), idle)
 	keysMax := stepKeysMax * scale << idle // without callers, rows that take little time and write little need not end a step
-	deadline := time.Now().Add(max(stepTimeMax, min(stepTimeMax*time.Duration(scale), w.TimeMax/8)))
-	visited, written := 0, 0
+	timeMax := max(stepTimeMax, min(stepTimeMax*time.Duration(scale), w.TimeMax/8))
+	began, visited, written := time.Now(), 0, 0
 	var last []byte
 	defer func() {
 		if last != nil {
 			p.next = successor(last[len(prefix):])
 		}
 	}()
-	for key, value := range state.Scan(p.Rest(prefix)) {
+	scan := state.Scan
+	if idle > 0 && w.IdleScan != nil {
+		scan = w.IdleScan
+	}
+	for key, value := range scan(p.Rest(prefix)) {
 		outcome := w.Visit(key, value)
 		if outcome.Waits {
 			return false, true
@@ -136,11 +148,19 @@ func (w Walker) Advance(state State, prefix string, p *Position) (reachedEnd, wa
 		last = key
 		visited++
 		written += outcome.Bytes
-		if visited == keysMax || written >= scale*stepBytesMax || time.Until(deadline) <= 0 {
+		if visited == keysMax || written >= scale*stepBytesMax {
+			return false, false
+		}
+		if took := time.Since(began); took >= timeMax && !w.mayContinue(took) {
 			return false, false
 		}
 	}
 	return true, false
+}
+
+// mayContinue reports whether a step that has used up its time takes another row.
+func (w Walker) mayContinue(took time.Duration) bool {
+	return w.Idle >= IdleDoublingsMax && took < min(unawaitedTimeMax, w.TimeMax/4) && w.IsAwaited != nil && !w.IsAwaited()
 }
 
 func successor(key []byte) []byte { return append(slices.Clone(key), 0) }

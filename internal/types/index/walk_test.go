@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/quorate/quorate/internal/test/inmem"
 	"github.com/quorate/quorate/internal/types/index"
@@ -42,6 +43,37 @@ func TestWalker_EndsBesideAppendingWriters(t *testing.T) {
 				if !strings.HasPrefix(key, index.Prefix) && visits[key] != 1 {
 					t.Fatalf("row %q was counted %d times", key, visits[key])
 				}
+			}
+		})
+	}
+}
+
+// Each row takes a millisecond.
+func TestWalker_WithoutCallers_ContinuesUntilOneWaits(t *testing.T) {
+	for _, tt := range []struct {
+		name                  string
+		idle, awaitedAt, want int
+		timeMax               time.Duration
+	}{
+		{"beside callers", 0, 1000, 5, time.Second},
+		{"awaited from the start", index.IdleDoublingsMax, 0, 40, time.Second},
+		{"awaited later", index.IdleDoublingsMax, 100, 100, time.Second},
+		{"never awaited", index.IdleDoublingsMax, 1000, 250, time.Minute},
+		{"a short time limit", index.IdleDoublingsMax, 1000, 50, 200 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			state, visits := make(inmem.State), 0
+			for i := range 500 {
+				state.Set(fmt.Appendf(nil, "t\x00%08d", i), nil)
+			}
+			w := index.Walker{Idle: tt.idle, TimeMax: tt.timeMax, IsAwaited: func() bool { return visits >= tt.awaitedAt }}
+			w.Visit = func(_, _ []byte) index.Visit {
+				visits++
+				time.Sleep(time.Millisecond)
+				return index.Visit{}
+			}
+			if w.Advance(state, "t\x00", new(index.Position)); visits != tt.want {
+				t.Errorf("%s: a step has visited %d rows, want %d", tt.name, visits, tt.want)
 			}
 		})
 	}
