@@ -1,0 +1,56 @@
+package node_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorate/quorate"
+)
+
+// The function of the totals sleeps, so that its virtual time stands for the CPU time of the fill. The rows are several portions of a
+// scan that reads ahead.
+func TestTotals_Fill_WithoutCallers_TakesLongStepsUntilOneWaits(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const rows, groups, rowTime = 40_000, 10, 100 * time.Microsecond
+		before := quorate.NewTable[int, int]("numbers")
+		table := quorate.NewTable[int, int]("numbers")
+		totals := quorate.NewTotals(table, "sums", func(key, row int) (int, int64, bool) {
+			time.Sleep(rowTime)
+			return key % groups, int64(row), true
+		})
+		c := startCensus(t, quorate.Define("app", before))
+		defer c.close()
+		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
+			for key := range rows {
+				before.Put(tx, key, 2)
+			}
+			return nil
+		}))
+		c.upgrade(0, quorate.Define("app", totals))
+		n := c.nodes[0]
+
+		// Each write comes at another point of a step.
+		for round := range 3 {
+			first := n.Status(t.Context()).Revision
+			time.Sleep(time.Second + time.Duration(round)*80*time.Millisecond)
+			if steps := n.Status(t.Context()).Revision - first; steps == 0 || steps > 10 {
+				t.Errorf("round %d: %d steps in about a second", round, steps)
+			}
+			began := time.Now()
+			c.must(n.Update(t.Context(), func(tx *quorate.Tx) error { table.Put(tx, -1-round, 0); return nil }))
+			if took := time.Since(began); took > 50*time.Millisecond {
+				t.Errorf("round %d: a write has waited for %v", round, took)
+			}
+		}
+
+		time.Sleep(5 * time.Second)
+		c.must(n.View(t.Context(), func(view *quorate.View) error {
+			for group := range groups {
+				if got := totals.Get(view, group).Sum; got != 2*rows/groups {
+					t.Errorf("group %d has the sum %d", group, got)
+				}
+			}
+			return nil
+		}))
+	})
+}
