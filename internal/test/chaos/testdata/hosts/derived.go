@@ -14,12 +14,17 @@ var (
 
 // indexesMatch reports whether both indexes agree with the hosts.
 func indexesMatch(view *quorate.View) bool {
-	totals, letters := make(map[string]quorate.Total), 0
+	totals, rows, letters := make(map[string]quorate.Total), 0, 0
 	for id, name := range hosts.Range(view) {
 		totals[name] = quorate.Total{Count: totals[name].Count + 1, Sum: totals[name].Sum + int64(id)}
+		rows++
 		letters += len(slices.Compact(slices.Sorted(slices.Values([]byte(name)))))
 	}
-	return maps.Equal(totals, maps.Collect(byName.Range(view))) && byLetter.Count(view) == letters
+	entries := 0
+	for range byLetter.Keys(view) {
+		entries++
+	}
+	return maps.Equal(totals, maps.Collect(byName.Range(view))) && entries == letters && byLetter.Count(view) == rows
 }
 
 func init() { parts = append(parts, byLetter, byName) }
