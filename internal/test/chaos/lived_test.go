@@ -24,7 +24,8 @@ const livedScript = "testdata/depot/commands.txt"
 // notInScript has the commands that the script need not run, each with the reason.
 var notInScript = map[string]string{
 	"serve": "the nodes run it", "dev": "it is serve with other defaults", "demo": "it creates a cluster of its own",
-	"ca": "it reads no data", "secret": "it reads no data", "config": "it reads no data", "config check": "it reads no data",
+	"backup open": "it is restore and then serve, and does not end",
+	"ca":          "it reads no data", "secret": "it reads no data", "config": "it reads no data", "config check": "it reads no data",
 	"man": "it reads no data", "openapi": "it reads no data", "version": "it reads no data",
 	"completion": "it reads no data", "completion bash": "it reads no data", "completion fish": "it reads no data",
 	"completion powershell": "it reads no data", "completion zsh": "it reads no data",
@@ -124,8 +125,11 @@ func (r toolResult) isUnknownToRelease() bool {
 		return r.exit == http.StatusNotFound && strings.Contains(r.out, "unknown_operation")
 	}
 	return r.exit == exitUsage && (strings.Contains(r.log, "unknown") || strings.Contains(r.log, "there is no command") ||
-		strings.Contains(r.log, `unexpected argument "set-voters"`))
+		newSubcommand.MatchString(r.log))
 }
+
+// newSubcommand matches how a release refuses a subcommand that it takes for an argument.
+var newSubcommand = regexp.MustCompile(`unexpected argument "(set-voters|sql|tables)"`)
 
 // mustListTheSameEntries checks that backup log has each entry that a release lists, with the same number, time, first
 // action and first table. v0.5.0 has changed the form of typed keys, and its list ends with a panic.

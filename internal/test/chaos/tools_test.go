@@ -5,6 +5,7 @@ package chaos
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"reflect"
 	"regexp"
 	"slices"
@@ -157,6 +158,10 @@ func isAcceptedBreak(path, name string, got, want map[string]any) bool {
 	return strings.Contains(path, ".components.schemas") && watchName.MatchString(name)
 }
 
+// expirySlackMillis is how far an expiry may differ between two starts on the same data. Each start and each election delays it by
+// the time of some messages: see package logtime.
+const expirySlackMillis = 1000
+
 // jsonDifference describes what got lacks of want, or returns "". Objects may gain fields. If the values vary, only
 // types are compared, and not the elements of nested lists, whose order and optional fields depend on timing.
 func jsonDifference(path string, got, want any, varies bool) string {
@@ -185,6 +190,14 @@ func jsonDifference(path string, got, want any, varies bool) string {
 			if d := jsonDifference(fmt.Sprintf("%s[%d]", path, i), got[i], want[i], varies); d != "" {
 				return d
 			}
+		}
+	case float64:
+		slack := 0.0
+		if strings.HasSuffix(path, ".until") {
+			slack = expirySlackMillis
+		}
+		if !varies && math.Abs(got.(float64)-want) > slack {
+			return fmt.Sprintf("%s is %v, want %v", path, got, want)
 		}
 	default:
 		if !varies && got != want {
