@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -44,6 +45,9 @@ func TestTotals_Fill_WithoutCallers_TakesLongStepsUntilOneWaits(t *testing.T) {
 		}
 
 		time.Sleep(5 * time.Second)
+		if strings.Contains(c.log.String(), "slow call") {
+			t.Error("a step was logged as slow")
+		}
 		c.must(n.View(t.Context(), func(view *quorate.View) error {
 			for group := range groups {
 				if got := totals.Get(view, group).Sum; got != 2*rows/groups {

@@ -67,7 +67,7 @@ func (s *FillStep) Command(service *Service) *Operation {
 		name = "backfill " + backfill
 	}
 	s.Guard = orUnguarded(s.Guard)
-	return Function(service, name, func(tx *Handle) (_ values.Value, err error) {
+	step := Function(service, name, func(tx *Handle) (_ values.Value, err error) {
 		defer s.Guard.End()
 		tx.ownWriter().bypasses = true
 		w := index.Walker{Total: s.Count, TimeMax: tx.at.TimeMax, Idle: s.Idle, IsAwaited: s.IsAwaited}
@@ -90,6 +90,10 @@ func (s *FillStep) Command(service *Service) *Operation {
 		}
 		return values.Value{}, err
 	})
+	if s.Idle >= index.IdleDoublingsMax {
+		step.info.PlannedTime = index.UnawaitedTimeMax
+	}
+	return step
 }
 
 // mustVisit returns the visit of an index or a migration. Neither can leave out a row, so a row that fails ends the transaction.

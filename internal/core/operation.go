@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/quorate/quorate/internal/types/args"
 	"github.com/quorate/quorate/internal/types/gotype"
@@ -258,6 +259,8 @@ type OperationInfo struct {
 	Container bool
 	// Yields marks an operation that was added to a released service. A program's own operation or route with its name replaces it.
 	Yields bool
+	// PlannedTime is for how long it may run without being slow, because it ends earlier if another call waits.
+	PlannedTime time.Duration
 	// WatchedTable is the name of the table that it publishes, or "".
 	WatchedTable string
 	// Trigger is the name of the trigger that it runs, or "".

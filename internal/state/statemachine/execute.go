@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/base/logtime"
+	"github.com/quorate/quorate/internal/bridge"
 	"github.com/quorate/quorate/internal/calls/entry"
 	"github.com/quorate/quorate/internal/storage"
 )
@@ -180,7 +181,11 @@ func (r *runner) observe(call *quorate.Call, elapsed, total time.Duration) {
 		// Another call has begun, so the previous call was not too slow: such a call is the last of its entry.
 		r.chargeSlow(false)
 	}
-	if r.slow.elapsed < slowAfter && elapsed >= slowAfter {
+	limit := slowAfter
+	if op := bridge.Call(call).Op; op != nil {
+		limit += op.Info().PlannedTime
+	}
+	if r.slow.elapsed < limit && elapsed >= limit {
 		r.machine.log.Warn("slow call blocks others", "operation", call.Name)
 	}
 	r.slow = slowCall{call, elapsed}

@@ -231,7 +231,7 @@ func TestBackfill_Failover(t *testing.T) {
 		leader := c.Leader()
 		done := leader.Node().Status(t.Context()).Backfills[0].Done
 		c.Kill(leader)
-		time.Sleep(100 * time.Millisecond) // its goroutine finishes the step
+		time.Sleep(300 * time.Millisecond) // its goroutine finishes the step
 		s.fault.Store(nil)
 		s.visits.Store(0)
 		s.mustComplete(c)

@@ -25,9 +25,9 @@ const (
 	stepDoublingsMax = 4
 	// IdleDoublingsMax is how often a pass doubles them while there are no callers. The first caller then waits for 40 ms at most.
 	IdleDoublingsMax = 3
-	// unawaitedTimeMax bounds a step that has those limits, and continues past their time because no call waits for it. That pays
+	// UnawaitedTimeMax bounds a step that has those limits, and continues past their time because no call waits for it. That pays
 	// because each step waits for its commit, and one of totals also reads and writes all the groups of its rows.
-	unawaitedTimeMax = 250 * time.Millisecond
+	UnawaitedTimeMax = 250 * time.Millisecond
 )
 
 // Position is how far a pass has come. The zero value has not begun.
@@ -160,7 +160,7 @@ func (w Walker) Advance(state State, prefix string, p *Position) (reachedEnd, wa
 
 // mayContinue reports whether a step that has used up its time takes another row.
 func (w Walker) mayContinue(took time.Duration) bool {
-	return w.Idle >= IdleDoublingsMax && took < min(unawaitedTimeMax, w.TimeMax/4) && w.IsAwaited != nil && !w.IsAwaited()
+	return w.Idle >= IdleDoublingsMax && took < min(UnawaitedTimeMax, w.TimeMax/4) && w.IsAwaited != nil && !w.IsAwaited()
 }
 
 func successor(key []byte) []byte { return append(slices.Clone(key), 0) }
