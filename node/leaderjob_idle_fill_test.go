@@ -58,3 +58,30 @@ func TestTotals_Fill_WithoutCallers_TakesLongStepsUntilOneWaits(t *testing.T) {
 		}))
 	})
 }
+
+// The slow row fits the time limit of a command, but not beside the rows of a long step.
+func TestTotals_Fill_WithoutCallers_PassesASlowRow(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const rows, slowRow = 400, 270
+		before := quorate.NewTable[int, int]("numbers")
+		totals := quorate.NewTotals(quorate.NewTable[int, int]("numbers"), "sums", func(key, _ int) (bool, int64, bool) {
+			if time.Sleep(time.Millisecond); key == slowRow {
+				time.Sleep(900 * time.Millisecond)
+			}
+			return true, 1, true
+		})
+		c := startCensus(t, quorate.Define("app", before))
+		defer c.close()
+		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
+			for key := range rows {
+				before.Put(tx, key, 0)
+			}
+			return nil
+		}))
+		c.upgrade(0, quorate.Define("app", totals))
+		time.Sleep(20 * time.Second)
+		if log := c.log.String(); !strings.Contains(log, "index is ready") {
+			t.Errorf("the fill has not ended:\n%s", log)
+		}
+	})
+}

@@ -47,6 +47,8 @@ type filler struct {
 	// calls is Leader.Calls before the last step, and idle the number of steps since that has changed.
 	calls uint64
 	idle  int
+	// keepsStepsShort is true once a long step has left a row too little of the time limit.
+	keepsStepsShort bool
 	// count gets the number of keys of the running pass. It is nil unless they are being counted.
 	count chan uint64
 	// began is when the job began.
@@ -85,6 +87,10 @@ func (f *filler) step(ctx context.Context) (Result, error) {
 	if err := f.execute(ctx, bridge.LocalCall(step.Command(bridge.Service(f.service)))); err != nil {
 		// A corrected program deletes the marks of its node, so the voters are asked again.
 		f.askedCrashes = f.askedCrashes && !errors.Is(err, core.ErrEndsProcess)
+		if step.IsAwaited != nil && step.Idle >= index.IdleDoublingsMax && guard.leftRowTooLittle(err) {
+			f.keepsStepsShort = true // so the row is not blamed yet, and this happens once
+			return Result{Progress: progressOf(f.last)}, nil
+		}
 		row := guard.culprit(f.fill, err, time.Since(began))
 		if row == nil || f.diskExplains(err, time.Since(began)) {
 			return Result{Progress: progressOf(f.last), Wake: repaired}, err
@@ -118,7 +124,10 @@ func (f *filler) prepare(ctx context.Context) (*core.FillStep, *rowGuard) {
 	if calls := f.set.leader.Calls(); calls != f.calls {
 		f.calls, f.idle = calls, 0
 	}
-	step.Idle, step.IsAwaited = f.idle, f.set.leader.Batch.HasSeveralCallers
+	step.Idle = f.idle
+	if !f.keepsStepsShort {
+		step.IsAwaited = f.set.leader.Batch.HasSeveralCallers
+	}
 	f.idle++
 	guard.crashes = f.set.crashes
 	if !f.askedCrashes {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -26,6 +27,8 @@ type rowGuard struct {
 	// began is the origin of the times of current, which is the last row that was visited. It is unused without fatal.
 	began   time.Time
 	current visitedRow
+	// currentBegan is the time.Duration after which the step has reached that row.
+	currentBegan atomic.Int64
 }
 
 // visitedRow is the last visit of one step. An abandoned step visits no further row, but may still end that visit.
@@ -88,6 +91,7 @@ func (g *rowGuard) Visit(rowKey, stored []byte, visit func()) error {
 	}
 	if g.fatal != nil {
 		began := time.Since(g.began) // half the cost of time.Now
+		g.currentBegan.Store(int64(began))
 		g.current.set(rowKey, m, -1)
 		defer func() { g.current.set(rowKey, m, time.Since(g.began)-began) }()
 	}
@@ -114,6 +118,14 @@ func (g *rowGuard) culprit(fill core.Fill, err error, took time.Duration) *visit
 		return row // the next step can pass it; an index or a migration could not, and its error already names the row
 	}
 	return nil
+}
+
+// shortStepMax is the time of a step without callers that does not continue because no call waits: see index.IdleDoublingsMax.
+const shortStepMax = 40 * time.Millisecond
+
+// leftRowTooLittle reports whether a step has run into its time limit at a row which a shorter step would have given more time.
+func (g *rowGuard) leftRowTooLittle(err error) bool {
+	return quorate.CodeOf(err) == quorate.CodeTooSlow && time.Duration(g.currentBegan.Load()) > shortStepMax
 }
 
 // slowRowMin is the time from which a row is blamed for a slow step. Otherwise the storage has taken that time between two rows.
