@@ -264,8 +264,8 @@ func TestIndexComparison_NodeThatCompares_HandsOver(t *testing.T) {
 		slow := c.follower()
 		c.stop(slow)
 		c.startAs(slow, second.service)
-		time.Sleep(time.Second)
 		for range 3 {
+			time.Sleep(time.Second) // a new leader knows the followers' conditions only after they have checked in
 			c.nodes[c.leader()].TransferLeadership(t.Context())
 			if c.leader() == slow {
 				t.Fatal("a leader hands over to the node that compares")
