@@ -170,6 +170,8 @@ func TestApply_BadLineIsNamedBeforeAnythingIsStored(t *testing.T) {
 			`{"op":"patch","table":"items","key":1001,"row":{"cent":1}}`:                   `"row.cent" is not known`,
 			`{"op":"patch","table":"items","key":1001,"row":{"cents":null}}`:               "is null",
 			`{"op":"patch","table":"items","key":1001,"row":{"cents":1},"if":null}`:        "names no field",
+			`{"op":"patch","table":"items","key":1001,"row":{"cents":1},"if":{ }}`:         "names no field",
+			`{"op":"patch","table":"items","key":1001,"row":{}}`:                           "names no field",
 			`{"op":"patch","table":"items","key":1001,"row":{"cents":1},"IF":{"cents":1}}`: `"IF" is not known`,
 			`{"op":"put","table":"items","key":2000,"row":{"cents":1,"position":1}}`:       `"row.stock" is missing`,
 			`{"op":"delete","table":"items","key":null}`:                                   "is null",
@@ -547,4 +549,30 @@ func BenchmarkRestore(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed())/float64(b.N*count), "ns/row")
+}
+
+// BenchmarkApply measures the work for a conditional patch on one node.
+func BenchmarkApply(b *testing.B) {
+	const count = 20_000
+	stored := linesOf(count, `{"table":"items","key":%d,"row":{"cents":100,"stock":5,"position":%[1]d,"note":"a text of ordinary length"}}`)
+	patches := linesOf(count, `{"op":"patch","table":"items","key":%d,"row":{"cents":90},"if":{"cents":100}}`)
+	for _, mode := range []string{"undo", "no undo", "dry run"} {
+		b.Run(mode, func(b *testing.B) {
+			for b.Loop() {
+				b.StopTimer()
+				editor, options := rows.New(quoratetest.NewLocal(b, shop), nil), rows.ApplyOptions{DryRun: mode == "dry run"}
+				if mode == "undo" {
+					options.Undo = filepath.Join(b.TempDir(), "undo.jsonl")
+				}
+				if _, err := editor.Restore(b.Context(), "", strings.NewReader(stored), rows.RestoreOptions{}); err != nil {
+					b.Fatal(err)
+				}
+				b.StartTimer()
+				if done, err := editor.Apply(b.Context(), "", strings.NewReader(patches), options); err != nil || done.Applied != count {
+					b.Fatal(done, err)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*count), "ns/row")
+		})
+	}
 }

@@ -107,13 +107,14 @@ func (b *batch) storeParts(ctx context.Context, it *item) (stored bool, _ error)
 }
 
 func (b *batch) effectOf(view *quorate.View, it *item) (effect, error) {
+	isDescribed := b.request.Preview || b.request.Undoes != ""
 	switch {
 	case it.settled != nil:
 		return *it.settled, nil
 	case it.line == nil:
-		return b.restoreEffect(view, it, b.request.Overwrite, b.request.Preview || b.request.Undoes != ""), nil
+		return b.restoreEffect(view, it, b.request.Overwrite, isDescribed), nil
 	}
-	return b.changeEffect(view, it)
+	return b.changeEffect(view, it, isDescribed)
 }
 
 // transact runs the transaction of the batch.

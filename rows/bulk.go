@@ -198,7 +198,7 @@ func (e *Editor) checkChanges(ctx context.Context, lines []bulk.Line) (*bulk.Ans
 		for i := range lines {
 			it, err := e.changeItem(&lines[i])
 			if err == nil {
-				_, err = e.changeEffect(view, &it)
+				_, err = e.changeEffect(view, &it, false)
 			}
 			if err != nil {
 				results[i] = bulk.Result{Verdict: bulk.Bad, Reason: err.Error()}

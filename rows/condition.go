@@ -8,7 +8,6 @@ import (
 	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/internal/core"
 	"github.com/quorate/quorate/internal/rowtool"
-	"github.com/quorate/quorate/internal/rowtool/patch"
 	"github.com/quorate/quorate/internal/text/shellword"
 	"github.com/quorate/quorate/internal/types/jsonwire"
 )
@@ -48,8 +47,11 @@ func (c Condition) validate(mayBeAbsent bool) error {
 
 func trimmed(raw json.RawMessage) json.RawMessage { return bytes.Trim(raw, jsonwire.Space) }
 
+// namesNothing reports whether a text is blank or an empty object.
 func namesNothing(raw json.RawMessage) bool {
-	return len(trimmed(raw)) == 0 || json.Valid(raw) && patch.EqualJSON(raw, []byte("{}"))
+	text := trimmed(raw)
+	rest, isObject := bytes.CutPrefix(text, []byte("{"))
+	return len(text) == 0 || isObject && string(trimmed(rest)) == "}"
 }
 
 // check returns an error unless a condition holds for the row that was found at a key.

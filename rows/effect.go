@@ -38,7 +38,7 @@ type effect struct {
 	reason  string
 	// found is the row that exists, and row what replaces it. The Stored of either may be nil.
 	found, row core.Row
-	// difference is that of a patch that needs no conversion. It may be zero.
+	// difference undoes a patch that needs no conversion. It may be zero.
 	difference patch.Difference
 	// unmet is why the condition of an unchanged line does not hold, or "".
 	unmet string
@@ -103,8 +103,8 @@ func (e *Editor) sameContent(view *quorate.View, found, row core.Row, record ext
 }
 
 // changeEffect returns the effect of a change, or why its line is bad. A line that finds its row as it would leave it is unchanged,
-// whatever its condition: an earlier run may have applied it.
-func (e *Editor) changeEffect(view *quorate.View, it *item) (f effect, err error) {
+// whatever its condition: an earlier run may have applied it. Unless isDescribed, the effect has no difference.
+func (e *Editor) changeEffect(view *quorate.View, it *item, isDescribed bool) (f effect, err error) {
 	c := it.line
 	f.found = core.FindRow(bridge.Handle(view), it.at)
 	unmet := e.check(c.change.Condition, it.at, f.found)
@@ -119,7 +119,7 @@ func (e *Editor) changeEffect(view *quorate.View, it *item) (f effect, err error
 	case f.found.Stored == nil:
 		f.verdict, f.reason = bulk.Conflict, e.notFound(it.at).Error()
 	case c.op == opPatch:
-		err = e.patchEffect(view, c, &f)
+		err = e.patchEffect(view, c, &f, isDescribed)
 	default:
 		f.row = it.at
 	}
@@ -136,7 +136,7 @@ func (e *Editor) changeEffect(view *quorate.View, it *item) (f effect, err error
 	return f, nil
 }
 
-func (e *Editor) patchEffect(view *quorate.View, c *changeLine, f *effect) error {
+func (e *Editor) patchEffect(view *quorate.View, c *changeLine, f *effect, isDescribed bool) error {
 	patched, difference, err := e.applyPatch(f.found, c.change)
 	if err != nil {
 		return invalid(e.name(f.found), err)
@@ -149,8 +149,8 @@ func (e *Editor) patchEffect(view *quorate.View, c *changeLine, f *effect) error
 		return err
 	}
 	// After a conversion the row has another type, in which the previous values mean nothing.
-	if bytes.Equal(f.row.Key, patched.Key) && bytes.Equal(f.row.Stored, patched.Stored) {
-		f.difference = difference
+	if isDescribed && bytes.Equal(f.row.Key, patched.Key) && bytes.Equal(f.row.Stored, patched.Stored) {
+		f.difference = rowtool.UndoOf(e.service(), f.found, patched, difference)
 	}
 	return nil
 }

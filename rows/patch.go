@@ -83,6 +83,7 @@ func (e *Editor) patch(tx *quorate.Tx, at core.Row, key Key, change Change) (res
 	if err != nil {
 		return result, invalid(e.name(at), err)
 	}
+	difference = rowtool.UndoOf(e.service(), found, patched, difference)
 	row, err := convert(&tx.View, patched, change)
 	if err != nil {
 		return result, err

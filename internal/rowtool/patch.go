@@ -26,7 +26,7 @@ func patcherOf(s *core.Service, row core.Row) (patcher rowjson.Patcher, version 
 	return patcher, version, content, nil
 }
 
-// PatchRow returns a row with the changes of a patch. The difference is zero if no patch undoes them.
+// PatchRow returns a row with the changes of a patch. Its difference is no undo before it has passed UndoOf.
 func PatchRow(s *core.Service, row core.Row, changes json.RawMessage) (_ core.Row, difference patch.Difference, err error) {
 	patcher, version, content, err := patcherOf(s, row)
 	if err != nil {
@@ -38,6 +38,16 @@ func PatchRow(s *core.Service, row core.Row, changes json.RawMessage) (_ core.Ro
 	t := tableOf(s, row.Table)
 	row.Stored = append(codec.AppendVersion(nil, version), content...)
 	return row, difference, t.atVersion(version).json.Check(row.Key[len(t.Prefix):], content, s.SizeLimit())
+}
+
+// UndoOf returns a difference from PatchRow if that restores the row exactly, and otherwise zero.
+func UndoOf(s *core.Service, row, patched core.Row, difference patch.Difference) patch.Difference {
+	patcher, _, before, err := patcherOf(s, row)
+	_, after := codec.SplitVersion(patched.Stored)
+	if err != nil || !patcher.Undoes(difference, before, after) {
+		return patch.Difference{}
+	}
+	return difference
 }
 
 // CompareRow returns what a row has in place of the values that a condition expects, or nil if the condition holds.

@@ -247,8 +247,7 @@ func (p *patcher) replace(v reflect.Value, raw json.RawMessage) (Difference, err
 	next := reflect.New(t).Elem()
 	err := decodeWhole(next, raw)
 	// An operator can expect only what JSON has shown, although an unmarshaler may refuse or change that.
-	mayDiffer := err != nil || gotype.CallsUser(t) || gotype.HasHidden(t)
-	if p.compares && mayDiffer && EqualJSON(shownJSON(v), raw) {
+	if p.compares && (err != nil || gotype.CallsUser(t) || gotype.HasHidden(t)) && EqualJSON(shownJSON(v), raw) {
 		return Difference{}, nil
 	}
 	if err == nil && !p.compares {

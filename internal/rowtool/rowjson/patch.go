@@ -18,8 +18,10 @@ import (
 // Patcher changes and compares parts of stored rows, which have no version. The result of Typed implements it. Package patch has
 // the rules for patches and conditions, which must be valid JSON without surrounding space.
 type Patcher interface {
-	// Patch returns the row with the changes of a patch. The difference is zero unless its Before restores the row exactly.
+	// Patch returns the row with the changes of a patch. Nil changes leave the row as it is.
 	Patch(stored []byte, changes json.RawMessage) ([]byte, patch.Difference, error)
+	// Undoes reports whether a difference from Patch restores the row exactly. It takes longer than the patch.
+	Undoes(difference patch.Difference, stored, patched []byte) bool
 	// Compare returns what the row has in place of the values that a condition expects, or nil if the condition holds.
 	Compare(stored []byte, condition json.RawMessage) (found json.RawMessage, err error)
 	// CheckComplete returns an error if the JSON of a row omits a field. replaced is the row that it replaces, or nil.
@@ -44,23 +46,24 @@ func (t *typed) decode(stored []byte) (v reflect.Value, text json.RawMessage, er
 	return v, text, nil
 }
 
-func (t *typed) Patch(stored []byte, changes json.RawMessage) ([]byte, patch.Difference, error) {
-	patched, difference, err := t.patch(stored, changes)
-	if err != nil || difference.Before == nil {
-		return patched, patch.Difference{}, err
+func (t *typed) Undoes(difference patch.Difference, stored, patched []byte) bool {
+	if difference.Before == nil {
+		return false
 	}
 	// A value that JSON does not show exactly cannot be brought back. Only a trial tells.
-	undone, _, errUndo := t.patch(patched, difference.Before)
-	original, _, _ := t.patch(stored, nil) // as this release encodes it
+	undone, _, errUndo := t.Patch(patched, difference.Before)
 	found, errCondition := t.Compare(patched, difference.After)
-	if errUndo != nil || errCondition != nil || found != nil || !bytes.Equal(undone, original) {
-		return patched, patch.Difference{}, nil
+	if errUndo != nil || errCondition != nil || found != nil {
+		return false
 	}
-	return patched, difference, nil
+	if bytes.Equal(undone, stored) {
+		return true
+	}
+	original, _, _ := t.Patch(stored, nil) // as this release encodes it
+	return bytes.Equal(undone, original)
 }
 
-// patch is Patch without the trial. Nil changes leave the row as it is.
-func (t *typed) patch(stored []byte, changes json.RawMessage) (patched []byte, difference patch.Difference, err error) {
+func (t *typed) Patch(stored []byte, changes json.RawMessage) (patched []byte, difference patch.Difference, err error) {
 	v, text, err := t.decode(stored)
 	switch {
 	case err != nil, changes == nil:

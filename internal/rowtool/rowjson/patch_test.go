@@ -191,10 +191,11 @@ func TestPatch_Random_ChangesWhatTheModelChanges(t *testing.T) {
 			if holds(before, patch) == changed || !holds(got, patch) {
 				t.Fatalf("seed %d: as a condition, %s does not tell %q from %q", seed, patch, before, got)
 			}
-			if undoable := changed && token == model.Quotas["a"].Token; undoable != (first.Before != nil) {
+			undoable := patcher.Undoes(first, before, got)
+			if undoable != (changed && token == model.Quotas["a"].Token) {
 				t.Fatalf("seed %d: the patch %s of %q is undone by %q", seed, patch, before, first.Before)
 			}
-			if first.Before == nil || first.Loose {
+			if !undoable || first.Loose {
 				continue
 			}
 			// Undoing the patch after a later one is refused, or keeps all that the later one has changed.
@@ -202,7 +203,7 @@ func TestPatch_Random_ChangesWhatTheModelChanges(t *testing.T) {
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
-			if second.After != nil && holds(later, first.After) {
+			if patcher.Undoes(second, got, later) && holds(later, first.After) {
 				undone++
 				if back, _, err := patcher.Patch(later, first.Before); err != nil || !holds(back, second.After) || holds(back, first.After) {
 					t.Fatalf("seed %d: the undo %s if %s, after %s, gives %q (%v)", seed, first.Before, first.After, second.After, back, err)
