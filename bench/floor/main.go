@@ -1,7 +1,7 @@
-// Command floor measures the writes and linearizable reads of a single caller beside their floor: three processes that only send
-// and sync. Package bare is that program.
+// Command floor measures the writes and linearizable reads of a single caller, and the fan-out of a write to watchers, beside their
+// floor: three processes that only send and sync. Package bare is that program.
 //
-//	go -C bench run ./floor                         takes about a minute
+//	go -C bench run ./floor                         takes about three minutes
 //	go -C bench run ./floor -beside /path/quorate   also measures another build of the program
 //
 // All clusters run for the whole time, and take many short turns at each load. Their order changes from turn to turn. Quorate
@@ -12,6 +12,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -60,14 +61,30 @@ func parse(args []string) (p plan, err error) {
 type load struct {
 	name string
 	kind bare.Kind
+	// largeBytes is the size of a large value, or 0.
+	largeBytes int
+	// A call ends once all watchers have seen its write. Each has a connection to the leader.
+	watchers int
 }
 
-var loads = []load{{"write", bare.Write}, {"read", bare.Read}}
+var loads = []load{
+	{name: "write", kind: bare.Write},
+	{name: "read", kind: bare.Read},
+	{name: "64 KiB", kind: bare.Write, largeBytes: 64 << 10},
+	{name: "1,000 watchers", kind: bare.Write, watchers: 1000},
+}
+
+// value returns a value for Quorate, which cannot be compressed.
+func (l load) value() string {
+	value := make([]byte, max(8, l.largeBytes))
+	rand.Read(value)
+	return string(value)
+}
 
 func run(ctx context.Context, p plan) (err error) {
 	chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return !p.Only.MatchString(l.name) })
 	if len(chosen) == 0 {
-		return errors.New("-only matches no load: try 'write' or 'read'")
+		return errors.New("-only matches no load: try 'write', 'read', 'KiB' or 'watchers'")
 	}
 	if p.Dir, err = p.Folder(); err != nil {
 		return err
@@ -92,7 +109,7 @@ func compare(ctx context.Context, p plan, chosen []load) (all []comparison, err 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, floor.Close()) }()
-	systems := []system{{"floor", floor, openBare}}
+	systems := []system{{"floor", floor, openBare, watchBare}}
 	for _, build := range []struct{ name, binary string }{{"Quorate", p.binary}, {"the other build", p.beside}} {
 		if build.binary == "" {
 			continue
@@ -102,7 +119,7 @@ func compare(ctx context.Context, p plan, chosen []load) (all []comparison, err 
 			return nil, startErr
 		}
 		defer func() { err = errors.Join(err, c.Close()) }()
-		systems = append(systems, system{build.name + ", Redis protocol", c, openRESP}, system{build.name + ", Go client", c, openClient})
+		systems = append(systems, system{build.name + ", Redis protocol", c, openRESP, nil}, system{build.name + ", Go client", c, openClient, watchClient})
 	}
 	for _, l := range chosen {
 		measured, err := takeTurns(ctx, p, systems, l)
@@ -116,11 +133,15 @@ func compare(ctx context.Context, p plan, chosen []load) (all []comparison, err 
 
 // takeTurns returns the figures of each system at a load.
 func takeTurns(ctx context.Context, p plan, systems []system, l load) ([]series, error) {
+	if l.watchers > 0 { // a call takes as long as 50 others, and each turn connects all watchers
+		systems = slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return s.watch == nil })
+		p.turns, p.duration = (p.turns+3)/4, 4*p.duration
+	}
 	all := make([]series, len(systems))
 	for turn := range p.turns {
 		for k := range systems {
 			i := (turn + k) % len(systems)
-			f, err := measure(ctx, systems[i], l.kind, p.duration)
+			f, err := measure(ctx, systems[i], l, p.duration)
 			if err != nil {
 				return nil, fmt.Errorf("%s, on %s: %w", l.name, systems[i].name, err)
 			}
@@ -131,7 +152,7 @@ func takeTurns(ctx context.Context, p plan, systems []system, l load) ([]series,
 }
 
 // measure runs one turn.
-func measure(ctx context.Context, s system, kind bare.Kind, duration time.Duration) (figures, error) {
+func measure(ctx context.Context, s system, l load, duration time.Duration) (figures, error) {
 	leader, err := s.cluster.Leader(ctx)
 	if err != nil {
 		return figures{}, err
@@ -139,7 +160,7 @@ func measure(ctx context.Context, s system, kind bare.Kind, duration time.Durati
 	var before, after usage.Usage
 	result, err := loop.Run(ctx, loop.Plan{
 		Callers: 1, Warmup: duration / 10, Duration: duration,
-		Open:  func(int) (loop.Call, func(), error) { return s.open(ctx, leader, kind) },
+		Open:  func(int) (loop.Call, func(), error) { return s.openWatched(ctx, leader, l) },
 		Began: func() { before, _ = usage.Of(s.cluster.PIDs()...) }, // the time stays 0 if it is unknown
 		Ended: func() { after, _ = usage.Of(s.cluster.PIDs()...) },
 	})

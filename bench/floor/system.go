@@ -16,15 +16,17 @@ import (
 	"github.com/quorate/quorate/values"
 )
 
-// key and value are what Quorate writes and reads.
-const key, value = "k:000000000001", "abcdefgh"
+// key is what Quorate writes and reads.
+const key = "k:000000000001"
 
 // system is a cluster, and a way to call it.
 type system struct {
 	name    string
 	cluster *cluster.Cluster
 	// open connects a caller to the leader. end closes its connection.
-	open func(ctx context.Context, leader *cluster.Node, kind bare.Kind) (call loop.Call, end func(), err error)
+	open func(ctx context.Context, leader *cluster.Node, l load) (call loop.Call, end func(), err error)
+	// watch is nil if the system has no watchers.
+	watch watch
 }
 
 // dial returns a connection that is read and written like those of the Go client. It is closed when ctx ends, and by end.
@@ -40,12 +42,13 @@ func dial(ctx context.Context, addr string) (conn net.Conn, end func(), err erro
 	}, nil
 }
 
-func openBare(ctx context.Context, leader *cluster.Node, kind bare.Kind) (loop.Call, func(), error) {
+func openBare(ctx context.Context, leader *cluster.Node, l load) (loop.Call, func(), error) {
 	conn, end, err := dial(ctx, leader.Client)
-	return func(context.Context) error { return bare.Call(conn, kind) }, end, err
+	request := bare.NewMessage(l.kind, l.largeBytes)
+	return func(context.Context) error { return request.Call(conn) }, end, err
 }
 
-func openRESP(ctx context.Context, leader *cluster.Node, kind bare.Kind) (loop.Call, func(), error) {
+func openRESP(ctx context.Context, leader *cluster.Node, l load) (loop.Call, func(), error) {
 	conn, end, err := dial(ctx, leader.RESP)
 	if err != nil {
 		return nil, nil, err
@@ -63,18 +66,21 @@ func openRESP(ctx context.Context, leader *cluster.Node, kind bare.Kind) (loop.C
 			return err
 		}
 	}
+	value := l.value()
 	write := caller(resp.AppendCall(nil, "SET", []byte(key), []byte(value)), "OK")
 	read := caller(resp.AppendCall(nil, "GET", []byte(key)), value)
-	return choose(ctx, kind, write, read, end)
+	return choose(ctx, l.kind, write, read, end)
 }
 
-func openClient(ctx context.Context, leader *cluster.Node, kind bare.Kind) (loop.Call, func(), error) {
+func openClient(ctx context.Context, leader *cluster.Node, l load) (loop.Call, func(), error) {
 	on, err := client.Dial(kv.Service, leader.RESP)
 	if err != nil {
 		return nil, nil, err
 	}
+	value := l.value()
+	put := kv.Put{Key: key, Value: values.Bytes(value)}
 	write := func(ctx context.Context) error {
-		_, err := quorate.Do(ctx, on, kv.Put{Key: key, Value: values.Bytes(value)})
+		_, err := quorate.Do(ctx, on, put)
 		return err
 	}
 	read := func(ctx context.Context) error {
@@ -84,7 +90,7 @@ func openClient(ctx context.Context, leader *cluster.Node, kind bare.Kind) (loop
 		}
 		return err
 	}
-	return choose(ctx, kind, write, read, func() { _ = on.Close() })
+	return choose(ctx, l.kind, write, read, func() { _ = on.Close() })
 }
 
 // choose stores the key, and returns the call of a kind with end.

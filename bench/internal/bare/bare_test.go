@@ -18,7 +18,7 @@ func (h heldLog) Append([]byte) error {
 }
 
 // start starts three nodes, of which the first leads. It returns their disks, and a function that begins a call.
-func start(t *testing.T) (disks [3]heldLog, call func(bare.Kind) (answered func() bool)) {
+func start(t *testing.T) (disks [3]heldLog, leader *bare.Leader, call func(bare.Kind) (answered func() bool)) {
 	var nodes sync.WaitGroup
 	var followers []net.Conn
 	for i := range disks {
@@ -29,7 +29,7 @@ func start(t *testing.T) (disks [3]heldLog, call func(bare.Kind) (answered func(
 		followers = append(followers, near)
 		nodes.Go(func() { _ = bare.Follow(far, disk) }) // it ends with an error when the leader closes
 	}
-	leader := bare.Lead(followers, disks[0])
+	leader = bare.Lead(followers, disks[0])
 	caller, served := net.Pipe()
 	nodes.Go(func() {
 		if err := leader.Serve(served); err != nil {
@@ -41,10 +41,10 @@ func start(t *testing.T) (disks [3]heldLog, call func(bare.Kind) (answered func(
 		leader.Close()
 		nodes.Wait()
 	})
-	return disks, func(kind bare.Kind) func() bool {
+	return disks, leader, func(kind bare.Kind) func() bool {
 		done := make(chan struct{}, 1)
 		go func() {
-			if err := bare.Call(caller, kind); err != nil {
+			if err := bare.NewMessage(kind, 1000).Call(caller); err != nil {
 				t.Error(err)
 			}
 			done <- struct{}{}
@@ -58,7 +58,7 @@ func start(t *testing.T) (disks [3]heldLog, call func(bare.Kind) (answered func(
 
 func TestWrite_NeedsTheLeaderAndOneFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disks, call := start(t)
+		disks, _, call := start(t)
 		for _, c := range []struct {
 			order [3]int
 			// needed is after how many of these syncs the write is answered.
@@ -77,7 +77,7 @@ func TestWrite_NeedsTheLeaderAndOneFollower(t *testing.T) {
 
 func TestRead_NeedsAnAnswerToItsOwnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disks, call := start(t)
+		disks, _, call := start(t)
 		written := call(bare.Write)
 		<-disks[0]
 		<-disks[1]
@@ -102,6 +102,33 @@ func TestRead_NeedsAnAnswerToItsOwnRequest(t *testing.T) {
 		<-disks[1]
 		if !read() {
 			t.Error("the read was not answered")
+		}
+	})
+}
+
+func TestWatch_HearsOfAWriteOnceAMajorityHasIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disks, leader, call := start(t)
+		watcher, served := net.Pipe()
+		defer watcher.Close()
+		go func() { _ = leader.Serve(served) }()
+		watch, heard := bare.NewMessage(bare.Watch, 0), make(chan error, 1)
+		if err := watch.Call(watcher); err != nil {
+			t.Fatal(err)
+		}
+		go func() { heard <- watch.Await(watcher) }()
+		if read := call(bare.Read); !read() || len(heard) > 0 {
+			t.Error("a read was not answered, or has reached the watcher")
+		}
+		written := call(bare.Write)
+		<-disks[0]
+		if written() || len(heard) > 0 {
+			t.Error("one sync was enough")
+		}
+		<-disks[1]
+		<-disks[2]
+		if err := <-heard; err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/quorate/quorate/bench/internal/host"
 )
 
-// fileBytes is the size of a File. Appends wrap around after 32,768 writes.
+// fileBytes is the size of a File. Appends wrap around after 32,768 small writes.
 const fileBytes = 4 << 20
 
 // File is a Log on disk. It is filled with zeros first, as Quorate's log is, so that a sync writes no metadata.
@@ -35,10 +35,13 @@ func Create(path string) (*File, error) {
 
 // Append implements Log.
 func (f *File) Append(record []byte) error {
+	if f.offset+int64(len(record)) > fileBytes {
+		f.offset = 0
+	}
 	if _, err := f.file.WriteAt(record, f.offset); err != nil {
 		return err
 	}
-	f.offset = (f.offset + int64(len(record))) % fileBytes
+	f.offset += int64(len(record))
 	return host.SyncData(f.file)
 }
 

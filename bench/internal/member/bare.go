@@ -18,7 +18,7 @@ import (
 // Bare is the system of package bare. Its leader serves callers at its address in Config.Peers.
 const Bare = "bare"
 
-// bareMember is a node of package bare. Its goroutine, connections and file end with the process.
+// bareMember is a node of package bare. Its goroutines, connections and file end with the process.
 type bareMember struct{ isLeader bool }
 
 func openBare(c Config) (member, error) {
@@ -39,10 +39,7 @@ func openBare(c Config) (member, error) {
 	if err != nil {
 		return nil, err
 	}
-	go func() {
-		fmt.Fprintln(os.Stderr, serveInTurn(listener, serve))
-		os.Exit(1)
-	}()
+	go serveAll(listener, serve)
 	return bareMember{isLeader: c.ID == 0}, nil
 }
 
@@ -62,16 +59,18 @@ func dialFollowers(addrs []string) (followers []net.Conn, err error) {
 	return followers, nil
 }
 
-// serveInTurn serves one connection after the other, until the first error.
-func serveInTurn(listener net.Listener, serve func(net.Conn) error) error {
+// serveAll serves each connection on a goroutine. The first error ends the process.
+func serveAll(listener net.Listener, serve func(net.Conn) error) {
+	exitOn := func(err error) {
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+	}
 	for {
 		conn, err := listener.Accept()
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(serve(rawconn.Wrap(conn)), conn.Close()); err != nil {
-			return err
-		}
+		exitOn(err)
+		go func() { exitOn(errors.Join(serve(rawconn.Wrap(conn)), conn.Close())) }()
 	}
 }
 
