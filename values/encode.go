@@ -25,6 +25,8 @@ type encoder struct {
 	depth, deepest int
 	// textBytes is the size of the parts that are texts. bytesMax bounds them and the data together, unless it is 0.
 	textBytes, bytesMax int
+	// hasHidden is true if the data has an entry that Visible omits.
+	hasHidden bool
 }
 
 // encoders holds empty encoders, for their buffers.
@@ -57,7 +59,9 @@ func (e *encoder) result() Value {
 	case layout.Part:
 		return e.parts[0]
 	case layout.List, layout.Map:
-		return newPacked(data, e.parts, e.deepest)
+		v := newPacked(data, e.parts, e.deepest)
+		v.visibleData = !e.hasHidden
+		return v
 	default:
 		kind, num, text, _ := layout.Cut(data)
 		return Value{kind: Kind(kind), num: num, text: text}
@@ -279,6 +283,7 @@ func (e *encoder) structureWithHidden(p *plan, r reflect.Value) error {
 	if err := e.fields(p.fields, r); err != nil {
 		return err
 	}
+	e.hasHidden = true
 	e.none() // see Visible
 	e.open(KindMap, 2*len(p.hidden))
 	defer e.close()

@@ -28,6 +28,14 @@ func (c *cursor) hasHidden(it item) bool {
 	if it.kind < KindList {
 		return false
 	}
+	if it.part != nil && it.part.visibleData { // reading the data would take a sixth of a node's time for a page
+		for i := range it.part.list {
+			if c.hasHidden(itemOf(&it.part.list[i])) {
+				return true
+			}
+		}
+		return false
+	}
 	var spare cursor
 	c, count := c.enter(it, &spare)
 	for i := range count {

@@ -70,10 +70,12 @@ type Value struct {
 	kind Kind
 	// depth is 0 unless the value is a packed list or map (packed.go). Then depth, text and list are its layout.Content.
 	depth uint8
-	form  form    // see show.go
-	num   uint64  // Bool, Int, Uint and Float, as bits
-	text  string  // Bytes
-	list  []Value // List; for Map, alternating names and values
+	// visibleData is true if the value is packed, and only its parts can have an entry that Visible omits.
+	visibleData bool
+	form        form    // see show.go
+	num         uint64  // Bool, Int, Uint and Float, as bits
+	text        string  // Bytes
+	list        []Value // List; for Map, alternating names and values
 }
 
 // Bool makes a Value of kind Bool.
