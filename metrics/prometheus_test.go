@@ -157,6 +157,7 @@ func TestPrometheus_EachAlertFires(t *testing.T) {
 		"BackupOld":          {Member: "n2", Last: long},
 		"BackupFailing":      {Member: "n2", Last: working.Last, Error: "access denied"},
 		"BackupLogBehind":    {Member: "n2", Last: working.Last, Archived: long},
+		"BackupsLost":        {Member: "n2", Last: working.Last, Lost: working.Last},
 		"BackupRefused":      {Member: "n2", Last: working.Last, Error: "it is taken", Refused: true},
 		"NobodyMakesBackups": {},
 	} {
