@@ -15,9 +15,15 @@ import (
 func TestRetries_Guide(t *testing.T) {
 	page, err := os.ReadFile("../docs/reference/redis.md")
 	must(t, err)
+	_, section, _ := strings.Cut(string(page), "\n### Libraries that retry\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	blocks := codeBlock.FindAllStringSubmatch(section, -1)
+	if len(blocks) != 3 {
+		t.Fatalf("the section has %d programs, want those for Go, JavaScript and Python", len(blocks))
+	}
 	c := startCluster(t)
 	var stop []func() string
-	for _, m := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+	for _, m := range blocks {
 		driver, err := os.ReadFile("testdata/retries/driver." + m[1])
 		must(t, err)
 		command := programCommand(t, m[1], strings.Replace(string(driver), "SNIPPET", "\n"+m[2], 1))
