@@ -3,7 +3,9 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -65,6 +67,44 @@ func TestLanguages_Failover(t *testing.T) {
 				t.Errorf("the program got %d tickets, and the next one is %d", last, next)
 			}
 			t.Logf("%d tickets", last)
+		})
+	}
+}
+
+// TestLanguages_StaleNodes starts each program for the Redis protocol while a node is down, so that the cluster does not name it.
+// After that node is back, the program's own node restarts, and the only other one that it was told of is paused.
+func TestLanguages_StaleNodes(t *testing.T) {
+	tickets := buildTickets(t)
+	for _, program := range slices.DeleteFunc(ticketClients(), func(p ticketClient) bool { return !p.redis }) {
+		t.Run(program.name, func(t *testing.T) {
+			t.Parallel()
+			c := startClusterOf(t, tickets, directly)
+			ask := func(i int, words ...string) string {
+				printed, err := output(t, ".", testkit.Program(t, "redis-cli"), append([]string{"-u", "redis://" + c.resp[i]}, words...)...)
+				must(t, err)
+				return printed
+			}
+			c.nodes[2].MustKill()
+			waitFor(t, testkit.Timeout, "the others mark the node as failed", func() error {
+				if nodes := ask(0, "CLUSTER", "NODES") + ask(1, "CLUSTER", "NODES"); strings.Count(nodes, ",fail") != 2 {
+					return errors.New(nodes)
+				}
+				return nil
+			})
+			calls := startCalls(t, program.start(t, program.addrs(c)))
+			calls.await("two nodes")
+			c.nodes[2].MustStart()
+			c.waitReady(2)
+			own := 0
+			if regexp.MustCompile(` laddr=` + regexp.QuoteMeta(c.resp[1]) + ` .* cmd=(once|take)`).MatchString(ask(0, "CLIENT", "LIST")) {
+				own = 1
+			}
+			must(t, c.nodes[1-own].Pause())
+			c.nodes[own].MustKill()
+			c.nodes[own].MustStart()
+			calls.await("a restart of its node, and a paused one")
+			must(t, c.nodes[1-own].Resume())
+			calls.stop()
 		})
 	}
 }

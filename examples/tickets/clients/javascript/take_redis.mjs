@@ -36,6 +36,15 @@ function isRefusal(error) {
   );
 }
 
+/** Looks for a node that serves. */
+function findNode() {
+  if (cluster.status !== "ready") return;
+  cluster.refreshSlotsCache((error) => {
+    // ioredis asks only the nodes that it was last told of. A new connection begins with all addresses.
+    if (error && cluster.status === "ready") cluster.disconnect(true);
+  });
+}
+
 /**
  * Takes exactly one ticket.
  * @param {string} queue
@@ -53,7 +62,7 @@ async function take(queue) {
         throw new OutcomeUnknownError(id, { cause: error });
       }
     }
-    if (cluster.status === "ready") cluster.refreshSlotsCache();
+    findNode();
     await sleep(Math.min(100 * (retries + 1), 1_000));
   }
 }
