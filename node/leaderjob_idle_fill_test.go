@@ -13,20 +13,13 @@ import (
 func TestTotals_Fill_WithoutCallers_TakesLongStepsUntilOneWaits(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const rows, groups, rowTime = 40_000, 10, 100 * time.Microsecond
-		before := quorate.NewTable[int, int]("numbers")
 		table := quorate.NewTable[int, int]("numbers")
 		totals := quorate.NewTotals(table, "sums", func(key, row int) (int, int64, bool) {
 			time.Sleep(rowTime)
 			return key % groups, int64(row), true
 		})
-		c := startCensus(t, quorate.Define("app", before))
+		c := startWithNumbers(t, rows, 2)
 		defer c.close()
-		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
-			for key := range rows {
-				before.Put(tx, key, 2)
-			}
-			return nil
-		}))
 		c.upgrade(0, quorate.Define("app", totals))
 		n := c.nodes[0]
 
@@ -63,25 +56,31 @@ func TestTotals_Fill_WithoutCallers_TakesLongStepsUntilOneWaits(t *testing.T) {
 func TestTotals_Fill_WithoutCallers_PassesASlowRow(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const rows, slowRow = 400, 270
-		before := quorate.NewTable[int, int]("numbers")
 		totals := quorate.NewTotals(quorate.NewTable[int, int]("numbers"), "sums", func(key, _ int) (bool, int64, bool) {
 			if time.Sleep(time.Millisecond); key == slowRow {
 				time.Sleep(900 * time.Millisecond)
 			}
 			return true, 1, true
 		})
-		c := startCensus(t, quorate.Define("app", before))
+		c := startWithNumbers(t, rows, 0)
 		defer c.close()
-		c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
-			for key := range rows {
-				before.Put(tx, key, 0)
-			}
-			return nil
-		}))
 		c.upgrade(0, quorate.Define("app", totals))
 		time.Sleep(20 * time.Second)
 		if log := c.log.String(); !strings.Contains(log, "index is ready") {
 			t.Errorf("the fill has not ended:\n%s", log)
 		}
 	})
+}
+
+// startWithNumbers starts a node whose table "numbers" has the keys below a count, all with one value, and no index.
+func startWithNumbers(t *testing.T, count, value int) censusCluster {
+	numbers := quorate.NewTable[int, int]("numbers")
+	c := startCensus(t, quorate.Define("app", numbers))
+	c.must(c.nodes[0].Update(t.Context(), func(tx *quorate.Tx) error {
+		for key := range count {
+			numbers.Put(tx, key, value)
+		}
+		return nil
+	}))
+	return c
 }
