@@ -95,9 +95,12 @@ func TestLanguages_StaleNodes(t *testing.T) {
 			calls.await("two nodes")
 			c.nodes[2].MustStart()
 			c.waitReady(2)
-			own := 0
-			if regexp.MustCompile(` laddr=` + regexp.QuoteMeta(c.resp[1]) + ` .* cmd=(once|take)`).MatchString(ask(0, "CLIENT", "LIST")) {
-				own = 1
+			clients := ask(0, "CLIENT", "LIST")
+			own := slices.IndexFunc(c.resp[:2], func(addr string) bool {
+				return regexp.MustCompile(` laddr=` + regexp.QuoteMeta(addr) + ` .* cmd=(once|take)`).MatchString(clients)
+			})
+			if own < 0 {
+				t.Fatalf("the program calls neither of the two nodes:\n%s", clients)
 			}
 			must(t, c.nodes[1-own].Pause())
 			c.nodes[own].MustKill()
