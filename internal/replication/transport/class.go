@@ -64,8 +64,9 @@ func (l Class) bodyBytesMax() int {
 }
 
 // expectsMore reports whether further frames are likely to share a write with a frame, given the number of other unanswered calls
-// on its connection. Only Calls has a frame for each caller. An append or a round of reads already stands for all who were waiting.
-func (l Class) expectsMore(unanswered int) bool { return l == Calls && unanswered > 0 }
+// on its connection. Calls has a frame for each caller, while a round of reads already stands for all who were waiting. On a busy
+// leader, an append and the notice of the previous commit come close together.
+func (l Class) expectsMore(unanswered int) bool { return l == Log || (l == Calls && unanswered > 0) }
 
 // mustCarryCalls panics for Bulk, which carries only streams.
 func (l Class) mustCarryCalls() {

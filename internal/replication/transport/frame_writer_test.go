@@ -14,20 +14,20 @@ import (
 // another frame to wake it. Each count of frames ends at another stage: before, within or after the frame that fills the socket.
 func TestTransport_Send_FillsTheSocketWithoutWaiting(t *testing.T) {
 	for _, secure := range []bool{false, true} {
-		for count := 1; count <= 5; count++ {
+		for count := 1; count <= 8; count++ {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld()
 				if secure {
 					w.tls, _ = openSecret(t, pki.NewSecret())
 				}
-				a, b := w.mustStart(t, "a"), w.mustStart(t, "b", echoes(transport.Log))
-				mustEcho(t, a, b, transport.Log)
+				a, b := w.mustStart(t, "a"), w.mustStart(t, "b", echoes(transport.Control))
+				mustEcho(t, a, b, transport.Control)
 				w.network.CutOneWay("a", "b")
 				began := time.Now()
-				bodyOf := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 100_000) }
+				bodyOf := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 60_000) }
 				answers := make(chan []byte, count)
 				for i := range count {
-					if err := a.Send(b.member, transport.Log, echo, bodyOf(i), func(body []byte, _ error) { answers <- body }); err != nil {
+					if err := a.Send(b.member, transport.Control, echo, bodyOf(i), func(body []byte, _ error) { answers <- body }); err != nil {
 						t.Fatal(err)
 					}
 				}
