@@ -32,7 +32,7 @@ func TestCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if page := (&results{Loads: all}).markdown(); strings.Count(page, "\n| ") != 1+3*3+2 {
+	if page := (&results{Loads: all}).markdown(); strings.Count(page, "\n| ") != 1+4+3+3+2 {
 		t.Errorf("the report lacks a row:\n%s", page)
 	}
 }

@@ -1,5 +1,6 @@
 // Command floor measures the writes and linearizable reads of a single caller, and the fan-out of a write to watchers, beside their
-// floor: three processes that only send and sync. Package bare is that program.
+// floor: three processes that only send and sync. Package bare is that program. A small write is also measured on the same
+// program with hashicorp/raft in it.
 //
 //	go -C bench run ./floor                         takes about three minutes
 //	go -C bench run ./floor -beside /path/quorate   also measures another build of the program
@@ -23,6 +24,7 @@ import (
 	"github.com/quorate/quorate/bench/internal/cluster"
 	"github.com/quorate/quorate/bench/internal/host"
 	"github.com/quorate/quorate/bench/internal/loop"
+	"github.com/quorate/quorate/bench/internal/member"
 	"github.com/quorate/quorate/bench/internal/program"
 	"github.com/quorate/quorate/bench/internal/report"
 	"github.com/quorate/quorate/bench/internal/usage"
@@ -102,14 +104,22 @@ func run(ctx context.Context, p plan) (err error) {
 	return report.Publish(p.Out, "floor", all.markdown(), all)
 }
 
+// raftAlone is the name of the system that adds only hashicorp/raft to the floor.
+const raftAlone = "the floor with raft"
+
 // compare starts all systems, and lets them take turns at each load.
 func compare(ctx context.Context, p plan, chosen []load) (all []comparison, err error) {
-	floor, err := cluster.Bare(ctx, p.Dir)
+	floor, err := cluster.Bare(ctx, p.Dir, member.Bare)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, floor.Close()) }()
-	systems := []system{{"floor", floor, openBare, watchBare}}
+	library, err := cluster.Bare(ctx, p.Dir, member.BareRaft)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, library.Close()) }()
+	systems := []system{{"floor", floor, openBare, watchBare}, {raftAlone, library, openBare, nil}}
 	for _, build := range []struct{ name, binary string }{{"Quorate", p.binary}, {"the other build", p.beside}} {
 		if build.binary == "" {
 			continue
@@ -133,6 +143,9 @@ func compare(ctx context.Context, p plan, chosen []load) (all []comparison, err 
 
 // takeTurns returns the figures of each system at a load.
 func takeTurns(ctx context.Context, p plan, systems []system, l load) ([]series, error) {
+	if l.kind == bare.Read || l.largeBytes > 0 { // a read does not pass raft, and this node keeps all values in memory
+		systems = slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return s.name == raftAlone })
+	}
 	if l.watchers > 0 { // a call takes as long as 50 others, and each turn connects all watchers
 		systems = slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return s.watch == nil })
 		p.turns, p.duration = (p.turns+3)/4, 4*p.duration

@@ -6,7 +6,8 @@
 //	read   The leader sends the request to one follower, and answers once that has returned it.
 //	watch  After the answer to each later write, the leader sends the same bytes to this connection.
 //
-// No goroutine hands work to another goroutine: whichever completes the majority writes the answer.
+// No goroutine hands work to another goroutine: whichever completes the majority writes the answer. [Raft] makes the same
+// writes through hashicorp/raft, to show what that library adds.
 package bare
 
 import (

@@ -41,7 +41,12 @@ func start(t *testing.T) (disks [3]heldLog, leader *bare.Leader, call func(bare.
 		leader.Close()
 		nodes.Wait()
 	})
-	return disks, leader, func(kind bare.Kind) func() bool {
+	return disks, leader, callerOf(t, caller)
+}
+
+// callerOf returns a function that begins a call on a connection.
+func callerOf(t *testing.T, caller net.Conn) func(bare.Kind) (answered func() bool) {
+	return func(kind bare.Kind) func() bool {
 		done := make(chan struct{}, 1)
 		go func() {
 			if err := bare.NewMessage(kind, 1000).Call(caller); err != nil {
@@ -59,20 +64,25 @@ func start(t *testing.T) (disks [3]heldLog, leader *bare.Leader, call func(bare.
 func TestWrite_NeedsTheLeaderAndOneFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disks, _, call := start(t)
-		for _, c := range []struct {
-			order [3]int
-			// needed is after how many of these syncs the write is answered.
-			needed int
-		}{{[3]int{0, 1, 2}, 2}, {[3]int{2, 0, 1}, 2}, {[3]int{1, 2, 0}, 3}} {
-			answered := call(bare.Write)
-			for i, node := range c.order {
-				<-disks[node]
-				if got := answered(); got != (i+1 >= c.needed) {
-					t.Errorf("after the syncs of nodes %v, answered is %v", c.order[:i+1], got)
-				}
+		checkSyncs(t, disks, call)
+	})
+}
+
+// checkSyncs lets the disks sync three writes in different orders.
+func checkSyncs(t *testing.T, disks [3]heldLog, call func(bare.Kind) (answered func() bool)) {
+	for _, c := range []struct {
+		order [3]int
+		// needed is after how many of these syncs the write is answered.
+		needed int
+	}{{[3]int{0, 1, 2}, 2}, {[3]int{2, 0, 1}, 2}, {[3]int{1, 2, 0}, 3}} {
+		answered := call(bare.Write)
+		for i, node := range c.order {
+			<-disks[node]
+			if got := answered(); got != (i+1 >= c.needed) {
+				t.Errorf("after the syncs of nodes %v, answered is %v", c.order[:i+1], got)
 			}
 		}
-	})
+	}
 }
 
 func TestRead_NeedsAnAnswerToItsOwnRequest(t *testing.T) {

@@ -37,9 +37,9 @@ func QuorateInProcess(ctx context.Context, dir string) (*Cluster, error) {
 	return Conditions{}.members(ctx, dir, "quorate")
 }
 
-// Bare starts three processes of package bare. Node.Client is the address of each. main must call member.Main first.
-func Bare(ctx context.Context, dir string) (*Cluster, error) {
-	return Conditions{}.members(ctx, dir, member.Bare)
+// Bare starts three processes of member.Bare or member.BareRaft. Node.Client is the address of each. main must call member.Main first.
+func Bare(ctx context.Context, dir, system string) (*Cluster, error) {
+	return Conditions{}.members(ctx, dir, system)
 }
 
 // Shop starts three processes of member.QuorateShop or member.DragonboatShop. See Load. main must call member.Main first.
@@ -109,7 +109,7 @@ func (under Conditions) membersLike(ctx context.Context, dir string, common memb
 		if system == "etcd" || system == member.QuorateBacklog || system == member.QuorateRegistry || hasAPI {
 			n.Client, config.Client, config.Listen = addrs[Size+i], addrs[Size+i], addrs[i]
 		}
-		if system == member.Bare {
+		if system == member.Bare || system == member.BareRaft {
 			n.Client = peers[i]
 		}
 		if hasAPI {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -15,8 +16,11 @@ import (
 	"github.com/quorate/quorate/internal/sys/rawconn"
 )
 
-// Bare is the system of package bare. Its leader serves callers at its address in Config.Peers.
-const Bare = "bare"
+// Bare and BareRaft are the systems of package bare. The leader serves callers at its address in Config.Peers.
+const (
+	Bare     = "bare"
+	BareRaft = "bare raft"
+)
 
 // bareMember is a node of package bare. Its goroutines, connections and file end with the process.
 type bareMember struct{ isLeader bool }
@@ -26,14 +30,15 @@ func openBare(c Config) (member, error) {
 	if err != nil {
 		return nil, err
 	}
-	serve := func(conn net.Conn) error { return bare.Follow(conn, log) }
+	var followers []net.Conn
 	if c.ID == 0 {
-		followers, err := dialFollowers(c.Peers[1:])
-		if err != nil {
+		if followers, err = dialFollowers(c.Peers[1:]); err != nil {
 			return nil, err
 		}
-		leader := bare.Lead(followers, log)
-		serve = func(conn net.Conn) error { return leader.Serve(conn) }
+	}
+	serve, err := startBare(c, followers, log)
+	if err != nil {
+		return nil, err
 	}
 	listener, err := net.Listen("tcp", c.Peers[c.ID])
 	if err != nil {
@@ -41,6 +46,21 @@ func openBare(c Config) (member, error) {
 	}
 	go serveAll(listener, serve)
 	return bareMember{isLeader: c.ID == 0}, nil
+}
+
+// startBare starts a node, and returns what serves each connection to it.
+func startBare(c Config, followers []net.Conn, log bare.Log) (func(io.ReadWriter) error, error) {
+	if c.System == BareRaft {
+		node, err := bare.StartRaft(c.ID, followers, log)
+		if c.ID == 0 {
+			return node.Serve, err
+		}
+		return node.Follow, err
+	}
+	if c.ID == 0 {
+		return bare.Lead(followers, log).Serve, nil
+	}
+	return func(leader io.ReadWriter) error { return bare.Follow(leader, log) }, nil
 }
 
 // dialFollowers connects to nodes that may still be starting.
@@ -60,7 +80,7 @@ func dialFollowers(addrs []string) (followers []net.Conn, err error) {
 }
 
 // serveAll serves each connection on a goroutine. The first error ends the process.
-func serveAll(listener net.Listener, serve func(net.Conn) error) {
+func serveAll(listener net.Listener, serve func(io.ReadWriter) error) {
 	exitOn := func(err error) {
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -104,6 +104,7 @@ func systems() map[string]func(Config) (member, error) {
 	return map[string]func(Config) (member, error){
 		"etcd":          openEtcd,
 		Bare:            openBare,
+		BareRaft:        openBare,
 		"dragonboat":    openDragonboat,
 		"quorate":       openQuorate,
 		QuorateShop:     openQuorateShop,
