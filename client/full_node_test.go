@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -135,6 +136,8 @@ func (s *smallNode) lockInTurn(sessions []*lease.Session, queued func()) time.Du
 				s.t.Error(err)
 			}
 		})
+		// The oldest call polls most often, so it should be first in the queue. The race detector shuffles calls that begin together.
+		synctest.Wait()
 	}
 	time.Sleep(3 * time.Second)
 	queued()
