@@ -24,6 +24,7 @@ func main() {
 	client := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs:                      []string{"127.0.0.1:7301", "127.0.0.1:7311", "127.0.0.1:7321"},
 		ClusterStateReloadInterval: 100 * time.Millisecond,
+		MaxRedirects:               8,
 		ReadTimeout:                6 * time.Second,
 	})
 

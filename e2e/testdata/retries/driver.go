@@ -18,7 +18,7 @@ import (
 
 func main() {
 	logging.Disable()
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: os.Args[1:], ClusterStateReloadInterval: 100 * time.Millisecond})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: os.Args[1:], ClusterStateReloadInterval: 100 * time.Millisecond, MaxRedirects: 8})
 	client.AddHook(once{})
 	var counted, twice, failed atomic.Int64
 	var stopped atomic.Bool
