@@ -3,6 +3,7 @@ package api_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate"
@@ -54,19 +55,21 @@ func TestTable_Put_RefusesAnExpiringRow(t *testing.T) {
 
 // An entry deletes only a part of the rows that have expired.
 func TestTable_Put_OverAnExpiredRowThatIsStillStored(t *testing.T) {
-	const count = 5000
-	tokens := quorate.NewTable[int, bool]("tokens")
-	db := quoratetest.NewLocal(t, quorate.Define("test", tokens))
-	mustUpdate(t, db, func(tx *quorate.Tx) {
-		for key := range count {
-			tokens.PutWithExpiry(tx, key, true, tx.Now().Add(time.Second))
-		}
-	})
-	db.Advance(time.Second)
-	mustUpdate(t, db, func(tx *quorate.Tx) {
-		tokens.Put(tx, count-1, true)
-		if _, found := tokens.Get(tx, count-1); !found {
-			t.Error("the new row has kept the old expiry")
-		}
+	synctest.Test(t, func(t *testing.T) {
+		const count = 5000
+		tokens := quorate.NewTable[int, bool]("tokens")
+		db := quoratetest.NewLocal(t, quorate.Define("test", tokens))
+		mustUpdate(t, db, func(tx *quorate.Tx) {
+			for key := range count {
+				tokens.PutWithExpiry(tx, key, true, tx.Now().Add(time.Second))
+			}
+		})
+		db.Advance(time.Second)
+		mustUpdate(t, db, func(tx *quorate.Tx) {
+			tokens.Put(tx, count-1, true)
+			if _, found := tokens.Get(tx, count-1); !found {
+				t.Error("the new row has kept the old expiry")
+			}
+		})
 	})
 }
