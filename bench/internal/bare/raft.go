@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft is a node whose writes pass through hashicorp/raft, and through nothing else. No service on that library can do less.
+// Raft is a node whose writes pass through hashicorp/raft, and through nothing else. A service on that library can hardly do less.
 // It has no state, checksums, notices of commits or heartbeats, and each goroutine that raft does not start serves a connection.
 type Raft struct {
 	raft      *raft.Raft
