@@ -225,23 +225,26 @@ func TestAttach_EndsWithARowThatAnEarlierReleaseHasDeleted(t *testing.T) {
 
 func TestAttach_EndedRowsLeaveRoom(t *testing.T) {
 	for name, expiry := range map[string]time.Duration{"deleted": 0, "expired": time.Second} {
-		db := quoratetest.NewLocal(t, seatService)
-		id := mustDo(t, db, lease.Open{})
-		mustUpdate(t, db, func(tx *quorate.Tx) (err error) {
-			for i := range lease.PartsMax {
-				key := strconv.Itoa(i)
-				if err = errors.Join(err, holdSeat(id, key)(tx)); expiry == 0 {
-					seats.Delete(tx, key)
-				} else {
-					seats.PutWithExpiry(tx, key, 1, tx.Now().Add(expiry))
+		// On virtual time, a slow machine cannot exceed the time limit of the large command.
+		synctest.Test(t, func(t *testing.T) {
+			db := quoratetest.NewLocal(t, seatService)
+			id := mustDo(t, db, lease.Open{})
+			mustUpdate(t, db, func(tx *quorate.Tx) (err error) {
+				for i := range lease.PartsMax {
+					key := strconv.Itoa(i)
+					if err = errors.Join(err, holdSeat(id, key)(tx)); expiry == 0 {
+						seats.Delete(tx, key)
+					} else {
+						seats.PutWithExpiry(tx, key, 1, tx.Now().Add(expiry))
+					}
 				}
+				return err
+			})
+			db.Advance(time.Second)
+			if err := db.Update(t.Context(), holdSeat(id, "one more")); err != nil {
+				t.Errorf("%s: %v", name, err)
 			}
-			return err
 		})
-		db.Advance(time.Second)
-		if err := db.Update(t.Context(), holdSeat(id, "one more")); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
 	}
 }
 
